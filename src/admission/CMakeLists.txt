@@ -1,5 +1,5 @@
 mr_module(admission
-  PUBLIC account.h accounts.h apply_cost.h caller.h controller.h fair_queue.h meter.h read_pool.h
+  PUBLIC account.h accounts.h apply_cost.h caller.h controller.h disk_wait.h fair_queue.h meter.h read_pool.h
          scheduler.h share.h tenants.h write_windows.h
   SOURCES accounts.cc read_pool.cc scheduler.cc share.cc tenants.cc write_windows.cc
   DEPS mr_env mr_base absl::function_ref)

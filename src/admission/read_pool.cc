@@ -2,8 +2,10 @@
 
 #include <algorithm>
 
+#include "admission/disk_wait.h"
 #include "base/coverage.h"
 #include "base/small_limits.h"
+#include "env/yield_cpu.h"
 
 namespace multiraft::admission {
 namespace {
@@ -12,7 +14,49 @@ namespace {
 /// threads do not all choose the same tenant.
 constexpr Cost kStartCost = 64 * kRowCost;
 
+/// An access also looks slow if its thread is preempted. So the disk counts as slow only after
+/// several slow accesses, and only while they are more than one in 17.
+constexpr int kSlowAccessWeight = 16;
+constexpr int kSlownessOfSlowDisk = 8 * kSlowAccessWeight;
+constexpr int kSlownessMax = 2 * kSlownessOfSlowDisk;
+
 }  // namespace
+
+/// Lets another read start while this thread waits for the disk. If the page cache has the data,
+/// that would only add context switches, so it happens only if recent accesses were slow.
+class ReadPool::WaitObserver final : public DiskWait::Observer {
+ public:
+  explicit WaitObserver(ReadPool& reads) : reads_(reads) {}
+
+  void on_wait_begin() override {
+    has_released_ = reads_.slowness_ >= kSlownessOfSlowDisk;
+    if (has_released_) {
+      const MutexLock lock(reads_.mutex_);
+      reads_.release_cpu();
+    }
+    began_at_ = reads_.clock_.now();
+  }
+  void on_wait_end() override {
+    const bool was_slow = reads_.clock_.now() - began_at_ >= kSlowAccessNs;
+    reads_.slowness_ =
+        std::clamp(reads_.slowness_ + (was_slow ? kSlowAccessWeight : -1), 0, kSlownessMax);
+    if (!has_released_) return;
+    // Pausing here also limits memory, because the block is not decompressed or copied yet.
+    const MutexLock lock(reads_.mutex_);
+    ++reads_.computing_;
+    reads_.pause_if_too_many_compute();
+  }
+
+ private:
+  ReadPool& reads_;
+  env::MonotonicTime began_at_;
+  bool has_released_ = false;
+};
+
+void ReadPool::set_threads_max(size_t threads) {
+  const MutexLock lock(mutex_);
+  threads_max_ = threads;
+}
 
 void ReadPool::run(Account account, Task read, Callback<void(const Status&)> done) {
   const auto added = std::make_shared<Read>(std::move(account), std::move(read), std::move(done));
@@ -42,10 +86,45 @@ size_t ReadPool::long_running() const {
 
 bool ReadPool::can_start_long() const { return !long_reads_.empty() && long_running() < kLongMax; }
 
+bool ReadPool::has_startable_read() const {
+  return !is_stopped_ && (!new_reads_.empty() || can_start_long());
+}
+
 void ReadPool::start_thread() {
-  if (tasks_ == kRunningMax || is_stopped_ || (new_reads_.empty() && !can_start_long())) return;
+  if (!has_startable_read() || computing_ + paused_ >= kComputingMax || !has_free_thread()) return;
   ++tasks_;
-  pool_.post(env::BlockingPool::Lane::kUrgent, [this] { run_next(); });
+  ++computing_;
+  pool_.post(env::BlockingPool::Lane::kClientRead, [this] { run_next(); });
+}
+
+bool ReadPool::has_free_thread() {
+  if (tasks_ == threads_ && threads_ < threads_max_ && pool_.add_thread()) ++threads_;
+  return tasks_ < threads_;
+}
+
+void ReadPool::release_cpu() {
+  --computing_;
+  if (paused_ > 0 && computing_ < kComputingMax) cpu_released_.notify_one();
+  start_thread();
+}
+
+void ReadPool::end_task() {
+  if (has_startable_read() && computing_ + paused_ <= kComputingMax) {
+    return pool_.post_successor(env::BlockingPool::Lane::kClientRead, [this] { run_next(); });
+  }
+  --tasks_;
+  release_cpu();
+}
+
+void ReadPool::pause_if_too_many_compute() {
+  if (computing_ <= kComputingMax) return;
+  --computing_;
+  ++paused_;
+  // The timeout prevents a deadlock: the others may be waiting for a file that this read opens.
+  cpu_released_.wait_for(mutex_, std::chrono::nanoseconds(kTickNs),
+                         [this]() MR_REQUIRES(mutex_) { return computing_ < kComputingMax; });
+  --paused_;
+  ++computing_;
 }
 
 // Each task of the pool runs one read, so that a replica never waits behind a whole queue of them.
@@ -54,10 +133,7 @@ void ReadPool::run_next() {
   {
     const MutexLock lock(mutex_);
     FairQueue<ReadPtr>& queue = can_start_long() ? long_reads_ : new_reads_;
-    if (queue.empty()) {
-      --tasks_;
-      return;
-    }
+    if (queue.empty()) return end_task();
     read = queue.pop();
     queue.charge(read->account.tenant().id(), kStartCost);
     running_.push_back(read);
@@ -67,6 +143,7 @@ void ReadPool::run_next() {
   Cost cost = 0;
   bool was_stopped = false;
   if (is_wanted) {
+    WaitObserver observer(*this);
     const Meter meter(check);
     read->read();
     cost = meter.cost();
@@ -87,15 +164,16 @@ void ReadPool::run_next() {
       done = std::exchange(read->done, nullptr);
     }
     (read->is_long ? long_reads_ : new_reads_).charge(flow, cost);
-    --tasks_;
-    start_thread();
+    end_task();
   }
   if (done) done(is_wanted ? Status::ok() : nobody_waits());
 }
 
 bool ReadPool::may_continue(Read& read, Cost cost) {
   if (is_stopped_ || read.account.has_ended()) return false;
+  env::yield_cpu();
   const MutexLock lock(mutex_);
+  pause_if_too_many_compute();
   has_progressed_ = true;
   if (!read.done) return false;
   if (read.is_long) return !must_yield(read);

@@ -25,11 +25,16 @@ namespace multiraft::admission {
 /// The cost of a read is not known in advance, so each read starts as a short one, and becomes long
 /// when it has exceeded kShortCost. Long reads never have all threads, and a tenant has two of them
 /// only while no other tenant waits for one. A read that violates this is stopped and queued again.
+///
+/// Only kComputingMax reads use a CPU at a time. A read that waits for a slow disk (DiskWait) does
+/// not count, so that further reads start meanwhile, on threads that are added as needed.
 class ReadPool {
  public:
-  /// The pool has one thread more, which is left for the replicas.
-  static constexpr size_t kRunningMax = 3;
-  static constexpr size_t kLongMax = kRunningMax - 1;
+  /// The pool starts with one thread more, which is left for the replicas.
+  static constexpr size_t kComputingMax = 3;
+  static constexpr size_t kLongMax = kComputingMax - 1;
+  /// An access to a file that takes this long was probably not served by the page cache.
+  static constexpr int64_t kSlowAccessNs = 60'000;
   static constexpr Cost kShortCost = 16 * limits::kMiB;
   static constexpr size_t kWaitingPerTenantMax = 8'192;
   /// If no read makes progress for this long, the disk hangs, and requests fail even if they would
@@ -40,6 +45,10 @@ class ReadPool {
   /// `timer` and `pool` must be stopped before this object is destroyed.
   ReadPool(env::BlockingPool& pool, const env::Clock& clock, env::Executor& timer)
       : pool_(pool), clock_(clock), timer_(timer) {}
+
+  /// Limits the reads in progress, including those that wait for the disk. The default and minimum
+  /// is kComputingMax.
+  void set_threads_max(size_t threads);
 
   /// Runs `read` under a Meter, and then `done` on the same thread. `read` may be stopped and run
   /// again, so it must have no effect besides its result.
@@ -67,10 +76,16 @@ class ReadPool {
     bool is_long = false;
   };
   using ReadPtr = std::shared_ptr<Read>;
+  class WaitObserver;
 
   size_t long_running() const MR_REQUIRES(mutex_);
   bool can_start_long() const MR_REQUIRES(mutex_);
+  bool has_startable_read() const MR_REQUIRES(mutex_);
+  void end_task() MR_REQUIRES(mutex_);
   void start_thread() MR_REQUIRES(mutex_);
+  bool has_free_thread() MR_REQUIRES(mutex_);
+  void release_cpu() MR_REQUIRES(mutex_);
+  void pause_if_too_many_compute() MR_REQUIRES(mutex_);
   void run_next();
   bool may_continue(Read& read, Cost cost);
   bool must_yield(const Read& read) const MR_REQUIRES(mutex_);
@@ -82,12 +97,19 @@ class ReadPool {
   env::Executor& timer_;
   std::atomic<bool> is_stopped_{false};
   std::atomic<uint64_t> count_{0};
+  /// Rises with slow accesses and falls with fast ones. Concurrent updates may be lost.
+  std::atomic<int> slowness_{0};
 
   mutable Mutex mutex_;
   FairQueue<ReadPtr> new_reads_ MR_GUARDED_BY(mutex_);
   FairQueue<ReadPtr> long_reads_ MR_GUARDED_BY(mutex_);
   std::vector<ReadPtr> running_ MR_GUARDED_BY(mutex_);  ///< In the order in which they started.
   size_t tasks_ MR_GUARDED_BY(mutex_) = 0;              ///< Posted to the pool, or running there.
+  size_t computing_ MR_GUARDED_BY(mutex_) = 0;  ///< Tasks that neither wait for the disk nor pause.
+  size_t paused_ MR_GUARDED_BY(mutex_) = 0;
+  Condition cpu_released_;
+  size_t threads_ MR_GUARDED_BY(mutex_) = kComputingMax;
+  size_t threads_max_ MR_GUARDED_BY(mutex_) = kComputingMax;
   bool is_ticking_ MR_GUARDED_BY(mutex_) = false;
   bool has_progressed_ MR_GUARDED_BY(mutex_) = false;  ///< Since the last tick.
   env::MonotonicTime progressed_at_ MR_GUARDED_BY(mutex_);

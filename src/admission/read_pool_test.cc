@@ -5,6 +5,7 @@
 #include <future>
 #include <thread>
 
+#include "admission/disk_wait.h"
 #include "admission/testing/callers.h"
 #include "env/posix/posix_env.h"
 #include "env/sim/sim_environment.h"
@@ -51,7 +52,7 @@ TEST_F(ReadPoolTest, Replica_DoesNotWaitBehindTheQueue) {
   size_t executed_before = SIZE_MAX;
   pool_.post(env::BlockingPool::Lane::kUrgent, [&] { executed_before = executed_; });
   env_.run_until_idle();
-  EXPECT_LE(executed_before, ReadPool::kRunningMax);
+  EXPECT_LE(executed_before, ReadPool::kComputingMax);
 }
 
 TEST_F(ReadPoolTest, ReadOfAClientThatHasGone_IsNotRun) {
@@ -144,6 +145,58 @@ TEST_F(LongReadsTest, Stop_EndsRunningReads) {
   reads_.stop();
   EXPECT_EQ(endless.get(), StatusCode::kUnavailable);
   await_running(0);
+}
+
+class SlowDiskTest : public LongReadsTest {
+ protected:
+  static constexpr int kThreads = 8;
+
+  SlowDiskTest() { reads_.set_threads_max(kThreads); }
+
+  void observe_slow_access() {
+    const auto access = [this] {
+      const DiskWait wait;
+      const env::MonotonicTime end = env_->clock().now() + ReadPool::kSlowAccessNs;
+      while (env_->clock().now() < end) std::this_thread::yield();
+    };
+    EXPECT_EQ(run(account_of("user"), access).get(), StatusCode::kOk);
+  }
+  /// Starts many reads that block, and checks how many of them get a thread.
+  void expect_concurrency(bool waits_for_disk, int expected) {
+    std::promise<void> gate;
+    const auto read = [this, waits_for_disk, open = gate.get_future().share()] {
+      std::optional<DiskWait> wait;
+      if (waits_for_disk) wait.emplace();
+      ++running_;
+      open.wait();
+      wait.reset();  // The reads beyond kComputingMax pause here.
+      --running_;
+    };
+    std::vector<std::future<StatusCode>> results(3 * kThreads);
+    for (auto& result : results) result = run(account_of("user"), read);
+    while (running_ < expected) std::this_thread::yield();
+    // A replica still finds a thread, but a further read times out in the queue.
+    std::promise<void> replica;
+    const std::future<void> replica_ran = replica.get_future();
+    pool_.post(env::BlockingPool::Lane::kUrgent,
+               [ran = std::move(replica)]() mutable { ran.set_value(); });
+    replica_ran.wait();
+    EXPECT_EQ(run(account_of("user", env::kMillisecond), [] {}).get(), StatusCode::kUnavailable);
+    EXPECT_EQ(running_, expected);
+    gate.set_value();
+    for (auto& result : results) EXPECT_EQ(result.get(), StatusCode::kOk);
+  }
+};
+
+TEST_F(SlowDiskTest, OnlyReadsThatWaitForTheDisk_GetMoreThreads) {
+  for (int i = 0; i < 16; ++i) observe_slow_access();
+  expect_concurrency(/*waits_for_disk=*/true, kThreads);
+  expect_concurrency(/*waits_for_disk=*/false, ReadPool::kComputingMax);
+}
+
+TEST_F(SlowDiskTest, SingleSlowAccess_AddsNoThreads) {
+  observe_slow_access();
+  expect_concurrency(/*waits_for_disk=*/true, ReadPool::kComputingMax);
 }
 
 }  // namespace

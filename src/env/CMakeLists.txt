@@ -1,8 +1,9 @@
 mr_module(env
   PUBLIC blocking_pool.h clock.h direct_writer.h env.h event_history.h event_log.h executor.h file_system.h network.h
-         memory/memory_environment.h peer.h whole_file.h
+         memory/memory_environment.h peer.h whole_file.h yield_cpu.h
   SOURCES address.cc blocking_pool.cc event_history.cc executor.cc file_system.cc
           memory/memory_environment.cc memory/memory_file_system.cc
+          posix/yield_cpu.cc  # It has no observable effect, so simulations use it too.
   DEPS mr_base)
 
 # The Linux implementation. Only reactor.cc knows epoll.

@@ -1,5 +1,6 @@
 #include "env/blocking_pool.h"
 
+#include <system_error>
 #include <utility>
 
 #include "base/assert.h"
@@ -7,7 +8,7 @@
 namespace multiraft::env {
 
 BlockingPool::BlockingPool(Environment& env, const std::string& name, size_t threads)
-    : threads_(threads) {
+    : env_(env), name_(name), initial_threads_(threads), threads_(threads) {
   MR_ASSERT_MSG(threads >= 2, "one thread would let urgent tasks wait for bulk tasks");
   for (size_t i = 0; i < threads; ++i) {
     threads_[i].executor = env.start_blocking_executor(name + "-" + std::to_string(i));
@@ -19,16 +20,45 @@ BlockingPool::~BlockingPool() { stop(); }
 void BlockingPool::post(Lane lane, Task task) {
   MutexLock lock(mutex_);
   if (stopped_) return;
-  (lane == Lane::kUrgent ? urgent_ : bulk_).push_back(std::move(task));
+  queue_of(lane).push_back(std::move(task));
   start_thread();
 }
 
-bool BlockingPool::has_work() const {
-  return !urgent_.empty() || (!bulk_.empty() && bulk_running_ + 1 < threads_.size());
+void BlockingPool::post_successor(Lane lane, Task task) {
+  MutexLock lock(mutex_);
+  if (!stopped_) queue_of(lane).push_back(std::move(task));
+}
+
+bool BlockingPool::add_thread() {
+  MutexLock lock(mutex_);
+  if (stopped_) return false;
+  try {
+    const std::string name = name_ + "-" + std::to_string(threads_.size());
+    threads_.push_back({env_.start_blocking_executor(name)});
+  } catch (const std::system_error&) {
+    return false;
+  }
+  start_thread();
+  return true;
+}
+
+std::deque<Task>& BlockingPool::queue_of(Lane lane) {
+  if (lane == Lane::kClientRead) return client_reads_;
+  return lane == Lane::kUrgent ? urgent_ : bulk_;
+}
+
+std::optional<BlockingPool::Lane> BlockingPool::next_lane() const {
+  // The number of these tasks is what limits their memory, so added threads must not raise it.
+  const bool has_room = urgent_running_ + bulk_running_ < initial_threads_;
+  const bool has_urgent = has_room && !urgent_.empty();
+  if (has_urgent && (client_reads_.empty() || last_lane_ != Lane::kUrgent)) return Lane::kUrgent;
+  if (!client_reads_.empty()) return Lane::kClientRead;
+  if (has_room && !bulk_.empty() && bulk_running_ + 1 < initial_threads_) return Lane::kBulk;
+  return std::nullopt;
 }
 
 void BlockingPool::start_thread() {
-  if (!has_work()) return;
+  if (!next_lane()) return;
   for (Thread& thread : threads_) {
     if (thread.busy) continue;
     thread.busy = true;
@@ -39,33 +69,38 @@ void BlockingPool::start_thread() {
 
 // Runs one task per call, so that a simulation can run other work in between.
 void BlockingPool::run(Thread& thread) {
-  bool bulk = false;
+  std::optional<Lane> lane;
   Task task;
   {
     MutexLock lock(mutex_);
-    if (has_work()) {
-      bulk = urgent_.empty();
-      std::deque<Task>& queue = bulk ? bulk_ : urgent_;
-      if (bulk) ++bulk_running_;
+    lane = next_lane();
+    if (lane) {
+      last_lane_ = *lane;
+      if (lane == Lane::kUrgent) ++urgent_running_;
+      if (lane == Lane::kBulk) ++bulk_running_;
+      std::deque<Task>& queue = queue_of(*lane);
       task = std::move(queue.front());
       queue.pop_front();
     }
   }
   if (task) std::exchange(task, nullptr)();
   MutexLock lock(mutex_);
-  if (bulk) --bulk_running_;
-  thread.busy = has_work() && !stopped_;
+  if (lane == Lane::kUrgent) --urgent_running_;
+  if (lane == Lane::kBulk) --bulk_running_;
+  thread.busy = next_lane() && !stopped_;
   if (thread.busy) thread.executor->post([this, &thread] { run(thread); });
 }
 
 void BlockingPool::stop() {
   std::deque<Task> urgent;
   std::deque<Task> bulk;
+  std::deque<Task> client_reads;
   {
     MutexLock lock(mutex_);
     stopped_ = true;
     urgent.swap(urgent_);
     bulk.swap(bulk_);
+    client_reads.swap(client_reads_);
   }
   for (Thread& thread : threads_) thread.executor->stop();
 }

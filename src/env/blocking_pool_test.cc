@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <atomic>
 #include <future>
 #include <string>
@@ -53,6 +54,24 @@ TEST(BlockingPoolTest, BulkTasksThatHang_LeaveAThreadForUrgentOnes) {
     round.get_future().wait();
   }
   EXPECT_EQ(bulk_ran, 5);
+}
+
+TEST(BlockingPoolTest, AddedThread_ServesOnlyClientReads) {
+  const auto env = make_posix_environment();
+  BlockingPool pool(*env, "pool", 2);
+  ASSERT_TRUE(pool.add_thread());
+  std::promise<void> gate;
+  const std::shared_future<void> open = gate.get_future().share();
+  for (int i = 0; i < 5; ++i) pool.post(Lane::kUrgent, [open] { open.wait(); });
+  std::array<std::promise<void>, 5> reads;
+  for (auto& read : reads) {
+    const std::future<void> ran = read.get_future();
+    pool.post(Lane::kClientRead, [&read] { read.set_value(); });
+    ran.wait();  // Hangs if an urgent task has taken the third thread.
+  }
+  gate.set_value();
+  pool.stop();
+  EXPECT_FALSE(pool.add_thread());
 }
 
 TEST(BlockingPoolTest, UrgentTasks_GoAheadOfWaitingBulkTasks) {

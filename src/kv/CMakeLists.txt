@@ -12,7 +12,7 @@ mr_module(kv
           rocks/rocks_listener.cc rocks/rocks_memtable.cc rocks/rocks_options.cc
           rocks/rocks_reader.cc rocks/rocks_removal.cc rocks/rocks_rows.cc rocks/rocks_sizes.cc
           rocks/rocks_snapshot.cc rocks/rocks_state_machine.cc rocks/rocks_verify.cc
-          rocks/rocks_witnesses.cc rocks/block_size.cc
+          rocks/rocks_witnesses.cc rocks/block_size.cc rocks/yielding_jobs.cc
           rocks/expiry_cursor.cc rocks/expiry_index.cc rocks/garbage_collector.cc
           rocks/garbage_survey.cc rocks/tablet_times.cc rocks/tombstone_spans.cc
           counter.cc idempotency_horizon.cc idempotency_keeper.cc stamp.cc rocks/idempotency_cache.cc
@@ -20,7 +20,7 @@ mr_module(kv
           rocks/sorted_keys.cc rocks/sorted_runs.cc rocks/staged_tables.cc
           store/changed_rows.cc store/store_runner.cc memory/memory_store.cc rocks/rocks_store.cc
   DEPS mr_base absl::function_ref absl::btree absl::flat_hash_map absl::flat_hash_set
-  PRIVATE_DEPS mr_admission PkgConfig::ISAL multiraft::rocksdb)
+  PRIVATE_DEPS mr_admission mr_env PkgConfig::ISAL multiraft::rocksdb)
 
 # Tests put a failing disk under RocksDB.
 mr_testing(mr_kv_testing
@@ -35,6 +35,7 @@ mr_test(kv_test
           rocks/flush_tracker_test.cc rocks/flush_gate_test.cc rocks/pending_rows_test.cc rocks/rocks_engine_test.cc
           rocks/rocks_keys_test.cc rocks/rocks_memtable_test.cc rocks/rocks_prefetch_test.cc
           rocks/rocks_space_test.cc rocks/rocks_verify_test.cc rocks/write_pressure_test.cc
+          rocks/background_pace_test.cc
   DEPS mr_kv_testing rapidcheck rapidcheck_gtest)
 
 mr_test(kv_idempotency_test SOURCES idempotency_test.cc stamp_test.cc DEPS mr_kv_testing)

@@ -18,8 +18,9 @@
 namespace multiraft::node {
 namespace {
 
-/// Each flush makes a table file, which is not worth it for a few writes.
-constexpr uint64_t kFlushBytesMin = 256 * limits::kKiB;
+/// A flush before a split costs a table file and three syncs. With less data than this, it would
+/// shorten the split's own flush by only a few milliseconds.
+constexpr uint64_t kFlushBytesMin = 1 * limits::kMiB;
 
 bool has_wrong_state(const registry::RegistryView& view, GroupId group, NodeId node) {
   const registry::GroupRecord* record = view.group(group);
@@ -153,6 +154,7 @@ void KvNode::start_services(uint64_t buffer_bytes) {
   for (uint32_t i = 0; i < host.workers(); ++i) workers.push_back(&host.executor(i));
   admission_ = std::make_unique<admission::Controller>(
       host.pool(), env_.clock(), workers, host::worker_share(buffer_bytes, host.workers()));
+  admission_->read_pool().set_threads_max(options_.read_threads_max);
   context_.node = options_.id;
   context_.host = &host;
   context_.controller = &node_.controller();

@@ -62,6 +62,7 @@ struct KvNodeOptions {
   size_t held_bytes_per_worker_max = 256 * limits::kMiB;
   size_t held_bytes_max = SIZE_MAX;
   size_t lock_bytes_max = 64 * limits::kMiB;  ///< For the locks of transactions in all replicas.
+  size_t read_threads_max = 16;  ///< Reads of clients that may wait for the disk at a time.
   keyspace::RouterOptions router;
   etcd::StoresOptions stores;
   ProcessFacts process;

@@ -22,6 +22,9 @@ MemoryPlan plan_for_memory(uint64_t total_bytes) {
   plan.etcd_bytes = total_bytes / 8;
   // The largest transaction locks 4 MiB of keys, and must fit into half of this.
   plan.lock_bytes = std::clamp<uint64_t>(total_bytes / 16, 16 * limits::kMiB, 128 * limits::kMiB);
+  // A read that waits for the disk holds up to about 4 MiB that are not charged to any budget.
+  plan.read_threads_max =
+      static_cast<uint32_t>(std::clamp<uint64_t>(total_bytes / (32 * limits::kMiB), 3, 64));
   plan.workers_max = static_cast<uint32_t>(
       std::clamp<uint64_t>(plan.buffer_bytes / host::kWorkerBufferBytesMin, 1, 64));
   return plan;

@@ -19,6 +19,7 @@ struct MemoryPlan {
   uint64_t http_requests = 0;          ///< That wait for their answers.
   uint64_t etcd_bytes = 0;             ///< Connections and calls on the ports of etcd stores.
   uint64_t lock_bytes = 0;             ///< KvNodeOptions::lock_bytes_max.
+  uint32_t read_threads_max = 0;       ///< KvNodeOptions::read_threads_max.
   uint32_t workers_max = 0;            ///< For a new state directory.
 };
 

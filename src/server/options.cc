@@ -22,6 +22,7 @@
 #include "rest/openapi.h"
 #include "security/node_security.h"
 #include "server/config_file.h"
+#include "server/flag_names.h"
 
 ABSL_FLAG(std::string, state_dir, "",
           "directory for this node's state; created if it does not exist");
@@ -92,6 +93,9 @@ ABSL_FLAG(uint32_t, engine_files, 0,
           "table files that the engine keeps open; 0: a quarter of the limit of open files");
 ABSL_FLAG(uint32_t, engine_jobs, 0,
           "threads that flush and compact RocksDB's files, 2 to 64; 0: by the number of cores");
+ABSL_FLAG(uint32_t, read_threads, 0,
+          "reads of clients that may wait for the disk at a time, 3 to 1024; 0: one per 32 MiB of "
+          "memory, at most 64");
 ABSL_FLAG(uint32_t, engine_buffer_kb, 0,
           "KiB that RocksDB collects in memory before it writes a table file, 64 to 16384; 0: by "
           "the size of the disk");
@@ -150,70 +154,6 @@ namespace multiraft::server {
 namespace {
 
 constexpr std::string_view kVariablePrefix = "MULTIRAFT_";
-
-constexpr std::array kFlagNames = {"state_dir",
-                                   "raft",
-                                   "api",
-                                   "advertise_raft",
-                                   "advertise_api",
-                                   "etcd",
-                                   "advertise_etcd",
-                                   "id",
-                                   "join",
-                                   "replace_lost_disk",
-                                   "replace_disk",
-                                   "force_new_registry",
-                                   "force_new_cluster",
-                                   "restore",
-                                   "bootstrap",
-                                   "initial_group_id",
-                                   "redirect",
-                                   "console",
-                                   "allowed_hosts",
-                                   "workers",
-                                   "engine",
-                                   "engine_files",
-                                   "engine_jobs",
-                                   "engine_buffer_kb",
-                                   "engine_table_kb",
-                                   "log_format",
-                                   "log_level",
-                                   "heartbeat_ms",
-                                   "election_ms",
-                                   "read",
-                                   "leases",
-                                   "hibernate",
-                                   "balance_leaders_s",
-                                   "log_writer",
-                                   "config",
-                                   "check_config",
-                                   "openapi",
-                                   "version",
-                                   "help",
-                                   "snapshot_mb_per_s",
-                                   "memory_mb",
-                                   "cache_mb",
-                                   "log_keep_entries",
-                                   "log_keep_mb",
-                                   "log_segment_mb",
-                                   "range_max_mb",
-                                   "split_ops",
-                                   "placement",
-                                   "dead_after_s",
-                                   "move_mb_per_s",
-                                   "repair_groups",
-                                   "merge",
-                                   "merge_after_s",
-                                   "compare_every_s",
-                                   "gossip",
-                                   "gossip_keys",
-                                   "security_dir",
-                                   "security_mode",
-                                   "tls_names",
-                                   "peer_names",
-                                   "suspect_s",
-                                   "gone_s",
-                                   "labels"};
 
 Status usage(std::string message) {
   return Status(StatusCode::kInvalidArgument, std::move(message));
@@ -612,6 +552,7 @@ Status check(ServerOptions& o) {
   o.election_ns = election_ms * env::kMillisecond;
   MR_RETURN_IF_ERROR(read_size(FLAGS_engine_files, 16, 1'000'000, o.engine_files));
   MR_RETURN_IF_ERROR(read_size(FLAGS_engine_jobs, 2, 64, o.engine_jobs));
+  MR_RETURN_IF_ERROR(read_size(FLAGS_read_threads, 3, 1024, o.read_threads));
   MR_RETURN_IF_ERROR(read_size(FLAGS_workers, 0, 64, o.workers));
   o.redirect = absl::GetFlag(FLAGS_redirect);
   o.console = absl::GetFlag(FLAGS_console);

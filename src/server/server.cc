@@ -186,6 +186,8 @@ node::KvNodeOptions ServerImpl::kv_node_options() {
   options.compare_interval_ns = options_.compare_interval_ns;
   options.held_bytes_max = memory_.http_bytes;
   options.lock_bytes_max = memory_.lock_bytes;
+  options.read_threads_max =
+      options_.read_threads != 0 ? options_.read_threads : memory_.read_threads_max;
   options.held_bytes_per_worker_max = memory_.http_bytes_per_worker;
   options.stores.bytes_max = memory_.etcd_bytes / 3;
   store_ports_.connect(options.stores);

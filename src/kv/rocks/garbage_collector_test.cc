@@ -270,7 +270,8 @@ TEST_F(GarbageTest, ManyColdKeys_NeighboursOrNot_AreReadAsTheyAre) {
 TEST_F(GarbageTest, FileThatDoesNotNameItsTombstones_IsFreedToo) {
   put(0, 900);
   const uint64_t full = flushed_bytes();
-  const rocksdb::Options plain = make_rocks_options(options(), std::make_shared<RocksListener>());
+  const rocksdb::Options plain =
+      make_rocks_options(options(), std::make_shared<RocksListener>(options().write_buffer_bytes));
   machine_.reset();
   engine_.reset();
   {

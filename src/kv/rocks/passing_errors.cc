@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "kv/rocks/observed_file.h"
 
 namespace multiraft::kv {
 namespace {
@@ -88,7 +89,9 @@ class FileSystem final : public rocksdb::FileSystemWrapper {
   IOStatus NewRandomAccessFile(const std::string& path, const FileOptions& options,
                                std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
                                IODebugContext* debug) override {
-    return translate(Base::NewRandomAccessFile(path, options, file, debug));
+    const IOStatus status = translate(Base::NewRandomAccessFile(path, options, file, debug));
+    if (status.ok()) *file = std::make_unique<ObservedFile>(std::move(*file));
+    return status;
   }
   IOStatus NewSequentialFile(const std::string& path, const FileOptions& options,
                              std::unique_ptr<rocksdb::FSSequentialFile>* file,

@@ -14,6 +14,7 @@
 #include "kv/rocks/rocks_get.h"
 #include "kv/rocks/rocks_open.h"
 #include "kv/rocks/thread_tag.h"
+#include "kv/rocks/yielding_jobs.h"
 
 namespace multiraft::kv {
 namespace {
@@ -76,11 +77,13 @@ uint64_t property_of(rocksdb::DB& db, const std::string& name) {
 
 RocksEngine::RocksEngine(const RocksOptions& options)
     : options_(options),
+      listener_(std::make_shared<RocksListener>(options.write_buffer_bytes)),
       env_(with_passing_errors(options.env ? *options.env : *rocksdb::Env::Default())),
       rocks_options_(make_rocks_options(options, listener_)),
       room_(std::make_shared<CompactionRoom>(env_->GetFileSystem())) {
   rocks_options_.env = env_.get();
   rocks_options_.table_properties_collector_factories.push_back(make_tombstone_collector());
+  use_yielding_jobs(listener_->pace(), rocks_options_);
   // Monitors the disk space: continues by itself after the disk was full, and does not start
   // compactions that might not fit.
   rocks_options_.sst_file_manager.reset(
@@ -314,6 +317,7 @@ Status RocksEngine::write(RocksBatch& batch, bool no_slowdown) {
     }
     return from_rocks(written, "write to " + options_.directory);
   }
+  listener_->pace().count_write(writes.GetDataSize());
   committed(batch);
   return Status::ok();
 }
@@ -430,6 +434,7 @@ Result<StatePosition> RocksEngine::read_position(const std::string& key,
 std::string encode_absorbed(const RangeDescriptor& frozen) { return encode_fields(frozen.version); }
 
 void RocksEngine::request_flush() {
+  listener_->pace().expedite_flushes();
   // Each flush seals a memtable. Keep one free for writes and one for the next request.
   if (tracker().sealed_count() + 2 >= static_cast<size_t>(options_.write_buffers_max)) return;
   rocksdb::FlushOptions options;
@@ -450,6 +455,7 @@ void RocksEngine::reclaim(bool urgent, std::atomic<bool>& cancelled) {
 }
 
 Status RocksEngine::flush() {
+  listener_->pace().expedite_flushes();
   const uint64_t epoch = tracker().open_epoch();
   rocksdb::FlushOptions options;
   options.allow_write_stall = true;
@@ -481,6 +487,7 @@ std::string RocksEngine::staging_path() {
 
 Status RocksEngine::ingest(const std::vector<std::string>& paths) {
   MR_RETURN_IF_ERROR(can_flush());  // An ingestion flushes a memtable that overlaps with it.
+  listener_->pace().expedite_flushes();
   rocksdb::IngestExternalFileOptions options;
   options.move_files = true;            // A link instead of a copy, on one file system.
   options.snapshot_consistency = true;  // Readers with a snapshot keep the old state.

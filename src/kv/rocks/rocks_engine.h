@@ -290,7 +290,7 @@ class RocksEngine final : public KvEngine {
   Status write(RocksBatch& batch, bool no_slowdown);
 
   const RocksOptions options_;
-  const std::shared_ptr<RocksListener> listener_ = std::make_shared<RocksListener>();
+  const std::shared_ptr<RocksListener> listener_;
   const std::unique_ptr<rocksdb::Env> env_;
   rocksdb::Options rocks_options_;
   std::shared_ptr<CompactionRoom> room_;

@@ -46,6 +46,7 @@ void RocksListener::OnErrorRecoveryEnd(const rocksdb::BackgroundErrorRecoveryInf
 
 void RocksListener::OnMemTableSealed(const rocksdb::MemTableInfo& info) {
   tracker_.sealed(info.first_seqno);
+  pace_.on_memtable_sealed();
 }
 
 // Called when the table file, and the manifest that names it, are synced; in memtable order.
@@ -70,7 +71,9 @@ void RocksListener::measure(rocksdb::DB& db) {
   const MutexLock lock(measuring_);
   uint64_t pending = 0;
   db.GetIntProperty(rocksdb::DB::Properties::kEstimatePendingCompactionBytes, &pending);
-  pressure_.update(level0_files(db), pending);
+  const uint64_t files = level0_files(db);
+  pressure_.update(files, pending);
+  pace_.set_backlog(files, pending);
 }
 
 void RocksListener::OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo&) {

@@ -5,6 +5,7 @@
 #include <rocksdb/listener.h>
 
 #include "base/mutex.h"
+#include "kv/rocks/background_pace.h"
 #include "kv/rocks/flush_gate.h"
 #include "kv/rocks/flush_tracker.h"
 #include "kv/rocks/write_pressure.h"
@@ -15,6 +16,9 @@ namespace multiraft::kv {
 /// database, whose threads call it.
 class RocksListener final : public rocksdb::EventListener {
  public:
+  explicit RocksListener(uint64_t memtable_bytes) : pace_(tracker_, memtable_bytes) {}
+
+  BackgroundPace& pace() { return pace_; }
   FlushTracker& tracker() { return tracker_; }
   const WritePressure& pressure() const { return pressure_; }
 
@@ -36,6 +40,7 @@ class RocksListener final : public rocksdb::EventListener {
 
   FlushGate gate_;
   FlushTracker tracker_;
+  BackgroundPace pace_;
   /// Held from a measurement until its result is stored. Otherwise a flush could overwrite the
   /// result of a later compaction, and writes would be refused with no work left to correct that.
   Mutex measuring_;
