@@ -194,6 +194,7 @@ void Watchers::deliver(const WatcherPtr& watcher, EventPage& page, int64_t throu
     }
     watcher->waits_for_memory_ = 0;
     watcher->is_quiet_ = false;
+    watcher->served_at_ = ++responses_;
     watcher->sink_->on_events(*watcher, page, rest.first(length));
     if (watcher->sink_ == nullptr) return;
     rest = rest.subspan(length);
@@ -255,7 +256,10 @@ void Watchers::enqueue(const WatcherPtr& watcher) {
   if (!is_reading_) read_timer_.run_by(context_.now());
 }
 
+// One response can fill the window again, so the watcher that has waited longest goes first.
 void Watchers::resume(WatchSink& sink) {
+  std::ranges::stable_sort(sink.stalled_, {},
+                           [](const WatcherPtr& each) { return each->served_at_; });
   for (const WatcherPtr& watcher : std::exchange(sink.stalled_, {})) enqueue(watcher);
 }
 
@@ -265,6 +269,12 @@ std::vector<WatcherPtr> Watchers::choose_readers() {
   const auto reach = static_cast<int64_t>(mvcc::HistoryRequest().changes_max);
   std::vector<WatcherPtr> readers;
   std::list<WatcherPtr> passed;
+  // By joining the reads of other streams, a watcher could overtake one of its own stream forever.
+  const auto overtakes = [&passed](const Watcher& watcher) {
+    return std::ranges::any_of(passed, [&](const WatcherPtr& each) {
+      return each->has_lost_turn_ && each->sink_ == watcher.sink_;
+    });
+  };
   while (!queue_.empty() &&
          readers.size() + passed.size() < limit_of("history readers", kReadersMax)) {
     WatcherPtr watcher = std::move(queue_.front());
@@ -272,11 +282,13 @@ std::vector<WatcherPtr> Watchers::choose_readers() {
     if (watcher->sink_ == nullptr) continue;
     const int64_t ahead = readers.empty() ? 0 : watcher->next_ - readers.front()->next_;
     if (!watcher->sink_->has_window()) {
+      watcher->has_lost_turn_ = true;
       watcher->sink_->stalled_.push_back(watcher);
     } else if (watcher->reads_alone_ && readers.empty()) {
       watcher->reads_alone_ = false;
       return {std::move(watcher)};
-    } else if (ahead >= 0 && ahead < reach && !watcher->reads_alone_) {
+    } else if (ahead >= 0 && ahead < reach && !watcher->reads_alone_ && !overtakes(*watcher)) {
+      watcher->has_lost_turn_ = false;
       readers.push_back(std::move(watcher));
     } else {
       passed.push_back(std::move(watcher));

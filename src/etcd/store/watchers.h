@@ -61,7 +61,9 @@ class Watcher {
   uint64_t serial_ = 0;
   /// Unless it is behind, it also has everything up to the store's revision.
   int64_t next_ = 0;
+  uint64_t served_at_ = 0;  ///< The number of its last response among those of the store.
   bool is_behind_ = false;
+  bool has_lost_turn_ = false;     ///< Others filled the window while it waited for a read.
   bool reads_alone_ = false;       ///< A page that it shared with others was too large.
   int waits_for_memory_ = 0;       ///< Since its last response.
   bool is_quiet_ = true;           ///< No event since the last round of notifications.
@@ -141,6 +143,7 @@ class Watchers {
   int64_t revision_ = 0;
   SpanIndex<WatcherPtr> index_;
   uint64_t next_serial_ = 0;
+  uint64_t responses_ = 0;
   size_t count_ = 0;
   size_t wanting_previous_ = 0;
   size_t wanting_notifications_ = 0;
