@@ -92,6 +92,13 @@ class Service {
 
   /// May send and finish at once. Returns null only if it has finished the call.
   virtual std::shared_ptr<CallHandler> start(std::shared_ptr<Call> call) = 0;
+
+  /// False while clients should prefer another server. Health checks report it.
+  virtual bool is_serving() const { return true; }
+  /// True if the service is about to go away, and other servers can take its clients.
+  virtual bool is_leaving() const { return false; }
+  /// A rate limit in front of the service has refused one of its calls.
+  virtual void on_rate_limited() {}
 };
 
 }  // namespace multiraft::grpc

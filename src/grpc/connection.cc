@@ -1,3 +1,6 @@
+// This file is long because reading, writing and draining all act on one nghttp2 session, whose
+// callbacks share the state of its streams.
+
 #include "grpc/connection.h"
 
 #include <nghttp2/nghttp2.h>
@@ -26,8 +29,9 @@ constexpr size_t kLargeWriteBytes = 256 * 1024;
 constexpr size_t kFrameHeadBytes = 9;
 /// With more frames waiting for a client that does not read, nothing more is read from it.
 constexpr size_t kQueuedFramesMax = 1024;
-/// nghttp2 keeps a record for each stream that a priority names. gRPC has no use for them.
-constexpr size_t kPrioritiesMax = 256;
+/// How long a drained connection waits for its client to close it. If we closed first, frames that
+/// are still on their way would cause a TCP reset, and the client could lose its last responses.
+constexpr int64_t kDrainLingerNs = 500 * env::kMillisecond;
 
 std::string_view text_of(const uint8_t* bytes, size_t size) {
   return {reinterpret_cast<const char*>(bytes), size};
@@ -60,8 +64,9 @@ std::string percent_encoded(std::string_view text) {
 class Http2Connection final : public Connection,
                               public std::enable_shared_from_this<Http2Connection> {
  public:
-  Http2Connection(CallContext context, std::unique_ptr<env::Stream> stream)
+  Http2Connection(CallContext context, std::unique_ptr<env::Stream> stream, DrainRule drain_rule)
       : context_(std::move(context)),
+        drain_rule_(drain_rule),
         read_memory_(context_.account.memory()),
         write_memory_(context_.account.memory()),
         socket_(std::move(stream)) {}
@@ -84,7 +89,16 @@ class Http2Connection final : public Connection,
     if (on_closed_) std::exchange(on_closed_, nullptr)();
   }
 
+  void drain() override {
+    if (is_closed_ || phase_ != Phase::kServing) return;
+    phase_ = Phase::kGoAwayDue;
+    for (auto& [id, stream] : streams_) end_if_open_ended(*stream.call);
+    schedule();
+  }
+
  private:
+  enum class Phase : uint8_t { kServing, kGoAwayDue, kDraining, kLingering };
+
   struct Stream {
     std::shared_ptr<ServedCall> call;
     RequestHead head;
@@ -165,13 +179,19 @@ class Http2Connection final : public Connection,
     // A client may cancel all its calls at once. By default that would end the connection.
     nghttp2_option_set_stream_reset_rate_limit(options, 4 * kStreamsPerConnectionMax,
                                                kStreamsPerConnectionMax);
+#if NGHTTP2_VERSION_NUM >= 0x014300
+    // nghttp2 counts data for a closed stream as suspicious, but each refused call can cause that.
+    nghttp2_option_set_glitch_rate_limit(options, 100 * kStreamsPerConnectionMax,
+                                         100 * kStreamsPerConnectionMax);
+#endif
     const int error = nghttp2_session_server_new2(&session, callbacks, this, options);
     MR_ASSERT_MSG(error == 0, "nghttp2 has no memory");
     nghttp2_option_del(options);
     nghttp2_session_callbacks_del(callbacks);
     session_.reset(session);
-    const std::array<nghttp2_settings_entry, 2> settings{
+    const std::array<nghttp2_settings_entry, 3> settings{
         {{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, kStreamsPerConnectionMax},
+         {NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1},
          {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, kStreamWindowBytes}}};
     nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings.data(), settings.size());
     nghttp2_session_set_local_window_size(session, NGHTTP2_FLAG_NONE, 0, kConnectionWindowBytes);
@@ -194,10 +214,32 @@ class Http2Connection final : public Connection,
     socket_->write({&bytes, 1}, [](const Status&) {});
   }
 
+  // -- Draining.
+
+  void end_if_open_ended(ServedCall& call) const {
+    if (drain_rule_.is_open_ended(call.method())) call.finish(Code::kUnavailable, drain_rule_.text);
+  }
+
+  /// Returns false if the session has failed.
+  bool gather_goaway() {
+    phase_ = Phase::kDraining;
+    return nghttp2_submit_goaway(session_.get(), NGHTTP2_FLAG_NONE, last_stream_, NGHTTP2_NO_ERROR,
+                                 nullptr, 0) == 0 &&
+           gather();
+  }
+
+  void linger() {
+    if (phase_ != Phase::kDraining) return;
+    phase_ = Phase::kLingering;
+    context_.executor.run_at(context_.clock.now() + kDrainLingerNs,
+                             if_alive(weak_from_this(), [this] { fail(); }));
+  }
+
   // -- Reading.
 
   void read_more() {
-    if (is_closed_ || is_reading_ || nghttp2_session_want_read(session_.get()) == 0 ||
+    if (is_closed_ || is_reading_ ||
+        (nghttp2_session_want_read(session_.get()) == 0 && phase_ != Phase::kLingering) ||
         nghttp2_session_get_outbound_queue_size(session_.get()) > kQueuedFramesMax) {
       return;
     }
@@ -219,6 +261,7 @@ class Http2Connection final : public Connection,
   }
 
   void take_input(std::string_view bytes) {
+    if (phase_ == Phase::kLingering) return read_more();
     const ssize_t used = nghttp2_session_mem_recv(
         session_.get(), reinterpret_cast<const uint8_t*>(bytes.data()), bytes.size());
     if (used < 0) {
@@ -251,6 +294,14 @@ class Http2Connection final : public Connection,
   }
 
   void add_stream(int32_t id) {
+    // nghttp2 accepts streams until the GOAWAY frame is written. The client retries those that the
+    // frame does not cover, so serving one here could apply a write twice.
+    if (phase_ >= Phase::kDraining) return;
+    last_stream_ = id;
+    // By default nghttp2 sends one response after the other, so a large one would delay the rest.
+    const nghttp2_extpri in_turns{NGHTTP2_EXTPRI_DEFAULT_URGENCY, /*inc=*/1};
+    nghttp2_session_change_extpri_stream_priority(session_.get(), id, &in_turns,
+                                                  /*ignore_client_signal=*/1);
     streams_[id].call = std::make_shared<ServedCall>(context_, [this, id] { wake(id); });
   }
 
@@ -273,10 +324,9 @@ class Http2Connection final : public Connection,
 
   void on_frame_received(const nghttp2_frame& frame) {
     const bool is_head = frame.hd.type == NGHTTP2_HEADERS;
-    const bool names_stream =
-        frame.hd.type == NGHTTP2_PRIORITY || (is_head && frame.headers.pri_spec.stream_id != 0);
-    if (names_stream && ++priorities_ > kPrioritiesMax) {
-      nghttp2_session_terminate_session(session_.get(), NGHTTP2_ENHANCE_YOUR_CALM);
+    if (frame.hd.type == NGHTTP2_GOAWAY &&
+        text_of(frame.goaway.opaque_data, frame.goaway.opaque_data_len) == kDrainRequest) {
+      return drain();
     }
     Stream* stream = is_head || frame.hd.type == NGHTTP2_DATA ? find(frame.hd.stream_id) : nullptr;
     if (stream == nullptr) return;
@@ -285,6 +335,7 @@ class Http2Connection final : public Connection,
       if (const auto refusal = stream->head.refusal()) {
         stream->call->finish(Code::kInternal, refusal->text);
       }
+      if (phase_ != Phase::kServing) end_if_open_ended(*stream->call);
       stream->call->open();
     } else if (is_head && !is_last) {
       stream->call->finish(Code::kInternal, "grpc: a second HEADERS frame must end the stream");
@@ -323,7 +374,8 @@ class Http2Connection final : public Connection,
       unpacked_bytes_ = 0;
       if (is_closed_) return;
       const bool can_write = !is_writing_ && nghttp2_session_want_write(session_.get()) != 0;
-      if (!woken_.empty() || (can_write && is_fed_)) schedule();
+      const bool owes_goaway = !is_writing_ && phase_ == Phase::kGoAwayDue;
+      if (!woken_.empty() || (can_write && is_fed_) || owes_goaway) schedule();
       read_more();
     }));
   }
@@ -464,6 +516,7 @@ class Http2Connection final : public Connection,
   void write() {
     if (is_closed_ || is_writing_) return;
     if (!gather()) return fail();
+    if (phase_ == Phase::kGoAwayDue && !gather_goaway()) return fail();
     if (output_.empty()) return rest();
     is_writing_ = true;
     const std::string_view bytes = output_;
@@ -479,11 +532,16 @@ class Http2Connection final : public Connection,
   void rest() {
     if (output_.capacity() > 2 * kSmallWriteBytes) std::string().swap(output_);
     write_memory_.shrink_to(0);
-    if (nghttp2_session_want_read(session_.get()) == 0) return fail();
+    if (phase_ == Phase::kGoAwayDue) return schedule();
+    if (nghttp2_session_want_read(session_.get()) == 0) {
+      if (phase_ == Phase::kServing) return fail();
+      linger();
+    }
     read_more();
   }
 
   const CallContext context_;
+  const DrainRule drain_rule_;
   Task on_closed_;
   std::map<int32_t, Stream> streams_;
   std::vector<int32_t> woken_;
@@ -496,7 +554,8 @@ class Http2Connection final : public Connection,
   const std::unique_ptr<env::Stream> socket_;
 
   env::TimerId stall_timer_ = 0;
-  size_t priorities_ = 0;
+  Phase phase_ = Phase::kServing;
+  int32_t last_stream_ = 0;    ///< The last one that is served.
   size_t unpacked_bytes_ = 0;  ///< In this turn.
   bool is_reading_ = false;
   bool is_writing_ = false;
@@ -509,8 +568,9 @@ class Http2Connection final : public Connection,
 }  // namespace
 
 std::shared_ptr<Connection> make_connection(CallContext context,
-                                            std::unique_ptr<env::Stream> stream) {
-  return std::make_shared<Http2Connection>(std::move(context), std::move(stream));
+                                            std::unique_ptr<env::Stream> stream,
+                                            DrainRule drain_rule) {
+  return std::make_shared<Http2Connection>(std::move(context), std::move(stream), drain_rule);
 }
 
 }  // namespace multiraft::grpc

@@ -246,6 +246,22 @@ class GrpcTest : public ::testing::Test {
   std::string written_;
 };
 
+TEST_F(GrpcTest, Drain_FinishesRunningCalls_AndStartsNoneThatTheClientRetries) {
+  const int32_t running = ask("/wait", framed("slow"));
+  pass();
+  server_->drain();
+  const int32_t late = ask("/echo", framed("late"));
+  pass();
+  EXPECT_EQ(frames_[NGHTTP2_GOAWAY], 1);
+  EXPECT_TRUE(asked_[late].is_closed);
+  ASSERT_EQ(service_.last->method(), "/wait");
+  service_.last->set_reading(true);
+  pass();
+  EXPECT_EQ(asked_[running].received, framed("slow"));
+  EXPECT_EQ(status_of(running), "0");
+  EXPECT_EQ(server_, nullptr);
+}
+
 TEST_F(GrpcTest, MessagesOfAnySize_ComeBackInOrder) {
   const std::string bytes = framed("") + framed("a") + framed(std::string(2 * kMiB, 'b')) +
                             framed(std::string(16'379, 'c')) + framed("d");
