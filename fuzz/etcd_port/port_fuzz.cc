@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "env/sim/sim_environment.h"
 #include "env/sim/sim_network.h"
+#include "etcd/port/frame_tracker.h"
 #include "etcd/port/ports.h"
 #include "fuzz/input.h"
 
@@ -93,6 +94,22 @@ void send_to_port(Input input, bool is_admitted) {
   MR_ASSERT(ports->metrics().find("\nmultiraft_etcd_port_memory_bytes 0\n") != std::string::npos);
 }
 
+/// The relay must find the same gaps between frames, however the bytes arrive.
+void track_frames(Input input) {
+  const size_t piece_bytes = size_t{input.u8()} + 1;
+  etcd::FrameTracker in_pieces;
+  etcd::FrameTracker bytewise;
+  while (!input.done()) {
+    const std::string_view piece = input.bytes(piece_bytes);
+    const size_t before_gap = in_pieces.skip_to_gap(piece);
+    in_pieces.skip(piece.substr(before_gap));
+    for (size_t i = 0; i < piece.size(); ++i) {
+      if (i <= before_gap) MR_ASSERT(bytewise.is_at_gap() == (i == before_gap));
+      bytewise.skip(piece.substr(i, 1));
+    }
+  }
+}
+
 }  // namespace
 }  // namespace multiraft::fuzz
 
@@ -101,5 +118,6 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     multiraft::fuzz::send_to_port(multiraft::fuzz::Input(multiraft::fuzz::view_of(data, size)),
                                   is_admitted);
   }
+  multiraft::fuzz::track_frames(multiraft::fuzz::Input(multiraft::fuzz::view_of(data, size)));
   return 0;
 }

@@ -192,3 +192,21 @@ groups:
         annotations:
           summary: 'A key on {{ $labels.instance }} has been locked for {{ $value | humanizeDuration }}'
           description: 'The range with the first key of its transaction is probably down; multiraftctl range show lists the locks'
+      - alert: MultiraftStoreNearQuota
+        expr: >-
+          max without (instance, pod) (multiraft_etcd_store_size_bytes / multiraft_etcd_store_quota_bytes) > 0.8
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The etcd store {{ $labels.group }} uses {{ $value | humanizePercentage }} of its quota'
+          description: 'Compact its history or raise its quota before it refuses puts; see docs/use/etcd.md, "Quota and compaction"'
+      - alert: MultiraftStoreRefusesCalls
+        expr: >-
+          sum without (instance, pod) (rate(multiraft_etcd_store_refusals_total{reason!="rate"}[5m])) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The etcd store {{ $labels.group }} keeps refusing calls, with the reason {{ $labels.reason }}'
+          description: 'The reasons are explained in docs/use/etcd.md, "Monitoring"'

@@ -1,6 +1,7 @@
 #include "node/kv_node.h"
 
 #include <algorithm>
+#include <numeric>
 #include <utility>
 
 #include "base/assert.h"
@@ -181,6 +182,8 @@ void KvNode::start_services(uint64_t buffer_bytes) {
     if (!usage) return;
     group.store_revision = static_cast<uint64_t>(usage->revision);
     group.store_bytes = usage->bytes;
+    group.store_calls = usage->calls;
+    group.store_refusals = std::reduce(usage->refusals.begin(), usage->refusals.end());
   };
   context_.kept_views = std::make_shared<service::KeptViews>(env_.clock());
   const auto budgets = make_worker_budgets(host.workers(), options_.held_bytes_per_worker_max,

@@ -97,6 +97,8 @@ json::object store_json(const service::GroupInfo& group) {
   out["endpoints"] = json::array(group.endpoints.begin(), group.endpoints.end());
   if (group.store_revision) out["revision"] = std::to_string(*group.store_revision);
   if (group.store_bytes) out["used_bytes"] = *group.store_bytes;
+  if (group.store_calls) out["calls"] = *group.store_calls;
+  if (group.store_refusals) out["refusals"] = *group.store_refusals;
   return out;
 }
 

@@ -426,6 +426,36 @@ void add_stores(const etcd::Stores& all, Families& f) {
             stores.leases_expired);
 }
 
+void add_each_store(const std::vector<etcd::StoreUsage>& stores, Families& f) {
+  using Usage = etcd::StoreUsage;
+  const auto gauges = [&](const char* name, const char* help, auto field) {
+    for (const Usage& store : stores) {
+      f.gauges(name, help, "group", {{to_string(store.group), store.*field}});
+    }
+  };
+  gauges("multiraft_etcd_store_size_bytes", "The part of its quota that a store uses",
+         &Usage::bytes);
+  gauges("multiraft_etcd_store_quota_bytes", "The quota of a store", &Usage::quota_bytes);
+  gauges("multiraft_etcd_store_revision", "The revision of a store on this node", &Usage::revision);
+  gauges("multiraft_etcd_store_compacted_revision", "The revision up to which a store is compacted",
+         &Usage::compacted);
+  gauges("multiraft_etcd_store_serving",
+         "1 if this member of a store has caught up and is in contact with a leader",
+         &Usage::is_serving);
+  for (const Usage& store : stores) {
+    f.counters("multiraft_etcd_store_calls_total", "Calls that this member of a store has received",
+               "group", {{to_string(store.group), store.calls}});
+  }
+  for (const Usage& store : stores) {
+    for (size_t i = 0; i < store.refusals.size(); ++i) {
+      f.counters("multiraft_etcd_store_refusals_total",
+                 "Calls and watchers that this member of a store has refused", "group",
+                 {{to_string(store.group), store.refusals[i]}});
+      f.label_last("reason", etcd::kRefusalNames[i]);
+    }
+  }
+}
+
 void add_health(const service::Health& health, Families& families) {
   for (const std::string_view status : {"ok", "degraded", "unavailable"}) {
     families.gauge("multiraft_health_status", "1 for the status that /v1/health has on this node",
@@ -466,6 +496,7 @@ std::string render_metrics(node::KvNode& kv_node, const host::HostStats& host,
   add_engine(kv.engine, families);
   add_admission(kv, families);
   add_stores(kv_node.stores(), families);
+  add_each_store(kv_node.stores().usages(), families);
   if (const auto gossip = node.gossip().stats()) add_gossip(*gossip, families);
   return families.text();
 }

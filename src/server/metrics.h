@@ -1,6 +1,6 @@
 #pragma once
-// /metrics: this node's totals in Prometheus text format. No label contains a group, because a node
-// may have ten thousand of them.
+// /metrics: this node's totals in Prometheus text format. Only etcd stores have series of their
+// own, because a node may have ten thousand other groups.
 
 #include <string>
 

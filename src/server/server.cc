@@ -385,7 +385,9 @@ void ServerImpl::be_ready() {
 void ServerImpl::stop() {
   if (stopped_) return;
   stopped_ = true;
-  // First transfer leaderships, so that clients find new leaders while this node still answers.
+  // The calls of stores finish first, because a draining node refuses the writes that they queue.
+  store_ports_.drain();
+  // Then transfer leaderships, so that clients find new leaders while this node still answers.
   kv_node_.drain();
   store_ports_.stop();
   if (rest_) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "http/uri.h"
+#include "nodes/port_problems.h"
 
 namespace multiraft::server {
 namespace {
@@ -20,22 +21,40 @@ std::vector<etcd::PortSettings> port_settings(const registry::RegistryView& view
 }
 
 /// A member that is not confirmed yet may have no state, and could only refuse the connection.
+/// One that is leaving would soon close it.
 std::vector<std::string> relay_hosts(node::Node& node, NodeId self, GroupId group) {
   const auto view = node.controller().view();
   const registry::GroupRecord* record = view->group(group);
   std::vector<std::string> hosts;
   if (record == nullptr) return hosts;
   host::NodeHost& host = node.host();
-  for (const bool confirmed : {true, false}) {
+  const bool is_leaving = std::ranges::any_of(record->members, [self](const auto& member) {
+    return member.leaving && member.replica.node() == self;
+  });
+  const auto rank_of = [](const registry::MemberRecord& member) {
+    return !member.confirmed ? 2 : member.leaving ? 1 : 0;
+  };
+  for (const int rank : {0, 1, 2}) {
     for (const registry::MemberRecord& member : record->members) {
       const registry::NodeRecord* other = view->node(member.replica.node());
       if (other == nullptr || other->id == self || other->etcd_host.empty()) continue;
-      if (member.confirmed != confirmed || member.differs) continue;
+      if (rank_of(member) != rank || member.differs || (is_leaving && member.leaving)) continue;
       if (!host.is_silent(host.worker_of(group), other->id)) hosts.push_back(other->etcd_host);
     }
     if (!hosts.empty()) break;
   }
   return hosts;
+}
+
+std::string describe_refusals(const std::vector<GroupId>& stores) {
+  constexpr size_t kNamedMax = 8;
+  std::string text(nodes::kRefusedConnectionsPrefix);
+  for (size_t i = 0; i < std::min(stores.size(), kNamedMax); ++i) {
+    text.append(i == 0 ? "" : ", ").append(to_string(stores[i]));
+  }
+  if (stores.size() > kNamedMax)
+    text += " and " + std::to_string(stores.size() - kNamedMax) + " more";
+  return text;
 }
 
 }  // namespace
@@ -64,12 +83,21 @@ void StorePorts::open(env::Environment& env, node::Node& node, NodeId self,
   ports_ = etcd::Ports::create(env, std::move(options));
 }
 
+void StorePorts::drain() {
+  if (ports_) ports_->drain();
+}
+
 void StorePorts::stop() {
   if (ports_) ports_->stop();
 }
 
 std::vector<std::string> StorePorts::problems() const {
-  return ports_ ? ports_->problems() : std::vector<std::string>();
+  if (!ports_) return {};
+  std::vector<std::string> problems = ports_->problems();
+  const std::vector<GroupId> refusing = ports_->refusing();
+  // It comes first, because a report carries only the first few problems.
+  if (!refusing.empty()) problems.insert(problems.begin(), describe_refusals(refusing));
+  return problems;
 }
 
 std::string StorePorts::metrics() const { return ports_ ? ports_->metrics() : std::string(); }

@@ -19,6 +19,8 @@ class StorePorts {
   void connect(etcd::StoresOptions& stores);
   /// Before the node starts. Fills in the functions of `options`. `env` has the plain network.
   void open(env::Environment& env, node::Node& node, NodeId self, etcd::PortOptions options);
+  /// Lets running calls finish. While the node still accepts writes, and not on a worker.
+  void drain();
   /// While the workers still run, but not on one of them.
   void stop();
 

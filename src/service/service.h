@@ -176,6 +176,7 @@ struct GroupInfo {
   std::vector<std::string> endpoints;          ///< The URLs of that store at its members.
   /// Of that store, as far as the replica here has applied it.
   std::optional<uint64_t> store_revision, store_bytes;
+  std::optional<uint64_t> store_calls, store_refusals;  ///< At the replica here.
   uint32_t target_voters = 0;  ///< See registry::target_voters(). 0: the registry lacks the group.
 };
 

@@ -45,6 +45,7 @@ def test_Creation_IsRepeatable_AndAPortHasOneStore(store_cluster):
     group = node.request("GET", f"/v1/groups/{port}").json()
     assert (group["kind"], group["etcd"].pop("revision")) == ("etcd", "2")
     assert 1000 < group["etcd"].pop("used_bytes") < 2000
+    assert group["etcd"].pop("calls") > group["etcd"].pop("refusals")
     assert group["etcd"] == {
         "port": port,
         "quota_bytes": 2 << 30,

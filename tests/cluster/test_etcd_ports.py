@@ -226,6 +226,12 @@ def test_ProbesAndOldPaths_AnswerAsClientsExpect(store):
         assert b'"version":"3.5' in exchange(connect(store), request)
 
 
+def test_GrpcOverHttp11_IsToldToOfferOnlyH2(store):
+    head = f"POST {PUT} HTTP/1.1\r\nContent-Type: application/grpc".encode()
+    request = VERSION.replace(b"GET /version HTTP/1.1", head)
+    assert b"only h2 in ALPN" in exchange(connect(store), request)
+
+
 def test_LargeJson_KeepsItsOrder_AndMayBeAbandoned(store):
     values = [b"%d" % i * (300_000 if i % 2 else 1) for i in range(8)]
     lines, _ = open_watch(store, 1, "key")
@@ -355,6 +361,8 @@ def test_GreedyTenant_MeetsItsLimits_AndItsNeighbourGoesOn(new_cluster):
             return True
 
     assert any(is_refused() for _ in range(500)) and len(served) > 400
+    eventually(lambda: "store_connections_refused" in problems(node), "health reports it")
+    assert f"refused connections in the last minute: {greedy.group}" in problems(node)
     neighbour.put("key", "value")
     for connection in served:
         connection.close()

@@ -8,7 +8,7 @@ from stores import Store, add_node, b64, start_with_stores
 from test_lost_majority import has_registry_leader, reachable
 
 FLAGS = ("-election_ms=500", "-heartbeat_ms=50")
-STATE = {"endpoints", "revision", "used_bytes"}
+STATE = {"endpoints", "revision", "used_bytes", "calls", "refusals"}
 
 
 def ctl(node, *arguments, status=0):

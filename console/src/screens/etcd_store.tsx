@@ -30,7 +30,7 @@ export const createStore = (groupFields: Field[]): Action => ({
     ...groupFields,
     { name: "port", label: "Port", hint: "Every node that runs with -etcd opens it." },
     ...limitFields(),
-    { name: "client_ca", label: "Authority of its clients", lines: 4,
+    { name: "client_ca", label: "Client CA", lines: 4,
       hint: "A certificate in PEM. Needed on a secure cluster; otherwise leave it empty." },
   ],
   run: (values) => change("POST", "/v1/groups", {
@@ -51,18 +51,35 @@ const changeLimits = (id: Api["Group"]["id"], now: Settings): Action => ({
     { json: { etcd: limitsOf(values) } satisfies Api["GroupChange"] }),
 });
 
+/** The same threshold as in the alert MultiraftStoreNearQuota. */
+const NEAR_QUOTA_PERCENT = 80;
+
+const usedPercent = (store: Settings) =>
+  Math.floor(100 * (store.used_bytes ?? 0) / store.quota_bytes);
+
+/** For the list of groups. Only a node with a replica knows how full a store is. */
+export const storeSummary = (store: Settings) => `etcd, port ${store.port}` +
+  (store.used_bytes === undefined ? "" : `, ${usedPercent(store)}% full`);
+
 export function StoreCard({ id, store }: { id: Api["Group"]["id"]; store: Settings }) {
   return <Card title="etcd store" actions={useUser().is("operator") &&
     <ActionButton label="Change the limits" action={() => changeLimits(id, store)} />}>
-    {store.restoring && <Notice tone="bad">It is closed until its restoration ends.</Notice>}
+    {store.restoring && <Notice tone="bad">The store is closed until its restore ends.</Notice>}
+    {usedPercent(store) >= NEAR_QUOTA_PERCENT && <Notice tone="bad">
+      This store uses {usedPercent(store)}% of its quota, and refuses puts when it is full. Compact
+      its history or raise the quota.
+    </Notice>}
     <Facts of={{
       Endpoints: store.endpoints.length === 0 ? "none: start its members with -etcd"
         : store.endpoints.map((url) => <div class="mono">{url}</div>),
       Port: String(store.port),
-      Clients: store.client_ca ? "with a certificate of its authority" : "anybody",
+      Clients: store.client_ca ? "with a certificate from its client CA" : "anybody",
       Revision: store.revision,
-      Used: store.used_bytes === undefined ? undefined : size(store.used_bytes),
+      Used: store.used_bytes === undefined
+        ? "open the console of a member to see it" : size(store.used_bytes),
       Quota: size(store.quota_bytes),
+      "Calls on this node": store.calls === undefined ? undefined : count(store.calls),
+      "Refused on this node": store.refusals === undefined ? undefined : count(store.refusals),
       Compaction:
         store.compact_after_s ? `after ${duration(store.compact_after_s * 1000)}` : "by clients",
       "Requests per second": store.requests_per_s ? count(store.requests_per_s) : "any number",

@@ -8,7 +8,7 @@ import { usePoll } from "../lib/poll";
 import { useUser } from "../lib/user";
 import { type Action, ActionButton, type Field } from "../parts/action";
 import { Badge, Card, Empty, Filter, Loaded, Screen, Titles } from "../parts/basics";
-import { createStore } from "./etcd_store";
+import { createStore, storeSummary } from "./etcd_store";
 
 type Group = Api["Group"];
 
@@ -44,7 +44,7 @@ function Row({ group, index }: { group: Group; index: number }) {
     <td>
       <a href={href("groups", { id: String(group.id) })}>Group {group.id}</a>{" "}
       {group.id === 0 && <span class="muted">registry</span>}
-      {group.etcd && <span class="muted">etcd, port {group.etcd.port}</span>}
+      {group.etcd && <span class="muted">{storeSummary(group.etcd)}</span>}
     </td>
     <td><Badge state={group.state} /></td>
     <td>{group.leader === null ? "–" : `Node ${group.leader}`}</td>

@@ -15,6 +15,8 @@ namespace {
 
 /// Groups processed at the same time. A node that leads thousands changes a few at a time.
 constexpr size_t kParallelMax = 32;
+/// The time that a member of a store gets to finish its calls before it is removed.
+constexpr int64_t kStoreHandoverNs = env::kSecond;
 
 bool leads(const registry::RegistryView& view, const host::ReplicaStatus& status) {
   return status.raft.soft_state.role == raft::Role::kLeader &&
@@ -192,6 +194,9 @@ void MembershipReconciler::second_look(GroupId group, Term term, Answered answer
     if (changes_voters(step) && !answered) {
       return ask_members(group, term, status->raft.conf_state);
     }
+    if (answered && waits_for_clients(*view, group, step, *answered)) {
+      return finish(group, Next::kWait);
+    }
     if (step.kind != StepKind::kAddLearner || !may_be_refilling(*record, status->raft)) {
       return take(group, term, step);
     }
@@ -201,6 +206,25 @@ void MembershipReconciler::second_look(GroupId group, Term term, Answered answer
       take(group, term, step);
     });
   });
+}
+
+/// A member of a store responds to a write when it has applied it, which it cannot do after its
+/// removal. It drains its connections when it sees that it is leaving, and that takes a moment.
+bool MembershipReconciler::waits_for_clients(const registry::RegistryView& view, GroupId group,
+                                             const Step& step,
+                                             const std::vector<NodeId>& answered) {
+  if (view.store(group) == nullptr) return false;
+  const auto removes_port = [&](const raft::ConfChangeSingle& single) {
+    const registry::NodeRecord* node = view.node(single.replica.node());
+    return single.op == raft::ConfChangeOp::kRemove && node && !node->etcd_host.empty() &&
+           std::ranges::count(answered, node->id) > 0;
+  };
+  if (std::ranges::none_of(change_for(step).changes, removes_port)) return false;
+  std::optional<env::MonotonicTime>& removal_at = work_.at(group).removal_at;
+  if (!removal_at) removal_at = context_.now() + kStoreHandoverNs;
+  if (context_.now() < *removal_at) return true;
+  removal_at.reset();
+  return false;
 }
 
 void MembershipReconciler::ask_members(GroupId group, Term term, const raft::ConfState& conf) {

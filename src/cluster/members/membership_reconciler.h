@@ -37,9 +37,10 @@ class MembershipReconciler {
   struct GroupWork {
     enum class State : uint8_t { kQueued, kRunning, kPaused };
     State state = State::kQueued;
-    bool again = false;  ///< enqueue() was called while it was running.
-    uint64_t pause = 0;  ///< Distinguishes this pause from earlier ones.
-    int waits = 0;       ///< Consecutive checks without a step.
+    bool again = false;                            ///< enqueue() was called while it was running.
+    uint64_t pause = 0;                            ///< Distinguishes this pause from earlier ones.
+    int waits = 0;                                 ///< Consecutive checks without a step.
+    std::optional<env::MonotonicTime> removal_at;  ///< See waits_for_clients().
     Backoff backoff;
     explicit GroupWork(const Timing& timing)
         : backoff(timing.heartbeat_ns / 5, 10 * timing.heartbeat_ns) {}
@@ -55,6 +56,8 @@ class MembershipReconciler {
   void second_look(GroupId group, Term term, Answered answered);
   void ask_members(GroupId group, Term term, const raft::ConfState& conf);
   void set_registry_voters(std::vector<ReplicaId> voters);
+  bool waits_for_clients(const registry::RegistryView& view, GroupId group, const Step& step,
+                         const std::vector<NodeId>& answered);
   void take(GroupId group, Term term, const Step& step);
   void change(GroupId group, Term term, const Step& step);
   void settle(GroupId group, ReplicaId replica);

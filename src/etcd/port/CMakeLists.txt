@@ -1,6 +1,6 @@
 # Only the server links this, so the library and the simulator need neither nghttp2 nor HTTP.
 mr_module(etcd_port FOLDER etcd/port
-  PUBLIC ports.h
+  PUBLIC ports.h frame_tracker.h
   SOURCES rate_limit.cc gateway.cc gateway_request.cc json_mapping.cc ports.cc relay.cc store_port.cc
           grpc_health.cc json_converter.cc
   DEPS mr_grpc mr_env mr_base

@@ -9,6 +9,7 @@
 #include "base/lifetime.h"
 #include "base/limits.h"
 #include "env/peer.h"
+#include "etcd/port/drain_rule.h"
 #include "etcd/port/gateway_request.h"
 #include "etcd/port/json_converter.h"
 #include "etcd/port/json_mapping.h"
@@ -30,6 +31,10 @@ constexpr size_t kGatewayReadBytes = 8 * limits::kKiB;
 /// Output up to this size is a part of grpc::kConnectionBytes.
 constexpr size_t kGatewayOutputBytes = 16 * limits::kKiB;
 constexpr std::string_view kJsonType = "application/json";
+constexpr std::string_view kPlainTextType = "text/plain; charset=utf-8";
+constexpr std::string_view kNeedsHttp2Text =
+    "gRPC needs HTTP/2, but this connection uses HTTP/1.1: with TLS, let the client or proxy offer "
+    "only h2 in ALPN; without TLS, use HTTP/2 with prior knowledge";
 
 /// Of a conversion that has failed. `code`: if the input is at fault.
 Outcome outcome_of(const Status& status, Code code) {
@@ -83,6 +88,12 @@ class GatewayConnection final : public grpc::Connection,
     converter_.abandon();
     end_call();
     if (on_closed_) std::exchange(on_closed_, nullptr)();
+  }
+
+  void drain() override {
+    if (is_closed_ || std::exchange(is_draining_, true)) return;
+    if (phase_ == Phase::kIdle && input_.empty()) return close({});
+    end_if_open_ended();
   }
 
  private:
@@ -139,8 +150,10 @@ class GatewayConnection final : public grpc::Connection,
     respond(status, json_error(code, request_->refusal_text));
   }
 
+  bool keeps_alive() const { return request_->keeps_alive && !is_draining_; }
+
   void end_request() {
-    phase_ = request_->keeps_alive ? Phase::kIdle : Phase::kLingering;
+    phase_ = keeps_alive() ? Phase::kIdle : Phase::kLingering;
     request_.reset();
     route_.reset();
     has_stream_head_ = false;
@@ -163,6 +176,7 @@ class GatewayConnection final : public grpc::Connection,
         path == "/version" || path == "/health" || path == "/livez" || path == "/readyz";
     const Result<JsonRoute> route = JsonRoute::find(path);
     if (!route && !is_probe) {
+      if (request_->has_grpc_type) return fail({Code::kNotFound, std::string(kNeedsHttp2Text)});
       const bool is_known = route.status().code() == StatusCode::kUnsupported;
       return fail({is_known ? Code::kUnimplemented : Code::kNotFound, route.status().message()});
     }
@@ -172,6 +186,10 @@ class GatewayConnection final : public grpc::Connection,
     }
     if (path == "/version") return report_version();
     if (path == "/health") return check_alarms();
+    // A member that waits for the others is alive, and restarting it would not help.
+    if (path == "/livez" && !probe_context_.service.is_serving()) {
+      return respond(200, "ok\n", {}, kPlainTextType);
+    }
     if (is_probe) return report_read(/*is_serializable=*/path == "/livez");
     converter_.parse(*route, request_->body(),
                      [this, found = *route](const Result<std::string>& requests) {
@@ -258,7 +276,7 @@ class GatewayConnection final : public grpc::Connection,
     begin_read(is_serializable, [this](const Outcome& outcome, const std::string&) {
       const bool is_ok = outcome.code == Code::kOk;
       respond(is_ok ? 200 : 503, is_ok ? "ok\n" : "[-]read failed: " + outcome.text + "\n", {},
-              "text/plain; charset=utf-8");
+              kPlainTextType);
     });
   }
 
@@ -290,6 +308,11 @@ class GatewayConnection final : public grpc::Connection,
     call_->open();
     call_->receive(requests);
     call_->receive_half_close();
+    if (is_draining_) end_if_open_ended();
+  }
+
+  void end_if_open_ended() {
+    if (call_ && is_open_ended(call_->method())) call_->finish(Code::kUnavailable, kDrainRule.text);
   }
 
   void attend_soon() {
@@ -330,7 +353,7 @@ class GatewayConnection final : public grpc::Connection,
     output_.append("HTTP/1.1 ").append(std::to_string(status)).append(" ");
     output_.append(http::reason_phrase(status)).append("\r\n");
     output_.append("Content-Type: ").append(type).append("\r\n");
-    output_.append(fields).append(request_->keeps_alive ? "\r\n" : "Connection: close\r\n\r\n");
+    output_.append(fields).append(keeps_alive() ? "\r\n" : "Connection: close\r\n\r\n");
   }
 
   void respond(uint16_t status, const std::string& body, const std::string& fields = {},
@@ -409,6 +432,7 @@ class GatewayConnection final : public grpc::Connection,
   bool is_reading_ = false;
   bool is_attend_due_ = false;
   bool has_stream_head_ = false;
+  bool is_draining_ = false;
   bool is_closed_ = false;
 };
 

@@ -70,6 +70,7 @@ void GatewayRequest::read_metadata(std::string_view head) {
     value.remove_prefix(std::min(value.size(), value.find_first_not_of(" \t")));
     value = value.substr(0, value.find_last_not_of(" \t") + 1);
     for (char& c : name) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+    if (name == "content-type") has_grpc_type = value.starts_with("application/grpc");
     if (name == "grpc-timeout") metadata.emplace_back(name, value);
     if (name.starts_with(kPrefix)) metadata.emplace_back(name.substr(kPrefix.size()), value);
   }

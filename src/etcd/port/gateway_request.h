@@ -36,6 +36,7 @@ class GatewayRequest {
   bool is_http11 = true;
   bool keeps_alive = false;
   bool expects_continue = false;
+  bool has_grpc_type = false;  ///< Its Content-Type is that of gRPC.
   /// From the fields Grpc-Timeout and Grpc-Metadata-NAME, with names as gRPC has them.
   std::vector<std::pair<std::string, std::string>> metadata;
   std::string_view body() const { return body_.view(); }

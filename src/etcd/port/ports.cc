@@ -2,6 +2,7 @@
 
 #include <google/protobuf/stubs/logging.h>
 
+#include <future>
 #include <map>
 #include <utility>
 
@@ -11,6 +12,8 @@
 
 namespace multiraft::etcd {
 namespace {
+
+constexpr int64_t kRefusalReportedNs = 60 * env::kSecond;
 
 /// The ports of one worker's groups. Used on its thread.
 class WorkerPorts {
@@ -45,6 +48,11 @@ class WorkerPorts {
     if (const auto port = ports_.find(group); port != ports_.end()) {
       port->second->set_service(service);
     }
+  }
+
+  void drain(const std::shared_ptr<void>& token) {
+    is_stopped_ = true;
+    for (const auto& [group, port] : ports_) port->drain(token);
   }
 
   void stop() {
@@ -97,6 +105,23 @@ class NodePorts final : public Ports {
     ports->set_service(group, service);
   }
 
+  void drain() override {
+    // The future becomes ready when the last port drops the promise.
+    auto token = std::make_shared<std::promise<void>>();
+    const std::future<void> drained = token->get_future();
+    std::vector<std::pair<env::Executor*, WorkerPorts*>> workers;
+    {
+      MutexLock lock(mutex_);
+      if (is_stopping_) return;
+      for (const auto& [executor, worker] : workers_) workers.emplace_back(executor, worker.get());
+    }
+    for (const auto& worker : workers) {
+      worker.first->run_and_wait([&token, ports = worker.second] { ports->drain(token); });
+    }
+    token.reset();
+    drained.wait();
+  }
+
   void stop() override {
     std::vector<std::pair<env::Executor*, WorkerPorts*>> workers;
     {
@@ -119,6 +144,16 @@ class NodePorts final : public Ports {
     problems.reserve(shared_state_.problems.size());
     for (const auto& [group, problem] : shared_state_.problems) problems.push_back(problem);
     return problems;
+  }
+
+  std::vector<GroupId> refusing() const override {
+    const env::MonotonicTime now = shared_state_.env.clock().now();
+    std::vector<GroupId> groups;
+    MutexLock lock(shared_state_.mutex);
+    for (const auto& [group, at] : shared_state_.refused_at) {
+      if (now - at < kRefusalReportedNs) groups.push_back(group);
+    }
+    return groups;
   }
 
   std::string metrics() const override {

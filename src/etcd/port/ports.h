@@ -69,10 +69,14 @@ class Ports {
 
   /// All stores of the cluster. Opens, changes and closes ports soon. Any thread.
   virtual void set_stores(std::vector<PortSettings> stores) = 0;
-  /// From now on `service` answers the calls of this store; null: they are relayed. Open calls end
-  /// with kUnavailable and connections are closed. When this returns, the former service and its
-  /// handlers have had their last call. On the group's worker, before or after set_stores().
+  /// From now on `service` serves the calls of this store; if it is null or leaving, they are
+  /// relayed. Connections that take the other path are drained. Those of a former service are
+  /// closed, so that neither it nor its handlers are called after this returns. Call it again when
+  /// Service::is_leaving() changes. On the group's worker, before or after set_stores().
   virtual void set_service(GroupId group, grpc::Service* service) = 0;
+  /// Stops listening, and waits up to 3 s until the running calls have their responses. Not on a
+  /// worker.
+  virtual void drain() = 0;
   /// Ends all calls and closes all ports, and waits for that. Not on a worker. Idempotent. Later
   /// calls of the methods above do nothing.
   virtual void stop() = 0;
@@ -80,6 +84,9 @@ class Ports {
   /// What an operator must mend, one sentence each: ports that cannot be bound or admit nobody. Any
   /// thread.
   virtual std::vector<std::string> problems() const = 0;
+  /// The stores that have refused a connection within the last minute, because of the limits for
+  /// memory and file descriptors. Ascending. Any thread.
+  virtual std::vector<GroupId> refusing() const = 0;
   /// In Prometheus text format. Any thread.
   virtual std::string metrics() const = 0;
 };

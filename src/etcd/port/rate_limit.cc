@@ -3,14 +3,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "etcd/port/grpc_health.h"
-
 namespace multiraft::etcd {
 
 std::shared_ptr<grpc::CallHandler> RateLimit::start(std::shared_ptr<grpc::Call> call) {
-  if (auto health = start_health_call(call)) return health;
   if (admits(call->method())) return service_->start(std::move(call));
   refused_.fetch_add(1, std::memory_order_relaxed);
+  service_->on_rate_limited();
   call->finish(grpc::Code::kResourceExhausted, "etcdserver: too many requests");
   return nullptr;
 }

@@ -13,7 +13,6 @@ namespace multiraft::etcd {
 
 /// Passes on a limited number of calls per second, and saves up those of one second. Watches and
 /// keep-alives are never refused: clients would give up the first, and lose leases by the second.
-/// Health checks are answered here, and are not counted either.
 class RateLimit final : public grpc::Service {
  public:
   RateLimit(const env::Clock& clock, std::atomic<uint64_t>& refused)
@@ -23,6 +22,7 @@ class RateLimit final : public grpc::Service {
   /// 0: any number.
   void set_rate(uint32_t calls_per_s) { calls_per_s_ = calls_per_s; }
   std::shared_ptr<grpc::CallHandler> start(std::shared_ptr<grpc::Call> call) override;
+  bool is_serving() const override { return service_ != nullptr && service_->is_serving(); }
 
  private:
   bool admits(std::string_view method);

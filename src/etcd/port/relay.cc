@@ -5,6 +5,20 @@
 #include "base/lifetime.h"
 
 namespace multiraft::etcd {
+namespace {
+
+std::string drain_request_frame() {
+  // After the frame's header come the last stream and the error code, which are both zero.
+  constexpr size_t kHeadBytes = 9;
+  constexpr size_t kFieldBytes = 8;
+  constexpr char kGoAwayType = 7;
+  std::string frame(kHeadBytes + kFieldBytes, '\0');
+  frame[2] = static_cast<char>(kFieldBytes + grpc::kDrainRequest.size());
+  frame[3] = kGoAwayType;
+  return frame.append(grpc::kDrainRequest);
+}
+
+}  // namespace
 
 std::string relay_mark(GroupId group) {
   // Neither HTTP nor TLS begins with a zero.
@@ -19,12 +33,13 @@ Relay::Relay(GroupId group, std::unique_ptr<env::Stream> client, std::vector<std
              Connect connect)
     : untried_hosts_(std::move(hosts)),
       connect_(std::move(connect)),
-      first_(relay_mark(group)),
-      client_(std::move(client)) {}
+      client_(std::move(client)),
+      unsent_(relay_mark(group)) {}
 
 void Relay::start(std::string_view first, Task on_closed) {
   on_closed_ = std::move(on_closed);
-  first_.append(first);
+  if (first.starts_with(grpc::kPrefaceStart)) frames_.emplace();
+  queue_for_member(first);
   try_next_host();
 }
 
@@ -36,6 +51,13 @@ void Relay::close(std::string_view) {
   if (on_closed_) std::exchange(on_closed_, nullptr)();
 }
 
+void Relay::drain() {
+  if (is_closed_ || std::exchange(is_draining_, true) || !frames_) return;
+  owes_drain_request_ = true;
+  queue_for_member({});
+  if (member_) copy_requests();
+}
+
 void Relay::try_next_host() {
   if (untried_hosts_.empty()) return close({});
   const std::string host = std::move(untried_hosts_.back());
@@ -45,22 +67,51 @@ void Relay::try_next_host() {
              if (!to) return try_next_host();
              host_ = host;
              member_ = std::move(*to);
-             forward(first_, *client_, *member_, requests_);
-             copy(*member_, *client_, answers_);
+             copy_requests();
+             copy_responses();
            }));
 }
 
-/// Neither protocol goes on after one side has closed.
-void Relay::copy(env::Stream& from, env::Stream& to, Buffer& buffer) {
-  from.read_some(buffer, [this, &from, &to, &buffer](const Result<size_t>& size) {
-    if (!size || *size == 0) return close({});
-    forward({buffer.data(), *size}, from, to, buffer);
+void Relay::queue_for_member(std::string_view bytes) {
+  if (owes_drain_request_) {
+    const size_t before = frames_->skip_to_gap(bytes);
+    unsent_.append(bytes.substr(0, before));
+    bytes.remove_prefix(before);
+    owes_drain_request_ = !frames_->is_at_gap();
+    if (!owes_drain_request_) unsent_.append(drain_request_frame());
+  }
+  if (frames_) frames_->skip(bytes);
+  unsent_.append(bytes);
+}
+
+/// Neither protocol continues after one side has closed.
+void Relay::copy_requests() {
+  if (!sending_.empty()) return;
+  if (!unsent_.empty()) {
+    sending_ = std::exchange(unsent_, {});
+    const std::string_view bytes = sending_;
+    return member_->write({&bytes, 1}, [this](const Status& status) {
+      sending_.clear();
+      status ? copy_requests() : close({});
+    });
+  }
+  if (std::exchange(is_reading_client_, true)) return;
+  client_->read_some(requests_, [this](const Result<size_t>& size) {
+    is_reading_client_ = false;
+    const bool is_next_request = !frames_ && std::exchange(has_response_, false);
+    if (!size || *size == 0 || (is_draining_ && is_next_request)) return close({});
+    queue_for_member({requests_.data(), *size});
+    copy_requests();
   });
 }
 
-void Relay::forward(std::string_view bytes, env::Stream& from, env::Stream& to, Buffer& buffer) {
-  to.write({&bytes, 1}, [this, &from, &to, &buffer](const Status& status) {
-    status ? copy(from, to, buffer) : close({});
+void Relay::copy_responses() {
+  member_->read_some(answers_, [this](const Result<size_t>& size) {
+    if (!size || *size == 0) return close({});
+    has_response_ = true;
+    const std::string_view bytes(answers_.data(), *size);
+    client_->write({&bytes, 1},
+                   [this](const Status& status) { status ? copy_responses() : close({}); });
   });
 }
 

@@ -43,6 +43,8 @@ struct SharedPortState {
 
   mutable Mutex mutex;
   std::map<GroupId, std::string> problems MR_GUARDED_BY(mutex);
+  /// When each port last refused a connection because of a limit.
+  std::map<GroupId, env::MonotonicTime> refused_at MR_GUARDED_BY(mutex);
 };
 
 }  // namespace multiraft::etcd

@@ -6,6 +6,7 @@
 
 #include "admission/controller.h"
 #include "env/peer.h"
+#include "etcd/port/drain_rule.h"
 #include "etcd/port/gateway.h"
 #include "grpc/refusal.h"
 
@@ -22,6 +23,9 @@ constexpr int64_t kForeverNs = INT64_MAX / 2;
 constexpr int64_t kRelayConnectNs = 2 * env::kSecond;
 constexpr int64_t kRelayCheckNs = env::kSecond;
 constexpr int64_t kLimitWarningNs = 60 * env::kSecond;
+/// How long running calls may take when the node stops, and when a replica comes or goes.
+constexpr int64_t kStopDrainNs = 3 * env::kSecond;
+constexpr int64_t kMoveDrainNs = 7 * env::kSecond;
 /// The buffers of a TLS session.
 constexpr size_t kTlsSessionBytes = size_t{32} * 1024;
 
@@ -60,6 +64,7 @@ StorePort::StorePort(SharedPortState& shared_state, env::Executor& executor, Por
                        admission::Resource::kMemory)),
       service_(service),
       rate_limit_(shared_state.env.clock(), shared_state.limited_calls),
+      health_(executor, shared_state.env.clock(), rate_limit_),
       listener_descriptor_(descriptors_) {
   if (settings_.client_ca.empty()) {
     if (shared_state_.mode == security::Mode::kStrict) closed_because_ = kNeedsAuthorityText;
@@ -81,11 +86,13 @@ StorePort::StorePort(SharedPortState& shared_state, env::Executor& executor, Por
 StorePort::~StorePort() {
   listener_.reset();
   while (!arrivals_.empty()) take_arrival(arrivals_.begin()->first);
-  close_clients();
+  close_clients(Kind::kAny);
   for (const env::TimerId timer : {listen_timer_, wait_timer_, relay_timer_}) {
     executor_.cancel(timer);
   }
   report({});
+  MutexLock lock(shared_state_.mutex);
+  shared_state_.refused_at.erase(settings_.group);
 }
 
 void StorePort::set_rate(uint32_t requests_per_s) {
@@ -94,14 +101,30 @@ void StorePort::set_rate(uint32_t requests_per_s) {
 }
 
 void StorePort::set_service(grpc::Service* service) {
-  if (service == service_) return;
-  close_clients();
+  if (service != service_) close_clients(Kind::kLocal);
   service_ = service;
   rate_limit_.set_service(service);
+  if (service == nullptr) return;
+  drain_clients(hands_over() ? Kind::kLocal : Kind::kRelayed, kMoveDrainNs);
   if (wait_timer_ == 0) return;
   // Not from within: the caller may not be ready for calls yet.
   executor_.cancel(wait_timer_);
   wait_timer_ = executor_.run_at(shared_state_.env.clock().now(), [this] { end_waiting(); });
+}
+
+/// A replica that is being removed would not learn the outcome of its last writes, so its clients
+/// move to the other members first.
+bool StorePort::hands_over() const {
+  return service_->is_leaving() && !shared_state_.options.relay_hosts(settings_.group).empty();
+}
+
+void StorePort::drain(std::shared_ptr<void> token) {
+  is_draining_ = true;
+  listener_.reset();
+  executor_.cancel(std::exchange(listen_timer_, 0));
+  while (!arrivals_.empty()) take_arrival(arrivals_.begin()->first);
+  drain_clients(Kind::kAny, kStopDrainNs);
+  if (!clients_.empty()) drain_token_ = std::move(token);
 }
 
 // -- The listener.
@@ -146,6 +169,14 @@ void StorePort::accept(std::unique_ptr<env::Stream> stream) {
   if (std::optional<Ticket> ticket = take_ticket()) {
     return arrive(std::move(*ticket), std::move(stream));
   }
+  note_refusal();
+  // Connections that say nothing must not keep others out.
+  if (arrivals_.empty()) return;
+  take_arrival(arrivals_.begin()->first);
+  if (std::optional<Ticket> ticket = take_ticket()) arrive(std::move(*ticket), std::move(stream));
+}
+
+void StorePort::note_refusal() {
   shared_state_.refused_connections.fetch_add(1, std::memory_order_relaxed);
   const env::MonotonicTime now = shared_state_.env.clock().now();
   if (!warned_at_ || now - *warned_at_ >= kLimitWarningNs) {
@@ -155,10 +186,8 @@ void StorePort::accept(std::unique_ptr<env::Stream> stream) {
         {{"group", std::to_string(settings_.group.value)},
          {"connections", std::to_string(clients_.size())}});
   }
-  // Connections that say nothing must not keep others out.
-  if (arrivals_.empty()) return;
-  take_arrival(arrivals_.begin()->first);
-  if (std::optional<Ticket> ticket = take_ticket()) arrive(std::move(*ticket), std::move(stream));
+  MutexLock lock(shared_state_.mutex);
+  shared_state_.refused_at[settings_.group] = now;
 }
 
 std::optional<StorePort::Ticket> StorePort::take_ticket() {
@@ -176,6 +205,7 @@ std::optional<StorePort::Ticket> StorePort::take_ticket() {
 // -- The first bytes.
 
 void StorePort::arrive(Ticket ticket, std::unique_ptr<env::Stream> stream) {
+  if (is_draining_) return;  // Its TLS handshake has ended too late.
   const uint64_t id = ++last_id_;
   const env::TimerId timer = executor_.run_at(shared_state_.env.clock().now() + kArrivalNs,
                                               [this, id] { take_arrival(id); });
@@ -213,7 +243,9 @@ void StorePort::classify(uint64_t id) {
   const bool is_admitted = tenant_ ? peer.is_store_client || (peer.is_node && arrival.is_marked)
                                    : closed_because_.empty();
   if (!is_admitted) return refuse(take_arrival(id));
-  if (service_ != nullptr) return serve(take_arrival(id));
+  if (service_ != nullptr) {
+    return !arrival.is_marked && hands_over() ? relay(take_arrival(id)) : serve(take_arrival(id));
+  }
   arrival.is_waiting = wait_timer_ != 0;
   if (arrival.is_waiting) return;
   arrival.is_marked ? void(take_arrival(id)) : relay(take_arrival(id));
@@ -255,10 +287,10 @@ void StorePort::refuse(Arrival arrival) {
 void StorePort::serve(Arrival arrival) {
   // A connection cannot refuse its own input, so it waits for its turn for any time.
   const admission::Account account(memory_, {.wait_ns = kForeverNs});
-  const grpc::CallContext context{executor_, shared_state_.env.clock(), rate_limit_, scheduler_,
+  const grpc::CallContext context{executor_, shared_state_.env.clock(), health_, scheduler_,
                                   account};
   auto connection = arrival.first.starts_with(grpc::kPrefaceStart)
-                        ? grpc::make_connection(context, std::move(arrival.stream))
+                        ? grpc::make_connection(context, std::move(arrival.stream), kDrainRule)
                         : make_gateway_connection(context, *service_, *shared_state_.json_thread,
                                                   shared_state_.hosts, std::move(arrival.stream));
   add_client({std::move(arrival.ticket), std::move(connection)}, arrival.first, 0);
@@ -266,7 +298,8 @@ void StorePort::serve(Arrival arrival) {
 
 void StorePort::relay(Arrival arrival) {
   std::vector<std::string> hosts = shared_state_.options.relay_hosts(settings_.group);
-  if (hosts.empty() || !arrival.ticket.descriptors.resize(2)) {
+  if (!arrival.ticket.descriptors.resize(2)) return note_refusal();
+  if (hosts.empty()) {
     shared_state_.refused_connections.fetch_add(1, std::memory_order_relaxed);
     return;
   }
@@ -295,11 +328,13 @@ void StorePort::watch_relays() {
   if (relays_ == 0) return;
   relay_timer_ = executor_.run_at(shared_state_.env.clock().now() + kRelayCheckNs, [this] {
     const std::vector<std::string> hosts = shared_state_.options.relay_hosts(settings_.group);
-    for (auto next = clients_.begin(); next != clients_.end();) {
-      const Client& client = (next++)->second;
-      if (client.relay == nullptr || client.relay->host().empty()) continue;
+    for (const uint64_t id : clients_of(Kind::kRelayed)) {
+      const Client& client = clients_.at(id);
+      if (client.relay->host().empty()) continue;
       if (std::find(hosts.begin(), hosts.end(), client.relay->host()) == hosts.end()) {
-        client.connection->close(kStoppedText);
+        // The member may only be leaving, and then it can still finish its calls.
+        close_after(id, kRelayCheckNs);
+        client.connection->drain();
       }
     }
     watch_relays();
@@ -310,11 +345,8 @@ void StorePort::watch_relays() {
 void StorePort::add_client(Client client, std::string_view first, int64_t lifetime_ns) {
   const uint64_t id = ++last_id_;
   const std::shared_ptr<grpc::Connection> connection = client.connection;
-  if (lifetime_ns != 0) {
-    client.timer = executor_.run_at(shared_state_.env.clock().now() + lifetime_ns,
-                                    [this, id] { clients_.at(id).connection->close({}); });
-  }
   clients_.emplace(id, std::move(client));
+  if (lifetime_ns != 0) close_after(id, lifetime_ns);
   shared_state_.connections.fetch_add(1, std::memory_order_relaxed);
   connection->start(first, if_alive(lifetime_, [this, id] { remove_client(id); }));
 }
@@ -324,17 +356,41 @@ void StorePort::remove_client(uint64_t id) {
   if (!removed) return;
   executor_.cancel(removed.mapped().timer);
   shared_state_.connections.fetch_sub(1, std::memory_order_relaxed);
+  if (clients_.empty()) drain_token_.reset();
   if (removed.mapped().relay == nullptr) return;
   --relays_;
   shared_state_.relayed_connections.fetch_sub(1, std::memory_order_relaxed);
 }
 
-void StorePort::close_clients() {
-  while (!clients_.empty()) {
-    const uint64_t id = clients_.begin()->first;
-    clients_.begin()->second.connection->close(kStoppedText);
+void StorePort::close_after(uint64_t id, int64_t delay_ns) {
+  Client& client = clients_.at(id);
+  client.deadline = std::min(client.deadline, shared_state_.env.clock().now() + delay_ns);
+  executor_.cancel(client.timer);
+  client.timer = executor_.run_at(
+      client.deadline, [this, id] { clients_.at(id).connection->close(kDrainRule.text); });
+}
+
+std::vector<uint64_t> StorePort::clients_of(Kind kind) const {
+  std::vector<uint64_t> ids;
+  for (const auto& [id, client] : clients_) {
+    const Kind own = client.relay != nullptr ? Kind::kRelayed : Kind::kLocal;
+    if (kind == Kind::kAny || kind == own) ids.push_back(id);
+  }
+  return ids;
+}
+
+void StorePort::close_clients(Kind kind) {
+  for (const uint64_t id : clients_of(kind)) {
+    if (clients_.contains(id)) clients_.at(id).connection->close(kStoppedText);
     // It may have been closing already, further up in this stack.
     remove_client(id);
+  }
+}
+
+void StorePort::drain_clients(Kind kind, int64_t limit_ns) {
+  for (const uint64_t id : clients_of(kind)) {
+    close_after(id, limit_ns);
+    clients_.at(id).connection->drain();
   }
 }
 

@@ -11,9 +11,11 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "admission/scheduler.h"
 #include "base/lifetime.h"
+#include "etcd/port/grpc_health.h"
 #include "etcd/port/rate_limit.h"
 #include "etcd/port/relay.h"
 #include "etcd/port/shared_port_state.h"
@@ -34,8 +36,11 @@ class StorePort {
   void set_rate(uint32_t requests_per_s);
   /// As Ports::set_service().
   void set_service(grpc::Service* service);
+  /// Stops listening and drains all connections. Keeps `token` until the last of them has closed.
+  void drain(std::shared_ptr<void> token);
 
  private:
+  enum class Kind : uint8_t { kLocal, kRelayed, kAny };
   /// What a connection uses, from its accept to its end.
   struct Ticket {
     admission::Claim descriptors;
@@ -55,6 +60,7 @@ class StorePort {
     std::shared_ptr<grpc::Connection> connection;
     const Relay* relay = nullptr;
     env::TimerId timer = 0;
+    env::MonotonicTime deadline{INT64_MAX};  ///< When the timer closes it.
   };
 
   void listen();
@@ -72,7 +78,12 @@ class StorePort {
   void connect(const std::string& host, Relay::OnConnected done);
   void add_client(Client client, std::string_view first, int64_t lifetime_ns);
   void remove_client(uint64_t id);
-  void close_clients();
+  void close_after(uint64_t id, int64_t delay_ns);
+  std::vector<uint64_t> clients_of(Kind kind) const;
+  void close_clients(Kind kind);
+  void drain_clients(Kind kind, int64_t limit_ns);
+  bool hands_over() const;
+  void note_refusal();
   void end_waiting();
   void watch_relays();
 
@@ -88,6 +99,7 @@ class StorePort {
   std::string_view closed_because_;
   grpc::Service* service_ = nullptr;
   RateLimit rate_limit_;
+  GrpcHealth health_;
 
   admission::Claim listener_descriptor_;
   std::unique_ptr<env::Listener> listener_;
@@ -96,6 +108,8 @@ class StorePort {
   std::map<uint64_t, Client> clients_;
   uint64_t last_id_ = 0;
   size_t relays_ = 0;
+  bool is_draining_ = false;
+  std::shared_ptr<void> drain_token_;
   std::optional<env::MonotonicTime> warned_at_;
 
   env::TimerId listen_timer_ = 0;

@@ -46,7 +46,8 @@ struct SharedStoreState {
 
   /// The usage of one replica, which only its worker changes.
   struct Gauges {
-    Counter revision, compacted, bytes, is_full;
+    Counter revision, compacted, bytes, quota_bytes, is_full, is_serving, calls;
+    std::array<Counter, kRefusalNames.size()> refusals;
   };
   mutable Mutex mutex;
   std::map<GroupId, std::shared_ptr<const Gauges>> gauges MR_GUARDED_BY(mutex);

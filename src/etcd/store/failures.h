@@ -1,12 +1,32 @@
 #pragma once
 // The failures of the host and the engine, in the words that etcd's clients know.
 
+#include <optional>
+
+#include "etcd/store/stores.h"
 #include "etcd_api/errors.h"
 #include "multiraft/status.h"
 
 namespace multiraft::etcd {
 
 using etcd_api::Error;
+
+/// Unlike "no leader", this error does not make Go's client give up its watches.
+inline constexpr Error kCatchingUp{
+    etcd_api::Code::kUnavailable,
+    "multiraft: this member has not caught up with its store and did not run the call: retry, or "
+    "use another member"};
+
+/// Returns nothing unless the error means that a valid call was refused.
+inline std::optional<Refusal> refusal_of(Error error) {
+  if (error == etcd_api::kNoSpace) return Refusal::kQuota;
+  if (error == kCatchingUp) return Refusal::kCatchingUp;
+  if (error == etcd_api::kTooManyRequests || error == etcd_api::kTooManyLeases ||
+      error == etcd_api::kNoAnswerMemory) {
+    return Refusal::kOverload;
+  }
+  return std::nullopt;
+}
 
 inline Error to_error(const Status& status) {
   switch (status.code()) {

@@ -36,6 +36,13 @@ Handler::~Handler() {
   account_.memory()->give_back(held_bytes_);
 }
 
+void Handler::fail(Error error) {
+  if (error && !has_ended()) {
+    if (const auto refusal = refusal_of(error)) store_->count(*refusal);
+  }
+  finish(*call_, error);
+}
+
 void Handler::on_end() {
   if (std::exchange(is_released_, true)) return;
   account_.end();
@@ -122,15 +129,20 @@ void Handler::fail_read(const Status& status) {
 }
 
 void Handler::park() {
-  MR_ASSERT(!is_parked_);
   is_parked_ = true;
   call_->set_reading(false);
 }
 
-void Handler::unpark(Error error) {
-  if (!std::exchange(is_parked_, false)) return;
-  if (error) return fail(error);
+void Handler::unpark() {
+  if (!std::exchange(is_parked_, false) || has_ended()) return;
+  if (!store_->is_ready() && !accepts_local_state()) return fail(kCatchingUp);
   call_->set_reading(true);
+  on_unparked();
+}
+
+// It must be possible to back up a store that has lost its majority.
+bool Handler::accepts_local_state() const {
+  return store_->status().is_current() && call_->method() == "/etcdserverpb.Maintenance/Snapshot";
 }
 
 void Handler::on_cut_off() {

@@ -34,7 +34,7 @@ class Handler : public grpc::CallHandler, public std::enable_shared_from_this<Ha
 
   Store& store() { return *store_; }
   bool has_ended() const { return is_released_ || call_->has_ended(); }
-  void fail(Error error) { finish(*call_, error); }
+  void fail(Error error);
   /// Sends the last message, or the error.
   void reply(Reply reply);
   /// The same for a message with the replica's own header.
@@ -66,8 +66,10 @@ class Handler : public grpc::CallHandler, public std::enable_shared_from_this<Ha
   // -- For the store.
   void on_end() final;
   void park();
-  /// Lets a parked call begin, or fails it.
-  void unpark(Error error);
+  /// Lets a parked call continue, or fails it if the store is still not ready.
+  void unpark();
+  /// True if the call may use the state of a replica that cannot catch up.
+  bool accepts_local_state() const;
   void on_cut_off();
   /// Called whenever the sweep of compacted versions has advanced.
   virtual void on_swept() {}
@@ -81,6 +83,8 @@ class Handler : public grpc::CallHandler, public std::enable_shared_from_this<Ha
   }
   /// Once, when the call has ended or the store closes: gives up all that belongs to the store.
   virtual void release() {}
+  /// The call was parked, and may continue now.
+  virtual void on_unparked() {}
   /// True if the read may go on; otherwise the call is failed.
   bool admits(const host::ReadPermit& permit);
 

@@ -27,9 +27,11 @@ Store::Store(Context& context, GroupId group, ReplicaId replica,
       leader_tasks_(context, proposals_, status_),
       load_timer_(context.executor, [this] { load(); }),
       contact_timer_(context.executor, [this] { end_calls_that_need_a_leader(); }),
-      parking_timer_(context.executor, [this] { unpark(etcd_api::kNoLeader); }) {
+      parking_timer_(context.executor, [this] { unpark(); }),
+      catch_up_timer_(context.executor, [this] { catch_up(); }) {
   context_.counters.stores.add();
   set_record(record);
+  catch_up_timer_.run_by(context_.now());
   MutexLock lock(context_.shared_state->mutex);
   context_.shared_state->gauges[group] = gauges_;
 }
@@ -57,7 +59,8 @@ void Store::close() {
   MR_ASSERT(handlers_.empty());
   watchers_.close();
   leader_tasks_.close();
-  for (Timer* timer : {&load_timer_, &contact_timer_, &parking_timer_}) timer->stop();
+  for (Timer* timer : {&load_timer_, &contact_timer_, &parking_timer_, &catch_up_timer_})
+    timer->stop();
   count_leases(0);
   count_down(context_.counters.stores);
   MutexLock lock(context_.shared_state->mutex);
@@ -76,25 +79,31 @@ std::shared_ptr<grpc::CallHandler> Store::start(std::shared_ptr<grpc::Call> call
     return nullptr;
   }
   context_.counters.calls.add();
+  gauges_->calls.add();
   if (is_cut_off_ && needs_leader(*call)) {
     finish(*call, etcd_api::kNoLeader);
     return nullptr;
   }
   std::shared_ptr<Handler> handler = start_method(shared_from_this(), std::move(call));
-  if (handler && !status_.is_current()) {
-    // The state is not loaded yet, or it may lack acknowledged writes and has not jumped yet. The
-    // call has proposed nothing, so "no leader" is a correct error if the wait times out.
-    handler->park();
-    has_parked_ = true;
-    parking_timer_.run_by(context_.now() + context_.node.request_timeout_ns);
-  }
+  if (handler && !is_ready() && !(is_cut_off_ && handler->accepts_local_state())) park(*handler);
   return handler;
 }
 
-void Store::unpark(Error error) {
+void Store::on_rate_limited() {
+  gauges_->calls.add();
+  count(Refusal::kRate);
+}
+
+void Store::park(Handler& handler) {
+  handler.park();
+  has_parked_ = true;
+  parking_timer_.run_by(context_.now() + context_.node.request_timeout_ns);
+}
+
+void Store::unpark() {
   has_parked_ = false;
   parking_timer_.stop();
-  for_each_handler([&](Handler& handler) { handler.unpark(error); });
+  for_each_handler([](Handler& handler) { handler.unpark(); });
 }
 
 void Store::fill(etcdserverpb::ResponseHeader& header) const {
@@ -123,6 +132,7 @@ void Store::set_stalled(bool is_stalled) {
 void Store::look_at_contact() {
   if (leader_ && !is_stalled_) {
     is_cut_off_ = false;
+    gauges_->is_serving.set(is_serving() ? 1 : 0);
     contact_timer_.stop();
   } else if (!is_cut_off_) {
     // An ordinary election finishes within this time, so it does not end any call.
@@ -132,7 +142,9 @@ void Store::look_at_contact() {
 
 void Store::end_calls_that_need_a_leader() {
   is_cut_off_ = true;
+  gauges_->is_serving.set(0);
   for_each_handler([](Handler& handler) { handler.on_cut_off(); });
+  check_local_log();
 }
 
 // -- The state.
@@ -140,6 +152,38 @@ void Store::end_calls_that_need_a_leader() {
 void Store::set_record(const registry::StoreRecord& record) {
   status_.record = record;
   watchers_.set_notification_interval(record.settings.progress_s * env::kSecond);
+  after_change();
+}
+
+// After a crash the engine starts from its last flush, and a new replica starts from a snapshot
+// that may be older than what this node has relayed. A read index covers everything that clients
+// can have seen. The stored commit index does not, because it is not synced.
+void Store::catch_up() {
+  if (has_caught_up_) return;
+  auto done = [this](const host::ReadPermit& permit) {
+    if (permit.status) return on_caught_up();
+    check_local_log();
+    catch_up_timer_.run_by(context_.now() + context_.node.election_ns / 4);
+  };
+  context_.host.read(group_, host::ReadMode::kLinearizable, if_alive(lifetime_, done));
+}
+
+// Without a leader there is no read index. But a replica applies only entries that are durable in
+// its own log, so once it has applied that whole log, it has everything that it has ever served.
+void Store::check_local_log() {
+  if (has_caught_up_ || !is_cut_off_) return;
+  auto inspect = [this](const Result<host::ReplicaStatus>& status) {
+    if (!status) return;
+    auto compare = [this, last = status->last_index](const host::ReadPermit& permit) {
+      if (permit.status && permit.applied_index >= last) on_caught_up();
+    };
+    context_.host.inspect(group_, if_alive(lifetime_, compare));
+  };
+  context_.host.status(group_, context_.executor, if_alive(lifetime_, inspect));
+}
+
+void Store::on_caught_up() {
+  has_caught_up_ = true;
   after_change();
 }
 
@@ -254,8 +298,10 @@ void Store::after_change() {
   gauges_->compacted.set(static_cast<uint64_t>(meta.compacted));
   gauges_->bytes.set(meta.bytes_used);
   gauges_->is_full.set(status_.is_current() && meta.no_space() ? 1 : 0);
+  gauges_->quota_bytes.set(status_.record.settings.quota_bytes);
+  gauges_->is_serving.set(is_serving() ? 1 : 0);
   count_leases(status_.leases.size());
-  if (has_parked_ && status_.is_current()) unpark({});
+  if (has_parked_ && is_ready()) unpark();
   if (std::exchange(released_, meta.released) != meta.released) {
     for_each_handler([](Handler& handler) { handler.on_swept(); });
   }

@@ -45,6 +45,9 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
         std::shared_ptr<const kv::KvReader> reader);
 
   std::shared_ptr<grpc::CallHandler> start(std::shared_ptr<grpc::Call> call) override;
+  bool is_serving() const override { return is_ready() && !is_cut_off_; }
+  bool is_leaving() const override { return is_leaving_; }
+  void on_rate_limited() override;
 
   // -- For the owner.
   /// Reads the state. New calls wait for it.
@@ -55,6 +58,7 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   void on_leadership(ReplicaId leader, Term term);
   /// A replica whose disk is stalled applies nothing, so it is treated as having no leader.
   void set_stalled(bool is_stalled);
+  void set_leaving(bool is_leaving) { is_leaving_ = is_leaving; }
   kv::StoreInterest interest() const;
   /// Only keeps the effects, because the host must not be called during a commit.
   void on_committed(std::span<const std::unique_ptr<kv::StoreEffect>> effects);
@@ -70,6 +74,11 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   ReplicaId leader() const { return leader_; }
   bool is_closed() const { return lifetime_.ended(); }
   const Lifetime& lifetime() const { return lifetime_; }
+  /// True if the state is loaded, and is at least as new as any that this node has served before.
+  bool is_ready() const { return has_caught_up_ && status_.is_current(); }
+  /// Holds the call until is_ready(), or fails it after the request timeout.
+  void park(Handler& handler);
+  void count(Refusal refusal) { gauges_->refusals[static_cast<size_t>(refusal)].add(); }
   const StoreStatus& status() const { return status_; }
   /// The cluster id changes with the epoch, because a takeover may lower the Raft term. Under the
   /// same cluster id, Patroni would reject every response with the lower term as stale.
@@ -107,7 +116,10 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   void on_loaded(Result<Loaded> loaded);
   void tell_watchers(std::span<mvcc::Applied> commit);
   void after_change();
-  void unpark(Error error);
+  void catch_up();
+  void check_local_log();
+  void on_caught_up();
+  void unpark();
   void count_leases(size_t leases);
   void look_at_contact();
   void end_calls_that_need_a_leader();
@@ -122,6 +134,8 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   Term term_;
   bool is_stalled_ = false;
   bool is_cut_off_ = false;  ///< Without a leader for an election timeout.
+  bool has_caught_up_ = false;
+  bool is_leaving_ = false;
   uint64_t loads_ = 0;
   bool has_applied_since_load_ = false;
   std::vector<mvcc::Applied> committed_;
@@ -133,7 +147,7 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   const std::shared_ptr<const int> snapshots_ = std::make_shared<const int>();
 
   Handlers handlers_;
-  bool has_parked_ = false;  ///< Some calls wait until the state is current.
+  bool has_parked_ = false;  ///< Some calls wait until the store is ready.
   const std::shared_ptr<admission::Share> memory_;
   Proposals proposals_;
   Renewals renewals_;
@@ -143,6 +157,7 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   Timer load_timer_;
   Timer contact_timer_;
   Timer parking_timer_;
+  Timer catch_up_timer_;
   Lifetime lifetime_;
 };
 

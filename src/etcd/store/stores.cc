@@ -13,6 +13,18 @@
 namespace multiraft::etcd {
 namespace {
 
+StoreUsage usage_of(GroupId group, const SharedStoreState::Gauges& gauges) {
+  StoreUsage usage{.group = group,
+                   .revision = static_cast<int64_t>(gauges.revision.value()),
+                   .compacted = static_cast<int64_t>(gauges.compacted.value()),
+                   .bytes = gauges.bytes.value(),
+                   .quota_bytes = gauges.quota_bytes.value(),
+                   .is_serving = gauges.is_serving.value() != 0,
+                   .calls = gauges.calls.value()};
+  std::ranges::transform(gauges.refusals, usage.refusals.begin(), &Counter::value);
+  return usage;
+}
+
 /// Passes each event to the stores of its worker.
 class NodeStores final : public Stores, private mvcc::Machine {
  public:
@@ -66,10 +78,15 @@ class NodeStores final : public Stores, private mvcc::Machine {
     MutexLock lock(shared_state_->mutex);
     const auto found = shared_state_->gauges.find(group);
     if (found == shared_state_->gauges.end()) return std::nullopt;
-    const SharedStoreState::Gauges& gauges = *found->second;
-    return StoreUsage{static_cast<int64_t>(gauges.revision.value()),
-                      static_cast<int64_t>(gauges.compacted.value()), gauges.bytes.value(),
-                      gauges.is_full.value() != 0};
+    return usage_of(group, *found->second);
+  }
+
+  std::vector<StoreUsage> usages() const override {
+    std::vector<StoreUsage> all;
+    MutexLock lock(shared_state_->mutex);
+    for (const auto& [group, gauges] : shared_state_->gauges)
+      all.push_back(usage_of(group, *gauges));
+    return all;
   }
 
   std::vector<GroupId> full() const override {

@@ -4,11 +4,13 @@
 // It follows the registry and the replicas, and offers a grpc::Service for each store that has its
 // state here. It also runs on a node without ports, because leaders end leases and sweep.
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string_view>
 #include <vector>
 
 #include "env/env.h"
@@ -31,7 +33,8 @@ namespace multiraft::etcd {
 using RegistrySource = std::function<std::shared_ptr<const registry::RegistryView>()>;
 
 struct StoresOptions {
-  /// A replica begins to take calls, or (null) is about to go. On the group's worker.
+  /// A replica begins to take calls, or (null) is about to go. It is called again whenever
+  /// Service::is_leaving() changes. On the group's worker.
   std::function<void(GroupId, grpc::Service*)> on_service;
   /// At the start, and whenever the record of any store has changed. On the worker of group 0.
   std::function<void(const std::shared_ptr<const registry::RegistryView>&)> on_registry;
@@ -71,12 +74,22 @@ struct StoresStats {
   uint64_t leases_expired = 0;  ///< By this node as the leader.
 };
 
-/// A replica's state as it has applied it.
+/// Why a store has refused a call.
+enum class Refusal : uint8_t { kQuota, kRate, kOverload, kCatchingUp };
+/// The label of each reason in metrics, in the order of the enumeration.
+inline constexpr std::array<std::string_view, 4> kRefusalNames = {"quota", "rate", "overload",
+                                                                  "catching_up"};
+
+/// A replica's state as it has applied it, and its calls since it was opened on this node.
 struct StoreUsage {
+  GroupId group;
   int64_t revision = 0;
   int64_t compacted = 0;
   uint64_t bytes = 0;
-  bool is_full = false;
+  uint64_t quota_bytes = 0;
+  bool is_serving = false;
+  uint64_t calls = 0;  ///< Includes the refused calls.
+  std::array<uint64_t, kRefusalNames.size()> refusals{};
 };
 
 class Stores {
@@ -103,6 +116,8 @@ class Stores {
   // -- Any thread.
   virtual StoresStats stats() const = 0;
   virtual std::optional<StoreUsage> usage(GroupId group) const = 0;
+  /// Of all replicas on this node, sorted by group.
+  virtual std::vector<StoreUsage> usages() const = 0;
   /// The stores whose replica here has reached its quota, ascending.
   virtual std::vector<GroupId> full() const = 0;
 };

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "base/assert.h"
@@ -74,8 +75,8 @@ class WatchStream final : public Handler, private WatchSink {
 
   /// A watch without a start revision should not report writes that were already acknowledged. A
   /// follower may not have applied them yet, so it first waits for a linearizable read. If that
-  /// fails, or the store is still loading a snapshot, the watch starts at the local revision, as it
-  /// does in etcd. The stream is not read meanwhile, so that its requests are handled in order.
+  /// fails, the watch starts at the local revision, as it does in etcd. The stream is not read
+  /// meanwhile, so that its requests are handled in order.
   void begin(WatchTerms terms) {
     if (terms.start_revision != 0 || store().status().leads || !store().leader()) {
       return create(std::move(terms));
@@ -85,12 +86,21 @@ class WatchStream final : public Handler, private WatchSink {
         store().group(), host::ReadMode::kLinearizable,
         [self = shared<WatchStream>(), terms = std::move(terms)](const host::ReadPermit&) mutable {
           if (self->has_ended()) return;
-          self->create(std::move(terms));
           self->call().set_reading(true);
+          self->create(std::move(terms));
         });
   }
 
+  void on_unparked() override {
+    if (parked_) create(*std::exchange(parked_, std::nullopt));
+  }
+
   void create(WatchTerms terms) {
+    // While the store loads a snapshot, the watchers' revision is still that of the former state.
+    if (!store().is_ready()) {
+      parked_ = std::move(terms);
+      return store().park(*this);
+    }
     if (!terms.filter.span().ends_after(terms.filter.start)) {
       return refuse("mvcc: watcher range is empty");
     }
@@ -101,7 +111,10 @@ class WatchStream final : public Handler, private WatchSink {
       return refuse("mvcc: duplicate watch ID provided on the WatchStream");
     }
     WatcherPtr watcher = store().watchers().add(*this, std::move(terms));
-    if (!watcher) return refuse("etcdserver: too many watchers: cancel some, or use another node");
+    if (!watcher) {
+      store().count(Refusal::kOverload);
+      return refuse("etcdserver: too many watchers: cancel some, or use another node");
+    }
     // add() delivers nothing before it returns, so this response precedes the watcher's first
     // event.
     MR_ASSERT(!watchers_.contains(watcher->terms.id));
@@ -186,6 +199,7 @@ class WatchStream final : public Handler, private WatchSink {
   }
 
   std::map<int64_t, WatcherPtr> watchers_;
+  std::optional<WatchTerms> parked_;  ///< A watcher to create when the store is ready.
   int64_t next_id_ = 0;
   int64_t start_revision_max_ = 0;  ///< Of those that exist, or higher.
   bool owes_progress_ = false;

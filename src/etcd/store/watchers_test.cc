@@ -69,6 +69,30 @@ TEST_F(Watches, FromNowOn_AtAFollower_BeginAfterTheLastAnsweredWrite) {
   EXPECT_EQ(next<WatchResponse>(client).events(0).kv().mod_revision(), written[0]);
 }
 
+TEST_F(Watches, FromNowOn_WhileTheStateIsReplaced_BeginAtTheNewRevision) {
+  const int64_t former = put(0, "k");
+  const testing::Client client(at(0), "/etcdserverpb.Watch/Watch");
+  ++record_.epoch;
+  at(0).set_record(record_);
+  client.send(creation(0));
+  EXPECT_GT(next<WatchResponse>(client).header().revision(), former);
+  EXPECT_EQ(events_until_progress(client), Revisions());
+}
+
+TEST_F(Watches, OnOneStream_TakeTurnsWhenTheWindowIsFull) {
+  const testing::Client client = watch(0);
+  etcdserverpb::WatchRequest quiet;
+  quiet.mutable_create_request()->set_key("quiet");
+  client.send(quiet);
+  const int64_t quiet_id = next<WatchResponse>(client).watch_id();
+  client.call->window = 1;
+  // Each response holds one of these values, so the first watcher stays behind for ten responses.
+  for (int i = 0; i < 10; ++i) put(0, "k", std::string(600'000, 'v'));
+  put(0, "quiet");
+  EXPECT_NE(next<WatchResponse>(client).watch_id(), quiet_id);
+  EXPECT_EQ(next<WatchResponse>(client).watch_id(), quiet_id);
+}
+
 TEST_F(Watches, AClientThatIsOvertakenByACompaction_IsToldSo) {
   const testing::Client client = watch(0);
   client.call->window = 1;

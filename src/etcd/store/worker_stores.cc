@@ -58,7 +58,7 @@ void WorkerStores::follow_registry() {
         slot.store->set_record(*record);
       }
     }
-    if (!slot.store) open(group, slot);
+    slot.store ? update_leaving(*slot.store) : open(group, slot);
   }
   if (!slots_.empty()) look_timer_.run_by(context_.now() + 2 * context_.node.election_ns);
 }
@@ -104,6 +104,23 @@ void WorkerStores::finish_opening(GroupId group, uint64_t attempt, ReplicaId rep
   slot.store->set_stalled(is_stalled_);
   slot.store->load();
   if (context_.options.on_service) context_.options.on_service(group, slot.store.get());
+  update_leaving(*slot.store);
+}
+
+// A replica that is being removed keeps its clients until a member that stays can serve them.
+void WorkerStores::update_leaving(Store& store) {
+  const auto view = context_.node.registry();
+  const registry::GroupRecord* const group = view->group(store.group());
+  const registry::MemberRecord* const own = group ? group->member(store.replica()) : nullptr;
+  if (own == nullptr) return;
+  const auto can_serve = [&store](const registry::MemberRecord& member) {
+    return !member.leaving && (member.confirmed || member.replica == store.leader());
+  };
+  const bool is_leaving =
+      own->leaving && (store.is_leaving() || std::ranges::any_of(group->members, can_serve));
+  if (is_leaving == store.is_leaving()) return;
+  store.set_leaving(is_leaving);
+  if (context_.options.on_service) context_.options.on_service(store.group(), &store);
 }
 
 void WorkerStores::close(Store& store) {
@@ -126,7 +143,9 @@ void WorkerStores::on_leadership(GroupId group, ReplicaId leader, Term term) {
   if (found == slots_.end()) return;
   Slot& slot = found->second;
   slot.leadership = {leader, term};
-  slot.store ? slot.store->on_leadership(leader, term) : open(group, slot);
+  if (!slot.store) return open(group, slot);
+  slot.store->on_leadership(leader, term);
+  update_leaving(*slot.store);
 }
 
 void WorkerStores::on_applied(GroupId group) {

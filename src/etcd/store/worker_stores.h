@@ -47,6 +47,7 @@ class WorkerStores {
   void open(GroupId group, Slot& slot);
   void finish_opening(GroupId group, uint64_t attempt, ReplicaId replica,
                       const host::ReadPermit& permit);
+  void update_leaving(Store& store);
   void close(Store& store);
   void look();
 

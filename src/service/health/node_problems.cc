@@ -6,6 +6,7 @@
 #include <string>
 
 #include "env/clock.h"
+#include "nodes/port_problems.h"
 #include "service/health/group_census.h"
 #include "service/health/names.h"
 
@@ -15,6 +16,19 @@ namespace {
 constexpr size_t kPortProblemsShownMax = 16;
 /// See host/disk/disk_guard.h: below this a node refuses writes that make the state grow.
 constexpr uint64_t kDiskLowBytes = uint64_t{768} << 20;
+
+Problem port_problem(NodeId node, const std::string& text) {
+  const std::string summary = "node " + to_string(node) + ": " + text;
+  if (text.starts_with(nodes::kRefusedConnectionsPrefix)) {
+    return {"store_connections_refused", summary,
+            "Raise -memory_mb or the limit of open files on that node, or move stores and their "
+            "clients to other nodes",
+            "multiraftctl -g GROUP member set NODES"};
+  }
+  return {"store_port_failed", summary,
+          "Remove the cause on that node, or give the store another port",
+          "multiraftctl group set GROUP --etcd-port PORT"};
+}
 
 void add_store_problems(cluster::ReplicationView& replication, std::vector<Problem>& problems) {
   const registry::RegistryView& view = replication.registry();
@@ -26,9 +40,7 @@ void add_store_problems(cluster::ReplicationView& replication, std::vector<Probl
     full.insert(entry->report.full_stores.begin(), entry->report.full_stores.end());
     for (const std::string& problem : entry->report.port_problems) {
       if (++port_problems > kPortProblemsShownMax) break;
-      problems.push_back({"store_port_failed", "node " + to_string(node.id) + ": " + problem,
-                          "Remove the cause on that node, or give the store another port",
-                          "multiraftctl group set GROUP --etcd-port PORT"});
+      problems.push_back(port_problem(node.id, problem));
     }
   }
   NameList names;

@@ -149,8 +149,7 @@ class SimStoreTest : public ::testing::Test {
   Store& at(size_t i) { return *members_[i].store; }
   bool until_current() {
     return hosts_.until([&] {
-      return std::ranges::all_of(members_,
-                                 [](auto& each) { return each.store->status().is_current(); });
+      return std::ranges::all_of(members_, [](auto& each) { return each.store->is_ready(); });
     });
   }
   void pass_s(double seconds) { hosts_.pass(static_cast<int64_t>(seconds * env::kSecond)); }

@@ -1,0 +1,146 @@
+"""What clients and operators see of a store's member while it stops, restarts or moves."""
+
+import signal
+
+import pytest
+
+import stores
+from harness import eventually
+from stores import Store, b64
+from test_etcd_ports import (
+    DATA,
+    END_STREAM,
+    GOAWAY,
+    HEADERS,
+    PUT,
+    PUT_KEY,
+    VERSION,
+    RawGrpc,
+    connect,
+    exchange,
+    has_ended,
+    message,
+    open_watch,
+)
+
+SERVING, NOT_SERVING = 1, 2
+
+
+@pytest.fixture(scope="module")
+def nodes(new_shared_cluster):
+    return stores.start_with_stores(new_shared_cluster())
+
+
+class RunningCalls:
+    """A watch, and a put whose last byte is held back until the server drains the connection."""
+
+    def __init__(self, store, node_id):
+        self.client = RawGrpc(connect(store, node_id))
+        self.client.begin(PUT, message(PUT_KEY)[:-1], flags=0)
+        self.put = self.client.stream
+        self.client.begin("/etcdserverpb.Watch/Watch", message(b"\x0a\x05" + PUT_KEY), flags=0)
+        self.watch = self.client.stream
+        self.client.wait_for(DATA, self.watch)
+
+    def expect_drain(self):
+        statuses = {}
+        while len(statuses) < 2:
+            kind, stream, fields = self.client.receive()
+            if kind == GOAWAY:
+                self.client.send(DATA, END_STREAM, self.put, PUT_KEY[-1:])
+            if "grpc-status" in fields:
+                statuses[stream] = fields["grpc-status"]
+        assert statuses == {self.put: "0", self.watch: "14"}
+
+
+@pytest.mark.serial
+def test_Sigterm_LetsRunningCallsFinish_AlsoThroughARelay(nodes):
+    member, relayed = Store.create(nodes), Store.create(nodes, [1]).wait([3])
+    behind_relay = Store.create(nodes, [3]).wait([1])
+    running = [RunningCalls(member, 3), RunningCalls(relayed, 3), RunningCalls(behind_relay, 1)]
+    json_watch, _ = open_watch(member, 3, "other")
+    nodes[3].signal(signal.SIGTERM)
+    for calls in running:
+        calls.expect_drain()
+    assert has_ended(json_watch)
+    json_watch.close()
+    assert nodes[3].wait_exit(60) == 0
+    nodes[3].start().wait_ready()
+    assert [store.wait().get("key") for store in (member, relayed, behind_relay)] == [b""] * 3
+
+
+def test_MovedReplica_LetsRunningCallsFinish_OnBothNodes(nodes):
+    store = Store.create(nodes, [1]).wait([2])
+    path = f"/v1/groups/{store.group}/members?wait=0s&force=true"
+    arriving = RunningCalls(store, 2)
+    assert nodes[1].ask("PUT", path, [1, 2]).status in (200, 202)
+    arriving.expect_drain()
+    assert nodes[1].ask("PUT", f"/v1/groups/{store.group}/members", [1, 2]).status == 200
+
+    # While its successor is frozen, the member on node 2 is leaving but cannot be removed.
+    leaving = RunningCalls(store.wait([2]), 2)
+    nodes[3].signal(signal.SIGSTOP)
+    assert nodes[1].ask("PUT", path, [1, 3]).status in (200, 202)
+    leaving.expect_drain()
+    assert store.call("maintenance/status", {}, 2)["header"]["member_id"] == "1"
+    nodes[3].signal(signal.SIGCONT)
+    nodes.wait_voters(store.group, [1, 3])
+    assert store.wait([2]).put("key", "moved", 2) >= 4
+
+
+def test_RestartedAlone_ServesNoOlderRevision_AndIsNotHealthy(nodes, tmp_path):
+    store = Store.create(nodes)
+    # A commit index is saved lazily, or with the next entry. Without another change of the
+    # registry, node 3 might not know the store when it starts alone.
+    Store.create(nodes, [3])
+    revision = max(store.put("key", str(i), 3) for i in range(20))
+    nodes.kill_all()
+    nodes[3].start()
+
+    def is_alive():
+        try:
+            return b" 200 " in exchange(connect(store, 3), VERSION.replace(b"/version", b"/livez"))
+        except ConnectionError:
+            return False
+
+    eventually(is_alive, "the port is open")
+    health = RawGrpc(connect(store, 3))
+    health.begin("/grpc.health.v1.Health/Watch", message(b""))
+    health.wait_for(HEADERS, health.stream)
+    assert health.reader.read(16)[-1] == NOT_SERVING
+    # The member may serve if its log happens to record that the last entry was committed.
+    status, body = store.post("kv/range", {"key": b64("key"), "serializable": True}, 3)
+    if status == 200:
+        assert int(body["header"]["revision"]) == revision
+    else:
+        assert status == 503 and "has not caught up" in body["message"]
+    store.etcdctl("snapshot", "save", tmp_path / "alone.db", nodes=[3])
+    nodes[1].start()
+    nodes[2].start()
+    assert health.reader.read(16)[-1] == SERVING
+    assert store.get("key", 3) == b"19"
+    nodes.wait_ready()
+
+
+def test_Metrics_TellTheStoresApart(nodes):
+    full = Store.create(nodes, [1], quota_bytes=1_100_000)
+    limited = Store.create(nodes, [1], requests_per_s=1)
+
+    def metric(store, name, labels=""):
+        return nodes[1].metric(f'multiraft_etcd_store_{name}{{group="{store.group}"{labels}}}')
+
+    calls = metric(full, "calls_total")
+    revision = full.put("key", bytes(1_200_000))
+    assert full.post("kv/put", {"key": b64("more")})[0] == 429
+    eventually(lambda: limited.post("kv/range", {"key": b64("k")})[0] == 429, "a call is refused")
+    assert metric(full, "size_bytes") == int(full.call("maintenance/status", {})["dbSize"])
+    assert metric(full, "quota_bytes") == 1_100_000
+    assert (metric(full, "revision"), metric(limited, "revision")) == (revision, 1)
+    assert metric(full, "serving") == 1
+    assert metric(full, "calls_total") >= calls + 3
+    assert metric(full, "refusals_total", ',reason="quota"') == 1
+    assert metric(full, "refusals_total", ',reason="rate"') == 0
+    assert metric(limited, "refusals_total", ',reason="rate"') > 0
+    shown = nodes[1].ask("GET", f"/v1/groups/{full.group}").json()["etcd"]
+    assert shown["calls"] == metric(full, "calls_total")
+    assert 0 < shown["refusals"] < shown["calls"]
