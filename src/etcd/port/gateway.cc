@@ -9,6 +9,7 @@
 #include "base/lifetime.h"
 #include "base/limits.h"
 #include "env/peer.h"
+#include "etcd/port/drain_rule.h"
 #include "etcd/port/gateway_request.h"
 #include "etcd/port/json_converter.h"
 #include "etcd/port/json_mapping.h"
@@ -26,10 +27,18 @@ constexpr int64_t kGatewayIdleNs = 600 * env::kSecond;
 constexpr int64_t kGatewayRequestNs = 60 * env::kSecond;
 /// Closing with unread data would reset the connection, and the last answer might be lost.
 constexpr int64_t kGatewayLingerNs = 2 * env::kSecond;
+/// The time for writing one piece of a large response and producing the next.
+constexpr int64_t kGatewayPieceNs = 120 * env::kSecond;
 constexpr size_t kGatewayReadBytes = 8 * limits::kKiB;
 /// Output up to this size is a part of grpc::kConnectionBytes.
 constexpr size_t kGatewayOutputBytes = 16 * limits::kKiB;
+/// Room for the headers of a response and the framing of one chunk.
+constexpr size_t kGatewayFramingBytes = 256;
 constexpr std::string_view kJsonType = "application/json";
+constexpr std::string_view kPlainTextType = "text/plain; charset=utf-8";
+constexpr std::string_view kNeedsHttp2Text =
+    "gRPC needs HTTP/2, but this connection uses HTTP/1.1: with TLS, let the client or proxy offer "
+    "only h2 in ALPN; without TLS, use HTTP/2 with prior knowledge";
 
 /// Of a conversion that has failed. `code`: if the input is at fault.
 Outcome outcome_of(const Status& status, Code code) {
@@ -83,6 +92,12 @@ class GatewayConnection final : public grpc::Connection,
     converter_.abandon();
     end_call();
     if (on_closed_) std::exchange(on_closed_, nullptr)();
+  }
+
+  void drain() override {
+    if (is_closed_ || std::exchange(is_draining_, true)) return;
+    if (phase_ == Phase::kIdle && input_.empty()) return close({});
+    end_if_open_ended();
   }
 
  private:
@@ -139,10 +154,14 @@ class GatewayConnection final : public grpc::Connection,
     respond(status, json_error(code, request_->refusal_text));
   }
 
+  bool keeps_alive() const { return request_->keeps_alive && !is_draining_; }
+
   void end_request() {
-    phase_ = request_->keeps_alive ? Phase::kIdle : Phase::kLingering;
+    phase_ = keeps_alive() ? Phase::kIdle : Phase::kLingering;
     request_.reset();
     route_.reset();
+    pieces_.reset();
+    piece_memory_.reset();
     has_stream_head_ = false;
     if (phase_ == Phase::kLingering) socket_->shutdown_write();
     set_timer(phase_ == Phase::kIdle ? kGatewayIdleNs : kGatewayLingerNs);
@@ -163,6 +182,7 @@ class GatewayConnection final : public grpc::Connection,
         path == "/version" || path == "/health" || path == "/livez" || path == "/readyz";
     const Result<JsonRoute> route = JsonRoute::find(path);
     if (!route && !is_probe) {
+      if (request_->has_grpc_type) return fail({Code::kNotFound, std::string(kNeedsHttp2Text)});
       const bool is_known = route.status().code() == StatusCode::kUnsupported;
       return fail({is_known ? Code::kUnimplemented : Code::kNotFound, route.status().message()});
     }
@@ -172,6 +192,10 @@ class GatewayConnection final : public grpc::Connection,
     }
     if (path == "/version") return report_version();
     if (path == "/health") return check_alarms();
+    // A member that waits for the others is alive, and restarting it would not help.
+    if (path == "/livez" && !probe_context_.service.is_serving()) {
+      return respond(200, "ok\n", {}, kPlainTextType);
+    }
     if (is_probe) return report_read(/*is_serializable=*/path == "/livez");
     converter_.parse(*route, request_->body(),
                      [this, found = *route](const Result<std::string>& requests) {
@@ -186,7 +210,7 @@ class GatewayConnection final : public grpc::Connection,
     begin_call(context_, route.grpc_method(), requests,
                [this](const Outcome& outcome, std::string message) {
                  if (outcome.code != Code::kOk) return fail(outcome);
-                 is_stream() ? end_stream() : send_answer(std::move(message));
+                 is_stream() || pieces_ ? end_stream() : send_answer(std::move(message));
                });
   }
 
@@ -208,6 +232,32 @@ class GatewayConnection final : public grpc::Connection,
       }
       attend_soon();
     });
+  }
+
+  void send_piece() {
+    if (!pieces_) {
+      // As JSON, a piece grows by a third, or up to sixfold if its keys and values are tiny. Such
+      // items fill only the first part of a piece.
+      const grpc::PiecePlan& plan = *call_->piece_plan();
+      piece_memory_ =
+          MemoryCharge::take(context_.account.memory(), 3 * plan.piece_bytes_max + limits::kMiB);
+      if (!piece_memory_) {
+        fail({Code::kUnavailable, admission::no_memory().message()});
+        return end_call();
+      }
+      pieces_ = std::make_shared<JsonPieces>(route_->answer_type(), plan.message_bytes);
+    }
+    set_timer(kGatewayPieceNs);
+    converter_.print_piece(pieces_, call_->take_message(), piece_memory_,
+                           [this](const Result<std::string>& json) {
+                             if (json) {
+                               send_chunk(200, *json, "");
+                             } else {
+                               fail(outcome_of(json.status(), Code::kInternal));
+                               end_call();
+                             }
+                             attend_soon();
+                           });
   }
 
   void report_version() {
@@ -258,7 +308,7 @@ class GatewayConnection final : public grpc::Connection,
     begin_read(is_serializable, [this](const Outcome& outcome, const std::string&) {
       const bool is_ok = outcome.code == Code::kOk;
       respond(is_ok ? 200 : 503, is_ok ? "ok\n" : "[-]read failed: " + outcome.text + "\n", {},
-              "text/plain; charset=utf-8");
+              kPlainTextType);
     });
   }
 
@@ -290,6 +340,11 @@ class GatewayConnection final : public grpc::Connection,
     call_->open();
     call_->receive(requests);
     call_->receive_half_close();
+    if (is_draining_) end_if_open_ended();
+  }
+
+  void end_if_open_ended() {
+    if (call_ && is_open_ended(call_->method())) call_->finish(Code::kUnavailable, kDrainRule.text);
   }
 
   void attend_soon() {
@@ -305,12 +360,14 @@ class GatewayConnection final : public grpc::Connection,
   void attend() {
     if (call_) call_->deliver();
     if (is_closed_) return;
-    while (is_stream() && call_ && call_->unsent_bytes() > 0 && written_.empty() &&
+    if (call_ && call_->is_truncated()) call_->drop_output();
+    const bool has_parts = is_stream() || (call_ && call_->piece_plan());
+    while (has_parts && call_ && call_->unsent_bytes() > 0 && written_.empty() &&
            output_.size() < kGatewayOutputBytes && !converter_.is_busy()) {
-      send_answer(call_->take_message());
+      is_stream() ? send_answer(call_->take_message()) : send_piece();
     }
     if (call_ && call_->outcome() && !converter_.is_busy() &&
-        (!is_stream() || call_->unsent_bytes() == 0)) {
+        (!has_parts || call_->unsent_bytes() == 0)) {
       const Outcome outcome = *call_->outcome();
       std::string message = call_->unsent_bytes() > 0 ? call_->take_message() : "";
       end_call();
@@ -330,7 +387,7 @@ class GatewayConnection final : public grpc::Connection,
     output_.append("HTTP/1.1 ").append(std::to_string(status)).append(" ");
     output_.append(http::reason_phrase(status)).append("\r\n");
     output_.append("Content-Type: ").append(type).append("\r\n");
-    output_.append(fields).append(request_->keeps_alive ? "\r\n" : "Connection: close\r\n\r\n");
+    output_.append(fields).append(keeps_alive() ? "\r\n" : "Connection: close\r\n\r\n");
   }
 
   void respond(uint16_t status, const std::string& body, const std::string& fields = {},
@@ -341,6 +398,12 @@ class GatewayConnection final : public grpc::Connection,
   }
 
   void fail(const Outcome& outcome) {
+    if (pieces_ && has_stream_head_) {
+      // The status was sent already, so only an incomplete body can tell the client of the failure.
+      request_->keeps_alive = false;
+      phase_ = Phase::kAnswered;
+      return;
+    }
     const uint16_t status = http_status_of(outcome.code);
     if (!is_stream()) return respond(status, json_error(outcome.code, outcome.text));
     send_line(status, json_stream_error(outcome.code, outcome.text));
@@ -353,15 +416,18 @@ class GatewayConnection final : public grpc::Connection,
   }
 
   /// In one chunk, because some clients take each chunk for a message.
-  void send_line(uint16_t status, const std::string& line) {
+  void send_line(uint16_t status, const std::string& line) { send_chunk(status, line, "\n"); }
+
+  void send_chunk(uint16_t status, const std::string& text, std::string_view end) {
+    output_.reserve(output_.size() + text.size() + kGatewayFramingBytes);
     begin_stream(status);
     if (request_->is_http11) {
       std::array<char, 16> size{};
       output_.append(size.begin(),
-                     std::to_chars(size.begin(), size.end(), line.size() + 1, 16).ptr);
+                     std::to_chars(size.begin(), size.end(), text.size() + end.size(), 16).ptr);
       output_.append("\r\n");
     }
-    output_.append(line).append(request_->is_http11 ? "\n\r\n" : "\n");
+    output_.append(text).append(end).append(request_->is_http11 ? "\r\n" : "");
   }
 
   void end_stream() {
@@ -373,7 +439,8 @@ class GatewayConnection final : public grpc::Connection,
   void write() {
     if (is_closed_ || !written_.empty() || output_.empty()) return;
     // A lost connection is the one way left to say that the outcome is unknown.
-    if (output_.size() > 2 * kGatewayOutputBytes && !output_memory_.resize(output_.size())) {
+    if (!pieces_ && output_.size() > 2 * kGatewayOutputBytes &&
+        !output_memory_.resize(output_.size())) {
       return close({});
     }
     written_.swap(output_);
@@ -400,6 +467,8 @@ class GatewayConnection final : public grpc::Connection,
   std::shared_ptr<grpc::ServedCall> call_;
   OnAnswer on_answer_;
   JsonConverter converter_;
+  std::shared_ptr<JsonPieces> pieces_;  ///< Set while a response is sent in pieces.
+  admission::Charge piece_memory_;      ///< For one piece and its JSON.
 
   std::string output_;
   std::string written_;  ///< Not empty while a write is under way.
@@ -409,6 +478,7 @@ class GatewayConnection final : public grpc::Connection,
   bool is_reading_ = false;
   bool is_attend_due_ = false;
   bool has_stream_head_ = false;
+  bool is_draining_ = false;
   bool is_closed_ = false;
 };
 
