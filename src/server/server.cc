@@ -186,6 +186,8 @@ node::KvNodeOptions ServerImpl::kv_node_options() {
   options.compare_interval_ns = options_.compare_interval_ns;
   options.held_bytes_max = memory_.http_bytes;
   options.lock_bytes_max = memory_.lock_bytes;
+  options.read_threads_max =
+      options_.read_threads != 0 ? options_.read_threads : memory_.read_threads_max;
   options.held_bytes_per_worker_max = memory_.http_bytes_per_worker;
   options.stores.bytes_max = memory_.etcd_bytes / 3;
   store_ports_.connect(options.stores);
@@ -385,7 +387,9 @@ void ServerImpl::be_ready() {
 void ServerImpl::stop() {
   if (stopped_) return;
   stopped_ = true;
-  // First transfer leaderships, so that clients find new leaders while this node still answers.
+  // The calls of stores finish first, because a draining node refuses the writes that they queue.
+  store_ports_.drain();
+  // Then transfer leaderships, so that clients find new leaders while this node still answers.
   kv_node_.drain();
   store_ports_.stop();
   if (rest_) {
