@@ -29,8 +29,8 @@ function SignIn({ wasRefused, onDone }: { wasRefused: boolean; onDone: () => voi
       <input id="token" type="password" autocomplete="off" aria-describedby="token-hint" autofocus
         onInput={(event) => setText(event.currentTarget.value)} />
       <small id="token-hint">
-        That of the admin is in <code>admin.token</code> in the security directory. Leave it empty
-        if this browser has a client certificate.
+        The admin token is in <code>admin.token</code> in the security directory. Leave the field
+        empty if this browser has a client certificate.
       </small>
     </div>
     <button class="primary">Sign in</button>

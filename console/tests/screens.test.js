@@ -202,7 +202,7 @@ describe("an open cluster", () => {
     await tab.sees("This cluster is open");
     await tab.go("#/nodes");
     await tab.sees("host=h4");
-    await tab.sees("silent for", { state: "detached" });
+    await tab.sees("unreachable for", { state: "detached" });
     await tab.act("Drain node 2");
     await tab.sees("draining");
     await tab.inspect("nodes");

@@ -81,22 +81,22 @@ describe("hard settings", () => {
     await tab.sees("Dead nodes: 3");
     await tab.sees("multiraftctl node remove 3");
     await second.kill();
-    await tab.sees(/You see what it knew \d+ s ago.*silent nodes: 2, 3/);
+    await tab.sees(/You see what it knew \d+ s ago.*unreachable nodes: 2, 3/);
     await tab.sees("2 dead");
     await tab.inspect("no-quorum");
-    for (const [screen, text] of [["nodes", "silent for"], ["groups", "leaderless"],
+    for (const [screen, text] of [["nodes", "unreachable for"], ["groups", "leaderless"],
       ["operations", "Events of this node"], ["keys", "cannot serve"], ["ranges", "1 range"]]) {
       await tab.go(`#/${screen}`);
       await tab.sees(text);
     }
     await first.kill();
-    await tab.sees("This node has not answered for");
+    await tab.sees("This node has not responded for");
     await tab.sees("1 range");
     await tab.inspect("offline");
     for (const node of cluster.nodes) node.start();
     await tab.go("#/");
     await tab.sees("The cluster is healthy");
-    assert.equal(await tab.page.getByText("has not answered for").count(), 0);
+    assert.equal(await tab.page.getByText("has not responded for").count(), 0);
     await tab.close();
   });
 

@@ -61,7 +61,7 @@ function unanswered(method: string, status: number | null = null): Failure {
   proxyStatus.set(status);
   const cause = status === null ? "" : `: a proxy has returned HTTP status ${status}`;
   const doubt = method === "GET" ? "" : " The request may have been applied.";
-  return new Unreachable(`The node does not answer${cause}.${doubt}`);
+  return new Unreachable(`The node is not responding${cause}.${doubt}`);
 }
 
 const PROXY_ADVICE: Record<number, string> = {
@@ -139,5 +139,5 @@ export async function change(method: string, path: string, json?: unknown) {
   const response = await send(method, path, { json, query: { wait: "3s" } });
   if (response.status !== 202) return undefined;
   const { operation } = (await response.json()) as Api["OperationReference"];
-  return operation ? `This goes on as operation ${operation}.` : "This goes on.";
+  return operation ? `The change continues as operation ${operation}.` : "The change continues.";
 }

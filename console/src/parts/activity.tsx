@@ -24,7 +24,7 @@ const cancel = (operation: Api["Operation"]): Action => ({
   verb: "Cancel it",
   plan: [
     titleOf(operation),
-    "What is not finished is undone: members that were to leave stay, and new members that do " +
+    "Unfinished steps are undone: members that were leaving stay, and new members that do " +
     "not vote yet are removed.",
   ],
   run: async () => void await send("DELETE", `/v1/operations/${operation.id}`),

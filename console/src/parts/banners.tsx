@@ -15,9 +15,9 @@ export function OfflineBanner() {
   const status = useStore(proxyStatus);
   if (since === null) return null;
   return <Notice tone="bad">
-    <strong>This node has not answered for <Silence since={since} />.</strong>{" "}
+    <strong>This node has not responded for <Silence since={since} />.</strong>{" "}
     {status !== null && `A proxy returns HTTP status ${status} in its place. `}
-    You see what the node said last, and the page reconnects automatically. Every other node serves
+    This page shows the last data received and reconnects automatically. Every other node serves
     the console too.
   </Notice>;
 }
@@ -31,7 +31,8 @@ export function NoQuorumBanner() {
     <strong>This node has no contact with a majority.</strong> You see what it knew{" "}
     {ages.length > 0 ? `${duration(Math.min(...ages))} ago` : "last"}, and the cluster cannot be
     changed. {ids.length > 0 && <>
-      Start or reconnect the silent nodes: {ids.join(", ")}. If they are lost for good, see{" "}
+      Start or reconnect the unreachable nodes: {ids.join(", ")}. If they are permanently lost,
+      see{" "}
       <code>multiraftctl unsafe recover --help</code>.
     </>}
   </Notice>;

@@ -25,13 +25,13 @@ const limitsOf = (values: Values) => ({
 /** `groupFields` ask for the number and the members. */
 export const createStore = (groupFields: Field[]): Action => ({
   title: "Create an etcd store",
-  plan: ["A store is a group that speaks the etcd v3 API on a port of its own."],
+  plan: ["A store is a group that serves the etcd v3 API on its own port."],
   fields: [
     ...groupFields,
     { name: "port", label: "Port", hint: "Every node that runs with -etcd opens it." },
     ...limitFields(),
     { name: "client_ca", label: "Client CA", lines: 4,
-      hint: "A certificate in PEM. Needed on a secure cluster; otherwise leave it empty." },
+      hint: "A PEM certificate. Required on a secure cluster; otherwise leave it empty." },
   ],
   run: (values) => change("POST", "/v1/groups", {
     id: values.id?.trim() ? wholeNumber(values.id, "The number") : undefined,
@@ -82,7 +82,7 @@ export function StoreCard({ id, store }: { id: Api["Group"]["id"]; store: Settin
       "Refused on this node": store.refusals === undefined ? undefined : count(store.refusals),
       Compaction:
         store.compact_after_s ? `after ${duration(store.compact_after_s * 1000)}` : "by clients",
-      "Requests per second": store.requests_per_s ? count(store.requests_per_s) : "any number",
+      "Requests per second": store.requests_per_s ? count(store.requests_per_s) : "no limit",
     }} />
   </Card>;
 }

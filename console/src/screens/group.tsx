@@ -25,7 +25,7 @@ async function getGroup(id: string): Promise<Group> {
 
 const add = (group: Group, nodes: number[]): Action => ({
   title: `Add a member to group ${group.id}`,
-  plan: ["It copies the data as a learner first. A voter then begins to vote."],
+  plan: ["The node first copies the data as a learner. A voter is promoted once it catches up."],
   fields: [
     { name: "id", label: "Node", options: nodes.map(String) },
     { name: "type", label: "Role", options: ["voter", "learner"] },
@@ -35,7 +35,7 @@ const add = (group: Group, nodes: number[]): Action => ({
 
 const promote = (group: Group, { id }: Member): Action => ({
   title: `Promote node ${id}`,
-  plan: [`It votes in group ${group.id} as soon as it has all data.`],
+  plan: [`The node becomes a voter of group ${group.id} as soon as it has caught up.`],
   run: () => change("PATCH", `${pathOf(group)}/members/${id}`, { type: "voter" }),
 });
 
@@ -87,7 +87,7 @@ function Row({ group, member, mayChange }: { group: Group; member: Member; mayCh
       <Badge state={member.leader ? "leader" : member.type} />{" "}
       {member.leaving && <Badge state="leaving" />}
     </td>
-    <td>{member.active === false ? "silent" : member.state ?? "–"}</td>
+    <td>{member.active === false ? "unreachable" : member.state ?? "–"}</td>
     <td class="number">{member.lag === undefined ? "–" : count(member.lag)}</td>
     <td>{mayChange && <div class="buttons">
       {member.type === "learner" &&
@@ -114,7 +114,7 @@ function Details({ group }: { group: Group }) {
         Term: group.term,
         "Commit index": group.commit,
         Size: group.size_bytes && size(Number(group.size_bytes)),
-        "Age of these facts": group.age_ms ? duration(group.age_ms) : undefined,
+        "Age of this information": group.age_ms ? duration(group.age_ms) : undefined,
       }} />
     </Card>
     {group.etcd && <StoreCard id={group.id} store={group.etcd} />}

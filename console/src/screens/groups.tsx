@@ -18,7 +18,7 @@ const ROWS_BEYOND_VIEW = 10;
 
 const groupFields = (nodes: Api["Node"][]): Field[] => [
   { name: "id", label: "Number", hint: "Leave it empty to let the cluster choose." },
-  { name: "members", label: "Nodes", hint: "Their numbers, separated by commas.",
+  { name: "members", label: "Nodes", hint: "Node numbers, separated by commas.",
     value: nodes.filter((n) => n.state === "live").slice(0, 3).map((n) => n.id).join(", ") },
 ];
 

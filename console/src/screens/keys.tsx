@@ -84,7 +84,7 @@ export function Keys({ parameters }: { parameters: Place["parameters"] }) {
         </div>
         {user.may("reader", group, prefix) ? <Folder where={where} />
           : granted.length > 0 ? <Entries entries={granted} where={where} />
-          : <Empty>You may not read these keys. An admin can grant that.</Empty>}
+          : <Empty>You may not read these keys. Ask an admin for access.</Empty>}
       </Card>
       {selected && user.may("reader", group, selected) ? <ValueCard group={group} name={selected} />
         : <Card><Empty>Select a key to see its value. Changes appear as they happen.</Empty></Card>}

@@ -14,14 +14,14 @@ const drain = (node: Node): Action => ({
   plan: [
     `It hands over the ${plural(node.leaders, "group")} that it leads, and leads none until ` +
     "the drain is ended.",
-    "It keeps its data, and still answers requests.",
+    "The node keeps its data and still serves requests.",
   ],
   run: () => change("POST", `/v1/nodes/${node.id}/drain`),
 });
 
 const undrain = (node: Node): Action => ({
   title: `Undrain node ${node.id}`,
-  plan: ["It may lead groups again."],
+  plan: ["The node can lead groups again."],
   run: () => change("DELETE", `/v1/nodes/${node.id}/drain`),
 });
 
@@ -30,8 +30,8 @@ const remove = (node: Node): Action => ({
   plan: [
     `Other nodes take its place in ${plural(node.groups.length, "group")} and ` +
     `${plural(node.ranges, "range")}. Where no other node is free, the group has one member less.`,
-    "Then it leaves the cluster for good, and its process ends.",
-    ...(node.self ? ["This page comes from that node. Open the console of another one."] : []),
+    "The node then leaves the cluster permanently, and its process exits.",
+    ...(node.self ? ["That node serves this page. Open the console on another node."] : []),
   ],
   confirm: `node ${node.id}`,
   run: () => change("DELETE", `/v1/nodes/${node.id}`),
@@ -48,7 +48,7 @@ function Row({ node }: { node: Node }) {
     </td>
     <td>
       <Badge state={node.state} />
-      {isSilent && silence !== null && <div class="muted">silent for {duration(silence)}</div>}
+      {isSilent && silence !== null && <div class="muted">unreachable for {duration(silence)}</div>}
     </td>
     <td class="wrap">{Object.entries(node.labels ?? {}).map(([name, value]) =>
       <span class="label">{name}={value}</span>)}

@@ -25,7 +25,7 @@ function Events() {
 
 export function Operations() {
   return <Screen title="Operations">
-    <Card title="Changes of the cluster">
+    <Card title="Cluster operations">
       <Loaded from={usePoll(getOperations, 1_500)}>{(all) => {
         const running = all.filter(({ state }) => state === "running").length;
         return all.length > 0

@@ -13,7 +13,7 @@ const SAMPLES_MIN = 24;
 const HEADLINES = {
   ok: "The cluster is healthy",
   degraded: "The cluster works, but needs attention",
-  unavailable: "Part of the cluster does not work",
+  unavailable: "Part of the cluster is unavailable",
 };
 
 /** Adds up the nodes that answer. Samples are matched by their age, so clocks do not matter. */
@@ -82,7 +82,7 @@ function Summary({ health }: { health: Api["Health"] }) {
     <section class={`card health ${toneOf(health.status)}`} aria-label="Health">
       <h2>{HEADLINES[health.status]}</h2>
       {health.status !== "unavailable" && <p class="muted">
-        {health.status === "ok" && "Every group has all its copies, and they have caught up. "}
+        {health.status === "ok" && "Every group has all its replicas, and they have caught up. "}
         {toleranceText(health.failure_tolerance)}
       </p>}
       {health.problems.length > 0 && <ul>{health.problems.map(({ summary, advice, command }) =>

@@ -18,7 +18,7 @@ const endOf = (rule?: Rule) => fromJson(rule?.end, rule?.end_base64);
 
 const setPaused = (paused: boolean): Action => ({
   title: paused ? "Pause placement" : "Resume placement",
-  plan: [paused ? "No replica is moved, nor replaced if its node dies, until you resume."
+  plan: [paused ? "Until you resume, replicas are not moved or replaced, even if a node fails."
     : "Replicas are repaired and balanced again."],
   run: async () => void await send("PUT", "/v1/placement", { json: { paused } }),
 });
@@ -40,7 +40,7 @@ const ruleOf = (values: Values): Api["NewRule"] => ({
 const edit = (all: Rule[], rule?: Rule): Action => ({
   title: rule ? `Edit the rule ${rule.id}` : "Add a rule",
   verb: "Save",
-  plan: ["Ranges are split at its borders, and replicas move until they fit it."],
+  plan: ["Ranges are split at the rule's boundaries, and replicas move to satisfy the rule."],
   fields: [
     ...(rule ? [] : [{ name: "id", label: "Name" }]),
     { name: "start", label: "From key", value: printable(startOf(rule)), hint: KEY_HINT },
@@ -53,7 +53,7 @@ const edit = (all: Rule[], rule?: Rule): Action => ({
     { name: "spread", label: "Spread over", value: rule?.spread.join(", ") ?? "zone, rack, host" },
     { name: "isolation", label: "Isolation", value: rule?.isolation },
     { name: "delimiter", label: "Delimiter", value: rule?.delimiter,
-      hint: "Keys that are equal up to so many delimiters stay in one range." },
+      hint: "Keys that share a prefix with this many delimiters stay in one range." },
     { name: "depth", label: "Depth", value: String(rule?.depth ?? 1) },
     { name: "priority", label: "Priority", value: String(rule?.priority ?? 0) },
   ],

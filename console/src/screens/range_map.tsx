@@ -86,7 +86,7 @@ export function RangeMap({ ranges, nodes, measure, selected, onSelect }: Props) 
       <li><span class="cell voter leads" /> leader</li>
       <li><span class="cell learner" /> arriving, or a learner</li>
       <li><span class="cell leaving" /> leaving</li>
-      <li><span class="cell voter silent" /> on a silent node</li>
+      <li><span class="cell voter silent" /> on an unreachable node</li>
     </ul>
   </>;
 }

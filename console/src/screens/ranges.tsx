@@ -54,7 +54,7 @@ export function Ranges({ from, cluster }: Props) {
           onSelect={(range) => select(startOf(range))} />}
       </Loaded>
       {ranges.length > 0 && !selected && <p class="muted hint">
-        Select a range to see why it is where it is. Ranges split as they grow;{" "}
+        Select a range to see the reasons for its placement. Ranges split as they grow;{" "}
         <code>multiraftctl bench put</code> fills them.
       </p>}
     </Card>

@@ -20,7 +20,7 @@ const grantText = ({ role, group, prefix, prefix_base64 }: Grant) =>
 
 function grantOf(line: string) {
   const [role, group, prefix, ...rest] = line.trim().split(/\s+/);
-  if (rest.length > 0) throw new RangeError(`“${line}”: write a blank in a prefix as \\x20.`);
+  if (rest.length > 0) throw new RangeError(`“${line}”: write a space in a prefix as \\x20.`);
   return { role, group, prefix_base64: prefix && btoa(fromPrintable(prefix)) };
 }
 
@@ -28,7 +28,7 @@ const edit = (all: User[], user?: User): Action => ({
   title: user ? `Edit the grants of ${user.name}` : "Add a user",
   verb: "Save",
   plan: [
-    "For keys: reader or writer, then sharded, the number of a group or *, then perhaps a prefix.",
+    "For keys: reader or writer, then sharded, a group number or *, and optionally a prefix.",
     "For the cluster: monitor, operator or admin.",
   ],
   fields: [
@@ -69,7 +69,7 @@ const createToken = (name: string): Action => ({
 
 const revoke = (name: string, id: string): Action => ({
   title: `Revoke the token ${id}`,
-  plan: ["Programs that use it are refused within two seconds, and their open watches end."],
+  plan: ["Clients that use it are rejected within two seconds, and their open watches end."],
   confirm: name,
   run: async () => void await send("DELETE", `${pathOf(name)}/tokens/${id}`),
 });
@@ -100,7 +100,7 @@ function UserList({ selected }: { selected?: string }) {
   return <Screen title="Users"
     actions={<ActionButton label="Add a user" tone="primary" action={() => edit(all)} />}>
     <Card><Loaded from={polled}>{(users) => users.length === 0
-      ? <Empty>There is only the built-in admin. Add a user for each program and person.</Empty>
+      ? <Empty>There is only the built-in admin. Add a user for each application and person.</Empty>
       : <Table label="users" titles={["User", "Grants", "#Tokens", ""]}>
         {users.map((user) => <tr key={user.name}>
           <td><a href={href("users", { name: user.name })}>{user.name}</a></td>
@@ -121,7 +121,7 @@ function UserList({ selected }: { selected?: string }) {
 export function Users({ selected }: { selected?: string }) {
   if (useUser().identity.security !== "off") return <UserList selected={selected} />;
   return <Screen title="Users"><Card><Empty>
-    This cluster is open: whoever reaches it may do anything. To get TLS and users, run{" "}
+    This cluster is open: anyone who can reach it has full access. To get TLS and users, run{" "}
     <code>multiraftctl security init DIR</code> and start the nodes with{" "}
     <code>-security_dir DIR</code>.
   </Empty></Card></Screen>;

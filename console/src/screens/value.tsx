@@ -54,7 +54,7 @@ const edit = (group: string, key: Bytes, value: Value): Action => ({
 
 const remove = (group: string, key: Bytes, value: Value): Action => ({
   title: `Delete ${printable(key)}`,
-  plan: [`Its value of ${size(value.bytes.length)} is deleted, unless it has changed by now.`],
+  plan: [`Its value of ${size(value.bytes.length)} is deleted, unless it has since changed.`],
   confirm: printable(key.split("/").findLast(Boolean) ?? key).slice(0, 40),
   run: () => write(group, key, value),
 });
