@@ -1,5 +1,5 @@
 mr_module(mvcc
-  PUBLIC answer_memory.h command.h count_memo.h machine.h reads.h types.h
+  PUBLIC answer_memory.h command.h count_memo.h limits.h machine.h reads.h rows.h types.h
   SOURCES command.cc compaction.cc count_memo.cc leases.cc machine.cc range.cc reads.cc rows.cc
           state.cc txn.cc users.cc writer.cc
   DEPS mr_etcd_api mr_kv

@@ -196,4 +196,25 @@ std::optional<std::vector<std::string>> decode_list(std::string_view row) {
   return items;
 }
 
+std::string encode_permission(const etcdserverpb::Permission& permission) {
+  std::string item;
+  ByteWriter out(item);
+  out.u32(static_cast<uint32_t>(permission.permtype()));
+  out.sized(permission.key());
+  out.bytes(permission.range_end());
+  return item;
+}
+
+std::optional<etcdserverpb::Permission> decode_permission(std::string_view item) {
+  using etcdserverpb::Permission;
+  ByteReader in(item);
+  Permission permission;
+  const uint32_t type = in.u32();
+  permission.set_key(std::string(in.sized()));
+  permission.set_range_end(std::string(in.bytes(in.remaining())));
+  if (in.failed() || type > Permission::READWRITE) return std::nullopt;
+  permission.set_permtype(static_cast<Permission::Type>(type));
+  return permission;
+}
+
 }  // namespace multiraft::mvcc

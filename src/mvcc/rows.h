@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "etcd_api/auth.pb.h"
 #include "mvcc/types.h"
 
 namespace multiraft::mvcc {
@@ -32,6 +33,8 @@ std::optional<Position> position_of(std::string_view key);
 std::string lease_key(int64_t id);
 std::optional<int64_t> lease_of(std::string_view key);
 std::string attached_key(int64_t lease, std::string_view key);
+/// The value has no meaning, but an empty value would remove the row.
+inline constexpr std::string_view kAttachedRow = "\1";
 
 /// One version of a key, without its value. The row of a key has the newest one.
 struct Head {
@@ -72,5 +75,9 @@ std::optional<Meta> decode_meta(std::string_view row);
 /// The roles of a user, or the permissions of a role.
 std::string encode_list(const std::vector<std::string>& items);
 std::optional<std::vector<std::string>> decode_list(std::string_view row);
+
+/// An item in the list of a role.
+std::string encode_permission(const etcdserverpb::Permission& permission);
+std::optional<etcdserverpb::Permission> decode_permission(std::string_view item);
 
 }  // namespace multiraft::mvcc

@@ -9,6 +9,7 @@
 #include "base/range_groups.h"
 #include "etcd_api/auth.pb.h"
 #include "kv/stored_value.h"
+#include "mvcc/rows.h"
 #include "mvcc/testing/test_replica.h"
 
 namespace multiraft::mvcc::testing {
@@ -219,6 +220,21 @@ TEST_P(StoreTest, DamagedRow_RefusesRequests_AndStopsNoNode) {
       Kind::kTxn, "success { request_range { key: 'bad' } } success { request_put { key: 'k' } }");
   EXPECT_EQ(other.one(txn).answer.error, etcd_api::kAppliedWithoutAnswer);
   EXPECT_EQ(other.meta().revision, 2);
+}
+
+TEST_P(StoreTest, LeaseCounters_OfADamagedBackup_DoNotWrapAround) {
+  TestReplica other(GetParam());
+  const Head head{.position = {1, 0}, .create_revision = 1, .version = 1, .lease = 1};
+  other.submit({kv::encode_put(lease_key(1), encode_lease({{1, 60, 1}})),
+                kv::encode_put(lease_key(2), encode_lease({{2, 60, 2}, UINT64_MAX, UINT64_MAX})),
+                kv::encode_put("kone", encode_head(head)),
+                kv::encode_put("ktwo", encode_head(head)), encode_configure({}, kSettings, 1)});
+  other.submit({put("one", "v"), put("two", "v")});
+  EXPECT_FALSE(other.one(put("three", "v", 1)).answer.error);
+  EXPECT_EQ(other.one(put("four", "v", 2)).answer.error, etcd_api::kLeaseFull);
+  EXPECT_FALSE(
+      other.one(command<pb::LeaseRevokeRequest>(Kind::kLeaseRevoke, "ID: 1")).answer.error);
+  EXPECT_EQ(other.meta().leases, 0U);
 }
 
 TEST_P(StoreTest, Quota_RefusesPutsAndGrants_UntilSpaceIsFreed) {

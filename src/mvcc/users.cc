@@ -5,7 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/bytes.h"
 #include "etcd_api/auth.pb.h"
 
 namespace multiraft::mvcc {
@@ -14,9 +13,6 @@ namespace {
 using etcdserverpb::Permission;
 using Items = std::vector<std::string>;
 
-/// Of users, and of roles.
-constexpr size_t kNamesMax = 1'000;
-constexpr size_t kListBytesMax = size_t{64} << 10;
 /// May be granted without having been added.
 constexpr std::string_view kRootRole = "root";
 
@@ -88,33 +84,14 @@ bool revoke_role(Writer& writer, const std::string& user, const std::string& rol
   return true;
 }
 
-std::string encode_permission(const Permission& permission) {
-  std::string item;
-  ByteWriter out(item);
-  out.u32(static_cast<uint32_t>(permission.permtype()));
-  out.sized(permission.key());
-  out.bytes(permission.range_end());
-  return item;
-}
-
-Permission decode_permission(State& state, std::string_view item) {
-  ByteReader in(item);
-  Permission permission;
-  const uint32_t type = in.u32();
-  permission.set_key(std::string(in.sized()));
-  permission.set_range_end(std::string(in.bytes(in.remaining())));
-  if (in.failed() || type > Permission::READWRITE) {
-    state.refuse(etcd_api::kDamaged);
-  } else {
-    permission.set_permtype(static_cast<Permission::Type>(type));
-  }
-  return permission;
+Permission permission_of(State& state, std::string_view item) {
+  return state.intact(decode_permission(item)).value_or(Permission());
 }
 
 /// Returns false if the role has none for exactly these keys.
 bool remove_permission(State& state, Items& items, etcd_api::KeySpan span) {
   return std::erase_if(items, [&](const std::string& item) {
-           const Permission permission = decode_permission(state, item);
+           const Permission permission = permission_of(state, item);
            return permission.key() == span.key && permission.range_end() == span.range_end;
          }) > 0;
 }
@@ -128,7 +105,7 @@ void grant_permission(Writer& writer, const etcdserverpb::AuthRoleGrantPermissio
   Items items = items_of(state, kRoles, request.name());
   remove_permission(state, items, etcd_api::KeySpan::of(permission));
   const auto place = std::find_if(items.begin(), items.end(), [&](const std::string& item) {
-    return decode_permission(state, item).key() > permission.key();
+    return permission_of(state, item).key() > permission.key();
   });
   items.insert(place, encode_permission(permission));
   set_entry(writer, kRoles, request.name(), encode_list(items));
@@ -192,7 +169,7 @@ void answer_users(State& state, Answer& answer) {
 void answer_role(State& state, std::string_view name, Answer& answer) {
   auto& response = answer.begin<etcdserverpb::AuthRoleGetResponse>(state.meta.revision);
   for (const std::string& item : items_of(state, kRoles, name)) {
-    *response.add_perm() = decode_permission(state, item);
+    *response.add_perm() = permission_of(state, item);
   }
 }
 

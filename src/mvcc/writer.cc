@@ -10,15 +10,10 @@
 namespace multiraft::mvcc {
 namespace {
 
-/// Together with kChangedKeysMax, this ensures that one command can delete all keys of a lease.
-/// Otherwise a lease could grow so large that it could never be revoked or expire.
-constexpr size_t kLeaseKeyBytesMax = size_t{64} << 20;
 /// Beyond this, watchers read the events from the history.
 constexpr size_t kEventBytesMax = size_t{16} << 20;
 /// The memory of a buffered row besides its bytes: two strings, their allocations and the tree.
 constexpr size_t kRowOverheadBytes = 128;
-/// The value has no meaning, but an empty value would remove the row.
-constexpr std::string_view kAttachedRow = "\1";
 
 }  // namespace
 
@@ -88,10 +83,15 @@ void Writer::set_attached(int64_t lease, std::string_view key, bool attached) {
   std::optional<LeaseRow> row = state_.lease(lease);
   // When a lease ends, its row is removed before its keys, so there is no count left to update.
   if (!row) return;
-  row->keys = attached ? row->keys + 1 : row->keys - 1;
-  row->key_bytes = attached ? row->key_bytes + key.size() : row->key_bytes - key.size();
-  if (attached && (row->keys > kChangedKeysMax || row->key_bytes > kLeaseKeyBytesMax)) {
+  // A damaged backup can have any counts, so they must not wrap around in either direction.
+  if (!attached) {
+    row->keys -= std::min<uint64_t>(row->keys, 1);
+    row->key_bytes -= std::min<uint64_t>(row->key_bytes, key.size());
+  } else if (row->keys >= kChangedKeysMax || row->key_bytes > kLeaseKeyBytesMax - key.size()) {
     state_.refuse(etcd_api::kLeaseFull);
+  } else {
+    ++row->keys;
+    row->key_bytes += key.size();
   }
   set_fixed_row(lease_key(lease), encode_lease(*row), true);
 }

@@ -8,12 +8,12 @@
 #include <string>
 #include <string_view>
 
+#include "mvcc/limits.h"
 #include "mvcc/machine.h"
 #include "mvcc/state.h"
 
 namespace multiraft::mvcc {
 
-inline constexpr uint32_t kChangedKeysMax = 1'000'000;
 inline constexpr size_t kChangedBytesMax = size_t{512} << 20;
 /// A command collects keys that take this much memory, changes them, and then looks for more.
 inline constexpr size_t kPieceBytesMax = size_t{1} << 20;
