@@ -80,6 +80,16 @@ std::string take_bool(const json::key_value_pair& field, bool& flag) {
   return {};
 }
 
+std::string take_snapshot_format(const json::value& value, service::StoreChange& change) {
+  for (const auto format :
+       {registry::SnapshotFormat::kEtcd, registry::SnapshotFormat::kMultiraft}) {
+    if (!value.is_string() || value.get_string() != format_name(format)) continue;
+    change.snapshot_format = format;
+    return {};
+  }
+  return R"("snapshot_format" must be "etcd" or "multiraft")";
+}
+
 /// The fields of "etcd", as they were given.
 struct StoreFields {
   service::StoreChange change;
@@ -95,6 +105,7 @@ std::string take_store_field(const json::key_value_pair& field, StoreFields& sto
   if (name == "progress_s") return take_setting(field, store.change.progress_s);
   if (name == "requests_per_s") return take_setting(field, store.change.requests_per_s);
   if (name == "first_revision") return take_setting(field, store.first_revision);
+  if (name == "snapshot_format") return take_snapshot_format(field.value(), store.change);
   if (name == "restoring") return take_bool(field, store.restoring.emplace());
   if (name != "client_ca") return "\"etcd\" has the unknown field " + quoted_name(name);
   if (!field.value().is_string()) return "\"client_ca\" is not a string";
@@ -110,10 +121,12 @@ std::string take_store_fields(const json::value& value, StoreFields& store) {
   return {};
 }
 
-std::string take_store(const json::value& value, service::StoreRecord& store) {
+std::string take_store(const json::value& value, service::NewGroup& group) {
   StoreFields given;
   if (std::string wrong = take_store_fields(value, given); !wrong.empty()) return wrong;
   if (!given.change.port) return "\"etcd\" has no \"port\"";
+  group.snapshot_format = given.change.snapshot_format;
+  service::StoreRecord& store = group.store.emplace();
   given.change.apply_to(store.settings);
   store.settings.first_revision = given.first_revision.value_or(store.settings.first_revision);
   store.restoring = given.restoring.value_or(false);
@@ -130,7 +143,7 @@ std::string take_group(const json::value& value, service::NewGroup& group) {
     } else if (field.key() == "members") {
       wrong = take_members(field.value(), group.members);
     } else if (field.key() == "etcd") {
-      wrong = take_store(field.value(), group.store.emplace());
+      wrong = take_store(field.value(), group);
     } else if (field.key() == "target_voters") {
       std::optional<uint32_t> target;
       wrong = take_setting(field, target);

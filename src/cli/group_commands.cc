@@ -45,6 +45,7 @@ void show_store(Session& session, json::value store) {
                      {"compact after (s)", "compact_after_s"},
                      {"progress (s)", "progress_s"},
                      {"requests per second", "requests_per_s"},
+                     {"snapshot format", "snapshot_format"},
                      {"restoring", "restoring"}},
                     store);
 }

@@ -16,6 +16,7 @@ std::vector<OptionSpec> store_options(std::vector<OptionSpec> more) {
       {"compact-after", "SECONDS", "the store compacts history of this age (0: never)"},
       {"progress", "SECONDS", "interval of the store's progress notifications (600)"},
       {"rate", "N", "requests per second that each node serves for the store (0: any number)"},
+      {"snapshot-format", "FORMAT", "what `etcdctl snapshot save` gets: etcd or multiraft (etcd)"},
       {"client-ca", "FILE", "the store speaks TLS, and admits only clients of this authority"}};
   options.insert(options.end(), more.begin(), more.end());
   return options;
@@ -38,6 +39,8 @@ Result<json::object> read_store_options(const Arguments& arguments) {
     }
     store[field] = *number;
   }
+  if (arguments.has("snapshot-format"))
+    store["snapshot_format"] = arguments.text("snapshot-format");
   if (arguments.has("client-ca")) {
     const Result<std::string> pem =
         read_input(arguments.text("client-ca"), limits::kMiB, "a file of certificates");

@@ -59,7 +59,8 @@ constexpr uint8_t kRangeFlag = 1;
 constexpr uint8_t kTakeoverFlag = 2;
 constexpr uint8_t kMergeFlag = 4;
 constexpr uint8_t kStickyFlag = 8;
-constexpr uint8_t kStoreFlag = 16;  ///< From version 5 on.
+constexpr uint8_t kStoreFlag = 16;          ///< From version 5 on.
+constexpr uint8_t kEtcdSnapshotsFlag = 32;  ///< From version 6 on, and only for a store.
 
 // Flags of a node (since version 4).
 constexpr uint8_t kDrainingFlag = 1;
@@ -106,9 +107,12 @@ void encode(const GroupRecord& group, uint32_t version, FieldEncoder& io) {
   if (version >= 5) io(group.agreement);
   const bool merges = group.range && group.range->merge;
   const bool is_sticky = group.range && group.range->sticky_until_ms > 0;
+  const bool has_etcd_snapshots = version >= kVersion4Snapshot && group.store &&
+                                  group.store->snapshot_format == SnapshotFormat::kEtcd;
   io(static_cast<uint8_t>((group.range ? kRangeFlag : 0) | (group.takeover ? kTakeoverFlag : 0) |
                           (merges ? kMergeFlag : 0) | (is_sticky ? kStickyFlag : 0) |
-                          (group.store ? kStoreFlag : 0)));
+                          (group.store ? kStoreFlag : 0) |
+                          (has_etcd_snapshots ? kEtcdSnapshotsFlag : 0)));
   if (group.takeover) io(group.takeover->from, group.takeover->to);
   if (group.store) io(*group.store);
   if (!group.range) return;
@@ -139,8 +143,9 @@ uint32_t decode_count(ByteReader& in, size_t bytes_each) {
 
 void decode_kind(FieldDecoder& io, uint32_t version, GroupRecord& group) {
   const uint8_t flags = io.in.u8();
-  const int allowed =
+  int allowed =
       flags & kRangeFlag ? 2 * kStickyFlag - 1 : kTakeoverFlag | (version >= 5 ? kStoreFlag : 0);
+  if ((flags & kStoreFlag) && version >= kVersion4Snapshot) allowed |= kEtcdSnapshotsFlag;
   io.require((flags & ~allowed) == 0);
   if (flags & kTakeoverFlag) {
     Takeover& takeover = group.takeover.emplace();
@@ -150,6 +155,7 @@ void decode_kind(FieldDecoder& io, uint32_t version, GroupRecord& group) {
   }
   if (flags & kStoreFlag) {
     io(group.store.emplace());
+    if (flags & kEtcdSnapshotsFlag) group.store->snapshot_format = SnapshotFormat::kEtcd;
     io.require(group.id != kRegistryGroup && !is_range_group(group.id));
     io.require(group.store->id != 0 && fault_of(group.store->settings).empty());
   }

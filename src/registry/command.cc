@@ -23,6 +23,11 @@ bool has_targets(const CreateGroups& c) {
                              [](const NewGroup& group) { return group.target_voters != 0; });
 }
 
+bool has_snapshot_formats(const CreateGroups& c) {
+  return std::ranges::any_of(
+      c.groups, [](const NewGroup& group) { return group.snapshot_format.has_value(); });
+}
+
 /// Lists the fields of every command, in the order of their encoding.
 template <class Io>
 struct CommandFields {
@@ -56,13 +61,15 @@ struct CommandFields {
   }
   void operator()(CreateGroups& c) {
     io(c.groups);
-    // Stores and targets follow the list of groups only if there are any, so that older versions
-    // can read the other commands.
-    if (!continues(creates_stores(c) || has_targets(c))) return;
+    // Stores, targets and formats follow the list of groups only if there are any, so that older
+    // versions can read the other commands.
+    if (!continues(creates_stores(c) || has_targets(c) || has_snapshot_formats(c))) return;
     for (NewGroup& group : c.groups) io(group.store);
-    if (!continues(has_targets(c))) return io.require(creates_stores(c));
+    if (!continues(has_targets(c) || has_snapshot_formats(c))) return io.require(creates_stores(c));
     for (NewGroup& group : c.groups) io(group.target_voters);
-    io.require(has_targets(c));
+    if (!continues(has_snapshot_formats(c))) return io.require(has_targets(c));
+    for (NewGroup& group : c.groups) io(group.snapshot_format);
+    io.require(has_snapshot_formats(c));
   }
   void operator()(DeleteGroup& c) { io(c.group, c.now_ms); }
   void operator()(ReplicasDestroyed& c) { io(c.replicas); }
@@ -101,6 +108,9 @@ struct CommandFields {
   void operator()(ChangeStore& c) {
     io(c.group, c.change.port, c.change.quota_bytes, c.change.compact_after_s, c.change.progress_s,
        c.change.client_ca, c.change.requests_per_s, c.change.ends_restoration);
+    if (!continues(c.change.snapshot_format.has_value())) return;
+    io(c.change.snapshot_format);
+    io.require(c.change.snapshot_format.has_value());
   }
   void operator()(SetEtcdHost& c) { io(c.node, c.uuid, c.host); }
   void operator()(RevokeKey& c) { io(c.revocation); }
@@ -176,6 +186,9 @@ Status status_of(RegistryCode code, const std::string& text) {
 
 uint32_t version_needed(const RegistryCommand& command) {
   const auto* creation = std::get_if<CreateGroups>(&command);
+  const auto* update = std::get_if<ChangeStore>(&command);
+  if (update && update->change.snapshot_format) return kSnapshotFormatVersion;
+  if (creation && has_snapshot_formats(*creation)) return kSnapshotFormatVersion;
   if (creation && has_targets(*creation)) return kTargetsVersion;
   if (creation && creates_stores(*creation)) return kStoresVersion;
   const Addition* addition = kAdditions;

@@ -148,6 +148,8 @@ struct NewGroup {
   uint32_t target_voters = 0;
 
   static constexpr size_t kEncodedBytesMin = 12;
+  /// For a store. The default is etcd's format if the cluster version allows it. Encoded last.
+  std::optional<SnapshotFormat> snapshot_format = {};
   friend bool operator==(const NewGroup&, const NewGroup&) = default;
 };
 

@@ -29,6 +29,9 @@ std::string other_kind(const GroupRecord& group, const NewGroup& wanted) {
     return "as a store that is in use: a backup can only fill a new one";
   }
   if (group.store->settings != wanted.store->settings) return "with other settings of its store";
+  if (wanted.snapshot_format && wanted.snapshot_format != group.store->snapshot_format) {
+    return "with another snapshot_format";
+  }
   return {};
 }
 
@@ -72,6 +75,9 @@ NewGroupOutcome Registry::create(const NewGroup& wanted) {
     // Cluster ids are random, and serial numbers are never 0 and never used twice.
     store.id = (view_->cluster().value << 32) | unique.serial();
     store.epoch = store.version = new_store_version();
+    const bool allows_etcd = view_->cluster_version() >= kSnapshotFormatVersion;
+    store.snapshot_format = wanted.snapshot_format.value_or(
+        allows_etcd ? SnapshotFormat::kEtcd : SnapshotFormat::kMultiraft);
     return store;
   };
   if (const GroupRecord* group = view_->group(wanted.group); wanted.group && group) {

@@ -74,6 +74,27 @@ TEST(RegistryStores, FormerPorts_AreRecordedFromClusterVersion4On) {
   }
 }
 
+TEST(RegistryStores, SnapshotFormat_NeedsClusterVersion4_AndIsThenEtcdsByDefault) {
+  CreateGroups creation = new_store(8, 81);
+  creation.groups.front().snapshot_format = SnapshotFormat::kMultiraft;
+  const ChangeStore change{GroupId(8), {.snapshot_format = SnapshotFormat::kEtcd}};
+  EXPECT_TRUE(auth::to_hex(encode_command(creation).view()).ends_with("000000000100"));
+  EXPECT_EQ(auth::to_hex(encode_command(change).view()), "012d0800000000000000000000000000000101");
+  for (const RegistryCommand& command : {RegistryCommand(creation), RegistryCommand(change)}) {
+    EXPECT_EQ(*decode_command(encode_command(command).view()), command);
+    EXPECT_EQ(version_needed(command), 4U);
+  }
+  for (const uint32_t version : {3U, 4U}) {
+    Applied apply;
+    apply(bootstrap(1, 1, {1, version}));
+    apply(new_store(7, 80));
+    std::string snapshot;
+    RegistryWriter(apply.registry.share()).next(SIZE_MAX, snapshot);
+    EXPECT_EQ(RegistryReader::read(snapshot)->store(GroupId(7))->snapshot_format,
+              version == 4 ? SnapshotFormat::kEtcd : SnapshotFormat::kMultiraft);
+  }
+}
+
 TEST(RegistryStores, OnlyATakeover_RaisesTheEpoch) {
   Applied apply;
   apply(bootstrap());
@@ -101,7 +122,10 @@ TEST(RegistryStores, SnapshotsAndBackups_KeepStoresAndHosts) {
     for (std::string piece; writer.next(50, piece), !piece.empty();) bytes += piece;
     const Result<RegistryView> read = RegistryReader::read(bytes);
     ASSERT_TRUE(read.is_ok()) << read.status().message();
-    EXPECT_EQ(*read->group(GroupId(7)), apply.group(7));
+    GroupRecord expected = apply.group(7);
+    if (purpose == RegistryWriter::Purpose::kBackup)
+      expected.store->snapshot_format = SnapshotFormat::kMultiraft;
+    EXPECT_EQ(*read->group(GroupId(7)), expected);
     EXPECT_EQ(*read->stores(), *apply.view().stores());
     EXPECT_EQ(store_url(*read->node(NodeId(1)), *read->store(GroupId(7))), "https://[::1]:80");
   }

@@ -13,6 +13,16 @@ namespace multiraft::registry {
 /// The cluster version from which the registry has stores.
 inline constexpr uint32_t kStoresVersion = 3;
 
+/// The cluster version from which a store can give snapshots in etcd's format.
+inline constexpr uint32_t kSnapshotFormatVersion = 4;
+
+/// What `etcdctl snapshot save` gets from a store. The values are stored.
+enum class SnapshotFormat : uint8_t { kMultiraft = 0, kEtcd = 1 };
+constexpr SnapshotFormat last_of(SnapshotFormat) { return SnapshotFormat::kEtcd; }
+constexpr const char* format_name(SnapshotFormat format) {
+  return format == SnapshotFormat::kEtcd ? "etcd" : "multiraft";
+}
+
 /// What an operator chooses.
 struct StoreSettings {
   static constexpr uint32_t kPortMax = 65'535;
@@ -42,6 +52,8 @@ struct StoreRecord {
   uint64_t version = 0;  ///< The registry's version at the last change of this record.
   /// The store is being filled from a backup. It has no open port and proposes nothing by itself.
   bool restoring = false;
+  /// It is not among the fields() of a store, so that release 0.2.0 can still read backups.
+  SnapshotFormat snapshot_format = SnapshotFormat::kMultiraft;
   friend bool operator==(const StoreRecord&, const StoreRecord&) = default;
 };
 
@@ -54,6 +66,7 @@ struct StoreChange {
   std::optional<std::string> client_ca = {};
   std::optional<uint32_t> requests_per_s = {};
   bool ends_restoration = false;
+  std::optional<SnapshotFormat> snapshot_format = {};
 
   void apply_to(StoreSettings& settings) const;
   friend bool operator==(const StoreChange&, const StoreChange&) = default;

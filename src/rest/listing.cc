@@ -91,7 +91,8 @@ json::object store_json(const service::GroupInfo& group) {
                    {"compact_after_s", settings.compact_after_s},
                    {"progress_s", settings.progress_s},
                    {"first_revision", settings.first_revision},
-                   {"requests_per_s", settings.requests_per_s}};
+                   {"requests_per_s", settings.requests_per_s},
+                   {"snapshot_format", format_name(store.snapshot_format)}};
   if (!settings.client_ca.empty()) out["client_ca"] = settings.client_ca;
   if (store.restoring) out["restoring"] = true;
   out["endpoints"] = json::array(group.endpoints.begin(), group.endpoints.end());

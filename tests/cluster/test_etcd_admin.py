@@ -52,6 +52,7 @@ def test_Creation_IsRepeatable_AndAPortHasOneStore(store_cluster):
         "progress_s": 600,
         "first_revision": 1,
         "requests_per_s": 0,
+        "snapshot_format": "etcd",
         "endpoints": [f"http://{etcd_host(1)}:{port}"],
     }
 
