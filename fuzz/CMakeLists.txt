@@ -54,7 +54,7 @@ endif()
 add_executable(fuzz_seeds EXCLUDE_FROM_ALL seeds.cc)
 target_link_libraries(fuzz_seeds PRIVATE
   mr_fuzz_support mr_backup mr_log_testing mr_host mr_kv mr_cluster mr_raft mr_transport
-  mr_keyspace mr_mvcc multiraft::rocksdb mr_flags)
+  mr_keyspace mr_mvcc mr_etcd_snapshot multiraft::rocksdb mr_flags)
 
 add_subdirectory(api)
 add_subdirectory(backup)

@@ -20,6 +20,7 @@
 #include "cluster/recovery/registry_restore.h"
 #include "cluster/recovery/set_aside_store.h"
 #include "env/sim/sim_file_system.h"
+#include "fuzz/backup/etcd_seeds.h"
 #include "fuzz/log/directory.h"
 #include "host/replica/propose_codec.h"
 #include "host/snapshot/snapshot_file.h"
@@ -585,6 +586,7 @@ void server_seeds() {
 }  // namespace
 
 void backup_seeds() {
+  for (const auto& [name, bytes] : fuzz::etcd_seeds()) put("backup/corpus/etcd", name, bytes);
   backup::StreamWriter writer;
   std::string stream("\x20");  // Parts of 33 bytes.
   writer.header({ClusterId(5), GroupId(7), LogIndex(40), Term(3)}, stream);

@@ -17,6 +17,7 @@
 #include "backup/retrying_client.h"
 #include "backup/save.h"
 #include "backup/state_reader.h"
+#include "backup/store_snapshot.h"
 #include "env/env.h"
 #include "kv/command.h"
 #include "kv/record.h"
@@ -59,12 +60,13 @@ class Restorer {
   /// or this run contradicts the cluster's record of restores.
   Status run();
 
-  /// The backup of a single etcd store, and the new group that gets it.
+  /// The snapshot of a single store or of an etcd, and the new group that gets it.
   struct StoreFile {
     std::string path;
     GroupId group;
     std::vector<NodeId> voters;
     std::string settings_json;  ///< An object with the settings that replace those of the file.
+    StoreSnapshotOptions reading;
   };
   /// Of the options it only uses `goes_on` and `progress`. kConflict: the group exists.
   Status run(const StoreFile& file);
@@ -103,8 +105,8 @@ class Restorer {
   /// Fills stores_, and drops from the archive the stores that need or can get no restoration.
   Status find_stores(const registry::RegistryView& former);
   /// False if an interrupted restoration has completed the store; an error if the group is in use.
-  /// `path` is the file for the store, or empty if the backup lacks it.
-  Result<bool> needs_restoration(GroupId store, const std::string& path);
+  /// `rows` are those for the store, or null if the backup lacks them.
+  Result<bool> needs_restoration(GroupId store, const RowSource& rows);
   Status create_stores(const registry::RegistryView& former, Placer& placer);
   Status open_store(GroupId store);
   Status call(std::string target, std::string body, std::string method = "POST");

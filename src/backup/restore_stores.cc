@@ -63,9 +63,8 @@ RecordSink digesting_sink(RowDigest& digest, uint64_t rows_max) {
 }
 
 /// The rows of two backups do not make a valid store. Rows are loaded in order, so a closed store
-/// must hold the first rows of the file. An empty `path` stands for a file without rows.
-Status check_loaded_rows(client::Client& client, env::FileSystem& fs, GroupId store,
-                         const std::string& path) {
+/// must hold the first rows of the file. A null `rows` stands for a file without rows.
+Status check_loaded_rows(client::Client& client, GroupId store, const RowSource& rows) {
   RowDigest loaded;
   StateReader store_reader(digesting_sink(loaded, UINT64_MAX));
   Status received;
@@ -80,8 +79,7 @@ Status check_loaded_rows(client::Client& client, env::FileSystem& fs, GroupId st
   MR_RETURN_IF_ERROR(store_reader.finish());
 
   RowDigest saved;
-  StateReader file_reader(digesting_sink(saved, loaded.rows));
-  if (!path.empty()) MR_RETURN_IF_ERROR(read_path(fs, path, file_reader).status());
+  if (rows) MR_RETURN_IF_ERROR(rows(digesting_sink(saved, loaded.rows)));
   if (saved.rows == loaded.rows && saved.checksum == loaded.checksum) return Status::ok();
   return {
       StatusCode::kConflict,
@@ -89,17 +87,30 @@ Status check_loaded_rows(client::Client& client, env::FileSystem& fs, GroupId st
           " holds a part of another backup. Continue with that backup, or delete the store first"};
 }
 
+Status check_settings(const boost::json::object& store, const StoreSnapshot& snapshot) {
+  if (store.at("port").to_number<uint64_t>() == 0) {
+    return {StatusCode::kInvalidArgument,
+            "the file does not name a port for the store; choose one with --etcd-port"};
+  }
+  const auto quota_bytes = store.at("quota_bytes").to_number<uint64_t>();
+  if (quota_bytes >= snapshot.quota_bytes_min) return Status::ok();
+  return {StatusCode::kTooLarge,
+          "the snapshot needs a quota of at least " + std::to_string(snapshot.quota_bytes_min) +
+              " bytes, but the store would have " + std::to_string(quota_bytes) +
+              "; set --quota-bytes, and leave room for new writes"};
+}
+
 }  // namespace
 
 Status Restorer::find_stores(const registry::RegistryView& former) {
-  std::map<GroupId, std::string> paths;
+  std::map<GroupId, RowSource> rows;
   for (const ArchiveFile& file : archive_.files) {
     if (!file.name.starts_with("group-")) continue;
     const auto header = read_header(env_.file_system(), options_.directory + "/" + file.name);
     if (!header) return header.status();
     if (!header->store) continue;
     stores_[file.group] = header->store->settings;
-    paths[file.group] = options_.directory + "/" + file.name;
+    rows[file.group] = rows_of_backup(env_.file_system(), options_.directory + "/" + file.name);
     if (header->store->restoring) {
       options_.warn("store " + to_string(file.group) + " was saved during its own restoration");
     }
@@ -117,7 +128,7 @@ Status Restorer::find_stores(const registry::RegistryView& former) {
                     " has no port: restore its file with multiraftctl group restore --etcd-port");
     }
     const Result<bool> is_needed =
-        settings.port == 0 ? false : needs_restoration(group, paths[group]);
+        settings.port == 0 ? false : needs_restoration(group, rows[group]);
     if (!is_needed) return is_needed.status();
     if (!*is_needed) skipped.push_back(group);
   }
@@ -129,14 +140,14 @@ Status Restorer::find_stores(const registry::RegistryView& former) {
   return Status::ok();
 }
 
-Result<bool> Restorer::needs_restoration(GroupId store, const std::string& path) {
+Result<bool> Restorer::needs_restoration(GroupId store, const RowSource& rows) {
   const Result<GroupKind> kind = ask_group_kind(client_, store);
   if (!kind) return kind.status();
   if (*kind == GroupKind::kMissing) return true;
   if (options_.goes_on && *kind == GroupKind::kRestoringStore) {
     // The first run of a recorded restore has checked the store.
     if (journal_.unfinished() != nullptr) return true;
-    MR_RETURN_IF_ERROR(check_loaded_rows(client_, env_.file_system(), store, path));
+    MR_RETURN_IF_ERROR(check_loaded_rows(client_, store, rows));
     return true;
   }
   if (options_.goes_on && *kind != GroupKind::kNative) {
@@ -177,32 +188,28 @@ Status Restorer::open_store(GroupId store) {
 
 Status Restorer::run(const StoreFile& file) {
   options_.progress("checks " + file.path);
-  StateReader checked;
-  MR_RETURN_IF_ERROR(read_path(env_.file_system(), file.path, checked).status());
-  const StateSummary summary = checked.summary();
-  if (!summary.header.store) {
-    return {StatusCode::kInvalidArgument,
-            file.path + " is the backup of a group that is no etcd store"};
-  }
-  floor_ = kv::revision_floor(summary.revision(), now_ms());
+  const Result<StoreSnapshot> snapshot = open_store_snapshot(env_, file.path, file.reading);
+  if (!snapshot) return snapshot.status();
+  floor_ = kv::revision_floor(snapshot->revision, now_ms());
   // A user who has mistyped the endpoint should not have to wait.
   MR_RETURN_IF_ERROR(ask_cluster(direct_client_).status());
-  const Result<bool> is_needed = needs_restoration(file.group, file.path);
+  const Result<bool> is_needed = needs_restoration(file.group, snapshot->rows);
   if (!is_needed || !*is_needed) return is_needed.status();
 
-  boost::json::object store = closed_store_json(summary.header.store->settings);
+  boost::json::object store = closed_store_json(snapshot->settings);
   const boost::json::value given = boost::json::parse(file.settings_json);
   for (const auto& setting : given.as_object()) store[setting.key()] = setting.value();
+  MR_RETURN_IF_ERROR(check_settings(store, *snapshot));
+  if (!snapshot->warning.empty()) options_.warn(snapshot->warning);
   const std::string client_ca(store["client_ca"].as_string());
   boost::json::array voters;
   for (const NodeId node : file.voters) voters.emplace_back(node.value);
   MR_RETURN_IF_ERROR(
       call(kNewStoreTarget, new_store_json(file.group, std::move(voters), std::move(store))));
-  stores_[file.group] = summary.header.store->settings;
+  stores_[file.group] = snapshot->settings;
   stores_[file.group].client_ca = client_ca;
-  MR_RETURN_IF_ERROR(load(file.group, {}, 0, [&](StateReader& reader) {
-    return read_path(env_.file_system(), file.path, reader).status();
-  }));
+  MR_RETURN_IF_ERROR(
+      load(file.group, {}, 0, [&](StateReader& reader) { return snapshot->rows(reader.sink()); }));
   options_.progress("");
   return open_store(file.group);
 }

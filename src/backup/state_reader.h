@@ -36,6 +36,8 @@ class StateReader {
  public:
   /// `sink` gets all rows, but for the registry's; may be null.
   explicit StateReader(RecordSink sink = nullptr) : sink_(std::move(sink)) {}
+  /// For rows that come from a file in another format.
+  const RecordSink& sink() const { return sink_; }
 
   /// kCorruption and kUnsupported say the offset.
   Status append(std::string_view bytes);

@@ -11,6 +11,7 @@
 #include "backup/save.h"
 #include "backup/state_reader.h"
 #include "base/typed_text.h"
+#include "cli/input.h"
 #include "cli/session.h"
 #include "cli/store_options.h"
 #include "env/posix/posix_env.h"
@@ -228,6 +229,9 @@ Exit run_restore_store(Session& session, const Arguments& arguments) {
   }
   const Result<json::object> settings = read_store_options(arguments);
   if (!settings) return session.refuse_usage(settings.status().message());
+  file.reading = {.temporary_directory = temporary_directory(),
+                  .skips_hash_check = arguments.has("skip-hash-check"),
+                  .ignores_auth = arguments.has("ignore-auth")};
   file.settings_json = json::serialize(*settings);
   const auto env = env::make_posix_environment();
   const Status restored =
@@ -280,8 +284,12 @@ std::vector<Command> backup_commands() {
        "Creates an etcd store from a file, with the settings in that file unless others are given.",
        {{"GROUP", "the number of the new group"},
         {"NODES", "its voters, such as 1,2,3"},
-        {"FILE", "from `etcdctl snapshot save`, or a store's file of a backup"}},
-       store_options({{"continue", "", "the restoration was interrupted"}}),
+        {"FILE",
+         "from `etcdctl snapshot save` on a store or an etcd, or a store's file of a backup"}},
+       store_options({{"continue", "", "the restoration was interrupted"},
+                      {"ignore-auth", "", "accept the file of an etcd with authentication enabled"},
+                      {"skip-hash-check", "",
+                       "accept a file from etcd's data directory, which has no checksum"}}),
        run_restore_store},
   };
 }

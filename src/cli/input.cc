@@ -3,6 +3,7 @@
 #include <array>
 #include <cerrno>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 
 namespace multiraft::cli {
@@ -29,6 +30,11 @@ Result<std::string> read_input(const std::string& path, size_t bytes_max, std::s
                       " has at most " + std::to_string(bytes_max) + " bytes");
   }
   return text;
+}
+
+std::string temporary_directory() {
+  const char* variable = std::getenv("TMPDIR");
+  return variable != nullptr && *variable != '\0' ? variable : "/var/tmp";
 }
 
 }  // namespace multiraft::cli

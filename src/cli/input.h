@@ -13,4 +13,7 @@ namespace multiraft::cli {
 /// than `bytes_max`. For that message, `what` names the contents, as in "a value".
 Result<std::string> read_input(const std::string& path, size_t bytes_max, std::string_view what);
 
+/// TMPDIR, or /var/tmp, which unlike /tmp is rarely kept in memory.
+std::string temporary_directory();
+
 }  // namespace multiraft::cli

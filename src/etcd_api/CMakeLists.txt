@@ -2,7 +2,7 @@
 # without warnings, in two units: the messages of frequent calls, and the others for size.
 set(generated ${CMAKE_CURRENT_BINARY_DIR}/generated)
 set(frequent key_value rpc)
-set(rare auth cluster election lock)
+set(rare auth cluster election lock storage)
 set(inputs)
 set(outputs)
 foreach(unit frequent rare)

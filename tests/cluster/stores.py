@@ -74,7 +74,7 @@ class Store:
         cluster: Any,
         members: list[int] | None = None,
         tenant: Tenant | None = None,
-        **settings: int,
+        **settings: int | str,
     ) -> "Store":
         """Waits until all members serve it. Its group has the number of its port."""
         port = PORTS.take()

@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "cli/input.h"
 #include "env/posix/posix_env.h"
 
 namespace multiraft::cli {
@@ -16,8 +17,7 @@ Result<TwoPassFile> TwoPassFile::open(const std::string& path) {
   if (!input.file_) return Status(StatusCode::kIoError, file_error(path));
   if (ftello(input.file_.get()) == 0) return input;
   input.pipe_ = std::move(input.file_);
-  const char* variable = std::getenv("TMPDIR");
-  const std::string directory = variable != nullptr && *variable != '\0' ? variable : "/var/tmp";
+  const std::string directory = temporary_directory();
   std::string& name = input.copy_name_;
   name = directory + "/multiraftctl-XXXXXX";
   input.file_.reset(fdopen(mkstemp(name.data()), "w+b"));

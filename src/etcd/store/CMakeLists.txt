@@ -3,10 +3,10 @@ mr_module(etcd_store FOLDER etcd/store
   SOURCES stores.cc worker_stores.cc store.cc proposals.cc renewals.cc row_reader.cc
           leader_tasks.cc lease_table.cc watchers.cc event_page.cc handler.cc methods.cc
           key_calls.cc watch_call.cc lease_calls.cc contest.cc election_calls.cc
-          maintenance_calls.cc snapshot_call.cc auth_calls.cc write_size.cc
+          maintenance_calls.cc snapshot_call.cc snapshot_source.cc auth_calls.cc write_size.cc
   DEPS mr_grpc_call mr_kv mr_env mr_base
   PRIVATE_DEPS mr_mvcc mr_etcd_api mr_backup mr_service mr_registry mr_host absl::btree
-               absl::flat_hash_map absl::flat_hash_set absl::strings OpenSSL::Crypto)
+               absl::flat_hash_map absl::flat_hash_set absl::strings mr_etcd_snapshot)
 
 mr_test(etcd_store_test
   SOURCES store_test.cc watchers_test.cc

@@ -1,0 +1,2 @@
+mr_binary(bench_etcd_import SOURCES import_bench.cc DEPS mr_etcd_snapshot mr_mvcc mr_env_posix)
+mr_see_inside(bench_etcd_import)

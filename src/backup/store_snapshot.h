@@ -1,0 +1,44 @@
+#pragma once
+// The file from which `multiraftctl group restore` creates a store, in either of its two formats.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "backup/state_reader.h"
+#include "env/env.h"
+#include "multiraft/status.h"
+#include "registry/store.h"
+
+namespace multiraft::backup {
+
+/// Passes the rows of a file to a sink, in the order of their keys. May be called repeatedly.
+using RowSource = std::function<Status(const RecordSink&)>;
+
+/// The rows of a file in the format of backups. `fs` must outlive the result.
+RowSource rows_of_backup(env::FileSystem& fs, std::string path);
+
+/// These options concern only files in etcd's format.
+struct StoreSnapshotOptions {
+  std::string temporary_directory;
+  bool skips_hash_check = false;
+  bool ignores_auth = false;  ///< Accepts the file of an etcd that has authentication enabled.
+};
+
+struct StoreSnapshot {
+  RowSource rows;
+  kv::Revision revision;  ///< No row has a higher one. This is not the revision of the etcd API.
+  /// For a file that etcd has written, these are the defaults, which have no port.
+  registry::StoreSettings settings = {};
+  /// The lowest quota with which the store may be restored; 0 if that is not checked.
+  uint64_t quota_bytes_min = 0;
+  std::string warning = {};  ///< What cannot be restored as it was, if anything.
+};
+
+/// Recognizes the format, and checks the whole file. Blocks. `env` must outlive the result.
+Result<StoreSnapshot> open_store_snapshot(env::Environment& env, const std::string& path,
+                                          const StoreSnapshotOptions& options);
+
+}  // namespace multiraft::backup
