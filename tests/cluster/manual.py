@@ -17,7 +17,9 @@ from harness import BIN, ROOT
 PATTERNS = ("README.md", "docs/start.md", "docs/security.md", "docs/use/*.md", "docs/operate/*.md")
 # tests/clients runs these pages, with a copy of the package and access to the npm registry.
 CLIENT_PAGES = {"docs/use/go.md", "docs/use/typescript.md"}
-DEADLINE_S = 180 * SLOWDOWN
+# tests/etcd/kubernetes runs this page, with a real etcd and a real kube-apiserver.
+MOVING_PAGE = "docs/use/moving-from-etcd.md"
+DEADLINE_S = 180
 
 PART = re.compile(
     r"<!-- test: (?P<step>.*?) -->"
@@ -38,7 +40,7 @@ class Page:
 
 def pages() -> list[str]:
     found = {str(path.relative_to(ROOT)) for glob in PATTERNS for path in ROOT.glob(glob)}
-    return sorted(found - CLIENT_PAGES)
+    return sorted(found - CLIENT_PAGES - {MOVING_PAGE})
 
 
 def is_complete(command: str) -> bool:
@@ -93,14 +95,14 @@ def unshare() -> list[str]:
     return ["unshare", *user, "--net", "--pid", "--mount-proc", "--kill-child"]
 
 
-def run(text: str) -> str:
+def run(text: str, slowdown: int = SLOWDOWN) -> str:
     """Returns what has gone wrong, or nothing."""
     page = parse(text)
     if not page.calls:
         return ""
     with tempfile.TemporaryDirectory(prefix="multiraft-test-") as folder:
         script = [
-            f"manual_slowdown={SLOWDOWN}",
+            f"manual_slowdown={slowdown}",
             shlex.join(["source", str(ROOT / "tests/cluster/manual.sh")]),
             shlex.join(["prepare", str(ROOT), str(BIN.resolve()), folder]),
             "start_cluster" if page.has_cluster else "",
@@ -115,6 +117,6 @@ def run(text: str) -> str:
             stderr=subprocess.STDOUT,
             text=True,
             errors="replace",
-            timeout=DEADLINE_S,
+            timeout=DEADLINE_S * slowdown,
         )
     return f"status {done.returncode}\n{done.stdout}" if done.returncode else ""
