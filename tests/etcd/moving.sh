@@ -7,7 +7,7 @@ export no_proxy='*' NO_PROXY='*'
 # etcd 3.4 has no etcdutl yet.
 command -v etcdutl >/dev/null || etcdutl() { etcdctl "$@"; }
 
-APISERVER_FLAGS="--bind-address=127.0.0.1 --advertise-address=127.0.0.1 --cert-dir=.
+export APISERVER_FLAGS="--bind-address=127.0.0.1 --advertise-address=127.0.0.1 --cert-dir=.
   --endpoint-reconciler-type=none --token-auth-file=tokens --authorization-mode=RBAC
   --service-account-key-file=accounts.key --service-account-signing-key-file=accounts.key
   --service-account-issuer=https://issuer.invalid --service-cluster-ip-range=10.98.0.0/24"
@@ -20,9 +20,9 @@ start_on_etcd() {
   settle localhost
   echo "$(openssl rand -hex 16),admin,1,system:masters" >tokens
   openssl genrsa -out accounts.key 2048
-  run_in_background "etcd --data-dir original.etcd"
+  run_in_background "etcd --data-dir original.etcd" ""
   etcd_pid=$!
-  run_in_background "kube-apiserver ${APISERVER_FLAGS//$'\n'/} --etcd-servers=http://127.0.0.1:2379"
+  run_in_background "kube-apiserver \$APISERVER_FLAGS --etcd-servers=http://127.0.0.1:2379" ""
   apiserver_pid=$!
   "$objects" fill "$objects_mib"
 }
