@@ -1,6 +1,6 @@
 mr_module(mvcc
   PUBLIC answer_memory.h command.h count_memo.h deferral.h large_response.h machine.h reads.h
-         types.h
+         limits.h rows.h types.h
   SOURCES command.cc compaction.cc count_memo.cc leases.cc machine.cc range.cc reads.cc rows.cc
           state.cc txn.cc users.cc writer.cc key_count.cc large_response.cc range_sorter.cc
           version_finder.cc
