@@ -45,6 +45,7 @@ void show_store(Session& session, json::value store) {
                      {"compact after (s)", "compact_after_s"},
                      {"progress (s)", "progress_s"},
                      {"requests per second", "requests_per_s"},
+                     {"snapshot format", "snapshot_format"},
                      {"restoring", "restoring"}},
                     store);
 }
@@ -108,7 +109,7 @@ std::vector<Command> group_commands() {
       {"leader show", "Shows who leads a group.", {}, {}, run_leader_show},
       {"leader transfer",
        "Transfers the leadership of a group.",
-       {{"NODE", "the new leader, a voter; without it the best other voter is chosen", false}},
+       {{"NODE", "the new leader, a voter; by default the best other voter is chosen", false}},
        {},
        run_leader_transfer},
   };

@@ -131,6 +131,11 @@ std::optional<Version> decode_version(Position position, std::string_view row) {
   return is_valid ? std::optional(version) : std::nullopt;
 }
 
+size_t value_bytes_of(std::string_view key, const Head& head) {
+  const size_t other_bytes = kHistoryKeyBytes + kHeadBytes + sizeof(uint16_t) + key.size();
+  return head.history_bytes > other_bytes ? head.history_bytes - other_bytes : 0;
+}
+
 std::string encode_lease(const LeaseRow& row) {
   std::string bytes;
   ByteWriter out(bytes);
@@ -194,6 +199,27 @@ std::optional<std::vector<std::string>> decode_list(std::string_view row) {
   for (uint32_t left = in.u32(); left > 0 && !in.failed(); --left) items.emplace_back(in.sized());
   if (!in.complete()) return std::nullopt;
   return items;
+}
+
+std::string encode_permission(const etcdserverpb::Permission& permission) {
+  std::string item;
+  ByteWriter out(item);
+  out.u32(static_cast<uint32_t>(permission.permtype()));
+  out.sized(permission.key());
+  out.bytes(permission.range_end());
+  return item;
+}
+
+std::optional<etcdserverpb::Permission> decode_permission(std::string_view item) {
+  using etcdserverpb::Permission;
+  ByteReader in(item);
+  Permission permission;
+  const uint32_t type = in.u32();
+  permission.set_key(std::string(in.sized()));
+  permission.set_range_end(std::string(in.bytes(in.remaining())));
+  if (in.failed() || type > Permission::READWRITE) return std::nullopt;
+  permission.set_permtype(static_cast<Permission::Type>(type));
+  return permission;
 }
 
 }  // namespace multiraft::mvcc

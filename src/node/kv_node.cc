@@ -1,6 +1,7 @@
 #include "node/kv_node.h"
 
 #include <algorithm>
+#include <numeric>
 #include <utility>
 
 #include "base/assert.h"
@@ -18,8 +19,9 @@
 namespace multiraft::node {
 namespace {
 
-/// Each flush makes a table file, which is not worth it for a few writes.
-constexpr uint64_t kFlushBytesMin = 256 * limits::kKiB;
+/// A flush before a split costs a table file and three syncs. With less data than this, it would
+/// shorten the split's own flush by only a few milliseconds.
+constexpr uint64_t kFlushBytesMin = 1 * limits::kMiB;
 
 bool has_wrong_state(const registry::RegistryView& view, GroupId group, NodeId node) {
   const registry::GroupRecord* record = view.group(group);
@@ -153,6 +155,7 @@ void KvNode::start_services(uint64_t buffer_bytes) {
   for (uint32_t i = 0; i < host.workers(); ++i) workers.push_back(&host.executor(i));
   admission_ = std::make_unique<admission::Controller>(
       host.pool(), env_.clock(), workers, host::worker_share(buffer_bytes, host.workers()));
+  admission_->read_pool().set_threads_max(options_.read_threads_max);
   context_.node = options_.id;
   context_.host = &host;
   context_.controller = &node_.controller();
@@ -181,6 +184,8 @@ void KvNode::start_services(uint64_t buffer_bytes) {
     if (!usage) return;
     group.store_revision = static_cast<uint64_t>(usage->revision);
     group.store_bytes = usage->bytes;
+    group.store_calls = usage->calls;
+    group.store_refusals = std::reduce(usage->refusals.begin(), usage->refusals.end());
   };
   context_.kept_views = std::make_shared<service::KeptViews>(env_.clock());
   const auto budgets = make_worker_budgets(host.workers(), options_.held_bytes_per_worker_max,

@@ -8,7 +8,7 @@ import { usePoll } from "../lib/poll";
 import { useUser } from "../lib/user";
 import { type Action, ActionButton, type Field } from "../parts/action";
 import { Badge, Card, Empty, Filter, Loaded, Screen, Titles } from "../parts/basics";
-import { createStore } from "./etcd_store";
+import { createStore, storeSummary } from "./etcd_store";
 
 type Group = Api["Group"];
 
@@ -18,7 +18,7 @@ const ROWS_BEYOND_VIEW = 10;
 
 const groupFields = (nodes: Api["Node"][]): Field[] => [
   { name: "id", label: "Number", hint: "Leave it empty to let the cluster choose." },
-  { name: "members", label: "Nodes", hint: "Their numbers, separated by commas.",
+  { name: "members", label: "Nodes", hint: "Node numbers, separated by commas.",
     value: nodes.filter((n) => n.state === "live").slice(0, 3).map((n) => n.id).join(", ") },
 ];
 
@@ -44,7 +44,7 @@ function Row({ group, index }: { group: Group; index: number }) {
     <td>
       <a href={href("groups", { id: String(group.id) })}>Group {group.id}</a>{" "}
       {group.id === 0 && <span class="muted">registry</span>}
-      {group.etcd && <span class="muted">etcd, port {group.etcd.port}</span>}
+      {group.etcd && <span class="muted">{storeSummary(group.etcd)}</span>}
     </td>
     <td><Badge state={group.state} /></td>
     <td>{group.leader === null ? "–" : `Node ${group.leader}`}</td>

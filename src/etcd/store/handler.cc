@@ -25,6 +25,21 @@ Reply Reply::of(const mvcc::Answer& answer, const Signature& signature) {
   return {{}, answer.response->SerializeAsString(), answer.charges};
 }
 
+Result<Reply> Reply::of(Read read, const RowReader::Source& source, kv::ReadTier tier,
+                        const Signature& signature) {
+  auto rows = source->store_rows(tier);
+  if (!rows) return rows.status();
+  mvcc::Deferral deferral;
+  const Result<mvcc::Answer> answer = read(**rows, &deferral);
+  if (!answer) return answer.status();
+  if (answer->error || deferral.lists.empty()) return of(*answer, signature);
+  // The rows of a worker cannot read the disk, so the pool has to measure the response again.
+  if (tier == kv::ReadTier::kCached) return Status(StatusCode::kUnavailable, "too much at once");
+  signature.sign(*answer->header);
+  PinnedResponse pinned{source, std::move(*rows), {*answer->response, std::move(deferral)}};
+  return Reply{{}, {}, answer->charges, std::make_shared<const PinnedResponse>(std::move(pinned))};
+}
+
 Handler::Handler(std::shared_ptr<Store> store, std::shared_ptr<grpc::Call> call)
     : store_(std::move(store)),
       call_(std::move(call)),
@@ -36,14 +51,31 @@ Handler::~Handler() {
   account_.memory()->give_back(held_bytes_);
 }
 
+void Handler::fail(Error error) {
+  if (error && !has_ended()) {
+    if (const auto refusal = refusal_of(error)) store_->count(*refusal);
+  }
+  finish(*call_, error);
+}
+
+void Handler::on_window() {
+  if (pieces_) pieces_->resume();
+}
+
 void Handler::on_end() {
   if (std::exchange(is_released_, true)) return;
   account_.end();
+  pieces_.reset();
   store_->handlers_.erase(place_);
   release();
 }
 
 void Handler::reply(Reply reply) {
+  if (reply.large) {
+    pieces_ = std::make_unique<PieceSender>(store_->context(), store_->rows(), account_, *call_,
+                                            std::move(reply.large));
+    return;
+  }
   if (!reply.error) call_->send(std::move(reply.message));
   fail(reply.error);
 }
@@ -64,8 +96,8 @@ bool Handler::hold(size_t bytes) {
   return false;
 }
 
-void Handler::propose(mvcc::Kind kind, std::unique_ptr<google::protobuf::Message> request,
-                      Proposals::Done done) {
+void Handler::propose_at_once(mvcc::Kind kind, std::unique_ptr<google::protobuf::Message> request,
+                              Proposals::Done done) {
   has_proposed_ = true;
   // The callback keeps the handler alive, because `done` may have to clean up after a call that has
   // ended. For example, a canceled lock request must delete the key that it has just written.
@@ -91,7 +123,7 @@ void Handler::propose_in_turn(mvcc::Kind kind, std::unique_ptr<google::protobuf:
     const std::shared_ptr<Handler> self = handler.lock();
     if (self == nullptr || self->has_ended()) return;
     if (!status) return self->fail(to_error(status));
-    self->propose(
+    self->propose_at_once(
         kind, std::move(request),
         [&windows, slot = std::move(slot), done = std::move(done)](mvcc::Applied& applied) mutable {
           done(applied);
@@ -122,15 +154,20 @@ void Handler::fail_read(const Status& status) {
 }
 
 void Handler::park() {
-  MR_ASSERT(!is_parked_);
   is_parked_ = true;
   call_->set_reading(false);
 }
 
-void Handler::unpark(Error error) {
-  if (!std::exchange(is_parked_, false)) return;
-  if (error) return fail(error);
+void Handler::unpark() {
+  if (!std::exchange(is_parked_, false) || has_ended()) return;
+  if (!store_->is_ready() && !accepts_local_state()) return fail(kCatchingUp);
   call_->set_reading(true);
+  on_unparked();
+}
+
+// It must be possible to back up a store that has lost its majority.
+bool Handler::accepts_local_state() const {
+  return store_->status().is_current() && call_->method() == "/etcdserverpb.Maintenance/Snapshot";
 }
 
 void Handler::on_cut_off() {
