@@ -3,7 +3,7 @@ mr_module(backup
   PUBLIC answers.h archive.h placer.h restore.h retrying_client.h save.h state_reader.h
          set_aside.h stream_format.h restore_journal.h restore_json.h store_snapshot.h
   SOURCES answers.cc archive.cc restore.cc save.cc state_reader.cc stream_format.cc
-          key_loader.cc restore_journal.cc restore_json.cc
+          key_loader.cc restore_journal.cc restore_json.cc restore_keys.cc
           retrying_client.cc restore_users.cc restore_stores.cc placer.cc
           set_aside.cc store_snapshot.cc
   DEPS mr_auth mr_kv mr_registry mr_env mr_base

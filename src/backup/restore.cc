@@ -11,7 +11,6 @@
 
 #include "backup/answers.h"
 #include "backup/key_loader.h"
-#include "base/limits.h"
 #include "base/range_groups.h"
 #include "base/typed_text.h"
 #include "kv/revision_floor.h"
@@ -27,9 +26,6 @@ namespace json = boost::json;
 constexpr int64_t kPatienceNs = 300 * env::kSecond;
 constexpr int64_t kPlacementPollNs = 200 * env::kMillisecond;
 constexpr int64_t kTurnPollNs = 500 * env::kMillisecond;
-/// Each record of progress is a write to the registry. A resumed run repeats at most so many
-/// pieces.
-constexpr uint64_t kPiecesPerRecord = 8;
 constexpr size_t kGroupsAtOnce = 100;
 constexpr size_t kBordersAtOnce = 20;
 
@@ -64,22 +60,7 @@ class LabelFilter {
   std::string dropped_;
 };
 
-/// Never 0.
-Result<uint64_t> checksum_of_rows(const std::function<Status(StateReader&)>& read,
-                                  const Progress& progress) {
-  const RecordSink report = reporting_sink([&] { progress("computes the checksum of a store"); });
-  uint64_t checksum = 0;
-  StateReader reader([&](const kv::Record& record) {
-    checksum = kv::crc64(record.stored, kv::crc64(record.key, checksum));
-    return report(record);
-  });
-  MR_RETURN_IF_ERROR(read(reader));
-  return std::max<uint64_t>(checksum, 1);
-}
-
 }  // namespace
-
-// -- The cluster.
 
 Restorer::Restorer(client::Client& client, env::Environment& env, Options options)
     : direct_client_(client),
@@ -479,60 +460,6 @@ Status Restorer::call(std::string target, std::string body, std::string method) 
       client_.call({std::move(method), std::move(target), {}, std::move(body), "application/json"});
   if (!response) return response.status();
   return response->status / 100 == 2 ? Status::ok() : problem_of(*response);
-}
-
-// -- Keys.
-
-Status Restorer::load_files() {
-  MR_RETURN_IF_ERROR(journal_.advance({1, 0}));
-  for (const ArchiveFile& file : archive_.files) {
-    const uint64_t number = file_numbers_.at(file.name);
-    if (file.name == kRegistryFile || number < resumed_at_.file) continue;
-    const GroupId group = is_range_group(file.group) ? GroupId() : file.group;
-    MR_RETURN_IF_ERROR(load(group, chosen_keys_[file.name], number, [&](StateReader& reader) {
-      return read_file(env_.file_system(), options_.directory, file, reader);
-    }));
-  }
-  return journal_.advance({file_numbers_.size(), 0});
-}
-
-Status Restorer::load(GroupId group, const Span& keys, uint64_t file_number,
-                      const std::function<Status(StateReader&)>& read) {
-  KeyLoader loader(client_, env_, floor_);
-  if (stores_.contains(group)) {
-    const auto version = ask_cluster_version(client_);
-    if (!version) return version.status();
-    if (*version >= kv::kStampsVersion) {
-      const Result<uint64_t> checksum = checksum_of_rows(read, options_.progress);
-      if (!checksum) return checksum.status();
-      loader.set_file(*checksum);
-      // Even a file without rows must not open a store that another command is filling.
-      MR_RETURN_IF_ERROR(loader.raise_group(group));
-    }
-  }
-  registry::RestorePosition position{file_number, 0};
-  const auto send = [&]() -> Status {
-    if (loader.gathered_bytes() == 0) return Status::ok();
-    bytes_loaded_ += loader.gathered_bytes();
-    if (!journal_.is_recorded() && !stores_.contains(group)) {
-      MR_RETURN_IF_ERROR(loader.drop_existing(group));
-    }
-    MR_RETURN_IF_ERROR(loader.send(group));
-    options_.progress(std::to_string(bytes_loaded_ / limits::kMiB) + " MiB loaded");
-    return ++pieces_loaded_ % kPiecesPerRecord == 0 ? journal_.advance(position) : Status::ok();
-  };
-  const RecordSink skip = reporting_sink([this] { options_.progress("skips the loaded keys"); });
-  StateReader reader([&](const kv::Record& record) -> Status {
-    if (record.space != kv::Space::kData) return Status::ok();  // Follows from the keys, or ends.
-    ++position.row;
-    if (position <= resumed_at_) return skip(record);
-    if (record.key < keys.start || (!keys.end.empty() && record.key >= keys.end)) {
-      return Status::ok();
-    }
-    return loader.add(record) ? send() : Status::ok();
-  });
-  MR_RETURN_IF_ERROR(read(reader));
-  return send();
 }
 
 }  // namespace multiraft::backup

@@ -12,7 +12,7 @@ mr_module(service
           health/health_monitor.cc health/names.cc health/node_problems.cc health/stop_check.cc
           watch/change_history.cc watch/watch.cc watch/watch_feed.cc watch/audience.cc
           watch/contact_probe.cc authorization.cc store_roles.cc admitted_write.cc restore_gate.cc
-          fresh_health.cc
+          fresh_health.cc node_writes.cc
           txn/kept_views.cc txn/lock_queue.cc txn/lock_wait.cc txn/node_locks.cc node_borders.cc
           forgotten_stores.cc
   DEPS mr_admission mr_auth mr_cluster mr_registry mr_host mr_nodes mr_kv mr_env mr_base)

@@ -1,0 +1,136 @@
+// The part of NodeService that writes keys.
+
+#include <algorithm>
+#include <functional>
+#include <utility>
+
+#include "base/coverage.h"
+#include "base/range_groups.h"
+#include "kv/command.h"
+#include "kv/txn/step.h"
+#include "service/admitted_write.h"
+#include "service/authorization.h"
+#include "service/node_service.h"
+#include "service/replies.h"
+#include "service/restore_gate.h"
+#include "service/store_guard.h"
+
+namespace multiraft::service {
+namespace {
+
+Error range_too_large(GroupId range) {
+  Error error{StatusCode::kOverloaded,
+              "the range accepts no more data until it is split: GET /v1/ranges/" +
+                  to_string(range) + " shows what it is waiting for"};
+  error.reason = kRangeTooLarge;
+  return error;
+}
+
+/// All members keep the same table, so the one with the least memory decides. They are assumed to
+/// use about as much as this node.
+bool is_short_of_idempotency_memory(const NodeServiceContext& context, GroupId group) {
+  const kv::IdempotencyMemory here = context.idempotency_memory();
+  const auto exceeds = [&here](uint64_t ample_bytes) {
+    return ample_bytes != 0 && here.used_bytes > ample_bytes;
+  };
+  if (exceeds(here.ample_bytes)) return true;
+  // Less than this is no more than the keys that a group keeps in any case.
+  if (here.used_bytes < limits::kMiB) return false;
+  const auto view = context.controller->view();
+  const registry::GroupRecord* const record = view->group(group);
+  return record != nullptr && std::ranges::any_of(record->members, [&](const auto& member) {
+           const auto entry = context.reports->find(member.replica.node());
+           return entry != nullptr && exceeds(entry->report.idempotency_ample_bytes);
+         });
+}
+
+SharedBytes saving_memory(const SharedBytes& command) {
+  kv::Stamp stamp = kv::stamp_of(command).value_or(kv::Stamp());
+  stamp.saves_memory = true;
+  return kv::with_stamp(command, stamp);
+}
+
+}  // namespace
+
+void NodeService::write(const Caller& caller, GroupId group, SharedBytes command,
+                        Callback<void(Reply<WriteAnswer>)> done) {
+  if (Refusal refused = authorize_command(caller, group, command)) return done({*refused});
+  if (is_closed_store(*context_.controller, group, kv::is_load(command.view()))) {
+    return done({is_a_store(group)});
+  }
+  if (is_command_restoring(context_, group, command)) {
+    auto retry = [this, caller, group, command](auto reply) mutable {
+      write(caller, group, std::move(command), std::move(reply));
+    };
+    return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
+  }
+  if (kv::is_stamped(command) && !kv::is_load(command.view())) {
+    // The router that has stamped it has seen the cluster version, although this node may not have.
+    if (is_short_of_idempotency_memory(context_, group)) command = saving_memory(command);
+  } else if (const uint32_t needed = kv::version_needed(command.view());
+             needed > kSupportedVersions.min) {
+    if (const uint32_t version = context_.controller->view()->cluster_version(); needed > version) {
+      return done({Error{StatusCode::kUnsupported,
+                         "this needs cluster version " + std::to_string(needed) +
+                             ", and the cluster is at " + std::to_string(version) +
+                             ": upgrade all nodes first"}});
+    }
+  }
+  if (kv::is_load(command.view())) {
+    command = stamped_load(*context_.controller->view(), group, std::move(command));
+  }
+  if (is_range_group(group) && context_.is_range_full(group) && kv::grows(command.view())) {
+    return done({range_too_large(group)});
+  }
+  const std::optional<kv::Step::Kind> step = kv::step_kind(command.view());
+  if (step == kv::Step::Kind::kBegin || step == kv::Step::Kind::kLock) {
+    return write_in_turn(caller.account, group, std::move(command), std::move(done));
+  }
+  if (step == kv::Step::Kind::kCut) {
+    const uint64_t cut = kv::decode_step(command).value_or(kv::Step()).coordinator.attempt;
+    done = [this, group, cut, done = std::move(done)](Reply<WriteAnswer> reply) mutable {
+      keep_view(group, cut, std::move(reply), std::move(done));
+    };
+  }
+  propose(caller.account, group, std::move(command), std::move(done));
+}
+
+void NodeService::propose(const Account& account, GroupId group, SharedBytes command,
+                          WriteDone done) {
+  SharedBytes kept = command;
+  write_admitted(
+      *context_.host, context_.admission->windows_of(executor_), executor_, account, group,
+      std::move(command),
+      [this, payer = account, group, kept = std::move(kept),
+       done = std::move(done)](host::WriteResult result) mutable {
+        // Most writes meet no lock, so they only go to the queue once they have.
+        if (result.status && result.result.code == static_cast<uint64_t>(kv::ResultCode::kLocked) &&
+            !kv::step_kind(kept.view())) {
+          MR_COVERAGE("service: write meets a lock");
+          return write_in_turn(std::move(payer), group, std::move(kept), std::move(done));
+        }
+        if (met_closed_key(result)) {
+          return reopen_or_refuse(context_, executor_, group, std::move(done),
+                                  std::bind_front(&NodeService::propose, this, payer, group, kept));
+        }
+        answer_write(group, std::move(result), std::move(done));
+      });
+}
+
+void NodeService::answer_write(GroupId group, host::WriteResult result, WriteDone done) {
+  const Position position{result.term, result.index, result.leader.node()};
+  if (!result.status) {
+    return finder_.refuse(GroupFinder::kKeys, group, result.status, std::move(done), position);
+  }
+  Result<kv::Outcome> outcome = kv::decode_outcome(result.result, result.index);
+  if (!outcome) return done({to_error(outcome.status()), position});
+  if (outcome->code == kv::ResultCode::kNotInRange) {
+    return refuse_moved(group, position, std::move(done));
+  }
+  // Above the index where revisions go on from those of another log.
+  const LogIndex revision(outcome->revision.value);
+  const LogIndex reached = is_range_group(group) ? revision : std::max(position.index, revision);
+  done({WriteAnswer{std::move(*outcome)}, {position.term, reached, position.leader}});
+}
+
+}  // namespace multiraft::service
