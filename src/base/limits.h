@@ -1,5 +1,5 @@
 #pragma once
-// Every limit of the system in one place. Reaching one gives a clear error, never more memory.
+// The limits that several modules share. Other limits are next to the code that enforces them.
 
 #include <cstddef>
 #include <cstdint>
