@@ -256,15 +256,21 @@ void Worker::tick() {
   int64_t slices = std::min(1 + late_ns / slice_ns, kSlices);
   // A few groups tick all at once: waking up more often would cost more than spreading them saves.
   if (replicas_.interval_begins() && replicas_.ticking() < kGroupsToSpread) slices = kSlices;
+  int64_t next_tick_ns = slice_ns * slices;
   for (int64_t i = 0; i < slices; ++i) {
-    if (i > 0 && replicas_.interval_begins()) begin_interval();
+    if (i > 0 && replicas_.interval_begins()) {
+      begin_interval();
+      // An interval must not count from before the last tick of the previous one. Otherwise a
+      // replica could tick faster than its promise to the leader allows (raft/lease.h).
+      next_tick_ns = late_ns + slice_ns * (slices - i);
+    }
     replicas_.tick_next_slice();
   }
   if (!campaigns_.empty()) start_campaigns();
   // A late tick means that the worker has long tasks, and the turn would wait for more of them.
   if (late_ns > heartbeat_ns / 4 && !failed_) send_phase();
   schedule_.turn_soon();
-  schedule_.tick_after(slice_ns * slices);
+  schedule_.tick_after(next_tick_ns);
 }
 
 // -- Work for replicas.
