@@ -61,6 +61,11 @@ class WatchedCluster {
     void ask(NodeId other, SharedBytes request, int64_t timeout_ns,
              Callback<void(Result<SharedBytes>)> done) override {
       ++polls;
+      if (is_send_queue_full) {
+        return cluster_.executor->post([done = std::move(done)]() mutable {
+          done(Status(StatusCode::kOverloaded, "the send queue is full"));
+        });
+      }
       auto waiting = std::make_shared<decltype(done)>(std::move(done));
       const auto answer = [this, waiting](Result<SharedBytes> bytes) {
         if (bytes) longest_answer = std::max(longest_answer, bytes->size());
@@ -132,6 +137,7 @@ class WatchedCluster {
                     id_ << 32U};
     bool opens_watches = true;  ///< False: new watches stay pending.
     size_t polls = 0;           ///< Sent by this node.
+    bool is_send_queue_full = false;
     size_t longest_answer = 0;
     size_t large_answers = 0;  ///< Of more than 1 MiB.
   };

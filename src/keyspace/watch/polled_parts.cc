@@ -21,14 +21,30 @@ constexpr uint32_t kUnreservedPollBytes = 16 * limits::kKiB;
 constexpr size_t kBusyResponseBytes = 512;
 /// Even with the longest borders a poll fits into a message.
 constexpr size_t kAddedPerPollMax = 1'024;
+constexpr int64_t kFirstEndRetryNs = 100 * env::kMillisecond;
+
+bool is_refused_poll(const Result<SharedBytes>& answer) {
+  return !answer && answer.status().code() == StatusCode::kOverloaded;
+}
+
+/// Sessions often end because the send queue has refused a poll, and then it refuses this message
+/// too. The other node would keep the memory of the session until it expires, so this retries.
+void end_session(WatchHub& hub, NodeId node, uint64_t session, int64_t retry_ns) {
+  if (hub.is_stopped) return;
+  auto retry_if_refused = [&hub, node, session, retry_ns](const Result<SharedBytes>& answer) {
+    if (!is_refused_poll(answer) || hub.is_stopped || retry_ns >= PollServer::kIdleNs / 2) return;
+    hub.after(retry_ns, if_alive(hub.weak_from_this(), [&hub, node, session, retry_ns] {
+                end_session(hub, node, session, 2 * retry_ns);
+              }));
+  };
+  hub.peers.ask(node, encode_poll({session, 0, 0, {}, {}}), kPollTimeoutNs,
+                if_alive(hub.weak_from_this(), retry_if_refused));
+}
 
 }  // namespace
 
 PolledParts::~PolledParts() {
-  if (sent_ == 0 || hub_.is_stopped) return;
-  // If this is lost, the session expires.
-  hub_.peers.ask(node_, encode_poll({session_, 0, 0, {}, {}}), kPollTimeoutNs,
-                 [](const Result<SharedBytes>&) {});
+  if (sent_ > 0) end_session(hub_, node_, session_, kFirstEndRetryNs);
 }
 
 bool PolledParts::next(size_t bytes_max, WatchUpdates& updates) {
@@ -64,6 +80,8 @@ void PolledParts::poll(size_t bytes_max) {
   }
   hub_.peers.ask(node_, encode_poll(poll), kPollTimeoutNs,
                  if_alive(lifetime_, [this, sequence = sent_](Result<SharedBytes> answer) {
+                   // If the only poll was refused, the other node has no session to end.
+                   if (sent_ == 1 && is_refused_poll(answer)) sent_ = 0;
                    is_broken_ |= !keep(sequence, std::move(answer));
                    wake_();
                  }));

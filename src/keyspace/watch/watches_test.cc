@@ -199,6 +199,17 @@ TEST_F(WatchesTest, SlowReader_CostsNoMemory_AndLosesNothing) {
   EXPECT_EQ(watcher.failure(), "none");
 }
 
+TEST_F(WatchesTest, ClientLeavesWhileTheSendQueueIsFull_SessionEndsSoonAfterwards) {
+  Watcher& watcher = watch(4);
+  cluster_[4].is_send_queue_full = true;
+  watcher.stream.reset();
+  wait(env::kSecond);
+  ASSERT_NE(serving_node(), 0U);
+  cluster_[4].is_send_queue_full = false;
+  wait(2 * env::kSecond);
+  EXPECT_EQ(serving_node(), 0U);
+}
+
 TEST_F(WatchesTest, LargeChangeForManyWatches_IsCopiedAFewAtATime) {
   cluster_.ns_per_byte = 1;
   for (int i = 0; i < 60; ++i) watch(4).batches_left = 0;
