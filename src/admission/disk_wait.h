@@ -19,23 +19,25 @@ class DiskWait {
     Observer& operator=(const Observer&) = delete;
 
     virtual void on_wait_begin() = 0;
-    virtual void on_wait_end() = 0;
+    virtual void on_wait_end(bool blocks_others) = 0;
 
    private:
     Observer* const outer_;
   };
 
-  DiskWait() {
+  /// `blocks_others`: other reads may be waiting for this one, so it must not pause afterwards.
+  explicit DiskWait(bool blocks_others = false) : blocks_others_(blocks_others) {
     if (observer_ != nullptr) observer_->on_wait_begin();
   }
   ~DiskWait() {
-    if (observer_ != nullptr) observer_->on_wait_end();
+    if (observer_ != nullptr) observer_->on_wait_end(blocks_others_);
   }
   DiskWait(const DiskWait&) = delete;
   DiskWait& operator=(const DiskWait&) = delete;
 
  private:
   static inline thread_local Observer* observer_ = nullptr;
+  const bool blocks_others_;
 };
 
 }  // namespace multiraft::admission

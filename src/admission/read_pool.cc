@@ -36,7 +36,7 @@ class ReadPool::WaitObserver final : public DiskWait::Observer {
     }
     began_at_ = reads_.clock_.now();
   }
-  void on_wait_end() override {
+  void on_wait_end(bool blocks_others) override {
     const bool was_slow = reads_.clock_.now() - began_at_ >= kSlowAccessNs;
     reads_.slowness_ =
         std::clamp(reads_.slowness_ + (was_slow ? kSlowAccessWeight : -1), 0, kSlownessMax);
@@ -44,7 +44,7 @@ class ReadPool::WaitObserver final : public DiskWait::Observer {
     // Pausing here also limits memory, because the block is not decompressed or copied yet.
     const MutexLock lock(reads_.mutex_);
     ++reads_.computing_;
-    reads_.pause_if_too_many_compute();
+    if (!blocks_others) reads_.pause_if_too_many_compute();
   }
 
  private:
@@ -120,7 +120,7 @@ void ReadPool::pause_if_too_many_compute() {
   if (computing_ <= kComputingMax) return;
   --computing_;
   ++paused_;
-  // The timeout prevents a deadlock: the others may be waiting for a file that this read opens.
+  // The timeout prevents a deadlock if the others wait for a lock that the engine holds here.
   cpu_released_.wait_for(mutex_, std::chrono::nanoseconds(kTickNs),
                          [this]() MR_REQUIRES(mutex_) { return computing_ < kComputingMax; });
   --paused_;

@@ -194,6 +194,31 @@ TEST_F(SlowDiskTest, OnlyReadsThatWaitForTheDisk_GetMoreThreads) {
   expect_concurrency(/*waits_for_disk=*/false, ReadPool::kComputingMax);
 }
 
+TEST_F(SlowDiskTest, ReadThatOpensAFile_DoesNotPauseForThoseThatWaitForIt) {
+  for (int i = 0; i < 16; ++i) observe_slow_access();
+  std::promise<void> opened;
+  std::atomic<bool> is_opening = false;
+  std::future<StatusCode> opener = run(account_of("user"), [&] {
+    is_opening = true;
+    // With a pause after each access, the reads would fail as if the disk had stalled.
+    for (int64_t i = 0; i < 2 * ReadPool::kStallNs / ReadPool::kTickNs; ++i) {
+      const DiskWait wait(/*blocks_others=*/true);
+      await_running(ReadPool::kComputingMax);
+    }
+    opened.set_value();
+  });
+  const auto wait_for_file = [this, file = opened.get_future().share()] {
+    ++running_;
+    file.wait();
+  };
+  while (!is_opening) std::this_thread::yield();
+  std::vector<std::future<StatusCode>> others(ReadPool::kComputingMax);
+  for (auto& other : others) other = run(account_of("user"), wait_for_file);
+  EXPECT_EQ(opener.get(), StatusCode::kOk);
+  for (auto& other : others) EXPECT_EQ(other.get(), StatusCode::kOk);
+  pool_.stop();  // After a failure, the opener would still use the variables of this test.
+}
+
 TEST_F(SlowDiskTest, SingleSlowAccess_AddsNoThreads) {
   observe_slow_access();
   expect_concurrency(/*waits_for_disk=*/true, ReadPool::kComputingMax);

@@ -3,6 +3,7 @@
 
 #include <rocksdb/file_system.h>
 
+#include <atomic>
 #include <optional>
 
 #include "admission/disk_wait.h"
@@ -18,7 +19,7 @@ class ObservedFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
                          rocksdb::Slice* result, char* scratch,
                          rocksdb::IODebugContext* debug) const override {
     std::optional<admission::DiskWait> wait;
-    if (bytes <= kOverlappingBytesMax) wait.emplace();
+    if (bytes <= kOverlappingBytesMax) wait.emplace(count_opening_read());
     return target()->Read(offset, bytes, options, result, scratch, debug);
   }
   rocksdb::IOStatus MultiRead(rocksdb::FSReadRequest* requests, size_t count,
@@ -31,6 +32,17 @@ class ObservedFile final : public rocksdb::FSRandomAccessFileOwnerWrapper {
  private:
   /// A larger read lets no other read start, because many such buffers would use too much memory.
   static constexpr size_t kOverlappingBytesMax = 2 * limits::kMiB;
+  /// The footer, the list of metadata blocks, the properties, the range deletions, and two levels
+  /// each of the index and the filter.
+  static constexpr int kOpeningReadsMax = 8;
+
+  /// True for the first reads of the file. RocksDB makes them under a lock for which all other
+  /// readers of the file wait, and does not report when it has finished.
+  bool count_opening_read() const {
+    return opening_reads_ < kOpeningReadsMax && opening_reads_++ < kOpeningReadsMax;
+  }
+
+  mutable std::atomic<int> opening_reads_ = 0;
 };
 
 }  // namespace multiraft::kv
