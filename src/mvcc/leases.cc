@@ -22,8 +22,7 @@ void start_again(Writer& writer, LeaseRow row, bool existed) {
 void end_lease(Writer& writer, const LeaseRow& row) {
   const int64_t id = row.lease.id;
   writer.set_row(lease_key(id), {}, lease_key(id).size() + encode_lease(row).size());
-  // The count of a damaged backup may be too low. If it wrapped around, grants would be refused.
-  if (writer.meta().leases > 0) --writer.meta().leases;
+  --writer.meta().leases;
   // Rows must not be written during a scan, so the keys are collected first, one piece at a time.
   for (std::string from; writer.state().ok();) {
     std::vector<std::string> keys;
@@ -53,7 +52,7 @@ void run_grant(Writer& writer, const etcdserverpb::LeaseGrantRequest& request) {
   if (request.id() == 0) state.refuse(etcd_api::kLeaseNotFound);
   if (state.meta.no_space()) state.refuse(etcd_api::kNoSpace);
   if (state.lease(request.id())) state.refuse(etcd_api::kLeaseExists);
-  if (state.meta.leases++ >= kLeasesMax) state.refuse(etcd_api::kTooManyLeases);
+  if (++state.meta.leases > kLeasesMax) state.refuse(etcd_api::kTooManyLeases);
   const Lease lease{request.id(), std::max(request.ttl(), etcd_api::kLeaseSecondsMin)};
   start_again(writer, {lease}, false);
   if (auto* response = writer.answer<etcdserverpb::LeaseGrantResponse>()) {

@@ -83,15 +83,12 @@ void Writer::set_attached(int64_t lease, std::string_view key, bool attached) {
   std::optional<LeaseRow> row = state_.lease(lease);
   // When a lease ends, its row is removed before its keys, so there is no count left to update.
   if (!row) return;
-  // A damaged backup can have any counts, so they must not wrap around in either direction.
-  if (!attached) {
-    row->keys -= std::min<uint64_t>(row->keys, 1);
-    row->key_bytes -= std::min<uint64_t>(row->key_bytes, key.size());
-  } else if (row->keys >= kChangedKeysMax || row->key_bytes > kLeaseKeyBytesMax - key.size()) {
+  // The counts of a damaged backup can wrap around. They decide whether a command is refused, so
+  // replicas of all releases must compute them in the same way.
+  row->keys = attached ? row->keys + 1 : row->keys - 1;
+  row->key_bytes = attached ? row->key_bytes + key.size() : row->key_bytes - key.size();
+  if (attached && (row->keys > kChangedKeysMax || row->key_bytes > kLeaseKeyBytesMax)) {
     state_.refuse(etcd_api::kLeaseFull);
-  } else {
-    ++row->keys;
-    row->key_bytes += key.size();
   }
   set_fixed_row(lease_key(lease), encode_lease(*row), true);
 }
