@@ -127,14 +127,21 @@ Status Exporter::add_version(kv::StoreRows& rows, std::string_view key, std::str
   if (!position) return damaged_row();
   const std::optional<mvcc::Version> version = mvcc::decode_version(*position, row);
   if (!version) return damaged_row();
-  if (!version->head.exists()) return Status::ok();
+  mvccpb::KeyValue record;
+  if (!version->head.exists()) {
+    // etcd lets a watch begin at the compacted revision, so it needs the deletions of that one.
+    if (position->revision != revision_) return Status::ok();
+    record.set_key(std::string(version->key));
+    pass_.writer.add(encode_revision(*position) + 't', record.SerializeAsString(), out);
+    pass_.last_revision = revision_;
+    return Status::ok();
+  }
   const Result<std::string_view> found = rows.find(mvcc::row_key(mvcc::Table::kKeys, version->key));
   if (!found) return found.status();
   const std::optional<mvcc::Head> newest = mvcc::decode_head(*found);
   if (!newest) return damaged_row();
   if (newest->position != *position) return Status::ok();
 
-  mvccpb::KeyValue record;
   record.set_key(std::string(version->key));
   record.set_create_revision(newest->create_revision);
   record.set_mod_revision(position->revision);

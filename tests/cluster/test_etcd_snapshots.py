@@ -6,6 +6,7 @@ tests/etcd/record_snapshot has recorded the files, and tests/compat has a snapsh
 import gzip
 import json
 import os
+import struct
 
 import pytest
 from harness import PORTS, ROOT, eventually
@@ -73,6 +74,9 @@ def test_Export_PassesTheChecksOfEtcd_AndAFullStoreIsRestored(store_cluster, res
     assert listing(restore(snapshot(store, file, node=2)))["kvs"] == expected["kvs"]
     status = json.loads(store.etcdctl("snapshot", "status", file, "-w", "json"))
     assert status["revision"] == expected["header"]["revision"]
+    # A watch that resumes in etcd at the last revision must get its deletion.
+    deletion = struct.pack(">QcQc", status["revision"], b"_", 0, b"t")
+    assert file.read_bytes().count(deletion + b"\n\x05key-3") == 1
     store.etcdctl("snapshot", "restore", file, "--data-dir", tmp_path / "etcd")
 
     # Once etcd has used the database, the store's port and quota no longer apply.
