@@ -22,8 +22,14 @@ Result<StoreSnapshot> open_backup(env::FileSystem& fs, const std::string& path) 
     return Status(StatusCode::kInvalidArgument,
                   path + " is the backup of a group that is no etcd store");
   }
-  return StoreSnapshot{rows_of_backup(fs, path), summary.revision(),
-                       summary.header.store->settings};
+  StoreSnapshot snapshot{rows_of_backup(fs, path), summary.revision(),
+                         summary.header.store->settings};
+  if (summary.header.store->restoring) {
+    snapshot.warning =
+        "the store was saved during its own restore, so keys may be missing; restore the original "
+        "file instead if you still have it";
+  }
+  return snapshot;
 }
 
 Result<StoreSnapshot> open_database(env::Environment& env, const std::shared_ptr<env::File>& file,
