@@ -6,6 +6,7 @@ tests/etcd/record_snapshot has recorded the files, and tests/compat has a snapsh
 import gzip
 import json
 import os
+import struct
 
 import pytest
 from harness import PORTS, ROOT, eventually
@@ -73,6 +74,9 @@ def test_Export_PassesTheChecksOfEtcd_AndAFullStoreIsRestored(store_cluster, res
     assert listing(restore(snapshot(store, file, node=2)))["kvs"] == expected["kvs"]
     status = json.loads(store.etcdctl("snapshot", "status", file, "-w", "json"))
     assert status["revision"] == expected["header"]["revision"]
+    # A watch that resumes in etcd at the last revision must get its deletion.
+    deletion = struct.pack(">QcQc", status["revision"], b"_", 0, b"t")
+    assert file.read_bytes().count(deletion + b"\n\x05key-3") == 1
     store.etcdctl("snapshot", "restore", file, "--data-dir", tmp_path / "etcd")
 
     # Once etcd has used the database, the store's port and quota no longer apply.
@@ -109,6 +113,18 @@ def test_RestoreThatWasInterrupted_Continues(store_cluster, restore):
     closed = {"id": port, "members": [1, 2], "etcd": {"port": port, "restoring": True}}
     assert store_cluster[1].ask("POST", "/v1/groups", closed).status in (200, 201)
     assert restore(recorded("3.5.30.db"), "--continue", port=port).get("key-20") == b"again"
+
+
+def test_FileOfAnUnfinishedRestore_GivesAWarning(store_cluster, tmp_path):
+    node, port, file = store_cluster[1], PORTS.take(), tmp_path / "partial"
+    closed = {"id": port, "members": [1], "etcd": {"port": port, "restoring": True}}
+    assert node.ask("POST", "/v1/groups", closed).status in (200, 201)
+    target = f"/v1/groups/{port}/backup"
+    eventually(lambda: node.ask("GET", target).status == 200, "a backup of the closed store")
+    file.write_bytes(node.ask("GET", target).body)
+    copy = PORTS.take()
+    output = ctl(node, "group", "restore", copy, 1, file, "--etcd-port", copy)
+    assert "keys may be missing" in output
 
 
 def test_Setting_ChoosesTheFormat(store_cluster, restore, tmp_path):
