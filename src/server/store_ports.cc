@@ -34,6 +34,9 @@ std::vector<std::string> relay_hosts(node::Node& node, NodeId self, GroupId grou
   const auto rank_of = [](const registry::MemberRecord& member) {
     return !member.confirmed ? 2 : member.leaving ? 1 : 0;
   };
+  // If a confirmed member stays, a leaving one hands over its clients before the new members have
+  // their state. So it must keep them if that member is down or has no port.
+  const bool hands_over_early = is_leaving && std::ranges::count(record->members, 0, rank_of) > 0;
   for (const int rank : {0, 1, 2}) {
     for (const registry::MemberRecord& member : record->members) {
       const registry::NodeRecord* other = view->node(member.replica.node());
@@ -41,7 +44,7 @@ std::vector<std::string> relay_hosts(node::Node& node, NodeId self, GroupId grou
       if (rank_of(member) != rank || member.differs || (is_leaving && member.leaving)) continue;
       if (!host.is_silent(host.worker_of(group), other->id)) hosts.push_back(other->etcd_host);
     }
-    if (!hosts.empty()) break;
+    if (!hosts.empty() || hands_over_early) break;
   }
   return hosts;
 }

@@ -1,5 +1,6 @@
 """What clients and operators see of a store's member while it stops, restarts or moves."""
 
+import random
 import signal
 
 import pytest
@@ -86,6 +87,23 @@ def test_MovedReplica_LetsRunningCallsFinish_OnBothNodes(nodes):
     nodes[3].signal(signal.SIGCONT)
     nodes.wait_voters(store.group, [1, 3])
     assert store.wait([2]).put("key", "moved", 2) >= 4
+
+
+def test_LeavingMember_KeepsServing_WhileOnlyAnEmptyReplicaCouldTakeItsClients(new_cluster):
+    cluster = new_cluster(flags=["-snapshot_mb_per_s=1"])
+    first = stores.add_node(cluster, 1)
+    cluster.add(2, join=first)  # The member that stays has no port for stores.
+    stores.add_node(cluster, 3, first)
+    for node in cluster:
+        node.start()
+    cluster.wait_ready()
+    store = Store.create(cluster, [1]).wait([3])
+    path = f"/v1/groups/{store.group}/members?force=true"
+    assert first.ask("PUT", path, [1, 2]).status == 200
+    for i in range(12):
+        store.put(str(i), random.Random(i).randbytes(1_400_000))
+    assert first.ask("PUT", path + "&wait=1s", [2, 3]).status == 202
+    assert store.call("maintenance/status", {}, 1)["header"]["member_id"] == "1"
 
 
 def test_RestartedAlone_ServesNoOlderRevision_AndIsNotHealthy(nodes, tmp_path):
