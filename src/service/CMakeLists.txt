@@ -6,7 +6,8 @@ mr_module(service
          service.h watch/change_history.h watch/watch.h watch/watch_feed.h
          txn/kept_views.h txn/lock_budget.h txn/lock_queue.h
   SOURCES event_watch.cc group_backup.cc group_finder.cc group_metrics.cc index_wait.cc
-          leader_gauge.cc leader_transfer.cc node_administration.cc node_data.cc node_directory.cc
+          leader_gauge.cc leader_transfer.cc node_administration.cc node_backups.cc node_data.cc
+          node_directory.cc
           node_service.cc node_set_aside.cc node_watches.cc range_hints.cc redirect_order.cc
           registry_ranges.cc health/procedure_problems.cc health/group_census.cc
           health/health_monitor.cc health/names.cc health/node_problems.cc health/stop_check.cc

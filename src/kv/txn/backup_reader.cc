@@ -36,7 +36,10 @@ class BackupReader final : public SnapshotReader {
  private:
   SnapshotEncoder& encoder(std::string& chunk) {
     if (!encoder_) {
-      encoder_.emplace(decoder_.position());
+      Position position = decoder_.position();
+      // The mark means nothing in another cluster, and the client of 0.2.0 cannot decode it.
+      position.descriptor.restore = {};
+      encoder_.emplace(std::move(position));
       encoder_->begin(chunk);
     }
     return *encoder_;

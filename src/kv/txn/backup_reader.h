@@ -7,7 +7,7 @@
 
 namespace multiraft::kv {
 
-/// The snapshot of a range without its locks, records and fences.
+/// The snapshot of a group without its locks, records and fences, and without its restore mark.
 std::unique_ptr<SnapshotReader> without_transactions(std::unique_ptr<SnapshotReader> snapshot);
 
 }  // namespace multiraft::kv
