@@ -175,6 +175,13 @@ Result<GroupKind> ask_group_kind(client::Client& client, GroupId group) {
   return field(*store, "restoring") != nullptr ? GroupKind::kRestoringStore : GroupKind::kOpenStore;
 }
 
+Result<uint64_t> ask_restore_epoch(client::Client& client, GroupId group) {
+  const auto answer = get(client, "/v1/groups/" + to_string(group));
+  if (!answer) return answer.status();
+  const json::value* store = field(*answer, "etcd");
+  return store == nullptr ? uint64_t{0} : number(*store, "restore_epoch").value_or(0);
+}
+
 Result<PlacementAnswer> ask_placement(client::Client& client) {
   const auto answer = get(client, "/v1/placement");
   if (!answer) return answer.status();

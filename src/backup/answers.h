@@ -48,6 +48,8 @@ Status ask_keys(client::Client& client, const std::string& keyspace, std::string
 
 enum class GroupKind : uint8_t { kMissing, kNative, kRestoringStore, kOpenStore };
 Result<GroupKind> ask_group_kind(client::Client& client, GroupId group);
+/// A number that changes when a closed store is created again or recovered. 0 for other groups.
+Result<uint64_t> ask_restore_epoch(client::Client& client, GroupId group);
 
 struct PlacementAnswer {
   bool is_paused = false;

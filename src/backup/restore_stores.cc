@@ -87,6 +87,18 @@ Status check_loaded_rows(client::Client& client, GroupId store, const RowSource&
           " holds a part of another backup. Continue with that backup, or delete the store first"};
 }
 
+/// A store that was created again or recovered during the load may lack rows that it acknowledged.
+Status check_same_store(client::Client& client, GroupId store, uint64_t first_epoch) {
+  const Result<uint64_t> epoch = ask_restore_epoch(client, store);
+  if (!epoch) return epoch.status();
+  // Nodes of 0.2.0 report no epoch, and neither does a store that another command has completed.
+  if (first_epoch == 0 || *epoch == 0 || *epoch == first_epoch) return Status::ok();
+  return {StatusCode::kConflict,
+          "store " + to_string(store) +
+              " was created again or recovered during this restore, so it stays closed. Unless "
+              "another command is restoring it, delete it and restore it again"};
+}
+
 Status check_settings(const boost::json::object& store, const StoreSnapshot& snapshot) {
   if (store.at("port").to_number<uint64_t>() == 0) {
     return {StatusCode::kInvalidArgument,
@@ -206,11 +218,14 @@ Status Restorer::run(const StoreFile& file) {
   for (const NodeId node : file.voters) voters.emplace_back(node.value);
   MR_RETURN_IF_ERROR(
       call(kNewStoreTarget, new_store_json(file.group, std::move(voters), std::move(store))));
+  const Result<uint64_t> epoch = ask_restore_epoch(client_, file.group);
+  if (!epoch) return epoch.status();
   stores_[file.group] = snapshot->settings;
   stores_[file.group].client_ca = client_ca;
   MR_RETURN_IF_ERROR(
       load(file.group, {}, 0, [&](StateReader& reader) { return snapshot->rows(reader.sink()); }));
   options_.progress("");
+  MR_RETURN_IF_ERROR(check_same_store(client_, file.group, *epoch));
   return open_store(file.group);
 }
 

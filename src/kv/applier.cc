@@ -561,7 +561,9 @@ Result<ApplyResult> Applier::apply_load(const CommandView& command, RangeDescrip
   }
   Result<bool> is_admitted = true;
   if (load.file != 0) {
-    is_admitted = bind_to_file(load.file, descriptor);
+    // A run begins with a piece without rows. Earlier rows were meant for a group that is gone.
+    const bool is_stray = descriptor.restore.file == 0 && !load.rows.empty();
+    is_admitted = !is_stray && bind_to_file(load.file, descriptor);
   } else if (command.stamp) {
     is_admitted = idempotency_.admit_load(command, descriptor, outcome.revision, rows);
   }

@@ -94,7 +94,10 @@ json::object store_json(const service::GroupInfo& group) {
                    {"requests_per_s", settings.requests_per_s},
                    {"snapshot_format", format_name(store.snapshot_format)}};
   if (!settings.client_ca.empty()) out["client_ca"] = settings.client_ca;
-  if (store.restoring) out["restoring"] = true;
+  if (store.restoring) {
+    out["restoring"] = true;
+    out["restore_epoch"] = std::to_string(store.epoch);
+  }
   out["endpoints"] = json::array(group.endpoints.begin(), group.endpoints.end());
   if (group.store_revision) out["revision"] = std::to_string(*group.store_revision);
   if (group.store_bytes) out["used_bytes"] = *group.store_bytes;

@@ -208,6 +208,12 @@ def closing_piece(floor):
     return struct.pack("<BBHQHQHHH17x", 2, 12, 0, floor, 0, 0, 1, 0, 0)
 
 
+def descriptor_tag_in_backup(node, group):
+    """The client of 0.2.0 fails if this byte announces a restore mark."""
+    backup = node.ask("GET", f"/v1/groups/{group}/backup").body
+    return backup[backup.index(b"MKV1") + struct.calcsize("<4sHQQ")]
+
+
 def test_RestoreThatTheRegistryLacks_ClosesTheKeys_UntilItsRecordProvesLost(new_cluster, saved):
     cluster = new_cluster().start(3)
     cluster.wait_registry(3)
@@ -239,6 +245,7 @@ def test_RestoreThatTheRegistryLacks_ClosesTheKeys_UntilItsRecordProvesLost(new_
     close(floor)
     for *request, _ in [*requests, ("GET", "/v1/watch?prefix=z", None)]:
         assert is_closed(node, *request), request
+    assert node.request("GET", "/v1/groups/7/backup").status == 409
     write(node, "/v1/kv/a")
     assert node.ask("POST", "/v1/groups/7/snapshot").status == 200
     node.kill()
@@ -251,6 +258,8 @@ def test_RestoreThatTheRegistryLacks_ClosesTheKeys_UntilItsRecordProvesLost(new_
     for number, (*request, status) in enumerate(requests):
         close(floor + 2 * number)
         assert node.ask(*request).status == status, request
+    close(floor + 100)
+    assert descriptor_tag_in_backup(node, 7) == 0
     restore(node, saved, "--only", 7, "--start", "n")
     assert node.ask("GET", "/v1/kv/z").body == LAST_PIECE
 
@@ -268,6 +277,7 @@ def test_InterruptedRestoreOfAStore_ContinuesOnlyWithItsFile(new_cluster, tmp_pa
     command = ("group", "restore", 8, 1, "--etcd-port", copy.port)
     with relay([node], lambda *_: len(front.pieces) > 3 and (400, "bad_request")) as front:
         ctl(front, *command, newer, status=1)
+    assert descriptor_tag_in_backup(node, 8) == 0
     assert "another backup" in ctl(node, *command, older, "--continue", status=4)
     ctl(node, *command, newer, "--continue")
     assert copy.wait().get("k") == b"newer"
@@ -285,6 +295,31 @@ def test_InterruptedRestoreOfAStore_ContinuesOnlyWithItsFile(new_cluster, tmp_pa
         assert "another backup" in ctl(first, *command, older, status=4)
     ctl(node, *command, newer)
     assert copy.wait().get("k") == b"newer"
+
+
+@pytest.mark.parametrize("pieces,error", [(0, "another backup"), (1, "created again")])
+def test_StoreThatIsReplacedDuringItsRestore_StaysClosed(new_cluster, tmp_path, pieces, error):
+    cluster = start_with_stores(new_cluster(flags=STEADY), 1)
+    node, store = cluster[1], Store.create(cluster)
+    for key in LARGE_KEYS[:2]:
+        store.put(key, bytes(1 << 20))
+    file = tmp_path / "store.db"
+    file.write_bytes(node.ask("GET", f"/v1/groups/{store.group}/backup").body)
+    command = ("group", "restore", 8, 1, "--etcd-port", PORTS.take(), file)
+    replaced = threading.Event()
+
+    def replace(*_):
+        # Retries repeat a piece, so only different pieces are counted.
+        if len(set(first.pieces)) < 3 or replaced.is_set():
+            return
+        replaced.set()
+        ctl(node, "group", "delete", 8, "--yes")
+        with relay([node], lambda *_: len(set(second.pieces)) > pieces and (400, "bad")) as second:
+            ctl(second, *command, status=1)
+
+    with relay([node], replace) as first:
+        assert error in ctl(first, *command, status=4)
+    assert node.ask("GET", "/v1/groups/8").json()["etcd"]["restoring"]
 
 
 def test_RunThatWasTakenOver_BringsNoDeletedKeyBack(new_cluster, saved):
