@@ -112,7 +112,11 @@ Guard::Report Guard::wait(const std::function<void(int)>& on_waiting) {
     kill_orphans();
     report = {.was_stopped = true, .has_lost_guard = true};
   }
-  report.was_interrupted = was_interrupted;
+  // Our own handler runs on another thread, and may not have run before the command died.
+  const bool died_of_interrupt =
+      WIFSIGNALED(report.wait_status) && WTERMSIG(report.wait_status) == SIGINT;
+  report.was_interrupted =
+      was_interrupted || (died_of_interrupt && signals_->take_from_witness(SIGINT));
   return report;
 }
 

@@ -112,12 +112,18 @@ void SignalCatcher::start_witness() {
 std::optional<SignalCatcher::Caught> SignalCatcher::take() {
   Caught caught;
   if (read(signals_, &caught.signal, sizeof caught.signal) <= 0) return std::nullopt;
-  if (witness_ < 0) return caught;
-  kill(witness_, SIGCONT);  // It may have been stopped with the group, and not continued with us.
-  if (send(witness_socket_, &caught.signal, sizeof caught.signal, MSG_NOSIGNAL) > 0) {
-    recv(witness_socket_, &caught.was_sent_to_group, sizeof caught.was_sent_to_group, 0);
-  }
+  caught.was_sent_to_group = take_from_witness(caught.signal);
   return caught;
+}
+
+bool SignalCatcher::take_from_witness(int signal) const {
+  if (witness_ < 0) return false;
+  bool has_received = false;
+  kill(witness_, SIGCONT);  // It may have been stopped with the group, and not continued with us.
+  if (send(witness_socket_, &signal, sizeof signal, MSG_NOSIGNAL) > 0) {
+    recv(witness_socket_, &has_received, sizeof has_received, 0);
+  }
+  return has_received;
 }
 
 }  // namespace multiraft::cli

@@ -51,6 +51,8 @@ class SignalCatcher {
   int descriptor() const { return signals_; }
   /// One thread at a time.
   std::optional<Caught> take();
+  /// Returns true if the process group has received this signal since it was last taken.
+  bool take_from_witness(int signal) const;
 
  private:
   explicit SignalCatcher(int signals) : signals_(signals) {}
