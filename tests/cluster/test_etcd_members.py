@@ -133,6 +133,9 @@ def test_RestartedAlone_ServesNoOlderRevision_AndIsNotHealthy(nodes, tmp_path):
     else:
         assert status == 503 and "has not caught up" in body["message"]
     store.etcdctl("snapshot", "save", tmp_path / "alone.db", nodes=[3])
+    assert store.call("maintenance/status", {}, 3)["header"]["member_id"] == "3"
+    assert len(store.call("cluster/member/list", {}, 3)["members"]) == 3
+    assert b" 200 " in exchange(connect(store, 3), VERSION)
     nodes[1].start()
     nodes[2].start()
     assert health.reader.read(16)[-1] == SERVING

@@ -165,9 +165,13 @@ void Handler::unpark() {
   on_unparked();
 }
 
-// It must be possible to back up a store that has lost its majority.
+// It must be possible to inspect and back up a store that has lost its majority.
 bool Handler::accepts_local_state() const {
-  return store_->status().is_current() && call_->method() == "/etcdserverpb.Maintenance/Snapshot";
+  if (!store_->status().is_current()) return false;
+  const std::string_view method = call_->method();
+  return method == "/etcdserverpb.Maintenance/Snapshot" ||
+         method == "/etcdserverpb.Maintenance/Status" ||
+         method == "/etcdserverpb.Cluster/MemberList";
 }
 
 void Handler::on_cut_off() {
