@@ -441,18 +441,19 @@ def test_StoreThatDoesNotFitTheSecurityOfItsNode_AdmitsNobody(new_cluster, tmp_p
     node = cluster[1]
     plain, secure = Store.create(cluster), Store.create(cluster, tenant=Tenant(tmp_path / "a"))
 
-    def expect_refusal(store, why):
+    def expect_refusal(store, why, advice):
         node.start().wait_ready()
         eventually(lambda: why in problems(node), "the problem")
+        eventually(lambda: advice in node.request("GET", "/v1/health").body, "the advice")
         answer = exchange(connect(store), mark(store.group) + VERSION)
         assert b" 401 " in answer and why.encode() in answer
 
     node.stop()
     node.secure(cluster.security, "strict")
-    expect_refusal(plain, "needs the setting client_ca")
+    expect_refusal(plain, "needs the setting client_ca", b"--client-ca")
     secure.wait()
     node.stop()
     node.security = None
     del http_client.SECURE_PORTS[node.api_port]
-    expect_refusal(secure, "has no -security_dir")
+    expect_refusal(secure, "has no -security_dir", b"docs/security.md")
     plain.wait()

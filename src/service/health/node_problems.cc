@@ -26,6 +26,17 @@ Problem port_problem(NodeId node, const std::string& text) {
             "clients to other nodes",
             "multiraftctl -g GROUP member set NODES"};
   }
+  // Nodes report only a text (etcd/port/store_port.cc). Another port would not help in these cases.
+  if (text.ends_with("needs the setting client_ca")) {
+    return {"store_port_failed", summary,
+            "Create a CA with multiraftctl security tenant DIR, and give it to the store",
+            "multiraftctl group set GROUP --client-ca DIR/client-ca.crt"};
+  }
+  if (text.ends_with("has no -security_dir")) {
+    return {"store_port_failed", summary,
+            "Give that node a security directory as described in docs/security.md, and restart it",
+            "systemctl restart multiraft"};
+  }
   return {"store_port_failed", summary,
           "Remove the cause on that node, or give the store another port",
           "multiraftctl group set GROUP --etcd-port PORT"};
