@@ -8,6 +8,7 @@ import pytest
 import stores
 from harness import eventually
 from stores import Store, b64
+from test_backup import ctl
 from test_etcd_ports import (
     DATA,
     END_STREAM,
@@ -141,6 +142,29 @@ def test_RestartedAlone_ServesNoOlderRevision_AndIsNotHealthy(nodes, tmp_path):
     assert health.reader.read(16)[-1] == SERVING
     assert store.get("key", 3) == b"19"
     nodes.wait_ready()
+
+
+def test_LearnerThatStartsWithoutALeader_DoesNotTrustItsLog(nodes):
+    store = Store.create(nodes, [1, 3])
+    ctl(nodes[1], "-g", store.group, "member", "demote", 3, "--force")
+    store.put("key", "value", 3)
+    assert nodes[3].ask("POST", f"/v1/groups/{store.group}/snapshot").status == 200
+    nodes[3].stop()
+    nodes[1].kill()
+    nodes[3].start()
+
+    def has_state():
+        try:
+            return store.post("maintenance/status", {}, 3)[0] == 200
+        except OSError:
+            return False
+
+    eventually(has_state, "the learner has loaded its state")
+    status, body = store.post("kv/range", {"key": b64("key"), "serializable": True}, 3)
+    nodes[1].start()
+    nodes.wait_ready()
+    assert store.wait([3]).get("key", 3) == b"value"
+    assert status == 503 and "has not caught up" in body["message"]
 
 
 def test_Metrics_TellTheStoresApart(nodes):

@@ -174,6 +174,8 @@ void Store::check_local_log() {
   if (has_caught_up_ || !is_cut_off_) return;
   auto inspect = [this](const Result<host::ReplicaStatus>& status) {
     if (!status) return;
+    // A new replica begins as a learner, and its log may end before what this node has relayed.
+    if (std::ranges::count(status->raft.conf_state.learners, replica_) > 0) return;
     auto compare = [this, last = status->last_index](const host::ReadPermit& permit) {
       if (permit.status && permit.applied_index >= last) on_caught_up();
     };
