@@ -1,5 +1,6 @@
 """A recovery destroys no copy, and succeeds only when the groups serve."""
 
+import concurrent.futures
 import json
 import re
 import shutil
@@ -280,3 +281,23 @@ def test_ReplaceDisk_StaysInTheConfiguration_AndDoesNotActAgain(new_cluster):
     assert "check that this disk is mounted" in three.tail()
     three.state_dir = disk
     assert value(three.start(flags).wait_ready(), KEY) == b"v"
+
+
+def test_NodeThatJoinsWithALostId_WhileTheRecoveryRuns_StaysInTheCluster(new_cluster):
+    cluster = new_cluster(flags=FLAGS).start(3)
+    one, three = cluster[1], cluster[3]
+    put(one, KEY, b"old")
+    wait_for_local_value(one, KEY, b"old")
+    cluster[2].kill()
+    three.kill()
+    shutil.rmtree(three.state_dir)
+    request = {"lost": [2, 3], "remove_lost": True}
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        path = "/v1/unsafe/recover?wait=30s"
+        recovery = pool.submit(one.request, "POST", path, request, timeout=90)
+        one.wait_logged("group 1 is recovered")
+        three.start()
+        assert recovery.result().status == 200
+    three.wait_ready()
+    wait_for_local_value(three, KEY, b"old")
+    assert [node["id"] for node in get_json(one, "/v1/nodes")["nodes"]] == [1, 3]

@@ -87,6 +87,7 @@ class RecoveryRun : public std::enable_shared_from_this<RecoveryRun> {
   using View = std::shared_ptr<const registry::RegistryView>;
 
   void check_nodes(const std::vector<NodeId>& live);
+  void spare_replacements(const registry::RegistryView& view);
   void begin_round();
   void on_reports(const View& view, const Result<ReplicaReports>& remnants);
   void take_back(MissedMerge missed);
@@ -123,7 +124,8 @@ class RecoveryRun : public std::enable_shared_from_this<RecoveryRun> {
   NodeContext& context_;
   Remnants& remnants_;
   const RestoreNow restore_;
-  const RecoveryRequest request_;
+  RecoveryRequest request_;
+  std::map<NodeId, StateDirId> lost_directories_;  ///< As the first round found them.
   const env::MonotonicTime deadline_;
   Callback<void(RecoveryResult)> done_;
   RecoveryResult result_;
@@ -159,9 +161,9 @@ void RecoveryRun::check_nodes(const std::vector<NodeId>& live) {
                         std::back_inserter(lost_and_live));
   if (!lost_and_live.empty()) {
     MR_COVERAGE("meta: recovery refused over a node that lives");
-    return refuse({StatusCode::kConflict,
-                   nodes_text(lost_and_live) + " responded just now: nothing is lost there. A node "
-                                               "that has got a new disk need not be named"},
+    return refuse({StatusCode::kConflict, nodes_text(lost_and_live) +
+                                              " responded just now: nothing is lost there. A node "
+                                              "that has got a new disk need not be named"},
                   "node_is_live");
   }
   const View view = context_.view();
@@ -182,10 +184,22 @@ void RecoveryRun::check_nodes(const std::vector<NodeId>& live) {
                    });
 }
 
+/// A run continues after its client has gone. By then the operator may have started a new node with
+/// the id of a lost one, and that node must not be given up too.
+void RecoveryRun::spare_replacements(const registry::RegistryView& view) {
+  if (view.empty()) return;
+  std::erase_if(request_.lost, [&](NodeId id) {
+    const registry::NodeRecord* node = view.node(id);
+    const auto lost = lost_directories_.try_emplace(id, node ? node->uuid : StateDirId()).first;
+    return node && node->uuid != lost->second;
+  });
+}
+
 void RecoveryRun::begin_round() {
   // The view must not be newer than the reports: a replica that has taken over since would be
   // missing in them.
   const View view = context_.view();
+  spare_replacements(*view);
   // This node's copy of the registry may have lacked some nodes at the roll call.
   std::vector<NodeId> nodes = registered_nodes(*view);
   std::erase_if(nodes, [&](NodeId node) {
