@@ -117,4 +117,5 @@ int main(int argc, char** argv) {
   std::printf("%zu MiB, %zu keys: peak memory %ld MiB; %.1f s of CPU, %.1f times the hash alone\n",
               file_mib, keys, usage().ru_maxrss / 1'024, import_s,
               import_s / (hashed_s - written_s));
+  return 0;
 }

@@ -145,7 +145,7 @@ TEST_F(EtcdSnapshotTest, NewerEtcdOrAnotherDatabase_IsRefused) {
 }
 
 TEST_F(EtcdSnapshotTest, MetaPages_TheNewestValidOneCounts) {
-  for (const size_t page : {0, 1}) {
+  for (const size_t page : {0U, 1U}) {
     std::string file = database();
     const size_t at = page * kPage + kPageHeaderBytes;
     file.replace(at, kMetaBytes,
