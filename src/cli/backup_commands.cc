@@ -285,7 +285,7 @@ std::vector<Command> backup_commands() {
         {"NODES", "its voters, such as 1,2,3"},
         {"FILE",
          "from `etcdctl snapshot save` on a store or an etcd, or a store's file of a backup"}},
-       store_options({{"continue", "", "the restoration was interrupted"},
+       store_options({{"continue", "", "resume an interrupted restore"},
                       {"ignore-auth", "", "accept the file of an etcd with authentication enabled"},
                       {"skip-hash-check", "",
                        "accept a file from etcd's data directory, which has no checksum"}}),

@@ -68,7 +68,7 @@ class Call {
   /// window. A piece ends after a field, or after the tag and length of a nested message.
   ///
   /// All memory is reserved now; without it the call ends with kUnavailable. If the call ends
-  /// within the message, the client is told to retry, so the call must not have changed anything.
+  /// within the message, the client will retry, so the call must not have changed anything.
   virtual void begin_pieces(const PiecePlan& plan) = 0;
   /// False while the client has not taken enough of the earlier messages, and after the end. A
   /// handler that sends without end must then wait for CallHandler::on_window().

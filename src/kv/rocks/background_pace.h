@@ -26,7 +26,7 @@ class BackgroundPace {
   }
   void count_write(uint64_t bytes) { open_bytes_.fetch_add(bytes, std::memory_order_relaxed); }
   void on_memtable_sealed() { open_bytes_ = 0; }
-  /// Somebody, such as a split, waits until the writes so far are durable.
+  /// An operation such as a split waits until the writes so far are durable.
   void expedite_flushes() { awaited_epoch_ = tracker_.open_epoch(); }
 
   bool may_compaction_yield() const { return !is_behind_; }
