@@ -37,7 +37,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.instance }} does not answer'
+          summary: '{{ $labels.instance }} is unreachable'
           description: 'Start it again. If it will not come back: multiraftctl node remove ID'
       - alert: MultiraftGroupsWithoutLeader
         expr: >-
@@ -74,7 +74,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The disk of {{ $labels.instance }} is full: writes are refused'
-          description: 'Make room; see docs/operate/disks.md, "A full disk"'
+          description: 'Free disk space; see docs/operate/disks.md, "A full disk"'
       - alert: MultiraftDiskWillBeFull
         expr: >-
           predict_linear(multiraft_disk_free_bytes[6h], 86400) < 1e9
@@ -83,7 +83,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The disk of {{ $labels.instance }} will be full within a day'
-          description: 'Make room, or move groups to other nodes'
+          description: 'Free disk space, or move groups to other nodes'
       - alert: MultiraftDiskStalls
         expr: >-
           increase(multiraft_disk_stalls_total[10m]) > 0
@@ -100,7 +100,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'The engine of {{ $labels.instance }} takes no writes'
+          summary: 'The engine of {{ $labels.instance }} accepts no writes'
           description: 'See docs/operate/disks.md, "An engine that accepts no writes"'
       - alert: MultiraftStatesDiffer
         expr: >-
@@ -118,7 +118,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'One request of a hundred takes more than half a second on {{ $labels.instance }}'
+          summary: 'The 99th percentile of request latency is above 500 ms on {{ $labels.instance }}'
           description: 'Compare the time of synced writes and the load of the nodes'
       - alert: MultiraftClockOffset
         expr: >-
@@ -155,7 +155,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $value }} replicas on {{ $labels.instance }} still wait for their first snapshot'
-          description: 'Look at the snapshots that are on their way'
+          description: 'Check the snapshot transfers in progress'
       - alert: MultiraftRangeFrozen
         expr: >-
           multiraft_ranges_frozen > 0 and rate(multiraft_range_frozen_seconds_count[2m]) == 0

@@ -51,7 +51,7 @@ std::string take_member(const json::value& value, service::MemberPlace& member) 
 
 std::string take_members(const json::value& value, std::vector<service::MemberPlace>& members) {
   if (!value.is_array() || value.get_array().empty())
-    return "the members must be a list of nodes that is not empty";
+    return "the members must be a non-empty list of nodes";
   if (value.get_array().size() > limits::kGroupMembersMax) {
     return "a group has at most " + std::to_string(limits::kGroupMembersMax) + " members";
   }
@@ -114,7 +114,7 @@ std::string take_store_field(const json::key_value_pair& field, StoreFields& sto
 }
 
 std::string take_store_fields(const json::value& value, StoreFields& store) {
-  if (!value.is_object()) return "\"etcd\" is an object, such as {\"port\":2379}";
+  if (!value.is_object()) return "\"etcd\" must be an object, such as {\"port\":2379}";
   for (const auto& field : value.get_object()) {
     if (std::string wrong = take_store_field(field, store); !wrong.empty()) return wrong;
   }
@@ -134,7 +134,7 @@ std::string take_store(const json::value& value, service::NewGroup& group) {
 }
 
 std::string take_group(const json::value& value, service::NewGroup& group) {
-  if (!value.is_object()) return "a group is an object with \"id\" and \"members\"";
+  if (!value.is_object()) return "a group must be an object with \"id\" and \"members\"";
   for (const auto& field : value.get_object()) {
     std::string wrong;
     if (field.key() == "id") {
@@ -162,7 +162,7 @@ std::string take_recovery_field(const json::key_value_pair& field,
   if (field.key() == "resume") return take_bool(field, request.resume);
   if (field.key() == "remove_lost") return take_bool(field, request.remove_lost);
   if (field.key() != "lost") return "the unknown field " + quoted_name(field.key());
-  if (!field.value().is_array()) return "\"lost\" is no list of nodes";
+  if (!field.value().is_array()) return "\"lost\" is not a list of nodes";
   for (const json::value& node : field.value().get_array()) {
     const std::string wrong = take_id(node, limits::kNodeIdMax, request.lost.emplace_back().value);
     if (!wrong.empty()) return "a node of \"lost\" " + wrong;
@@ -214,7 +214,7 @@ std::string parse_members_body(std::string_view text, std::vector<service::Membe
 std::string parse_recovery_body(std::string_view text, service::RecoveryRequest& request) {
   json::value document;
   if (std::string wrong = parse_document(text, document); !wrong.empty()) return wrong;
-  if (!document.is_object()) return "the body is no JSON object";
+  if (!document.is_object()) return "the body is not a JSON object";
   for (const auto& field : document.get_object()) {
     if (std::string wrong = take_recovery_field(field, request); !wrong.empty()) return wrong;
   }
@@ -225,7 +225,7 @@ std::string parse_rebuild_body(std::string_view text, bool& dry_run) {
   if (text.empty()) return {};
   json::value document;
   if (std::string wrong = parse_document(text, document); !wrong.empty()) return wrong;
-  if (!document.is_object()) return "the body is no JSON object";
+  if (!document.is_object()) return "the body is not a JSON object";
   for (const auto& field : document.get_object()) {
     if (field.key() != "dry_run") return "the unknown field " + quoted_name(field.key());
     if (std::string wrong = take_bool(field, dry_run); !wrong.empty()) return wrong;

@@ -101,14 +101,14 @@ Problem cross_site(std::string_view origin, std::string_view host) {
   }
   return make(403, "cross_site", "The request comes from a page of another site",
               "requests that change something are refused when a web page of another site sends "
-              "them, as the Origin or Sec-Fetch-Site field of this one says; if the page is "
-              "behind a proxy of yours, let the proxy pass the Host header unchanged, and add the "
-              "proxy's host name to -allowed_hosts");
+              "them, as the Origin or Sec-Fetch-Site header of this request indicates; if the page "
+              "is behind a proxy of yours, let the proxy pass the Host header unchanged, and add "
+              "the proxy's host name to -allowed_hosts");
 }
 
 Problem unknown_host() {
   return make(421, "unknown_host", "The node does not accept this host name",
-              "use an IP address, or add the name in the Host field to -allowed_hosts");
+              "use an IP address, or add the name in the Host header to -allowed_hosts");
 }
 
 Problem unauthenticated(std::string detail) {
@@ -196,7 +196,7 @@ Problem protocol_problem(http::ProtocolError error, std::string_view detail) {
     case http::ProtocolError::kBodyTooLarge:
       return make(413, "body_too_large", "The body is too large", std::move(why));
     case http::ProtocolError::kBadExpectation:
-      return make(417, "bad_expectation", "The Expect field is not supported", std::move(why));
+      return make(417, "bad_expectation", "The Expect header is not supported", std::move(why));
     case http::ProtocolError::kHeadTooLarge:
       return make(431, "header_too_large", "The headers are too large",
                   why + ": request line and headers may have at most " +

@@ -50,7 +50,8 @@ std::string take_scope(const json::object& object, auth::Grant& grant) {
   if (!text || !parse_number(*text, grant.group.value)) {
     grant.group.value = whole_number(object.at("group")).value_or(0);
   }
-  return grant.group ? "" : "the \"group\" of a grant is a number from 1 on, \"sharded\" or \"*\"";
+  return grant.group ? ""
+                     : "the \"group\" of a grant must be a positive number, \"sharded\" or \"*\"";
 }
 
 std::string take_prefix(const json::object& object, auth::Grant& grant) {
@@ -75,7 +76,7 @@ std::string take_grant(const json::value& value, auth::Grant& grant) {
   const json::object& object = value.get_object();
   const std::optional<auth::Role> role =
       auth::role_named(string_field(object, "role").value_or(""));
-  if (!role) return "the \"role\" of a grant is reader, writer, monitor, operator or admin";
+  if (!role) return "the \"role\" of a grant must be reader, writer, monitor, operator or admin";
   grant.role = *role;
   wrong = take_scope(object, grant);
   if (wrong.empty()) wrong = take_prefix(object, grant);

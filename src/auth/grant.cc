@@ -40,7 +40,7 @@ Status validate(const Grant& grant) {
     return wrong("cannot name a range: use the group \"sharded\" and a prefix");
   }
   if ((grant.scope == Scope::kGroup) != static_cast<bool>(grant.group)) {
-    return wrong("needs the number of a group from 1 on");
+    return wrong("needs a group number of 1 or more");
   }
   if (grant.prefix.size() > kPrefixBytesMax) {
     return wrong("may have a prefix of at most " + std::to_string(kPrefixBytesMax) + " bytes");

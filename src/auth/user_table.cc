@@ -42,9 +42,10 @@ Status validate_name(std::string_view name) {
   if (name.empty() || name.size() > kNameBytesMax || !is_letter_or_digit(name.front()) ||
       !std::all_of(name.begin(), name.end(), is_allowed) ||
       name.find(kTokenPrefix) != std::string_view::npos) {
-    return {StatusCode::kInvalidArgument,
-            "the name of a user has 1 to " + std::to_string(kNameBytesMax) +
-                " letters, digits and . _ - @, begins with a letter or digit, and is not a token"};
+    return {StatusCode::kInvalidArgument, "the name of a user must have 1 to " +
+                                              std::to_string(kNameBytesMax) +
+                                              " letters, digits and . _ - @, must begin with a "
+                                              "letter or digit, and must not be a token"};
   }
   return Status::ok();
 }

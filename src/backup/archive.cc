@@ -74,7 +74,7 @@ std::string encode(const Archive& archive) {
 }
 
 Result<Archive> decode_archive(std::string_view text) {
-  if (!text.starts_with(kTitle)) return corrupt("offset 0: this is no list of a backup");
+  if (!text.starts_with(kTitle)) return corrupt("offset 0: this is not the file list of a backup");
   const size_t end_of_title = std::min(text.find('\n'), text.size());
   const std::string_view version = text.substr(kTitle.size(), end_of_title - kTitle.size());
   const size_t last = text.rfind('\n', text.size() - 2);
@@ -144,7 +144,7 @@ Status begin_archive(env::FileSystem& fs, const std::string& directory) {
   for (const std::string& name : *names) {
     if (is_file_name(name) || name == std::string(kListName) + ".tmp") continue;
     return {StatusCode::kAlreadyExists, name == kListName
-                                            ? directory + " holds a whole backup already"
+                                            ? directory + " already holds a complete backup"
                                             : directory + " is not empty: \"" + name + "\""};
   }
   for (const std::string& name : *names) {

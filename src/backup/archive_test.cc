@@ -85,7 +85,7 @@ TEST_F(ArchiveDirectoryTest, InterruptedBackup_IsNone_AndIsStartedAgain) {
   EXPECT_FALSE(*fs_.exists("backup/group-7"));
   ASSERT_TRUE(finish_archive(fs_, "backup", kArchive).is_ok());
   EXPECT_EQ(*read_archive(fs_, "backup"), kArchive);
-  EXPECT_THAT(begin_archive(fs_, "backup").message(), HasSubstr("whole backup already"));
+  EXPECT_THAT(begin_archive(fs_, "backup").message(), HasSubstr("a complete backup"));
 }
 
 TEST_F(ArchiveDirectoryTest, DirectoryOfSomethingElse_IsLeftAlone) {

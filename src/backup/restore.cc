@@ -95,7 +95,7 @@ Status Restorer::run() {
   if (!restored) {
     options_.warn(journal_.is_recorded()
                       ? "the keys of an unfinished restore are unavailable until it is resumed "
-                        "with --continue, or given up with multiraftctl backup abandon"
+                        "with --continue, or abandoned with multiraftctl backup abandon"
                       : "keys may be missing and placement may stay paused until the restore is "
                         "resumed with --continue");
   }
@@ -110,7 +110,7 @@ Status Restorer::await_turn() {
     const registry::RestoreRecord* const other = journal_.unfinished();
     if (!is_part() || other == nullptr || other->is_full() || other->source == source_) break;
     if (seen.run == 0)
-      options_.warn("this restore waits for its turn: " + registry::explain(*other));
+      options_.warn("this restore is waiting for its turn: " + registry::explain(*other));
     if (*other != seen) deadline = env_.clock().now() + kPatienceNs;
     if (env_.clock().now() >= deadline) break;
     seen = *other;
@@ -151,11 +151,10 @@ Result<bool> Restorer::check_history() {
   // Without --continue the target must be empty, for example because it was lost once more.
   const bool has_finished = earlier->state == registry::RestoreState::kFinished;
   if (!options_.goes_on && (is_part() || !has_finished)) return true;
-  const std::string ended =
-      std::string(has_finished ? "this restore has already finished"
-                               : "this restore was abandoned") +
-      ", so nothing is loaded. To run it once more, which also brings back what was deleted since, "
-      "use multiraftctl backup restore --again";
+  const std::string ended = std::string(has_finished ? "this restore has already finished"
+                                                     : "this restore was abandoned") +
+                            ", so nothing is loaded. To run it once more, which also restores what "
+                            "was deleted since, use multiraftctl backup restore --again";
   if (!options_.goes_on || !(has_finished || options_.accepts_abandoned)) {
     return Status(StatusCode::kConflict, ended);
   }
@@ -197,7 +196,7 @@ Status Restorer::raise_floors(const registry::RegistryView& former, KeyLoader& l
                               bool closes) {
   if (closes) loader.set_closed_keys({Span()});
   for (const GroupId group : explicit_groups()) {
-    options_.progress("raises the revisions of group " + to_string(group));
+    options_.progress("raising the revisions of group " + to_string(group));
     MR_RETURN_IF_ERROR(loader.raise_group(group));
   }
   if (closes && is_part()) loader.set_closed_keys(scope_.spans);
@@ -249,7 +248,7 @@ Status Restorer::prepare_ranges(const registry::RegistryView& former) {
 Status Restorer::await_moves() {
   constexpr int kLooksIfMet = 3;
   constexpr int kLooksIfUnmet = 15;
-  options_.progress("waits for placement to follow the rules");
+  options_.progress("waiting for placement to follow the rules");
   const env::MonotonicTime deadline = env_.clock().now() + kPatienceNs;
   for (int quiet_looks = 0; env_.clock().now() < deadline; wait_for(env_, kPlacementPollNs)) {
     const auto placement = ask_placement(client_);
@@ -333,8 +332,8 @@ Status Restorer::check() {
   if (!cluster) return cluster.status();
   if (*cluster == archive_.cluster && !is_part()) {
     return {StatusCode::kConflict,
-            "this is the cluster that was saved: a backup is restored into a new one. To bring "
-            "back what this one has lost, name that with --only, or with --start and --end"};
+            "this is the cluster that was saved: a backup is restored into a new one. To restore "
+            "data that this cluster has lost, select it with --only, or with --start and --end"};
   }
   if (is_part()) {
     MR_RETURN_IF_ERROR(choose_files());
@@ -417,7 +416,7 @@ Status Restorer::divide_ranges(const registry::RegistryView& former) {
       const size_t end = std::min(borders.size(), first + kBordersAtOnce);
       for (size_t i = first; i < end; ++i) keys.emplace_back(absl::Base64Escape(borders[i]));
       done += keys.size();
-      options_.progress("divides the keyspace: " + std::to_string(done) + " of " +
+      options_.progress("splitting the keyspace: " + std::to_string(done) + " of " +
                         std::to_string(former.ranges().size() - 1) + " boundaries");
       json::object body{{"keys_base64", std::move(keys)}};
       if (seconds > 0) body["sticky_seconds"] = seconds;

@@ -19,7 +19,7 @@ constexpr uint64_t kPiecesPerRecord = 8;
 /// Never 0.
 Result<uint64_t> checksum_of_rows(const std::function<Status(StateReader&)>& read,
                                   const Progress& progress) {
-  const RecordSink report = reporting_sink([&] { progress("computes the checksum of a store"); });
+  const RecordSink report = reporting_sink([&] { progress("computing the checksum of a store"); });
   uint64_t checksum = 0;
   StateReader reader([&](const kv::Record& record) {
     checksum = kv::crc64(record.stored, kv::crc64(record.key, checksum));
@@ -69,7 +69,8 @@ Status Restorer::load(GroupId group, const Span& keys, uint64_t file_number,
     options_.progress(std::to_string(bytes_loaded_ / limits::kMiB) + " MiB loaded");
     return ++pieces_loaded_ % kPiecesPerRecord == 0 ? journal_.advance(position) : Status::ok();
   };
-  const RecordSink skip = reporting_sink([this] { options_.progress("skips the loaded keys"); });
+  const RecordSink skip =
+      reporting_sink([this] { options_.progress("skipping the keys that are already loaded"); });
   StateReader reader([&](const kv::Record& record) -> Status {
     if (record.space != kv::Space::kData) return Status::ok();  // Follows from the keys, or ends.
     ++position.row;

@@ -51,7 +51,7 @@ Status Restorer::restore_revocations(const registry::RegistryView& former) {
   if (is_part()) {
     if (stores_.empty() || !is_secure(client_)) return Status::ok();
     options_.warn(
-        "a restored store has the client_ca of the backup, and a partial restore brings back no "
+        "a restored store has the client_ca of the backup, and a partial restore does not include "
         "revocations. Check both with multiraftctl group show and security revocations");
     return Status::ok();
   }
@@ -79,7 +79,7 @@ Status Restorer::restore_revocations(const registry::RegistryView& former) {
 
 Status Restorer::set_users(const auth::UserTable& users) {
   for (const auto& user : users.users()) {
-    options_.progress("brings back the user " + user->name);
+    options_.progress("restoring the user " + user->name);
     const std::string path = "/v1/auth/users/" + user->name;
     MR_RETURN_IF_ERROR(call(path, user_body(*user), "PUT"));
     for (const auth::Token& token : user->tokens) {

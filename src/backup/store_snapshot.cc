@@ -20,7 +20,7 @@ Result<StoreSnapshot> open_backup(env::FileSystem& fs, const std::string& path) 
   const StateSummary summary = reader.summary();
   if (!summary.header.store) {
     return Status(StatusCode::kInvalidArgument,
-                  path + " is the backup of a group that is no etcd store");
+                  path + " is the backup of a group that is not an etcd store");
   }
   StoreSnapshot snapshot{rows_of_backup(fs, path), summary.revision(),
                          summary.header.store->settings};

@@ -103,7 +103,7 @@ Status StreamReader::take(const Sink& sink) {
 Status StreamReader::take_header() {
   if (!has(kPreambleBytes)) return Status::ok();
   ByteReader in(buffer_);
-  if (in.u64() != kMagic) return corrupt_at(0, "this is no backup of a group");
+  if (in.u64() != kMagic) return corrupt_at(0, "this is not a backup of a group");
   const uint32_t version = in.u32();
   const size_t size = in.u32();
   const uint32_t crc = in.u32();

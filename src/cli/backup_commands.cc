@@ -210,7 +210,7 @@ Exit run_abandon(Session& session, const Arguments& arguments) {
     return Exit::kOk;
   }
   const std::string plan =
-      "gives up the unfinished restore: the loaded keys stay, and the others will be missing";
+      "This abandons the unfinished restore: the loaded keys stay, and the others will be missing.";
   if (!session.is_confirmed(arguments, plan)) return Exit::kUsage;
   const Status abandoned = journal.abandon();
   return abandoned ? Exit::kOk : explain_remote(session, abandoned);

@@ -155,7 +155,7 @@ Exit run_group_delete(Session& session, const Arguments& arguments) {
         session.call(make_request("DELETE", target + "?" + session.wait_parameter()));
     if (begun && answer.exit == Exit::kNotFound) return Exit::kOk;
     if (!answer || answer.response.status != 202) return answer.exit;
-    session.show_progress("the members clear their disks");
+    session.show_progress("the members are deleting their data");
   }
 }
 
@@ -219,11 +219,10 @@ Exit run_node_remove(Session& session, const Arguments& arguments) {
   const size_t count = list_in(document, "groups").size();
   explain_certificate_of_removed_node(session, node);
   if (!session.is_confirmed(
-          arguments,
-          "Node " + node + " (" + text_in(document, "state") + ") will leave its " +
-              std::to_string(count) +
-              " explicit groups and all its ranges (other nodes take its place if there are any) "
-              "and then the cluster. Its process will end.")) {
+          arguments, "Node " + node + " (" + text_in(document, "state") + ") will leave its " +
+                         std::to_string(count) +
+                         " explicit groups and all its ranges (other nodes take its place if there "
+                         "are any) and then the cluster. Its process will exit.")) {
     return Exit::kUsage;
   }
   return change(session, arguments, "DELETE", node_target(arguments));

@@ -26,8 +26,8 @@ Exit run_cluster_status(Session& session, const Arguments&) {
                             {"groups", "groups"},
                             {"registry leader", "registry_leader"},
                             {"cluster version", "cluster_version"},
-                            {"answered by node", "node"},
-                            {"its program", "version"},
+                            {"responding node", "node"},
+                            {"its version", "version"},
                             {"its security", "security"}},
                            session.get("/v1/cluster"));
 }

@@ -101,11 +101,11 @@ std::string manual_page(const std::string& version) {
                     "multiraftctl \\- works with a multiraft cluster over HTTP\n"
                     ".SH SYNOPSIS\n"
                     ".B multiraftctl\n"
-                    ".RI [ OPTIONS ] \" VERB \" [ ARGUMENTS ]\n"
+                    ".RI [ OPTIONS ] \" COMMAND \" [ ARGUMENTS ]\n"
                     ".SH OPTIONS\n"
                     "Options may come before or after the command. Each can also be set in the "
                     "environment: MULTIRAFTCTL_ENDPOINTS and so on.\n";
-  out += roff_options(global_options()) + ".SH VERBS\n";
+  out += roff_options(global_options()) + ".SH COMMANDS\n";
   for (const Command& command : commands()) {
     out += ".SS " + roff(command.name);
     for (const ArgumentSpec& argument : command.arguments) {

@@ -101,10 +101,14 @@ Exit run_security_tenant(Session& session, const Arguments& arguments) {
   const auto expires =
       security::issue_client_certificate(*env, directory, {"client", directory, *days});
   if (!expires) return explain_security_failure(session, expires.status());
-  session.show_fields({{"authority", directory + "/client-ca.crt"},
-                       {"certificate", directory + "/client.crt"},
-                       {"key", directory + "/client.key"},
-                       {"expires", *expires}});
+  session.show_card({{"CA certificate", "authority"},
+                     {"certificate", "certificate"},
+                     {"key", "key"},
+                     {"expires", "expires"}},
+                    json::object{{"authority", directory + "/client-ca.crt"},
+                                 {"certificate", directory + "/client.crt"},
+                                 {"key", directory + "/client.key"},
+                                 {"expires", *expires}});
   return Exit::kOk;
 }
 

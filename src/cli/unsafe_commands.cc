@@ -53,11 +53,11 @@ void explain_losses(Session& session, const json::value& answer, bool removes) {
     session.complain("no copy is left of the groups " + json::serialize(gone) +
                      (removes ? ". Explicit groups among them are deleted"
                               : ". Delete the explicit groups among them") +
-                     "; backup restore DIR --only GROUP brings one back");
+                     "; backup restore DIR --only GROUP restores one of them");
   }
   if (const json::array& emptied = list_in(answer, "emptied"); !emptied.empty()) {
     session.complain("these keys start empty: " + json::serialize(emptied) +
-                     ". backup restore DIR --start KEY --end KEY brings them back");
+                     ". backup restore DIR --start KEY --end KEY restores them");
   }
   if (const json::array& refilled = list_in(answer, "refilled"); !refilled.empty()) {
     session.complain(
@@ -102,7 +102,7 @@ Exit complete_recovery(Session& session, json::array lost, bool removes, json::v
     fewest = std::min(fewest, unavailable.size());
     if (requests == kRecoveryRequestsMax || stalled == kStalledRequestsMax) {
       if (!unavailable.empty())
-        session.complain("these groups do not serve: " + json::serialize(unavailable));
+        session.complain("these groups are unavailable: " + json::serialize(unavailable));
       return session.fail(
           Exit::kUnavailable,
           "the recovery has not ended yet: check health, and run the command again");
@@ -185,7 +185,7 @@ Exit run_rebuild(Session& session, const Arguments& arguments) {
     const json::array& list = plan.at(field).as_array();
     if (!list.empty()) session.complain(what + (": " + json::serialize(list)));
   };
-  warn("silent", "these nodes do not answer, and may know more");
+  warn("silent", "these nodes are unreachable, and may have newer information");
   warn("holes", "no range is known that holds these keys");
   warn("overlaps", "two ranges claim these keys, and the newer one gets them");
   const size_t groups = plan.at("groups").as_array().size();

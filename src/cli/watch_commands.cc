@@ -175,7 +175,7 @@ Exit follow_events(Session& session, const client::Response& first, std::string 
       if (!std::exchange(is_reported, true)) {
         const std::string status =
             response ? " (HTTP status " + std::to_string(response->status) + ")" : "";
-        session.complain(first.endpoint + " does not answer" + status + "; waiting for it");
+        session.complain(first.endpoint + " does not respond" + status + "; waiting for it");
       }
     } else if (response->field(kNodeField) != node) {
       if (++misses == kMissesReported) {

@@ -93,7 +93,7 @@ Status Controller::ClusterAgent::check_start() const {
       (facts.phase != state_dir::NodePhase::kMember || !context_.registry_replica)) {
     return Status(
         StatusCode::kConflict,
-        "-force_new_registry works only on a member of the cluster, and this node is none");
+        "-force_new_registry works only on a member of the cluster, and this node is not one");
   }
   if (facts.phase == state_dir::NodePhase::kMember && !context_.registry_replica) {
     return Status(StatusCode::kCorruption,
@@ -145,8 +145,8 @@ void Controller::ClusterAgent::start() {
 void Controller::ClusterAgent::warn_of_spent_flags() {
   if (options_.force_new_registry && !found_.forces_registry) {
     context_.log(raft::LogLevel::kWarn,
-                 "-force_new_registry is ignored: it has done its work at an earlier start. Remove "
-                 "it; after one start without it, it can be used again");
+                 "-force_new_registry is ignored: it already took effect at an earlier start. "
+                 "Remove it; after one start without it, it can be used again");
   }
   if (options_.replaces_lost_disk && files_.facts().phase == state_dir::NodePhase::kMember) {
     context_.log(raft::LogLevel::kWarn,

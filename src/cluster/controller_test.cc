@@ -650,11 +650,11 @@ TEST_F(ControllerTest, RollingUpgrade_RaisesTheVersionOnceAllNodesAreNew) {
   cluster_.node(2).versions = {1, 1};
   const Status refused = cluster_.start(2);
   EXPECT_EQ(refused.code(), StatusCode::kUnsupported);
-  EXPECT_THAT(refused.message(), HasSubstr("state/node: the cluster works with version 2"));
+  EXPECT_THAT(refused.message(), HasSubstr("state/node: the cluster is at version 2"));
   cluster_.node(4).versions = {1, 1};
   start(4, 1);
   ASSERT_TRUE(cluster_.run_until([&] { return cluster_.node(4).refused.has_value(); }));
-  EXPECT_THAT(cluster_.node(4).refused->message(), HasSubstr("the cluster works with version 2"));
+  EXPECT_THAT(cluster_.node(4).refused->message(), HasSubstr("the cluster is at version 2"));
 }
 
 TEST_F(ControllerTest, NodeThatWasAwayDuringARise_EndsWhenItLearnsOfIt) {

@@ -1,5 +1,5 @@
 #pragma once
-// The errors of the etcd v3 API. Clients compare their texts, so those never change.
+// The errors of the etcd v3 API. Clients compare etcd's own texts, so those never change.
 
 #include <cstdint>
 #include <string_view>
@@ -90,12 +90,12 @@ inline constexpr Error kTooManyKeys{
     Code::kInvalidArgument,
     "etcdserver: request compares or changes too many keys: divide it into smaller ranges"};
 inline constexpr Error kAnswerTooLarge{
-    Code::kResourceExhausted, "etcdserver: answer is too large: read in pages, with a limit"};
+    Code::kResourceExhausted, "etcdserver: response is too large: read in pages, with a limit"};
 inline constexpr Error kNoAnswerMemory{
     Code::kUnavailable,
-    "etcdserver: this node is building too many large answers: try again, or read in pages"};
+    "etcdserver: this node is building too many large responses: try again, or read in pages"};
 inline constexpr Error kAppliedWithoutAnswer{
-    Code::kUnknown, "etcdserver: request was applied, but its answer is too large or unreadable"};
+    Code::kUnknown, "etcdserver: request was applied, but its response is too large or unreadable"};
 inline constexpr Error kTooManyLeases{Code::kResourceExhausted,
                                       "etcdserver: too many leases: revoke some, or share them"};
 inline constexpr Error kLeaseFull{Code::kResourceExhausted,

@@ -71,7 +71,8 @@ void RequestHead::set_content_length(std::string_view value) {
 }
 
 std::optional<RequestHead::Refusal> RequestHead::refusal() const {
-  constexpr std::string_view kNoCallText = "grpc: a call is a POST of application/grpc";
+  constexpr std::string_view kNoCallText =
+      "grpc: a call must be a POST with the content type application/grpc";
   if (!fault_.empty()) return Refusal{"400", fault_};
   if (!has_method_ || !has_scheme_ || !has_path_) {
     return Refusal{"400", "grpc: a call needs :method, :scheme and :path"};

@@ -26,7 +26,7 @@ constexpr int64_t kTimeoutNsMax = int64_t{366} * 24 * 3'600 * env::kSecond;
 constexpr std::string_view kNoMemoryText =
     "grpc: the calls on this port use all the memory that they may have; try again later";
 constexpr std::string_view kTooLargeText =
-    "grpc: the answer is larger than 2 GiB: read in pages, with a limit";
+    "grpc: the response is larger than 2 GiB: read in pages, with a limit";
 
 int64_t nanoseconds_of_unit(char unit) {
   switch (unit) {
@@ -170,7 +170,7 @@ bool ServedCall::deliver_input(CallHandler& handler) {
     }
   }
   if (has_ended() || !std::exchange(is_half_close_due_, false)) return false;
-  rest.empty() ? handler.on_half_close() : finish(Code::kInternal, "grpc: a message is cut short");
+  rest.empty() ? handler.on_half_close() : finish(Code::kInternal, "grpc: a message is truncated");
   return false;
 }
 

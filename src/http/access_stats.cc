@@ -84,7 +84,7 @@ std::string AccessStats::render(std::span<const AccessStats* const> all) {
   out += metric_head("multiraft_http_requests_total", "counter", "Requests answered");
   const std::string histogram = "multiraft_http_request_duration_seconds";
   std::string histograms =
-      metric_head(histogram, "histogram", "Time from the complete request to its answer");
+      metric_head(histogram, "histogram", "Time from the complete request to its response");
   const std::span<const std::string_view> routes = all.front()->route_names_;
   for (size_t route = 0; route < routes.size(); ++route) {
     const std::string label = "route=\"" + std::string(routes[route]) + "\"";

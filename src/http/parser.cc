@@ -53,7 +53,7 @@ std::string_view text_of(const BeastError& error) {
   if (error == http::error::bad_method) return "the method is malformed";
   if (error == http::error::bad_target) return "the request target is malformed";
   if (error == http::error::bad_content_length) return "Content-Length is malformed";
-  if (error == http::error::multiple_content_length) return "more than one Content-Length field";
+  if (error == http::error::multiple_content_length) return "more than one Content-Length header";
   if (error == http::error::bad_transfer_encoding) return "Transfer-Encoding is malformed";
   if (error == http::error::bad_line_ending) return "a line does not end in CRLF";
   return "a header is malformed";
@@ -89,7 +89,7 @@ class Parser final : public http::basic_parser<true> {
       return malformed("both Content-Length and Transfer-Encoding are given");
     if (has_coding_ && !head_.http11)
       return malformed("Transfer-Encoding is not allowed in HTTP/1.0");
-    if (head_.http11 && !has_host_) return malformed("the Host field is missing");
+    if (head_.http11 && !has_host_) return malformed("the Host header is missing");
     head_.chunked = has_coding_;
     if (has_length_) {
       const auto length = content_length();
@@ -107,8 +107,8 @@ class Parser final : public http::basic_parser<true> {
   }
 
   void take_host(std::string_view value, BeastError& error) {
-    if (has_host_) return refuse("more than one Host field", error);
-    if (!is_valid_host(value)) return refuse("the Host field is malformed", error);
+    if (has_host_) return refuse("more than one Host header", error);
+    if (!is_valid_host(value)) return refuse("the Host header is malformed", error);
     has_host_ = true;
     head_.host = value;
   }
@@ -117,7 +117,7 @@ class Parser final : public http::basic_parser<true> {
     // Beast accepts "5, 5", but a program that forwards the request may not.
     const bool digits =
         std::all_of(value.begin(), value.end(), [](char c) { return c >= '0' && c <= '9'; });
-    if (has_length_) return refuse("more than one Content-Length field", error);
+    if (has_length_) return refuse("more than one Content-Length header", error);
     if (!digits || value.empty()) return refuse("Content-Length is malformed", error);
     has_length_ = true;
   }
@@ -162,7 +162,8 @@ class Parser final : public http::basic_parser<true> {
       case http::field::expect:
         return take_expectation(value, error);
       case http::field::authorization:
-        if (!head_.authorization.empty()) return refuse("more than one Authorization field", error);
+        if (!head_.authorization.empty())
+          return refuse("more than one Authorization header", error);
         head_.authorization = view(value);
         return;
       case http::field::origin:
@@ -202,11 +203,11 @@ class Parser final : public http::basic_parser<true> {
     if (boost::beast::iequals(name, "Multiraft-User")) head_.on_behalf_of = value;
     if (boost::beast::iequals(name, "Multiraft-Forwarded-For")) head_.forwarded_for = value;
     if (boost::beast::iequals(name, "Idempotency-Key")) {
-      if (head_.idempotency_key) return refuse("more than one Idempotency-Key field", error);
+      if (head_.idempotency_key) return refuse("more than one Idempotency-Key header", error);
       head_.idempotency_key = value;
     }
     if (boost::beast::iequals(name, "Idempotency-Time")) {
-      if (head_.idempotency_time) return refuse("more than one Idempotency-Time field", error);
+      if (head_.idempotency_time) return refuse("more than one Idempotency-Time header", error);
       head_.idempotency_time = value;
     }
     if (boost::beast::iequals(name, "Idempotency-Retry")) head_.idempotency_retry = value;

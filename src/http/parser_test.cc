@@ -91,7 +91,7 @@ TEST(Head_StartLine_Malformed, IsRefused) {
 }
 
 TEST(Head_Host, IsRequiredOnceAndValid) {
-  EXPECT_THAT(refusal("GET / HTTP/1.1\r\n\r\n"), HasSubstr("Host field is missing"));
+  EXPECT_THAT(refusal("GET / HTTP/1.1\r\n\r\n"), HasSubstr("Host header is missing"));
   EXPECT_THAT(refusal("GET / HTTP/1.1\r\nHost: a b\r\n\r\n"), HasSubstr("malformed"));
   EXPECT_THAT(refusal("GET / HTTP/1.1\r\nHost: h\r\nHost: h\r\n\r\n"), HasSubstr("more than one"));
   EXPECT_EQ(refusal("GET / HTTP/1.1\r\nHost:\r\n\r\n"), "");

@@ -204,7 +204,7 @@ Exit run(int argc, char** argv) {
   const std::string& command = arguments->command;
   if (command == "repair") return repair(*env, *arguments);
   if (command != "inspect" && command != "verify" && command != "dump") {
-    return complain(Exit::kUsage, usage("\"" + command + "\" is no command").message());
+    return complain(Exit::kUsage, usage("\"" + command + "\" is not a command").message());
   }
   std::unique_ptr<env::FileLock> lock;
   if (!arguments->has("live")) {

@@ -337,7 +337,7 @@ Result<PathKind> kind_of(env::FileSystem& files, const std::string& path) {
   }
   return Status(StatusCode::kInvalidArgument,
                 path + ": not a node's state directory and not a log: it has no file \"node\", " +
-                    "no folder \"log\" and no segments");
+                    "no directory \"log\" and no segments");
 }
 
 }  // namespace

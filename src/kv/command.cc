@@ -437,7 +437,7 @@ Status check_known(std::string_view payload) {
   return {StatusCode::kUnsupported,
           "a key-value command of version " + std::to_string(static_cast<uint8_t>(payload[0])) +
               " and kind " + std::to_string(static_cast<uint8_t>(payload[1])) +
-              " is not known to this program"};
+              " is not known to this version of multiraft"};
 }
 
 uint32_t version_needed(std::string_view payload) {

@@ -134,7 +134,7 @@ Status migrate(env::Environment& env, const MigrationOptions& options) {
                                        to_string(old->facts.node) + ", not to node " +
                                        to_string(options.node)};
   }
-  env.event_log().warn("converts the state directory of an earlier release",
+  env.event_log().warn("converting the state directory of an earlier release",
                        {{"state_dir", directory}});
   if (!old->is_committed) {
     // The replicas of a node that was removed are never opened again.

@@ -170,7 +170,8 @@ Status Preparation::convert_group(GroupId id, OldLog& from, NewLog& to) {
   const OldGroup& group = from.groups().at(id);
   if (!options_.memory_engine && !has_tables_) {
     return {StatusCode::kInvalidArgument,
-            options_.kv_directory + " is missing. If the node ran with -engine=memory, say so"};
+            options_.kv_directory +
+                " is missing. If the node ran with -engine=memory, pass that flag again"};
   }
   const Result<LogIndex> applied =
       options_.memory_engine ? convert_keys(id, group) : Result<LogIndex>(applied_in_tables_[id]);
@@ -229,8 +230,9 @@ Status Preparation::check_state(GroupId id, const OldGroup& group, LogIndex appl
                     ", but its log holds the entries " + std::to_string(group.first) + ".." +
                     to_string(group.last_index());
   if (!id || applied || !has_tables_) return {StatusCode::kCorruption, std::move(why)};
-  return {StatusCode::kConflict, why + ". If the node ran with -engine=" +
-                                     engine_name(!options_.memory_engine) + ", say so"};
+  return {StatusCode::kConflict,
+          why + ". If the node ran with -engine=" + engine_name(!options_.memory_engine) +
+              ", pass that flag again"};
 }
 
 }  // namespace

@@ -76,7 +76,7 @@ Status check_keyspace(const KeyspaceOptions& keyspace) {
     return wrong("keyspace.labels: " + labels.status().message());
   }
   if (keyspace.dead_after_ms <= 0 || keyspace.dead_after_ms > kYearMs) {
-    return wrong("keyspace.dead_after_ms is positive, and a year at most");
+    return wrong("keyspace.dead_after_ms must be positive and at most a year");
   }
   return Status::ok();
 }
@@ -88,35 +88,37 @@ int64_t wait_ns(int64_t wait_ms) {
 }
 
 Status check(const Options& options) {
-  if (!options.id || options.id.value > limits::kNodeIdMax) return wrong("id is 1 to 4294967294");
+  if (!options.id || options.id.value > limits::kNodeIdMax)
+    return wrong("id must be from 1 to 4294967294");
   if (options.state_dir.empty() && !options.log_in_memory) return wrong("state_dir is missing");
   if (!options.state_dir.empty() && options.log_in_memory) {
-    return wrong("log_in_memory excludes state_dir: nothing would be stored there");
+    return wrong("log_in_memory cannot be combined with state_dir: nothing would be stored there");
   }
   if (!options.state_machines && !options.keyspace) return wrong("state_machines is missing");
   if (options.state_machines && options.keyspace) {
-    return wrong("keyspace excludes state_machines: the node makes its own engine");
+    return wrong("keyspace cannot be combined with state_machines: the node makes its own engine");
   }
   if (options.keyspace) MR_RETURN_IF_ERROR(check_keyspace(*options.keyspace));
-  if (!options.initial_group) return wrong("initial_group is 1 or more");
-  if (options.workers == 0) return wrong("workers is 1 or more");
-  if (options.election_ms > kYearMs) return wrong("election_ms is a year at most");
+  if (!options.initial_group) return wrong("initial_group must be at least 1");
+  if (options.workers == 0) return wrong("workers must be at least 1");
+  if (options.election_ms > kYearMs) return wrong("election_ms must be at most a year");
   if (options.heartbeat_ms <= 0 || options.election_ms / 5 < options.heartbeat_ms ||
       options.election_ms % options.heartbeat_ms != 0) {
-    return wrong("election_ms is a multiple of heartbeat_ms, of 5 at least");
+    return wrong("election_ms must be a multiple of heartbeat_ms, and at least 5 times as long");
   }
   if (options.request_timeout_ms <= 0 || options.change_timeout_ms <= 0) {
-    return wrong("timeouts are positive");
+    return wrong("timeouts must be positive");
   }
   if (options.log_segment_bytes < limits::kLogSegmentBytesMin) {
-    return wrong("log_segment_bytes is 13 MiB or more");
+    return wrong("log_segment_bytes must be at least 13 MiB");
   }
   if (options.replace_lost_disk && options.join.empty())
     return wrong("replace_lost_disk needs join");
   if (options.force_new_cluster && !options.join.empty())
-    return wrong("force_new_cluster excludes join");
+    return wrong("force_new_cluster cannot be combined with join");
   if (options.force_new_registry && (options.replace_lost_disk || options.force_new_cluster)) {
-    return wrong("force_new_registry excludes replace_lost_disk and force_new_cluster");
+    return wrong(
+        "force_new_registry cannot be combined with replace_lost_disk or force_new_cluster");
   }
   if (options.security_dir.empty() &&
       (options.security_permissive || !options.peer_names.empty())) {
@@ -124,7 +126,7 @@ Status check(const Options& options) {
   }
   if (!options.security_dir.empty() && !options.security_permissive &&
       !options.gossip_keys.empty()) {
-    return wrong("security_dir excludes gossip_keys: it has its own");
+    return wrong("security_dir cannot be combined with gossip_keys: it has its own");
   }
   return Status::ok();
 }
@@ -174,7 +176,8 @@ Result<node::NodeOptions> node_options(const Options& options, const env::Addres
   }
   for (const std::string& text : options.gossip_keys) {
     const auto keys = nodes::gossip::parse_keys(text);
-    if (!keys || keys->size() != 1) return wrong("each of gossip_keys is 64 hexadecimal digits");
+    if (!keys || keys->size() != 1)
+      return wrong("each of gossip_keys must be 64 hexadecimal digits");
     node.gossip.keys.push_back(keys->front());
   }
   node.host = host_options(options, listen, advertised);

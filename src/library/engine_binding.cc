@@ -23,7 +23,7 @@ std::string kind_of_engine(const Options& options) {
 
 std::string describe_kind(const std::string& kind) {
   if (kind == "rocksdb") return "key_value_engine() with a directory";
-  return kind == "memory" ? "key_value_engine() in memory" : "state machines of the program";
+  return kind == "memory" ? "key_value_engine() in memory" : "state machines of the application";
 }
 
 /// Empty if there is none.

@@ -6,12 +6,12 @@ namespace multiraft::library {
 
 Status check_key(std::string_view key) {
   if (kv::valid_key(key)) return Status::ok();
-  return {StatusCode::kInvalidArgument, "a key has 1 byte to 4 KiB"};
+  return {StatusCode::kInvalidArgument, "a key must have 1 byte to 4 KiB"};
 }
 
 Status check_value(std::string_view value) {
   if (kv::valid_value(value)) return Status::ok();
-  return {StatusCode::kTooLarge, "a value has 8 MiB at most"};
+  return {StatusCode::kTooLarge, "a value may have at most 8 MiB"};
 }
 
 kv::Condition condition_for(uint64_t revision) {

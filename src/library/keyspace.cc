@@ -35,15 +35,16 @@ Status no_keyspace() {
 Status check_span(const KeySpan& span) {
   // One byte more than a key: the span of the next page begins just after the last key.
   if (std::max(span.start.size(), span.end.size()) > limits::kKeyBytesMax + 1) {
-    return invalid("the ends of a span have 4 KiB at most");
+    return invalid("the start and end of a span may have at most 4 KiB each");
   }
-  if (!span.end.empty() && span.end <= span.start) return invalid("a span ends after its start");
+  if (!span.end.empty() && span.end <= span.start)
+    return invalid("a span must end after its start");
   return Status::ok();
 }
 
 Status check_token(std::string_view token) {
   if (kv::valid_token(token)) return Status::ok();
-  return invalid("an idempotency key has " + std::to_string(limits::kIdempotencyKeyBytesMax) +
+  return invalid("an idempotency key may have " + std::to_string(limits::kIdempotencyKeyBytesMax) +
                  " bytes at most");
 }
 
@@ -51,7 +52,7 @@ Result<kv::WriteOptions> write_options(std::string_view key, const KeyWriteOptio
   MR_RETURN_IF_ERROR(check_key(key));
   MR_RETURN_IF_ERROR(check_token(given.idempotency_key));
   if (!kv::valid_ttl(given.ttl_seconds)) {
-    return invalid("ttl_seconds is " + std::to_string(limits::kTtlSecondsMax) + " at most");
+    return invalid("ttl_seconds may be " + std::to_string(limits::kTtlSecondsMax) + " at most");
   }
   kv::WriteOptions options{{}, given.ttl_seconds, given.idempotency_key};
   if (given.if_revision) options.condition = condition_for(*given.if_revision);
@@ -179,7 +180,7 @@ Result<uint64_t> Keyspace::put(std::string_view key, std::string_view value,
 Result<bool> Keyspace::erase(std::string_view key, const KeyWriteOptions& options) {
   const Result<kv::WriteOptions> how = library::write_options(key, options);
   if (!how) return how.status();
-  if (how->ttl_seconds != 0) return library::invalid("only a put has ttl_seconds");
+  if (how->ttl_seconds != 0) return library::invalid("only a put can have ttl_seconds");
   const auto outcome =
       library::route_write(gate_, key, kv::encode_delete(key, *how), options.first_attempt);
   if (!outcome) return outcome.status();
@@ -234,7 +235,7 @@ Result<KeyTransactionResult> Keyspace::transact(const KeyTransaction& given) {
 Result<KeyPage> Keyspace::scan(const KeySpan& span, const KeyScanOptions& options) const {
   MR_RETURN_IF_ERROR(library::check_span(span));
   if (options.limit == 0 || options.limit > library::kScanItemsMax) {
-    return library::invalid("the limit of a scan is 1 to 10,000");
+    return library::invalid("the limit of a scan must be from 1 to 10,000");
   }
   auto answer = library::route_scan(
       gate_, {span.start, span.end, options.limit, options.reverse, options.keys_only},
@@ -263,7 +264,7 @@ Result<uint64_t> Keyspace::count(const KeySpan& span, Consistency consistency) c
 Status Keyspace::erase_all(const KeySpan& span) {
   MR_RETURN_IF_ERROR(library::check_span(span));
   if (std::max(span.start.size(), span.end.size()) > limits::kKeyBytesMax) {
-    return library::invalid("the ends of a span have 4 KiB at most");
+    return library::invalid("the start and end of a span may have at most 4 KiB each");
   }
   return library::route<keyspace::EraseAnswer>(gate_, library::kWrites,
                                                [&](keyspace::Router& router, auto done) {

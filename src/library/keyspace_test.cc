@@ -229,7 +229,8 @@ TEST_F(KeyspaceTest, BadArguments_AreRefused) {
   EXPECT_THAT(NodeHost::start(std::move(wrong)).status().message(), HasSubstr("labels"));
   wrong = options(2);
   wrong.state_machines = value_of(key_value_engine({}));
-  EXPECT_THAT(NodeHost::start(std::move(wrong)).status().message(), HasSubstr("excludes"));
+  EXPECT_THAT(NodeHost::start(std::move(wrong)).status().message(),
+              HasSubstr("cannot be combined"));
 }
 
 TEST_F(KeyspaceTest, DirectoryOfTheOtherKind_IsRefused) {

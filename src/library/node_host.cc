@@ -255,7 +255,7 @@ void EmbeddedNode::propose_async(GroupId group, SharedBytes command, OnProposed 
   }
   Status refused;
   if (!group) refused = group_zero();
-  if (command.empty()) refused = {StatusCode::kInvalidArgument, "a command has one byte at least"};
+  if (command.empty()) refused = {StatusCode::kInvalidArgument, "a command must not be empty"};
   if (command.size() > limits::kProposalBytesMax) refused = {StatusCode::kTooLarge, "a command"};
   OwedCall owed(late_calls_, std::move(done), refused ? &abandon_proposal : &refuse_proposal);
   env::Executor& executor = executor_of(group);

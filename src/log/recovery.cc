@@ -210,7 +210,7 @@ Status Recovery::contradiction(uint64_t id, uint64_t offset, const std::string& 
           segment_path(directory_, id) + ": " + what + " at offset " + std::to_string(offset) +
               (group ? " (group " + to_string(*group) + ")" : "") +
               " is malformed although its checksum is right: another version wrote it, or this " +
-              "program has an error"};
+              "version has a bug"};
 }
 
 GroupState& Recovery::group_of(GroupId id, ReplicaId replica) {

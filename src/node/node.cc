@@ -114,8 +114,8 @@ Status Node::start(NodeOptions options) {
   const ClusterId cluster = identity_->facts().cluster;
   if (identity_->rearm_separation()) {
     listener_.log(raft::LogLevel::kWarn,
-                  "-force_new_cluster is ignored: it has done its work at an earlier start. Remove "
-                  "it; after one start without it, it can be used again");
+                  "-force_new_cluster is ignored: it already took effect at an earlier start. "
+                  "Remove it; after one start without it, it can be used again");
   }
   make_gossip(options);
   // A node that has just joined did not know its cluster before.

@@ -281,7 +281,7 @@ std::string explain_balance(const Round& round, RangeIndex index) {
            to_string(model.nodes()[to].facts.id) + ", which is emptier, when its turn comes";
   }
   if (obstacle != Obstacle::kNone) return std::string(obstacle_text(obstacle));
-  return "no node that suits it is emptier by more than " + difference_text(tolerance);
+  return "no suitable node is emptier by more than " + difference_text(tolerance);
 }
 
 std::string explain_emptiness(const Round& round, NodeIndex index) {

@@ -77,17 +77,18 @@ NodeReport Planner::State::explain_node(NodeIndex index) {
   report.is_full = node.facts.disk_total_bytes != 0 && node.is_full();
   if (standing.is_silent) {
     const uint64_t silent_ms = model_.now_ms() - node.facts.silent_since_ms;
-    const std::string silence = "it has been silent for " + std::to_string(silent_ms / 1000) + " s";
+    const std::string silence =
+        "it has been unreachable for " + std::to_string(silent_ms / 1000) + " s";
     if (standing.presence == Presence::kDead) {
       report.reasons.push_back("its replicas are due for replacement: " + silence);
     } else if (standing.presence == Presence::kLive && !options_.essentials_only) {
-      report.reasons.push_back("keeps its replicas: " + silence + " of " +
+      report.reasons.push_back("keeps its replicas: " + silence + ", and repairs wait at least " +
                                std::to_string(options_.dead_after_ms / 1000) +
                                " s (-dead_after_s)");
     }
   }
   if (standing.presence == Presence::kDeparting) {
-    report.reasons.push_back("its replicas move away: it leaves the cluster");
+    report.reasons.push_back("its replicas are being moved away: it is leaving the cluster");
   }
   if (standing.presence != Presence::kLive) explain_repairs(round(), node, report.reasons);
   explain_limits(round(), node, report.reasons);
@@ -105,10 +106,10 @@ NodeReport Planner::State::explain_node(NodeIndex index) {
                              std::string(refusal_text(standing.leaders)));
   }
   if (standing.is_saturated) {
-    report.reasons.push_back("takes no load from other nodes: its processors are saturated");
+    report.reasons.push_back("takes no load from other nodes: its CPUs are saturated");
   }
   if (node.history.busy_since_ms != 0) {
-    report.reasons.push_back("leads more load than others");
+    report.reasons.push_back("its leaders have more load than those of other nodes");
   }
   return report;
 }

@@ -40,7 +40,7 @@ TEST_F(Explain, EmptyNode_SaysThatTheOthersHaveTooLittleData) {
 TEST_F(Explain, SilentNode_SaysWhenItIsReplaced) {
   cluster_.silence(3);
   cluster_.pass(60'000);
-  EXPECT_THAT(reasons_of(3), Contains(HasSubstr("of 300 s (-dead_after_s)")));
+  EXPECT_THAT(reasons_of(3), Contains(HasSubstr("wait at least 300 s (-dead_after_s)")));
   cluster_.pass(300'000);
   cluster_.plan();
   EXPECT_THAT(cluster_.planner().explain(NodeId(3))->reasons,

@@ -110,11 +110,12 @@ std::string Fit::describe(const Rule& rule) const {
   if (missing > 0)
     add(count(missing, "replica is missing or dead", "replicas are missing or dead"));
   if (departing > 0) {
-    add(count(departing, "replica is on a node that leaves", "replicas are on nodes that leave"));
+    add(count(departing, "replica is on a node that is leaving",
+              "replicas are on nodes that are leaving"));
   }
   if (wrong_roles > 0) {
-    add(count(wrong_roles, "replica is too many or has the wrong role",
-              "replicas are too many or have the wrong role"));
+    add(count(wrong_roles, "replica is surplus or has the wrong role",
+              "replicas are surplus or have the wrong role"));
   }
   if (broken_constraints > 0) {
     add(count(broken_constraints, "replica is", "replicas are") + " where " +

@@ -16,7 +16,8 @@ constexpr uint64_t kColdMs = 600'000;
 /// Why a range is not merged with the next one, in words for users. Null: nothing hinders it.
 using Hindrance = const char*;
 constexpr Hindrance kTooMuchLoad = "their load is too high, or was recently";
-constexpr Hindrance kMemberUnwell = "one of their members is silent, stalled, leaving or lagging";
+constexpr Hindrance kMemberUnwell =
+    "one of their members is unreachable, stalled, leaving or lagging";
 
 /// Two neighbours. The checks are ordered so that lasting reasons are reported first.
 class Pair {
@@ -36,7 +37,7 @@ class Pair {
     if (left_.size_bytes + right_.size_bytes > options_.range_bytes_max / 4) {
       return "together they exceed a quarter of the size at which ranges are split";
     }
-    if (right_.sticky) return "the border between them was requested and has not expired";
+    if (right_.sticky) return "the boundary between them was requested and has not expired";
     if (has_rule_border()) return "different rules apply to their keys";
     if (!is_cold(options_, left_.load + right_.load)) return kTooMuchLoad;
     for (const RangeState* range : {&left_, &right_}) {
@@ -44,8 +45,8 @@ class Pair {
       if (const Hindrance found = of_members(*range)) return found;
     }
     if (!has_space()) return "one of this range's nodes cannot take the data now";
-    if (!may_merge()) return "it waits for other merges";
-    return may_align() ? nullptr : "it waits for other replicas that are on their way";
+    if (!may_merge()) return "it is waiting for other merges";
+    return may_align() ? nullptr : "it is waiting for other replica moves";
   }
 
  private:
@@ -68,13 +69,13 @@ class Pair {
     const uint64_t stable_ms = std::max(options_.merge_after_ms, options_.split_pause_ms);
     const uint64_t changed_ms = std::max(range.changed_ms, round_.overview().started_ms);
     if (is_recent(changed_ms, stable_ms)) {
-      return "their borders have not been observed unchanged for long enough";
+      return "their boundaries have not been stable for long enough";
     }
     const uint64_t cold_ms = std::min(options_.merge_after_ms, kColdMs);
     if (is_recent(range.hot_ms, cold_ms)) return kTooMuchLoad;
     // After a merge that succeeded, the borders are new for at least as long.
     if (is_recent(range.merge_ended_ms, cold_ms)) {
-      return "a merge of one of them did not succeed recently";
+      return "a recent merge of one of them did not succeed";
     }
     return nullptr;
   }
@@ -146,7 +147,7 @@ Hindrance hindrance_of(const Round& round, RangeIndex index) {
   if (!is_range_group(left.id) || left.end.empty()) return "there is none";
   const RangeIndex next = model.find_start(left.end);
   if (next == kNowhere || model.is_busy(index) || model.is_busy(next)) {
-    return "a change of one of them is under way";
+    return "a change of one of them is in progress";
   }
   return Pair(round, left, model.ranges()[next]).hindrance();
 }

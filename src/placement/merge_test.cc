@@ -59,7 +59,7 @@ class Merge : public ::testing::Test {
 
 TEST_F(Merge, SmallNeighbours_AfterAnHour) {
   start_pair();
-  expect_hindered("borders", 59);
+  expect_hindered("boundaries", 59);
   const std::vector<Action> actions = merges(1);
   ASSERT_THAT(actions, SizeIs(1));
   EXPECT_EQ(actions[0].to_string(), "merge range " + to_string(range_id(0)) + " with range " +
@@ -125,7 +125,7 @@ TEST_F(Merge, Members_AreHealthyVoters) {
   start_pair();
   cluster_.pass(60 * kMinuteMs);
   cluster_.silence(4);
-  expect_hindered("is silent, stalled", 0);
+  expect_hindered("is unreachable, stalled", 0);
 
   start_pair();
   Rule rule = default_rule();
@@ -138,7 +138,7 @@ TEST_F(Merge, Members_AreHealthyVoters) {
 
   start_pair();
   change(1, [](Range& range, Load&) { range.members[2].phase = Phase::kChanging; });
-  expect_hindered("one of them is under way");
+  expect_hindered("one of them is in progress");
 }
 
 TEST_F(Merge, FewerNodesThanTheRuleWants_DoesNotHinderIt) {
@@ -158,7 +158,7 @@ TEST_F(Merge, NodeOfTheLeftRangeWithoutSpace_HindersIt) {
 
 TEST_F(Merge, MovesOfTheRightRange_CountAgainstTheLimits) {
   start(6, {{1, 2, 3}, {4, 5, 6}}, {.moves_max = 2, .merge = true});
-  expect_hindered("on their way");
+  expect_hindered("other replica moves");
   cluster_.planner().set_options({.moves_max = 3, .merge = true});
   EXPECT_THAT(merges(), SizeIs(1));
   EXPECT_EQ(cluster_.planner().summary().moves, 3);

@@ -102,8 +102,8 @@ std::string Planner::State::why_waiting() const {
   if (options_.paused) return "placement is paused";
   if (overview_.has_many_silent() && overview_.given_up < overview_.silent) {
     return std::to_string(overview_.silent) + " of " + std::to_string(overview_.nodes) +
-           " nodes are silent, so nothing is repaired: that may be the network. If the nodes are "
-           "lost, run `multiraftctl placement force`";
+           " nodes are unreachable, so nothing is repaired: the cause may be a network partition. "
+           "If the nodes are lost, run `multiraftctl placement force`";
   }
   if (10 * overview_.without_facts > overview_.nodes && model_.now_ms() - started_ms_ < kFactsMs) {
     return "nodes that have not reported their disks yet: " +

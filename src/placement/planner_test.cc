@@ -41,9 +41,10 @@ TEST(Rules, Isolation_IsNeverBrokenForARepair) {
   cluster.silence(3);
   cluster.pass(6 * kMinuteMs);
   EXPECT_THAT(cluster.plan(), IsEmpty());
-  EXPECT_THAT(cluster.planner().explain(range_id(0))->faults,
-              ElementsAre("1 replica is missing or dead", "no other node would make it better",
-                          "rule default needs 3 places that differ in \"zone\", there are 2"));
+  EXPECT_THAT(
+      cluster.planner().explain(range_id(0))->faults,
+      ElementsAre("1 replica is missing or dead", "no other node would improve its placement",
+                  "rule default needs 3 places that differ in \"zone\", there are 2"));
   rule.isolation = "";
   cluster.planner().set_rules({rule});
   EXPECT_THAT(briefly(cluster.plan()), ElementsAre("move_replica 3>4 dead_node"));
@@ -464,7 +465,7 @@ TEST(FlappingNode, GetsNothingForLongerEachTime) {
       cluster.plan();
       const std::vector<std::string> reasons = refusals_of_node_4(cluster);
       if (reasons.empty()) break;
-      EXPECT_THAT(reasons, Contains(HasSubstr("it was silent not long ago")));
+      EXPECT_THAT(reasons, Contains(HasSubstr("it was unreachable recently")));
       cluster.pass(kMinuteMs - 1000);
     }
     return minutes;
@@ -484,7 +485,7 @@ TEST(FlappingNode, AfterItsReplicasWereReplaced_GetsNoneForHalfAnHour) {
   cluster.pass(2 * kMinuteMs);
   cluster.plan();
   EXPECT_THAT(refusals_of_node_4(cluster),
-              ElementsAre("takes no replicas: it was silent not long ago"));
+              ElementsAre("takes no replicas: it was unreachable recently"));
   cluster.pass(28 * kMinuteMs);
   cluster.plan();
   EXPECT_THAT(refusals_of_node_4(cluster), IsEmpty());

@@ -235,23 +235,23 @@ std::string_view obstacle_text(Obstacle obstacle) {
     case Obstacle::kNone:
       return "";
     case Obstacle::kUnderWay:
-      return "a change of its replicas or its leader is under way";
+      return "a change of its replicas or its leader is in progress";
     case Obstacle::kNotAsked:
-      return "explicit groups are left to their users";
+      return "explicit groups are not placed automatically";
     case Obstacle::kOff:
       return "placement is off";
     case Obstacle::kNoMajority:
-      return "most of its voters are silent";
+      return "most of its voters are unreachable";
     case Obstacle::kNoNode:
-      return "no other node would make it better";
+      return "no other node would improve its placement";
     case Obstacle::kNodesReceive:
-      return "it waits for other replicas that are on their way";
+      return "it is waiting for other replica moves";
     case Obstacle::kMemberSilent:
-      return "one of its nodes is silent";
+      return "one of its nodes is unreachable";
     case Obstacle::kNoLoad:
       return "its leader has not reported its size yet";
     case Obstacle::kCameRecently:
-      return "its replicas came not long ago";
+      return "its replicas were placed recently";
     case Obstacle::kSmall:
       return "it is so small that others are moved first";
   }

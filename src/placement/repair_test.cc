@@ -29,7 +29,7 @@ TEST(Repair, ManySilentNodes_StopEverythingUnlessForced) {
   cluster.add_node(5);
   cluster.pass(10 * kMinuteMs);
   EXPECT_THAT(cluster.plan(), IsEmpty());
-  EXPECT_THAT(cluster.planner().summary().waiting, HasSubstr("2 of 5 nodes are silent"));
+  EXPECT_THAT(cluster.planner().summary().waiting, HasSubstr("2 of 5 nodes are unreachable"));
   EXPECT_THAT(cluster.planner().summary().waiting, HasSubstr("placement force"));
   EXPECT_FALSE(cluster.planner().summary().forced);
   cluster.planner().force();
@@ -71,7 +71,7 @@ TEST(Repair, WithoutAMajority_NothingIsTried) {
   cluster.planner().force();
   EXPECT_THAT(cluster.plan(), IsEmpty());
   EXPECT_THAT(cluster.planner().explain(range_id(0))->faults,
-              ElementsAre("2 replicas are missing or dead", "most of its voters are silent"));
+              ElementsAre("2 replicas are missing or dead", "most of its voters are unreachable"));
 }
 
 TEST(Repair, MissingReplica_IsAddedAndSurplusRemoved) {

@@ -85,14 +85,15 @@ bool Rule::covers(std::string_view from, std::string_view to) const {
 
 Status validate(const Rule& rule) {
   if (!is_id(rule.id)) {
-    return {StatusCode::kInvalidArgument, "the id of a rule has 1 to " +
+    return {StatusCode::kInvalidArgument, "the id of a rule must have 1 to " +
                                               std::to_string(Rule::kIdBytesMax) +
                                               " letters, digits, \"-\", \"_\" and \".\""};
   }
   if (rule.start.size() > limits::kKeyBytesMax || rule.end.size() > limits::kKeyBytesMax) {
     return invalid(rule, "start or end is longer than a key may be");
   }
-  if (!rule.end.empty() && rule.end <= rule.start) return invalid(rule, "end is not behind start");
+  if (!rule.end.empty() && rule.end <= rule.start)
+    return invalid(rule, "end must be greater than start");
   if (rule.id == kDefaultRule && !(rule.start.empty() && rule.end.empty())) {
     return invalid(rule, "it is for all keys, and has neither start nor end");
   }
@@ -122,7 +123,7 @@ Status validate(const Rule& rule) {
         rule, "delimiter is longer than " + std::to_string(Rule::kDelimiterBytesMax) + " bytes");
   }
   if (rule.delimiter.empty() != (rule.depth == 0)) {
-    return invalid(rule, "delimiter and depth come together");
+    return invalid(rule, "delimiter and depth must be given together");
   }
   return {};
 }

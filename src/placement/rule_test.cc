@@ -61,8 +61,9 @@ TEST(Rule, EveryFault_HasASentence) {
     return status.message();
   };
   EXPECT_EQ(message([](Rule& r) { r.id = "a b"; }),
-            "the id of a rule has 1 to 64 letters, digits, \"-\", \"_\" and \".\"");
-  EXPECT_EQ(message([](Rule& r) { r.start = r.end = "k"; }), "rule \"r\": end is not behind start");
+            "the id of a rule must have 1 to 64 letters, digits, \"-\", \"_\" and \".\"");
+  EXPECT_EQ(message([](Rule& r) { r.start = r.end = "k"; }),
+            "rule \"r\": end must be greater than start");
   EXPECT_EQ(message([](Rule& r) { r.voters = 0; }), "rule \"r\": at least one voter is needed");
   EXPECT_EQ(message([](Rule& r) { r.learners = 62; }), "rule \"r\": more than 64 replicas");
   EXPECT_EQ(message([](Rule& r) { r.learners = UINT32_MAX; }), "rule \"r\": more than 64 replicas");
@@ -76,7 +77,8 @@ TEST(Rule, EveryFault_HasASentence) {
               r.constraints = {{"disk", "", false}};
             }),
             "rule \"r\": constraints: \"disk=\" is neither LABEL=VALUE nor LABEL!=VALUE");
-  EXPECT_EQ(message([](Rule& r) { r.depth = 1; }), "rule \"r\": delimiter and depth come together");
+  EXPECT_EQ(message([](Rule& r) { r.depth = 1; }),
+            "rule \"r\": delimiter and depth must be given together");
   EXPECT_EQ(message([](Rule& r) { r.id = kDefaultRule, r.start = "a"; }),
             "rule \"default\": it is for all keys, and has neither start nor end");
 }

@@ -154,11 +154,11 @@ std::string_view refusal_text(Refusal refusal) {
     case Refusal::kUnknown:
       return "it has not reported its disk";
     case Refusal::kSilent:
-      return "it is silent";
+      return "it is unreachable";
     case Refusal::kReturned:
-      return "it was silent not long ago";
+      return "it was unreachable recently";
     case Refusal::kLeaving:
-      return "it leaves the cluster";
+      return "it is leaving the cluster";
     case Refusal::kDraining:
       return "it is drained";
     case Refusal::kSlow:

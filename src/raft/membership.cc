@@ -34,7 +34,7 @@ Result<ProposalPosition> Core::propose_conf_change(const ConfChange& change) {
 
 Result<ProposalPosition> Core::propose_between_changes(Entry entry) {
   if (leader_role() && (pending_conf_change() || is_joint(conf_))) {
-    return Status(StatusCode::kConflict, "a change of the configuration is under way");
+    return Status(StatusCode::kConflict, "a change of the configuration is in progress");
   }
   std::vector<Entry> entries;
   entries.push_back(std::move(entry));

@@ -216,7 +216,7 @@ Result<RegistryCommand> decode_command(std::string_view bytes) {
   if (version != kCommandVersion || !make_command(number, command)) {
     return Status(StatusCode::kUnsupported, "registry command " + std::to_string(number) +
                                                 " of version " + std::to_string(version) +
-                                                " is not known to this program");
+                                                " is not known to this version of multiraft");
   }
   FieldDecoder io{in};
   std::visit(CommandFields<FieldDecoder>{io}, command);
@@ -254,7 +254,7 @@ Result<RegistryOutcome> decode_outcome(const ApplyResult& result) {
       io.require(outcome.operation || !outcome.groups.empty());
     }
   }
-  if (!in.complete()) return Status(StatusCode::kInternal, "malformed answer of the registry");
+  if (!in.complete()) return Status(StatusCode::kInternal, "malformed response from the registry");
   return outcome;
 }
 

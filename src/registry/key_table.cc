@@ -12,11 +12,11 @@ bool is_fingerprint(std::string_view text) {
 
 std::string fault_of(const Revocation& revocation) {
   if (!is_fingerprint(revocation.fingerprint)) {
-    return "a fingerprint has 64 hexadecimal digits in lower case";
+    return "a fingerprint must have 64 hexadecimal digits in lower case";
   }
   if (revocation.note.size() > Revocation::kNoteBytesMax ||
       std::ranges::any_of(revocation.note, [](char c) { return c < ' ' || c > '~'; })) {
-    return "a note has up to " + std::to_string(Revocation::kNoteBytesMax) +
+    return "a note may have up to " + std::to_string(Revocation::kNoteBytesMax) +
            " printable ASCII characters";
   }
   return {};

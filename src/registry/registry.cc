@@ -340,8 +340,8 @@ void Registry::finish_departures(const std::vector<MemberRecord>& members) {
 
 RegistryOutcome Registry::run(const SetRegistryVoters& c) {
   const size_t count = c.voters.size();
-  if (count != 1 && count != 3 && count != 5) return invalid("group 0 has 1, 3 or 5 voters");
-  if (!is_id_set(c.voters)) return invalid("the voters do not ascend");
+  if (count != 1 && count != 3 && count != 5) return invalid("group 0 must have 1, 3 or 5 voters");
+  if (!is_id_set(c.voters)) return invalid("the voters are not in ascending order");
   if (view_->empty()) return stale("there is no group 0 yet");
   GroupRecord registry = *view_->group(kRegistryGroup);
   for (ReplicaId id : c.voters) {
@@ -478,7 +478,7 @@ RegistryOutcome Registry::run(const ReplicaRemoved& c) {
 
 RegistryOutcome Registry::run(const SetRole& c) {
   if (c.group == kRegistryGroup)
-    return conflict("the cluster chooses the voters of group 0 by itself");
+    return conflict("the cluster chooses the voters of group 0 automatically");
   const GroupRecord* found = view_->group(c.group);
   if (!found) return no_such_group(c.group);
   const MemberRecord* member = found->member(c.replica);

@@ -77,7 +77,7 @@ RegistryOutcome Registry::run(const MergeRanges& c) {
   const GroupRecord* right = right_neighbour(*view_, *left);
   if (c.right && (!right || right->id != c.right || left->range->version != c.left_version ||
                   right->range->version != c.right_version)) {
-    return stale("the borders of the ranges have changed");
+    return stale("the boundaries of the ranges have changed");
   }
   if (!right) {
     return conflict(range_text(*left) + " has no right neighbour: name the lower of two ranges");
@@ -187,7 +187,7 @@ RegistryOutcome Registry::run(const ResumeMerge& c) {
   if (!is_as_named(found_left, c.left_version, cancelled_version(c.left_version)) ||
       !is_as_named(found_right, c.right_version, frozen_version(c.right_version)) ||
       right_neighbour(*view_, *found_left) != found_right) {
-    return stale("the borders of the ranges have changed");
+    return stale("the boundaries of the ranges have changed");
   }
   for (const auto& [id, version] :
        {std::pair(c.left, c.left_version), std::pair(c.right, c.right_version)}) {

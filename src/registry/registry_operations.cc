@@ -134,7 +134,7 @@ RegistryOutcome Registry::run(const ChangeMembers& c) { return change_members(c,
 
 RegistryOutcome Registry::change_members(const ChangeMembers& c, bool hands_over) {
   if (c.group == kRegistryGroup) {
-    return conflict("the cluster chooses the members of group 0 by itself");
+    return conflict("the cluster chooses the members of group 0 automatically");
   }
   const GroupRecord* found = view_->group(c.group);
   if (!found) return no_such_group(c.group);

@@ -34,7 +34,7 @@ RegistryOutcome Registry::run(const EnableRanges& c) {
   std::vector<NodeId> nodes = c.nodes;
   std::sort(nodes.begin(), nodes.end());
   if (nodes.empty() || nodes.size() > kFoundersMax || !is_id_set(nodes)) {
-    return invalid("the first range is on 1 to 3 nodes");
+    return invalid("the first range must be on 1 to 3 nodes");
   }
   for (NodeId id : nodes) {
     const NodeRecord* node = view_->node(id);
@@ -59,12 +59,13 @@ RegistryOutcome Registry::run(const ReserveSplit& c) {
   if (found->takeover) return being_recovered();
   const RangeRecord& range = *found->range;
   if (range.is_locked()) return stale("the range is being merged");
-  if (range.version != c.version) return stale("the borders of the range have changed");
+  if (range.version != c.version) return stale("the boundaries of the range have changed");
   if (range.offspring && c.term < range.offspring_term) {
     return stale("a later leader of the range has reserved a group");
   }
   if (c.voters.empty() || c.voters.size() + c.learners.size() > limits::kGroupMembersMax) {
-    return invalid("a range has 1 to " + std::to_string(limits::kGroupMembersMax) + " members");
+    return invalid("a range must have 1 to " + std::to_string(limits::kGroupMembersMax) +
+                   " members");
   }
   if (std::ranges::all_of(c.voters, [&](ReplicaId id) { return view_->is_removed(c.range, id); })) {
     return stale("a recovery has replaced these members of the range");

@@ -156,7 +156,8 @@ RegistryOutcome Registry::run(const LearnGroups& c) {
   std::vector<GroupId> new_ranges;  // Reserved until now: nobody has looked after their members.
   for (const KnownGroup& known : c.groups) {
     if (known.group == kRegistryGroup || known.voters.empty()) return invalid("no such group");
-    if (is_range_group(known.group) != (known.version > 0)) return invalid("ranges have borders");
+    if (is_range_group(known.group) != (known.version > 0))
+      return invalid("a range must have boundaries, and an explicit group must not");
     const GroupRecord* found = view_->group(known.group);
     GroupRecord record = found && !found->is_reserved() ? *found : GroupRecord();
     record.id = known.group;
@@ -165,7 +166,7 @@ RegistryOutcome Registry::run(const LearnGroups& c) {
       for (const auto* replicas : {&known.voters, &known.learners}) {
         for (const ReplicaId replica : *replicas) {
           if (replica.serial() == 0 || replica.serial() >= view_->next_serial()) {
-            return invalid("a replica id that nobody has given out");
+            return invalid("the replica id was never assigned");
           }
           add_member(record, replica, replicas == &known.voters);
           find_member(record, replica)->confirmed = true;
@@ -180,7 +181,7 @@ RegistryOutcome Registry::run(const LearnGroups& c) {
     }
     if (known.version > 0) {
       const std::optional<RangeRecord>& had = record.range;
-      if (had && had->version > known.version) return stale("newer borders are known already");
+      if (had && had->version > known.version) return stale("newer boundaries are already known");
       // A reservation ends with the borders for which it was made. The reserved group may hold keys
       // by now, so the next leader must not be able to drop it.
       if (!had || had->version != known.version || had->start != known.start ||
@@ -220,7 +221,7 @@ RegistryOutcome Registry::run(const FillGap& c) {
   if (view_->empty()) return no_cluster();
   if (c.start.size() > limits::kKeyBytesMax || c.end.size() > limits::kKeyBytesMax ||
       (!c.end.empty() && c.end <= c.start)) {
-    return invalid("these are not the borders of a range");
+    return invalid("these are not the boundaries of a range");
   }
   const auto range_of = [&](GroupId id) -> const RangeRecord* {
     const GroupRecord* group = live_range(*view_, id);
@@ -232,7 +233,7 @@ RegistryOutcome Registry::run(const FillGap& c) {
       (!c.lost || (lost && lost->version == c.lost_version && lost->start == c.start)) &&
       (!c.heir || (heir && !c.start.empty() && heir->end == c.start));
   if (!is_as_named || !is_gap_without(view_->ranges(), c)) {
-    return stale("the borders of the ranges have changed");
+    return stale("the boundaries of the ranges have changed");
   }
   // Whoever remembers an owner of these keys must take the new one for newer.
   uint64_t version = std::max(lost ? lost->version : 0, heir ? heir->version : 0);

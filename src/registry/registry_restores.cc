@@ -49,7 +49,8 @@ RegistryOutcome start_run(const UpdateRestore& c, Restores& restores) {
   }
   if (is_unfinished) return conflict(explain(*last));
   if (!is_valid_scope(c.scope)) {
-    return invalid("the groups do not ascend, a span has no keys, or there are too many of them");
+    return invalid(
+        "the groups are not in ascending order, a span has no keys, or there are too many of them");
   }
   if (restores.size() == kRestoresKeptMax) forget_one_restore(restores);
   restores.push_back(
@@ -114,7 +115,7 @@ std::string summary_of(const RestoreRecord& restore) {
 std::string explain(const RestoreRecord& restore) {
   return summary_of(restore) +
          ". If it was interrupted, run the same multiraftctl backup restore command with "
-         "--continue, or give it up with multiraftctl backup abandon";
+         "--continue, or abandon it with multiraftctl backup abandon";
 }
 
 bool are_valid(const Restores& restores) {

@@ -120,7 +120,7 @@ void send_operation(http::ExchangePtr exchange, service::OperationId id, int64_t
 bool take_id(Call& call, std::string_view reason, uint64_t& id) {
   if (api::parse_number(call.path.name, id) && id > 0) return true;
   send_error(*call.exchange,
-             {StatusCode::kNotFound, "it is named by a number, 1 or more", {}, reason});
+             {StatusCode::kNotFound, "the id must be a number, 1 or more", {}, reason});
   return false;
 }
 
@@ -156,10 +156,9 @@ void create_groups(Call& call) {
   }
   const auto lacks_id = [](const service::NewGroup& group) { return !group.group; };
   if (call.head.idempotency_key && std::ranges::any_of(request.groups, lacks_id)) {
-    return send_problem(
-        *call.exchange,
-        "with an Idempotency-Key every group needs its \"id\", because a repetition "
-        "would create another group otherwise");
+    return send_problem(*call.exchange,
+                        "with an Idempotency-Key every group needs its \"id\", because a retry "
+                        "would create another group otherwise");
   }
   for (service::NewGroup& group : request.groups) {
     if (!group.store) continue;

@@ -138,7 +138,7 @@ void remove_member(Call& call) {
   NodeId node;
   if (!api::parse_number(call.path.name, node.value) || !node || node.value > limits::kNodeIdMax) {
     return send_error(*call.exchange,
-                      {StatusCode::kNotFound, "a node id is a number, 1 or more", {}});
+                      {StatusCode::kNotFound, "a node id must be a number, 1 or more", {}});
   }
   call.exchange->response.text = removed_member_text(call.path.group, node);
   call.context.service.remove_member(call.caller, call.path.group, node,

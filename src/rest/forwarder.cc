@@ -170,7 +170,7 @@ void Forwarder::stop_waiting(uint64_t id) {
   std::erase(servers_[host].waiting, id);
   finish(id, Status(StatusCode::kOverloaded,
                     std::to_string(connections_max_) + " requests to " + host +
-                        " are in progress, and none of them was answered in time"));
+                        " are in progress, and none of them got a response in time"));
 }
 
 void Forwarder::connect(uint64_t id) {
@@ -328,7 +328,7 @@ std::string forwarding_metrics(std::span<const keyspace::Router* const> routers,
   return render("multiraft_router_forwards_total",
                 "Requests, or parts of them, that were forwarded to another node", forwards) +
          render("multiraft_router_retries_total",
-                "Requests, or parts of them, that were repeated because they missed their range",
+                "Requests, or parts of them, that were retried because they missed their range",
                 retries);
 }
 

@@ -48,7 +48,7 @@ std::string waits_for(const service::OperationRecord& operation) {
   if (!next.group) return node + " is about to leave the cluster";
   if (operation.kind == service::OperationKind::kRemoveNode && is_range_group(next.group)) {
     return "placement has to move range " + to_string(next.group) + " away from " + node +
-           "; `multiraftctl range show` says what holds it back";
+           "; `multiraftctl range show` shows what it is waiting for";
   }
   const std::string group = " group " + to_string(next.group);
   switch (next.wanted) {

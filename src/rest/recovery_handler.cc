@@ -103,11 +103,11 @@ void load_backup(Call& call) {
       (is_stamped && (command.stamp != kv::Stamp() || !command.load.needs_stamp()))) {
     return send_problem(
         *call.exchange,
-        "the body is no piece of a backup, as multiraftctl backup restore sends them");
+        "the body is not a piece of a backup, as multiraftctl backup restore sends them");
   }
   SharedBytes bytes = SharedBytes::copy_of(call.body);
   if (!call.exchange->hold(bytes.size())) {
-    return send_problem(*call.exchange, api::overloaded("too many bytes of requests wait"));
+    return send_problem(*call.exchange, api::overloaded("too many bytes of requests are waiting"));
   }
   call.context.service.write(
       call.caller, call.path.group, std::move(bytes),

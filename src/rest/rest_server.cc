@@ -103,7 +103,7 @@ class RestServerImpl final : public RestServer {
            forwarding_metrics(routers_, pointers_to(forwarders_)) +
            http::metric_text(
                "multiraft_insecure_requests_total", "counter",
-               "Requests without TLS or without credentials that the permissive mode has let in",
+               "Requests without TLS or without credentials that the permissive mode has accepted",
                insecure);
   }
 

@@ -62,8 +62,8 @@ std::optional<api::Problem> unobeyed_safeguard(const Route& route, const http::R
   }
   if (head.idempotency_key && !is_safe_to_repeat(route)) {
     return api::bad_request(
-        "this request cannot have an Idempotency-Key, because a repetition would be executed "
-        "again: send it without the key. Instead of a batch, POST /v1/txn takes one");
+        "this request cannot have an Idempotency-Key, because a retry would be executed again: "
+        "send it without the key. Instead of a batch, POST /v1/txn takes one");
   }
   if (head.has_content_range) {
     return api::bad_request(

@@ -41,7 +41,7 @@ bool ask_named_node(Call& call, std::string target) {
           error = reply.error();
         } else if (const auto found = std::ranges::find(reply.value(), id, &service::NodeInfo::id);
                    found != reply.value().end()) {
-          error = {StatusCode::kUnavailable, "node " + to_string(id) + " is silent", {}};
+          error = {StatusCode::kUnavailable, "node " + to_string(id) + " is unreachable", {}};
           if (found->state != "dead" && found->state != "suspect") {
             error.members = {{id, found->api_address}};
             return forward_request(std::move(exchange), error);

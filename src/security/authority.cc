@@ -68,7 +68,7 @@ Result<std::string> issue_client_certificate(env::Environment& env, const std::s
                                              const ClientCertificateRequest& request) {
   if (!is_user_name(request.user)) {
     return Status(StatusCode::kInvalidArgument,
-                  "a user's name has up to 64 letters, digits and . _ - @");
+                  "a user's name may have up to 64 letters, digits and . _ - @");
   }
   env::FileSystem& fs = env.file_system();
   const auto files =

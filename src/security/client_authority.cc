@@ -23,7 +23,7 @@ Status check_client_authority(std::string_view pem, const Trust& trust, int64_t 
     return {StatusCode::kInvalidArgument,
             "contains " + other +
                 ", which cannot also identify the clients of a store. Give only the store's own "
-                "CA; multiraftctl security tenant DIR makes one"};
+                "CA; multiraftctl security tenant DIR creates one"};
   }
   return Status::ok();
 }

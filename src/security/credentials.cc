@@ -53,7 +53,7 @@ Result<Identity> issued_identity(const Files& files, const std::vector<std::stri
 Result<int64_t> add_own_identity(const Files& files, const std::string& name,
                                  const std::shared_ptr<Issuers>& issuers, const Identity& identity,
                                  int64_t now) {
-  const std::string start = "does not make a node: ";
+  const std::string start = "is not valid for a node: ";
   if (issuers->of_users.anchors.verify(identity, Purpose::kAny, now).error == X509_V_OK) {
     return files.error(name, start +
                                  "client-ca.crt covers it, so one CA would identify both nodes "

@@ -438,10 +438,11 @@ std::string WatchedDirectory::metrics() const {
       "Connections that were refused or dropped before the end of their handshake",
       refused_.count());
   add("multiraft_security_loads_total", "counter",
-      "How often new security files or a renewed certificate came into force", generation());
+      "How often new security files or a renewed certificate took effect", generation());
   MutexLock lock(mutex_);
   add("multiraft_security_files_rejected", "gauge",
-      "1 if the files of the security directory are bad, and former ones are in force",
+      "1 if the files of the security directory are invalid, and the previous ones are still in "
+      "use",
       failure_.empty() ? 0 : 1);
   return text;
 }

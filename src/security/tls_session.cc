@@ -218,7 +218,7 @@ Status TlsSession::describe_failure() const {
   const int reason = ERR_GET_REASON(ERR_peek_last_error());
   const std::string why = take_openssl_error();
   if (reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) {
-    return {StatusCode::kInvalidArgument, "it has shown no certificate"};
+    return {StatusCode::kInvalidArgument, "it has presented no certificate"};
   }
   // Before the end of the handshake anybody on the network could have sent this alert.
   if (reason == SSL_AD_REASON_OFFSET + SSL_AD_CERTIFICATE_REVOKED && !has_data_ &&

@@ -163,14 +163,15 @@ std::string Trust::objection_to(const Identification& peer, const Audience& audi
 }
 
 std::string describe_verify_error(int error) {
-  if (is_unknown_issuer(error)) return "it is signed by another authority, not by a CA in ca.crt";
+  if (is_unknown_issuer(error)) return "it is signed by a CA that is not in ca.crt";
   switch (error) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
       return "it has expired, or its CA certificate has";
     case X509_V_ERR_CERT_NOT_YET_VALID:
       return "it is not valid yet; check the clocks";
     case X509_V_ERR_INVALID_PURPOSE:
-      return "its usages do not fit; a node needs serverAuth and clientAuth, a user clientAuth";
+      return "its extended key usage is wrong; a node needs serverAuth and clientAuth, a user "
+             "clientAuth";
     default:
       return X509_verify_cert_error_string(error);
   }

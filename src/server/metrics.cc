@@ -86,10 +86,10 @@ void add_groups(const host::HostStats& h, Families& f) {
           h.groups_hibernating);
   f.gauge("multiraft_groups_without_leader", "Replicas on this node that know no leader",
           h.groups_without_leader);
-  f.gauge("multiraft_writes_waiting", "Writes that were admitted and have no answer yet",
+  f.gauge("multiraft_writes_waiting", "Writes that were admitted and have not completed yet",
           h.writes_waiting);
-  f.gauge("multiraft_writes_waiting_bytes", "The size of these writes", h.write_bytes_waiting);
-  f.gauge("multiraft_reads_waiting", "Reads that were admitted and have no answer yet",
+  f.gauge("multiraft_writes_waiting_bytes", "Bytes of the waiting writes", h.write_bytes_waiting);
+  f.gauge("multiraft_reads_waiting", "Reads that were admitted and have not completed yet",
           h.reads_waiting);
   f.counter("multiraft_turns_total", "Turns (rounds of the event loop) of all workers", h.turns);
   f.counter("multiraft_groups_visited_total", "Groups visited by turns", h.groups_visited);
@@ -117,8 +117,8 @@ void add_groups(const host::HostStats& h, Families& f) {
   f.counter("multiraft_stray_messages_total",
             "Messages received for replicas that this node does not have", h.stray_messages);
   f.counter("multiraft_entry_checksum_failures_total",
-            "Entries and commands from other nodes that arrived with a wrong checksum, changed in "
-            "some memory",
+            "Entries and commands from other nodes that arrived with a wrong checksum, which "
+            "indicates memory corruption",
             h.checksum_failures);
   f.counter("multiraft_snapshots_sent_total", "Snapshots sent", h.snapshots_sent);
   f.counter("multiraft_snapshots_installed_total", "Snapshots installed", h.snapshots_installed);
@@ -161,8 +161,7 @@ void add_log(const log::LogStats& l, Families& f) {
             seconds(static_cast<int64_t>(l.sync_latency.sum_ns())));
   f.gauge("multiraft_log_sync_seconds_max", "Longest synced write", seconds(l.sync_ns_max));
   f.gauge("multiraft_log_segments", "Segments of the log", l.segments);
-  f.counter("multiraft_log_segments_recycled_total", "Log segments used again",
-            l.segments_recycled);
+  f.counter("multiraft_log_segments_recycled_total", "Log segments reused", l.segments_recycled);
   f.counter("multiraft_log_entries_rewritten_total", "Log entries moved to free a segment",
             l.entries_rewritten);
   f.gauge("multiraft_log_entries", "Entries kept in the logs of all groups", l.entries);
@@ -249,17 +248,17 @@ void add_gossip(const nodes::gossip::AgentStats& g, Families& f) {
   f.counter("multiraft_gossip_bytes_received_total", "Bytes of gossip datagrams received",
             g.bytes_received);
   f.counter("multiraft_gossip_probes_total", "Probes sent to other nodes", g.swim.probes);
-  f.counter("multiraft_gossip_probes_failed_total", "Probes without an answer",
+  f.counter("multiraft_gossip_probes_failed_total", "Probes without a response",
             g.swim.probes_failed);
-  f.counter("multiraft_gossip_acks_total", "Direct answers to probes", g.swim.acks);
+  f.counter("multiraft_gossip_acks_total", "Direct responses to probes", g.swim.acks);
   f.histogram("multiraft_peer_round_trip_seconds",
-              "Time from a gossip probe of another node to its direct answer", g.swim.round_trips);
+              "Time from a gossip probe of another node to its direct reply", g.swim.round_trips);
   f.counter("multiraft_gossip_suspicions_total",
             "Times that a node became suspect, seen here or reported by others", g.swim.suspicions);
   f.counter("multiraft_gossip_refutations_total",
             "Times that this node was suspected and refuted it", g.swim.refutations);
   f.gauge("multiraft_gossip_awareness",
-          "0: healthy; above 0: this node misses answers and may itself be the cause",
+          "0: healthy; above 0: this node misses responses and may itself be the cause",
           g.swim.awareness);
   f.counter("multiraft_gossip_exchanges_total", "Full exchanges of gossip state with another node",
             g.exchanges);
@@ -270,7 +269,7 @@ void add_gossip(const nodes::gossip::AgentStats& g, Families& f) {
 /// The gauges are 0 except on the leader of group 0.
 void add_placement(const cluster::PlacementStats& stats, Families& f) {
   const placement::Summary& summary = stats.summary;
-  f.gauge("multiraft_placement_moves", "Replicas that are on their way", summary.moves);
+  f.gauge("multiraft_placement_moves", "Replica moves in progress", summary.moves);
   f.gauge("multiraft_placement_unmet_ranges", "Ranges that do not meet their rule",
           summary.unmet_ranges);
   f.gauge("multiraft_placement_imbalance", "Fraction by which the fullest node exceeds the mean",
@@ -287,7 +286,7 @@ void add_placement(const cluster::PlacementStats& stats, Families& f) {
     actions.emplace_back(placement::reason_name(reason), count);
   }
   f.counters("multiraft_placement_actions_total",
-             "Changes of replicas, leaders and borders that this node has started", "reason",
+             "Changes of replicas, leaders and boundaries that this node has started", "reason",
              actions);
 }
 
@@ -297,7 +296,7 @@ void add_operations(const registry::OperationTable& operations, Families& f) {
     const auto kind = static_cast<registry::OperationKind>(i);
     running.emplace_back(rest::operation_kind_name(kind), operations.running(kind));
   }
-  f.gauges("multiraft_operations_running", "Operations under way in the whole cluster", "kind",
+  f.gauges("multiraft_operations_running", "Operations in progress in the whole cluster", "kind",
            running);
 }
 
@@ -306,10 +305,10 @@ void add_merges(const cluster::MergeStats& stats, Families& f) {
              "Merges that were decided while this node led the lower range", "outcome",
              {{"merged", stats.merged}, {"cancelled", stats.cancelled}});
   f.gauge("multiraft_ranges_frozen",
-          "Ranges that were frozen for a merge while led here, and whose keys still pause",
+          "Ranges that were frozen for a merge while led here, and are still unavailable",
           stats.frozen);
-  f.histogram("multiraft_range_frozen_seconds", "Time for which the keys of such a range paused",
-              stats.pauses);
+  f.histogram("multiraft_range_frozen_seconds",
+              "Time for which the keys of a range were unavailable during a merge", stats.pauses);
 }
 
 void add_process(const MetricsInput& input, node::Node& node, const node::KvNodeStats& kv,
@@ -338,10 +337,10 @@ void add_process(const MetricsInput& input, node::Node& node, const node::KvNode
       "multiraft_transactions_total", "Transactions across ranges that this node has coordinated",
       "outcome",
       {{"completed", across.completed}, {"failed", across.failed}, {"unknown", across.unknown}});
-  f.counter("multiraft_transaction_retries_total", "Further attempts at transactions across ranges",
+  f.counter("multiraft_transaction_retries_total", "Retries of transactions across ranges",
             across.repeated);
   f.counter("multiraft_transactions_swept_total",
-            "Times that this node has ended a transaction whose coordinator was gone",
+            "Times that this node has resolved a transaction whose coordinator was gone",
             across.swept);
   f.gauge("multiraft_transaction_locks", "Locked keys in the replicas of this node", across.locks);
   f.gauge("multiraft_transaction_records",
@@ -359,10 +358,9 @@ void add_process(const MetricsInput& input, node::Node& node, const node::KvNode
   f.gauge("multiraft_clock_offset_seconds",
           "How far the clock of this machine is ahead of the time on which most nodes agree",
           seconds(node.cluster_clock().own_error_ns()));
-  f.gauges("multiraft_build_info", "1, with the version of the program", "version",
+  f.gauges("multiraft_build_info", "Always 1; the label gives the version of the binary", "version",
            {{MULTIRAFT_VERSION, 1}});
-  f.gauge("multiraft_cluster_version", "The version with which the cluster works",
-          view->cluster_version());
+  f.gauge("multiraft_cluster_version", "The active cluster version", view->cluster_version());
   f.counter("multiraft_elections_total", "Times that a replica on this node asked for votes",
             node.elections().campaigns.load());
   f.counter("multiraft_leader_changes_total",
@@ -376,7 +374,7 @@ void add_process(const MetricsInput& input, node::Node& node, const node::KvNode
   f.gauge("process_open_fds", "Open file descriptors", usage.open_files);
   f.gauge("process_max_fds", "Limit of open file descriptors", usage.open_files_max);
   f.gauge("multiraft_http_connections_max",
-          "Limit of client connections; above it only probes and metrics are answered",
+          "Limit of client connections; above it only probes and metrics are served",
           input.http_connections_max);
   f.counter("multiraft_log_lines_lost_total",
             "Log lines of this process that were dropped because nobody read them fast enough",
@@ -404,26 +402,27 @@ void add_admission(const node::KvNodeStats& kv, Families& f) {
 
 void add_stores(const etcd::Stores& all, Families& f) {
   const etcd::StoresStats stores = all.stats();
-  f.gauge("multiraft_etcd_stores", "Stores whose replica on this node takes calls", stores.stores);
-  f.gauge("multiraft_etcd_stores_full", "Those that have used up their quota", all.full().size());
+  f.gauge("multiraft_etcd_stores", "Stores that accept calls on this node", stores.stores);
+  f.gauge("multiraft_etcd_stores_full", "Stores that have used up their quota", all.full().size());
   f.gauge("multiraft_etcd_watchers", "Watchers of stores on this node", stores.watchers);
-  f.gauge("multiraft_etcd_watchers_behind", "Those that read the history or wait for their client",
+  f.gauge("multiraft_etcd_watchers_behind", "Watchers reading history or waiting for their client",
           stores.watchers_behind);
   f.gauge("multiraft_etcd_leases", "Leases in the replicas on this node", stores.leases);
   f.gauge("multiraft_etcd_store_memory_bytes", "Memory of watchers and waiting calls",
           stores.bytes_held);
-  f.counter("multiraft_etcd_calls_total", "Calls that stores have taken", stores.calls);
-  f.counter("multiraft_etcd_calls_refused_total", "Calls, watchers and grants that met a limit",
+  f.counter("multiraft_etcd_calls_total", "Calls that stores have accepted", stores.calls);
+  f.counter("multiraft_etcd_calls_refused_total", "Calls, watchers and grants refused at a limit",
             stores.calls_refused);
   f.counter("multiraft_etcd_proposals_total", "Commands that stores have proposed",
             stores.proposals);
-  f.counter("multiraft_etcd_proposals_repeated_total", "Those that were repeated for a new leader",
+  f.counter("multiraft_etcd_proposals_repeated_total",
+            "Commands of stores that were retried after a leader change",
             stores.proposals_repeated);
-  f.counter("multiraft_etcd_proposals_timed_out_total", "Those whose outcome stayed unknown",
-            stores.proposals_timed_out);
+  f.counter("multiraft_etcd_proposals_timed_out_total",
+            "Commands of stores whose outcome stayed unknown", stores.proposals_timed_out);
   f.counter("multiraft_etcd_events_total", "Events sent to watchers", stores.events_sent);
-  f.counter("multiraft_etcd_leases_expired_total", "Leases that this node has ended as the leader",
-            stores.leases_expired);
+  f.counter("multiraft_etcd_leases_expired_total",
+            "Leases that this node has expired as the leader", stores.leases_expired);
 }
 
 void add_each_store(const std::vector<etcd::StoreUsage>& stores, Families& f) {

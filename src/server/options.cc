@@ -417,12 +417,12 @@ Status read_known_nodes(ServerOptions& o) {
   }
   if (o.force_new_cluster && (o.force_new_registry || !o.join.empty() || o.bootstrap)) {
     return usage(
-        "-force_new_cluster leaves the cluster of this node: it excludes -force_new_registry, "
-        "-bootstrap and -join");
+        "-force_new_cluster leaves the cluster of this node: it cannot be combined with "
+        "-force_new_registry, -bootstrap or -join");
   }
   if (!o.restore.empty() && (o.force_new_cluster || o.force_new_registry || !o.join.empty())) {
     return usage(
-        "-restore makes a new cluster: it excludes -join, -force_new_cluster and "
+        "-restore creates a new cluster: it cannot be combined with -join, -force_new_cluster or "
         "-force_new_registry");
   }
   if (o.replace_lost_disk && o.join.empty()) return usage("-replace_lost_disk needs -join");
@@ -511,7 +511,7 @@ Status check_security(ServerOptions& o) {
   const std::string hosts = absl::GetFlag(FLAGS_tls_names);
   for (const std::string_view host : typed_list(hosts)) {
     if (!security::is_certificate_host(o.tls_names.emplace_back(host))) {
-      return usage("-tls_names: \"" + std::string(host) + "\" is no DNS name or IP address");
+      return usage("-tls_names: \"" + std::string(host) + "\" is not a DNS name or IP address");
     }
   }
   const std::string patterns = absl::GetFlag(FLAGS_peer_names);

@@ -71,7 +71,7 @@ Status RestoreJob::begin(env::FileSystem& fs, const std::string& state_dir,
   if (*before == directory) return Status::ok();
   if (!before->empty() || !is_new) {
     return {StatusCode::kConflict,
-            state_dir + ": -restore makes a new cluster and needs an empty state directory"};
+            state_dir + ": -restore creates a new cluster and needs an empty state directory"};
   }
   return fs.write_file_atomically(marker_of(state_dir), directory);
 }

@@ -56,8 +56,9 @@ Status find_store(const registry::RegistryView& view, GroupId group, const host:
 
 std::optional<Error> NodeAdministration::check_backup_limit() const {
   if (backups_.use_count() <= kBackupsMax) return std::nullopt;
-  return Error{StatusCode::kOverloaded, "this worker sends " + std::to_string(kBackupsMax) +
-                                            " backups already, as many as it may"};
+  return Error{StatusCode::kOverloaded, "this worker is already sending " +
+                                            std::to_string(kBackupsMax) +
+                                            " backups, which is its limit"};
 }
 
 Error NodeAdministration::view_missing(GroupId group, NodeId keeper) const {

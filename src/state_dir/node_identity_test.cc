@@ -227,7 +227,7 @@ TEST_F(NodeIdentityTest, ClusterWithAVersionThatIsNotSupported_IsRefused) {
   for (const VersionRange versions : {VersionRange{1, 3}, VersionRange{5, 6}}) {
     const Status status = NodeIdentity::open(env_, "state", NodeId(1), true, versions).status();
     EXPECT_EQ(status.code(), StatusCode::kUnsupported);
-    EXPECT_THAT(status.message(), HasSubstr("the cluster works with version 4"));
+    EXPECT_THAT(status.message(), HasSubstr("the cluster is at version 4"));
   }
   EXPECT_TRUE(NodeIdentity::open(env_, "state", NodeId(1), true, {4, 4}));
 }

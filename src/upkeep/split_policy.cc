@@ -56,7 +56,7 @@ std::optional<SplitOrder> SplitPolicy::start_split(const EntityLookup& entity_of
     return std::nullopt;
   }
   if (!has_idle_worker_) {
-    load_obstacle_ = "no worker is idle to take a part of its load: add processors or nodes";
+    load_obstacle_ = "no worker is idle to take a part of its load: add CPUs or nodes";
     return std::nullopt;
   }
   load_obstacle_.clear();
@@ -82,7 +82,7 @@ cluster::RangeStats SplitPolicy::stats() const {
   }
   if (!reasons.empty()) return stats;
   if (limits_.is_too_large(size_bytes_)) {
-    reasons.emplace_back("it waits for the splits of other ranges");
+    reasons.emplace_back("it is waiting for the splits of other ranges");
   } else if (load_.is_busy()) {
     reasons.emplace_back("its load has not been high for long enough");
   } else if (limits_.bytes_max == 0 && limits_.ops_per_s_max == 0) {

@@ -62,7 +62,7 @@ BatchReader::Item BatchReader::next() {
 
 BatchReader::Item BatchReader::read_message() {
   MessageRecord record;
-  if (remaining() < sizeof record) return malformed("a cut-off message");
+  if (remaining() < sizeof record) return malformed("a truncated message");
   std::memcpy(&record, here(), sizeof record);
   if (!travels(record.type)) return malformed("a message that does not travel in batches");
   if (record.flags > kFlagsMax || record.zero != 0) return malformed("unknown flags");
@@ -130,10 +130,10 @@ bool BatchReader::read_entries(uint32_t count) {
 
 BatchReader::Item BatchReader::read_request() {
   RequestRecord record;
-  if (remaining() < sizeof record) return malformed("a cut-off request");
+  if (remaining() < sizeof record) return malformed("a truncated request");
   std::memcpy(&record, here(), sizeof record);
   if (!is_request_kind(record.kind) || record.zero != 0) return malformed("an unknown request");
-  if (record.size > remaining() - sizeof record) return malformed("a cut-off request");
+  if (record.size > remaining() - sizeof record) return malformed("a truncated request");
   position_ += sizeof record;
   request_.id = record.id;
   request_.kind = static_cast<RequestKind>(record.kind);
@@ -146,10 +146,10 @@ BatchReader::Item BatchReader::read_request() {
 
 BatchReader::Item BatchReader::read_response() {
   ResponseRecord record;
-  if (remaining() < sizeof record) return malformed("a cut-off response");
+  if (remaining() < sizeof record) return malformed("a truncated response");
   std::memcpy(&record, here(), sizeof record);
   if (!is_status_code(record.code) || record.zero != 0) return malformed("an unknown response");
-  if (record.size > remaining() - sizeof record) return malformed("a cut-off response");
+  if (record.size > remaining() - sizeof record) return malformed("a truncated response");
   position_ += sizeof record;
   response_.id = record.id;
   response_.asker = record.asker;
@@ -160,7 +160,7 @@ BatchReader::Item BatchReader::read_response() {
 
 BatchReader::Item BatchReader::read_pulse() {
   PulseRecord record;
-  if (remaining() < sizeof record) return malformed("a cut-off pulse");
+  if (remaining() < sizeof record) return malformed("a truncated pulse");
   std::memcpy(&record, here(), sizeof record);
   if (record.record != kPulseRecord) return malformed("a reserved byte that is not 0");
   position_ += sizeof record;

@@ -72,7 +72,7 @@ size_t payload_bytes_max(FrameKind kind) {
 
 Status decode_frame_header(std::string_view in, FrameHeader& header) {
   RawHeader raw;
-  if (in.size() < sizeof raw) return {StatusCode::kCorruption, "a cut-off frame header"};
+  if (in.size() < sizeof raw) return {StatusCode::kCorruption, "a truncated frame header"};
   std::memcpy(&raw, in.data(), sizeof raw);
   if (raw.magic != kMagic) return {StatusCode::kCorruption, "not a frame of multiraft"};
   if (crc32c(in.substr(0, kCheckedHeaderBytes)) != raw.header_checksum) {

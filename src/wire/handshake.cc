@@ -61,7 +61,7 @@ Status decode(std::string_view payload, HelloReply& reply) {
   FieldDecoder{in}(reply.version, reply.cluster, reply.node, reply.incarnation, reply.text);
   if (!decode(in, reply.known) || !zero || !is_status_code(code) ||
       reply.text.size() > HelloReply::kTextBytesMax) {
-    return malformed("answer to a hello");
+    return malformed("response to a hello");
   }
   reply.code = static_cast<StatusCode>(code);
   return Status::ok();

@@ -61,7 +61,7 @@ def refusal_of_removal(node, removed):
 
     def all_have_answered():
         nodes = send(node, "GET", "/v1/placement")["nodes"]
-        return all(n["labels"] and "is silent" not in str(n["reasons"]) for n in nodes)
+        return all(n["labels"] and "is unreachable" not in str(n["reasons"]) for n in nodes)
 
     eventually(all_have_answered, "all nodes have reported their labels")
     return send(node, "DELETE", f"/v1/nodes/{removed}", status=409)

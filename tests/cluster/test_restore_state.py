@@ -180,7 +180,7 @@ def test_PartialRestores_WaitForTheirTurn(new_cluster, saved):
     with relay([node], overtake) as front:
         command = [BIN / "multiraftctl", "--endpoints", front.url, "backup", "restore", saved]
         with subprocess.Popen([*command, "--yes", "--only", "7"], stderr=subprocess.PIPE) as second:
-            assert any(b"waits for its turn" in line for line in second.stderr)
+            assert any(b"waiting for its turn" in line for line in second.stderr)
             restore(node, saved, "--start", "n", "--continue")
             assert second.wait() == 0
     assert states(node) == ["finished", "finished"]

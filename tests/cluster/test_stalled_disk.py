@@ -92,7 +92,7 @@ def check_stalled(node):
     assert ready.status == 503 and "disk failed: stalled" in ready.text(), ready.text()
     assert node.request("GET", "/livez").status == 200
     assert node.metric("multiraft_disk_stalled_seconds") > 0
-    node.wait_logged("does not answer")
+    node.wait_logged("does not respond: a ")
 
 
 @needs_root
@@ -106,7 +106,7 @@ def test_Leader_WithAFrozenDisk_IsReplacedAndFollowsWhenItThaws(new_cluster):
         # Nothing it has proposed becomes durable there: it says so, or that it may have happened.
         answer = old.put(1, "stuck", "x")
         assert answer.status in (503, 504), answer
-        assert f"disk of node {old.id} does not answer" in answer.json()["detail"]
+        assert f"disk of node {old.id} does not respond" in answer.json()["detail"]
         eventually(lambda: others[0].leader_of(1) in [n.id for n in others], "another leads")
         for number, node in enumerate(others):
             write_until_taken(node, f"during-{number}", "2")
@@ -115,7 +115,7 @@ def test_Leader_WithAFrozenDisk_IsReplacedAndFollowsWhenItThaws(new_cluster):
         write_until_taken(old, "through", "3")
         answer = old.get(1, "during-0")
         assert answer.status == 503, answer
-        assert f"disk of node {old.id} does not answer" in answer.json()["detail"]
+        assert f"disk of node {old.id} does not respond" in answer.json()["detail"]
         assert others[0].read(1, "through").text() == "3\n"
 
         disks[old.id].thaw()
@@ -123,7 +123,7 @@ def test_Leader_WithAFrozenDisk_IsReplacedAndFollowsWhenItThaws(new_cluster):
         for key in ("before", "during-0", "during-1", "through"):
             eventually(lambda k=key: old.get(1, k).status == 200, f"{key} is there")
         assert old.metric("multiraft_disk_stalls_total") >= 1
-        old.wait_logged("answers again")
+        old.wait_logged("responds again")
         write_until_taken(old, "after", "4")
 
 

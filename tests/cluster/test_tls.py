@@ -98,7 +98,7 @@ def test_BadFileAtStart_IsStatus2_WithFileAndCause(tmp_path):
     cases = [
         ({"tls.key": other.key_pem}, "tls.key does not match"),
         ({"tls.crt": expired.pem, "tls.key": expired.key_pem}, "tls.crt has expired"),
-        ({"tls.crt": other.pem, "tls.key": other.key_pem}, "tls.crt .* another authority"),
+        ({"tls.crt": other.pem, "tls.key": other.key_pem}, "tls.crt .* not in ca.crt"),
         ({"tls.crt": server_only.pem, "tls.key": server_only.key_pem}, "tls.crt .*clientAuth"),
         ({"tls.crt": b"hello"}, "tls.crt is not PEM"),
         ({"ca.crt": root.pem + root.pem[:300]}, "ca.crt has a damaged"),
@@ -160,9 +160,9 @@ def test_RaftPort_AcceptsOnlyValidCertificatesOfNodes(new_cluster, tmp_path):
     good = Pair("n2.db.example", middle).write(tmp_path, "good")
     assert first_answer(node.raft_port, good) == b"MRWF"
     for pair, logged in (
-        (None, "shown no certificate"),
+        (None, "presented no certificate"),
         (Pair("n2.db.example", middle, days=-1), "has expired"),
-        (Pair("n2.db.example", Pair("root")), "another authority"),
+        (Pair("n2.db.example", Pair("root")), "a CA that is not in ca.crt"),
         (Pair("n2.db.example", of_clients), "that of a client"),
         (Pair("web.example", middle), "matches -peer_names"),
     ):

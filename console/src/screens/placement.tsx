@@ -109,7 +109,7 @@ export function Placement() {
       {status.unmet_rules.map((text) => <Notice tone="warn">{sentence(text)}</Notice>)}
       <p class="muted">
         {status.paused ? "Paused" : sentence(status.waiting) ||
-          (status.moves > 0 ? `${plural(status.moves, "move")} under way` : "Nothing is moving")}.
+          (status.moves > 0 ? `${plural(status.moves, "move")} in progress` : "Nothing is moving")}.
       </p>
       <Table label="placement" titles={titles}>{status.nodes.map((node) => <tr key={node.id}>
         <td><strong>Node {node.id}</strong></td>

@@ -188,8 +188,8 @@ LockEnding ending_of(Session& session, const std::string& program, const Guard::
   if (report.survivors > 0) {
     session.complain(std::string(report.was_stopped ? loss + ", but " : "") +
                      std::to_string(report.survivors) +
-                     " of the command's processes run on without the lock, because they belong to "
-                     "another user; run multiraftctl as that user");
+                     " of the command's processes keep running without the lock, because they "
+                     "belong to another user; run multiraftctl as that user");
     if (report.was_stopped) return {Exit::kPrecondition};
   }
   if (report.was_stopped) {

@@ -267,7 +267,7 @@ class CsvReader final : public RowReader {
       const std::string& name = columns_.emplace_back(column_name(cell));
       is_padded_ |= &cell != cells.data() && !cell.is_quoted && cell.text.starts_with(' ');
       std::optional<std::string>* field = seen.find(name);
-      if (field != nullptr && *field) return bad_csv("the column " + name + " comes twice");
+      if (field != nullptr && *field) return bad_csv("the column " + name + " appears twice");
       if (field != nullptr) field->emplace();
       if (field == nullptr && !name.empty() && notes.size() < 10) {
         notes.push_back("the column \"" + cell.text.substr(0, 40) + "\" is skipped");
@@ -288,8 +288,7 @@ class CsvReader final : public RowReader {
       });
       if (is_copy || std::ranges::none_of(cells, &Cell::is_quoted)) {
         return bad_csv(
-            "the names of the columns come again: remove the line, or write it as JSON Lines if "
-            "it is data");
+            "the header is repeated: remove the line, or write it as JSON Lines if it is data");
       }
       if (!is_export_row_) note("the row looks like a header, but is imported as data");
     }

@@ -83,7 +83,7 @@ class RepeatedKeys {
   std::string note() const {
     if (count_ == 0) return "";
     return "the key \"" + printable(first_.substr(0, 100)) +
-           "\" comes more than once, and its last row wins; rows that repeat a key: " +
+           "\" appears more than once, and its last row wins; rows that repeat a key: " +
            std::to_string(count_);
   }
 

@@ -34,7 +34,7 @@ class JsonRowHandler {
                         "\" is unknown; a row has key, value, and expires_at or ttl",
                     error);
     }
-    return seen_.insert(name_).second || refuse("the field \"" + name_ + "\" comes twice", error);
+    return seen_.insert(name_).second || refuse("the field \"" + name_ + "\" appears twice", error);
   }
   bool on_string(JsonText last, size_t, JsonError& error) {
     return is_in_row_ ? store(last) : refuse_type(error);

@@ -129,7 +129,7 @@ Result<JoinRequest> decode_join_request(std::string_view bytes) {
 
 SharedBytes encode(const JoinAnswer& answer) { return bytes_of(kVersion, answer); }
 Result<JoinAnswer> decode_join_answer(std::string_view bytes) {
-  return read_versioned<JoinAnswer>(bytes, "answer to a join");
+  return read_versioned<JoinAnswer>(bytes, "response to a join");
 }
 
 SharedBytes encode(const AdminRequest& request) { return bytes_of(kVersion, request); }
@@ -164,7 +164,7 @@ Result<MembershipStatus> decode_verdict(std::string_view bytes) {
 
 SharedBytes encode_leader_known(bool known) { return bytes_of(known); }
 Result<bool> decode_leader_known(std::string_view bytes) {
-  return read_message<bool>(bytes, "answer about a leader");
+  return read_message<bool>(bytes, "response about a leader");
 }
 
 SharedBytes encode_leader_hint(NodeId leader) { return bytes_of(leader); }

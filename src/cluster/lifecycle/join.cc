@@ -54,7 +54,7 @@ void Joiner::answered(Result<wire::Response> response) {
   switch (answer->kind) {
     case JoinAnswer::Kind::kAccepted:
       if (answer->registry_replica.node() != request_.node || !answer->cluster) {
-        return refused(StatusCode::kInternal, "the answer was meant for another node");
+        return refused(StatusCode::kInternal, "the response was meant for another node");
       }
       if (request_.cluster && request_.cluster != answer->cluster) {
         return refused(StatusCode::kConflict,

@@ -144,7 +144,7 @@ void ReturnCheck::await_registry(uint64_t round, env::MonotonicTime since, bool 
     // Only a leader of group 0 can refute that this node was removed.
     if (is_disputed) return ask_everybody();
     context_.log(raft::LogLevel::kWarn,
-                 "group 0 does not answer: this node serves its groups without knowing whether "
+                 "group 0 does not respond: this node serves its groups without knowing whether "
                  "they were changed while it was away");
     pass();
   });

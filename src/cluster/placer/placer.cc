@@ -156,7 +156,8 @@ void Placer::force() {
   const placement::Summary summary = planner_.summary();
   if (!summary.forced) return;
   board_.set_summary(summary);
-  context_.log(raft::LogLevel::kWarn, "placement: repair is forced although many nodes are silent");
+  context_.log(raft::LogLevel::kWarn,
+               "placement: repair is forced although many nodes are unreachable");
   plan_soon();
 }
 
@@ -236,7 +237,7 @@ PlacementStatus Placer::status(GroupId range) const {
   status.enabled = options_.enabled;
   status.paused = context_.view()->is_placement_held();
   status.summary = board_.read().summary;
-  if (awaits_labels()) status.summary.waiting = "some nodes have not answered yet";
+  if (awaits_labels()) status.summary.waiting = "some nodes have not responded yet";
   for (const registry::NodeRecord& node : view_->nodes()) {
     PlacedNode& placed = status.nodes.emplace_back();
     if (auto report = planner_.explain(node.id)) placed.report = std::move(*report);

@@ -42,7 +42,7 @@ void RangeMerger::step(const MergeDuty& duty, const RangeFacts& facts, Again aga
       // Usually only this node's copy of the registry is behind, and the command is refused.
       return report(
           registry::ResumeMerge{merge.left, merge.right, merge.left_version, merge.right_version},
-          "the registry had lost the merge of " + pair_text(merge) + ": it goes on",
+          "the registry had lost the merge of " + pair_text(merge) + ": the merge continues",
           std::move(again));
     case MergeDuty::Kind::kRaiseVersion:
       return propose(merge.left, facts.term, kv::CommandKind::kCancelMerge, merge,

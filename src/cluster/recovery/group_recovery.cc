@@ -258,7 +258,7 @@ void RecoveryRun::take_back(MissedMerge missed) {
     });
   }
   context_.log(raft::LogLevel::kWarn,
-               "range " + to_string(missed.range) + " has missed a merge, which is taken back");
+               "range " + to_string(missed.range) + " has missed a merge, which is being undone");
   is_needed_ = true;
   propose_all(context_, {std::move(missed.undoing)}, [self](const Status& status) {
     if (!status) return self->refuse(status, {});

@@ -58,7 +58,7 @@ class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
       if (fresh) return self->done_({});
       if (is_lost) return self->survey();
       self->fail(
-          "the nodes named as lost are no majority of its voters. Start the others, or name "
+          "the nodes named as lost are not a majority of its voters. Start the others, or name "
           "them too");
     };
     context_.read_barrier(decide);

@@ -364,7 +364,7 @@ void RegistryRestore::finish() {
                new_cluster_
                    ? "the new cluster works, with this node as its only member; others can join it"
                    : "group 0 works again, with this node as its only voter until the other nodes "
-                     "have joined it by themselves");
+                     "have joined it automatically");
   context_.log(raft::LogLevel::kWarn,
                returned_rights_warning("after this node last heard from the former group 0"));
   // In this order: a start in between finds the plan, and does not begin another one.

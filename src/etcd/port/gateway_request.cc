@@ -25,7 +25,7 @@ void GatewayRequest::read_head(std::string& input) {
   if (input.empty()) return;
   const size_t size = http::find_head_end(input, searched_);
   if ((size == 0 ? input.size() : size) > limits::kHttpHeaderBytesMax) {
-    return refuse(431, "the head of the request is larger than 16 KiB");
+    return refuse(431, "the request headers are larger than 16 KiB");
   }
   if (size == 0) {
     if (http::may_begin_request(input) && !http::has_bare_line_feed(input)) return;

@@ -132,7 +132,8 @@ size_t json_object_bytes(std::string_view text) {
 
 Status append_json_request(const protobuf::Descriptor& type, std::string_view json,
                            std::string& to) {
-  if (!json.starts_with('{')) return {StatusCode::kInvalidArgument, "a request is a JSON object"};
+  if (!json.starts_with('{'))
+    return {StatusCode::kInvalidArgument, "a request must be a JSON object"};
   std::string message;
   const auto convert = [&](bool ignores_unknown_fields) {
     protobuf::util::JsonParseOptions options;
@@ -228,7 +229,7 @@ Result<std::string> json_of(const protobuf::Descriptor& type, std::string_view m
   protobuf::io::StringOutputStream output(&json);
   const auto status = protobuf::util::BinaryToJsonStream(type_resolver(), "/" + type.full_name(),
                                                          &input, &output, options);
-  if (is_abandoned) return Status(StatusCode::kUnavailable, "the client has gone");
+  if (is_abandoned) return Status(StatusCode::kUnavailable, "the client has disconnected");
   if (!status.ok()) return Status(StatusCode::kInvalidArgument, std::string(status.message()));
   return json;
 }

@@ -165,7 +165,7 @@ class NodePorts final : public Ports {
               std::to_string(value) + "\n";
     };
     add("connections", "Connections on the ports of stores", shared_state_.connections);
-    add("relayed_connections", "Those of them that are relayed to a member",
+    add("relayed_connections", "Connections on the ports of stores that are relayed to a member",
         shared_state_.relayed_connections);
     add("connections_refused_total",
         "Connections that were closed because of a limit, or with no member to relay them to",

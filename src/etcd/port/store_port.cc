@@ -143,7 +143,7 @@ void StorePort::listen() {
     if (listener) listener_ = std::move(*listener);
   }
   if (status) return report(std::string(closed_because_));
-  report("cannot open the port, and tries again: " + status.message());
+  report("cannot open the port, and will retry: " + status.message());
   listen_timer_ =
       executor_.run_at(shared_state_.env.clock().now() + kListenAgainNs, [this] { listen(); });
 }

@@ -17,7 +17,8 @@ namespace {
 constexpr const char* kEtcdVersion = "3.5.30";
 constexpr Error kAlarmsAreDerived{
     etcd_api::Code::kUnimplemented,
-    "multiraft: NOSPACE follows from the bytes that a store uses: lower its quota_bytes instead"};
+    "multiraft: NOSPACE cannot be raised manually, because it depends on the size of the store: "
+    "lower its quota_bytes instead"};
 
 void reply_status(Handler& handler, const raft::RaftStatus& raft) {
   const mvcc::Meta& meta = handler.store().status().meta;

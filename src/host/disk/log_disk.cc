@@ -30,7 +30,7 @@ void LogDisk::watch(const log::Log& log, env::MonotonicTime now) {
       return;
     case DiskStallDetector::Change::kEnded:
       listener_.log(raft::LogLevel::kWarn,
-                    "the disk of node " + to_string(node_) + " answers again: a " +
+                    "the disk of node " + to_string(node_) + " responds again: a " +
                         (hangs_on_read_ ? "read from " : "write to ") + log_directory_ + " took " +
                         in_seconds(stall_.lasted_ns()));
       return;
@@ -41,7 +41,7 @@ bool LogDisk::stall_is_long() const { return stalled_ns() > kLogPatience * elect
 
 std::string LogDisk::message(const log::Log& log, env::MonotonicTime now) const {
   const auto since = stall_.since();
-  std::string text = "the disk of node " + to_string(node_) + " does not answer: a " +
+  std::string text = "the disk of node " + to_string(node_) + " does not respond: a " +
                      (hangs_on_read_ ? "read from " : "write to ") + log_directory_ +
                      " has been waiting for " + in_seconds(since ? now - *since : 0);
   if (log.stats().no_space) text += ", because there is no space for the next log segment";

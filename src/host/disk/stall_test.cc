@@ -45,18 +45,18 @@ TEST_F(StalledDiskTest, Leader_WithAStalledDisk_HandsOverAndFollowsWhenItHeals) 
   stall(0);
   const Answer stuck = start_put(0, kGroup, "stuck", "x");
   ASSERT_TRUE(until([&] { return node(0).host->disk_stalled_ns().has_value(); }));
-  EXPECT_TRUE(warned(0, "does not answer: a write to /state/log/0"));
+  EXPECT_TRUE(warned(0, "does not respond: a write to /state/log/0"));
   // Another node leads long before an election timeout has passed on the others.
   EXPECT_TRUE(until([&] { return role(0, kGroup) != raft::Role::kLeader; }, 3 * kHeartbeatNs));
   // The write may have happened. Its client gets an answer before its own timeout.
   ASSERT_TRUE(until([&] { return stuck->has_value(); }, 2 * kElectionNs + 3 * kHeartbeatNs));
   EXPECT_EQ((*stuck)->code(), StatusCode::kUnknownOutcome);
-  EXPECT_NE((*stuck)->message().find("disk of node 1 does not answer"), std::string::npos);
+  EXPECT_NE((*stuck)->message().find("disk of node 1 does not respond"), std::string::npos);
   EXPECT_EQ(put(1, kGroup, "during", "2").code(), StatusCode::kOk);
   // A write through the node with the hanging disk is forwarded to the leader.
   EXPECT_EQ(put(0, kGroup, "through", "3").code(), StatusCode::kOk);
   // This node does not have the new write, and does not answer with an old value.
-  EXPECT_NE(get(0, kGroup, "during").find("disk of node 1 does not answer"), std::string::npos);
+  EXPECT_NE(get(0, kGroup, "during").find("disk of node 1 does not respond"), std::string::npos);
   EXPECT_EQ(get(2, kGroup, "through"), "3");
   // It stays that way for as long as the disk hangs.
   const Term term = status(1, kGroup).hard_state.term;
@@ -68,7 +68,7 @@ TEST_F(StalledDiskTest, Leader_WithAStalledDisk_HandsOverAndFollowsWhenItHeals) 
 
   heal(0);
   ASSERT_TRUE(until([&] { return !node(0).host->disk_stalled_ns(); }));
-  EXPECT_TRUE(warned(0, "answers again"));
+  EXPECT_TRUE(warned(0, "responds again"));
   EXPECT_EQ(get(0, kGroup, "during"), "2");
   EXPECT_EQ(get(0, kGroup, "stuck"), "x");
   EXPECT_EQ(put(0, kGroup, "after", "4").code(), StatusCode::kOk);
@@ -143,7 +143,7 @@ TEST_F(StalledDiskTest, OnlyVoter_WithAStalledDisk_GoesOnReadingAndRefusesWrites
   EXPECT_EQ((*stuck)->code(), StatusCode::kUnknownOutcome);
   const Status refused = put(0, kAlone, "refused", "x");
   EXPECT_EQ(refused.code(), StatusCode::kUnavailable) << "it was certainly not applied";
-  EXPECT_NE(refused.message().find("does not answer"), std::string::npos);
+  EXPECT_NE(refused.message().find("does not respond"), std::string::npos);
   EXPECT_EQ(role(0, kAlone), raft::Role::kLeader);
   heal(0);
   ASSERT_TRUE(until([&] { return !node(0).host->disk_stalled_ns(); }));

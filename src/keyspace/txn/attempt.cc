@@ -216,7 +216,7 @@ void Attempt::take(Piece piece, kv::Outcome outcome) {
   spread(plan_->transaction.then, then_);
   spread(plan_->transaction.otherwise, otherwise_);
   if (taken != outcome.results.size()) {
-    error_ = {StatusCode::kInternal, "a range has answered a lock with other results"};
+    error_ = {StatusCode::kInternal, "a range has returned unexpected results for a lock"};
     end_with(End::kError);
   }
   if (read_bytes_ - largest_read_ > limits::kTransactionBytesMax) end_with(End::kTooLarge);

@@ -58,7 +58,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     release(nullptr);
     if (end == Attempt::End::kTooLarge) return refuse_size();
     if (end == Attempt::End::kFenced) {
-      return again({StatusCode::kUnavailable, "transactions pause for a backup: try again"});
+      return again({StatusCode::kUnavailable, "transactions are paused for a backup: try again"});
     }
     // The first attempt locks all ranges at once, and cannot wait because that could deadlock.
     // Later attempts lock in ascending order and wait in the queues, so they do not starve.
@@ -197,7 +197,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
 
   static service::Error given_up() {
     return {StatusCode::kUnavailable,
-            "the transaction took so long that other nodes have ended it"};
+            "the transaction took so long that other nodes have aborted it"};
   }
 
   /// Starts a new attempt after a pause. The client gets `why` if there is no time for one.

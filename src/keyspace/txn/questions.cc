@@ -19,7 +19,8 @@ void ask_question(RangeCaller& ranges, NodeId node, uint8_t question, uint64_t a
   if (node == ranges.service.node()) {
     return done(answer_question(*ranges.options.transactions, wall_time_of(ranges.clock), request));
   }
-  if (ranges.peers.is_silent(node)) return done(Status(StatusCode::kUnavailable, "it is silent"));
+  if (ranges.peers.is_silent(node))
+    return done(Status(StatusCode::kUnavailable, "it is unreachable"));
   ranges.peers.ask(node, SharedBytes::copy_of(request), kQuestionTimeoutNs, std::move(done));
 }
 

@@ -117,7 +117,7 @@ struct StoreRunner::Prepared {
 
 Status StoreRunner::check(std::string_view command) const {
   if (machine_ != nullptr || !is_store_command(command)) return check_known(command);
-  return {StatusCode::kUnsupported, "this program does not run the commands of etcd stores"};
+  return {StatusCode::kUnsupported, "this binary does not run the commands of etcd stores"};
 }
 
 StateMachine::Prefetch StoreRunner::prefetch(std::span<const Command> commands,

@@ -262,7 +262,7 @@ void Agent::report(const Swim::Event& event) {
     case MemberState::kLive:
       return options_.log(false, node + "is live again");
     case MemberState::kSuspect:
-      return options_.log(false, node + "does not answer");
+      return options_.log(false, node + "does not respond");
     case MemberState::kDead:
       return options_.log(true, node + "is dead: nobody has heard from it");
     case MemberState::kLeft:

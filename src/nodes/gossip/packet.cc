@@ -93,9 +93,10 @@ Result<std::vector<Key>> parse_keys(std::string_view text) {
   for (const TypedLine& line : *lines) {
     const Result<std::string_view> digits = typed_value(line.text);
     if (!digits || !parse_key(*digits, keys.emplace_back())) {
-      return Status(StatusCode::kInvalidArgument,
-                    "line " + std::to_string(line.number) +
-                        ": a key is 64 hexadecimal digits, as `openssl rand -hex 32` prints them");
+      return Status(
+          StatusCode::kInvalidArgument,
+          "line " + std::to_string(line.number) +
+              ": a key must be 64 hexadecimal digits, as `openssl rand -hex 32` prints them");
     }
   }
   if (keys.empty()) return Status(StatusCode::kInvalidArgument, "the file contains no key");

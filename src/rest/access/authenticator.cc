@@ -44,7 +44,7 @@ Identity Authenticator::identify(const Claim& claim) const {
   Identity identity =
       claim.authorization.empty() ? by_name(peer.user) : by_token(claim.authorization);
   if (!identity.problem && !claim.on_behalf_of.empty()) {
-    identity.problem = api::forbidden("only a node may send the field Multiraft-User");
+    identity.problem = api::forbidden("only a node may send the Multiraft-User header");
   }
   return identity;
 }
@@ -53,7 +53,7 @@ Identity Authenticator::by_token(std::string_view authorization) const {
   const std::optional<api::Credentials> credentials = api::parse_authorization(authorization);
   if (!credentials) {
     return unknown_sender(
-        "the Authorization field must be \"Bearer TOKEN\", or Basic with the name of a user and a "
+        "the Authorization header must be \"Bearer TOKEN\", or Basic with the name of a user and a "
         "token as the password");
   }
   const std::string hash = auth::hash_of(credentials->token);

@@ -25,7 +25,7 @@ std::string token_list_text(const auth::User& user) {
   return text + "]}";
 }
 
-constexpr const char* kNotATokenId = "the id of a token has 16 hexadecimal digits";
+constexpr const char* kNotATokenId = "the id of a token must have 16 hexadecimal digits";
 
 /// Decodes the name in the path. If no user can have it, answers and returns false.
 bool take_name(Call& call, std::string& name) {

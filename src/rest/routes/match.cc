@@ -19,7 +19,7 @@ constexpr std::string_view kUnknownPath =
 constexpr std::string_view kUnknownV1Path =
     "there is no such path below /v1; groups and ranges are named by their numbers, and GET "
     "/openapi.json lists all paths";
-constexpr std::string_view kBadGroup = "a group is a number from 1 to 2^64-1";
+constexpr std::string_view kBadGroup = "a group must be a number from 1 to 2^64-1";
 constexpr std::string_view kInternalGroup =
     "group 0 is the cluster's own registry and holds no keys; see /v1/groups and /v1/nodes";
 

@@ -120,14 +120,14 @@ class CensusTaker {
 
   void report_outages(std::vector<Problem>& problems) {
     add_problem(problems, no_quorum_,
-                {"no_quorum", "groups without a majority of their voters, which serve nobody",
+                {"no_quorum", "groups without a majority of their voters, which are unavailable",
                  "Start the nodes that are down. Only if they or their disks are lost permanently, "
                  "read docs/operate/disaster-recovery.md and recover",
                  recovery_command(replication_), true});
     add_problem(problems, no_leader_,
                 {"no_leader", "groups without a known leader",
-                 "An election takes only a moment. If this lasts, check that the members can reach "
-                 "each other",
+                 "An election takes only a moment. If this persists, check that the members can "
+                 "reach each other",
                  "multiraftctl group show " + no_leader_.first(), true});
     if (const size_t gaps = count_gaps(replication_.registry().ranges()); gaps > 0) {
       problems.push_back(
@@ -185,7 +185,7 @@ class CensusTaker {
     add_problem(problems, small_ranges_,
                 {"copies_missing", "ranges with fewer voters than they should have",
                  is_paused ? "Placement is paused, so resume it"
-                           : "Placement adds them. If this lasts, see what it is waiting for",
+                           : "Placement adds them. If this persists, see what it is waiting for",
                  is_paused ? "multiraftctl placement resume" : "multiraftctl placement status"});
   }
 

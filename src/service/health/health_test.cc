@@ -174,7 +174,7 @@ TEST_F(HealthTest, DeadNodeThatIsBeingRemoved_StillCountsWhereItVotes) {
   nodes_[1].dead = true;
   apply_(remove(8, 2));
   EXPECT_EQ(assess().status(), "unavailable");
-  EXPECT_THAT(reasons().at(1), HasSubstr("serve nobody: group 8"));
+  EXPECT_THAT(reasons().at(1), HasSubstr("are unavailable: group 8"));
 }
 
 TEST_F(HealthTest, Readiness_WaitsForOwnVoters_OnlyOnce) {

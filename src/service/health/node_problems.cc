@@ -109,7 +109,7 @@ void add_reported_problems(cluster::ReplicationView& replication, std::vector<Pr
                "journalctl -u multiraft"});
   add_problem(problems, workers,
               {"worker_stalled", "nodes with a worker that does not respond",
-               "If this lasts, restart them on their machines", "systemctl restart multiraft"});
+               "If this persists, restart them on their machines", "systemctl restart multiraft"});
   add_problem(problems, stopped,
               {"replicas_stopped", "nodes with replicas that have stopped",
                "See docs/operate/failures.md. The log on their machines gives the cause",
@@ -170,7 +170,7 @@ void assess_nodes(const std::vector<NodeInfo>& known, cluster::ReplicationView& 
   }
   add_problem(health.problems, dead, std::move(problem));
   add_problem(health.problems, unreachable,
-              {"nodes_unreachable", "nodes that do not answer everybody",
+              {"nodes_unreachable", "nodes that some other nodes cannot reach",
                "Check that they run, and that TCP and UDP reach their Raft port",
                "multiraftctl node show " + unreachable.first()});
   add_problem(health.problems, low,

@@ -10,7 +10,7 @@ void add_unfinished_restore(const registry::RegistryView& view, std::vector<Prob
   if (restore == nullptr) return;
   problems.push_back({"restore_incomplete",
                       registry::summary_of(*restore) + ", so its keys are unavailable",
-                      "If it was interrupted, give it up with multiraftctl backup abandon, or "
+                      "If it was interrupted, abandon it with multiraftctl backup abandon, or "
                       "resume it with the same flags as before",
                       "multiraftctl backup restore DIR --continue", /*is_outage=*/true});
 }
@@ -22,7 +22,7 @@ void add_restoring_stores(const registry::RegistryView& view, std::vector<Proble
   }
   if (stores.count() == 0) return;
   problems.push_back({"store_restoring",
-                      "etcd stores that are closed until their restoration ends: " + stores.text(),
+                      "etcd stores that are closed until their restore finishes: " + stores.text(),
                       "If the restore was interrupted, run the same group restore or backup "
                       "restore command with --continue",
                       "multiraftctl backup restore PATH --continue"});

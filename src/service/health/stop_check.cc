@@ -123,7 +123,7 @@ class StopCheck {
   }
 
   std::string cause_in(const std::vector<Copy>& copies) {
-    std::string cause = "a membership change is under way";
+    std::string cause = "a membership change is in progress";
     for (const Copy& copy : copies) {
       if (!copy.votes() || copy.node == request_.node) continue;
       const std::string name = "node " + to_string(copy.node);

@@ -57,7 +57,7 @@ bool RpcClient::on_frame(const wire::FrameHeader& header, SharedBytes payload) {
   if (header.kind != wire::FrameKind::kBatch ||
       records.next() != wire::BatchReader::Item::kResponse ||
       records.response().id != request_.id) {
-    fail({StatusCode::kCorruption, "something other than an answer arrived"});
+    fail({StatusCode::kCorruption, "something other than a response arrived"});
   } else {
     finish(std::move(records.response()));
   }

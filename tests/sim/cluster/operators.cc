@@ -288,7 +288,7 @@ void Operators::ask_for_probations() {
     on_probation_.clear();
     for (const cluster::PlacedNode& node : reply.value().nodes) {
       if (std::ranges::count(node.report.reasons,
-                             "takes no replicas: it was silent not long ago")) {
+                             "takes no replicas: it was unreachable recently")) {
         on_probation_.insert(node.report.id);
       }
     }
