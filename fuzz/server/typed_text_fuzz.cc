@@ -20,6 +20,9 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     MR_ASSERT(line.number > number);
     number = line.number;
     for (const std::string_view item : typed_list(line.text)) MR_ASSERT(trim_blanks(item) == item);
+    if (const auto bytes = typed_size(line.text)) {
+      MR_ASSERT(*typed_size(std::to_string(*bytes)) == *bytes);
+    }
     const auto value = typed_value(line.text);
     if (!value || value->find('"') != std::string_view::npos) continue;
     MR_ASSERT(line.text.find(*value) != std::string_view::npos);

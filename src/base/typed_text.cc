@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <string>
 #include <utility>
 
@@ -14,6 +15,21 @@ constexpr std::array<std::string_view, 10> kBlanks = {
 /// Word processors put these in place of quotes.
 constexpr std::array<std::string_view, 7> kCurlyQuotes = {"\u201c", "\u201d", "\u201e", "\u2018",
                                                           "\u2019", "\u201a", "\u00ab"};
+
+struct SizeUnit {
+  std::string_view name;  ///< In lower case.
+  uint64_t bytes;
+};
+constexpr std::array<SizeUnit, 10> kSizeUnits = {{{"", 1},
+                                                  {"b", 1},
+                                                  {"kib", uint64_t{1} << 10},
+                                                  {"mib", uint64_t{1} << 20},
+                                                  {"gib", uint64_t{1} << 30},
+                                                  {"tib", uint64_t{1} << 40},
+                                                  {"kb", 1'000},
+                                                  {"mb", 1'000'000},
+                                                  {"gb", 1'000'000'000},
+                                                  {"tb", 1'000'000'000'000}}};
 
 Status mistyped(std::string why) { return {StatusCode::kInvalidArgument, std::move(why)}; }
 
@@ -103,6 +119,24 @@ std::vector<std::string_view> typed_list(std::string_view text) {
     begin = comma + 1;
   }
   return items;
+}
+
+Result<uint64_t> typed_size(std::string_view text) {
+  uint64_t count = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), count);
+  std::string name(trim_blanks(text.substr(static_cast<size_t>(end - text.data()))));
+  for (char& c : name) {
+    if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
+  }
+  const auto unit = std::ranges::find(kSizeUnits, std::string_view(name), &SizeUnit::name);
+  if (error == std::errc::invalid_argument || unit == kSizeUnits.end()) {
+    return mistyped(
+        "a size is a whole number with an optional unit: KiB, MiB, GiB, TiB, kB, MB, GB or TB");
+  }
+  if (error != std::errc() || count > UINT64_MAX / unit->bytes) {
+    return mistyped("a size must be less than 2^64 bytes");
+  }
+  return count * unit->bytes;
 }
 
 bool is_label_word(std::string_view text) {

@@ -4,6 +4,7 @@
 // Views point into the argument.
 
 #include <cstddef>
+#include <cstdint>
 #include <string_view>
 #include <vector>
 
@@ -30,6 +31,10 @@ Result<std::string_view> typed_value(std::string_view text);
 
 /// The trimmed items between commas, including empty ones. A blank text has none.
 std::vector<std::string_view> typed_list(std::string_view text);
+
+/// The bytes of a size such as "4096", "8GiB" or "500 MB". The case of the unit does not matter.
+/// "8G" is refused, because programs disagree on whether it means GB or GiB.
+Result<uint64_t> typed_size(std::string_view text);
 
 /// True for the name or the value of a label: letters, digits and . _ - /
 bool is_label_word(std::string_view text);

@@ -230,7 +230,8 @@ std::vector<Command> bench_commands() {
   const std::vector<OptionSpec> load = {
       {"connections", "N", "number of connections, each with one request at a time (default: 64)"},
       {"seconds", "SECONDS", "duration (10)"},
-      {"value-bytes", "N", "size of a value (default: 128)"},
+      {"value-bytes", "SIZE",
+       "size of a value, in bytes or with a unit such as KiB (default: 128)"},
       {"keys", "N", "number of different keys, all below \"bench/\" (default: 100000)"},
   };
   std::vector<OptionSpec> writes = load;

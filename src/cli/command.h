@@ -34,7 +34,7 @@ inline constexpr std::string_view kCommandArgument = "-- COMMAND...";
 
 struct OptionSpec {
   std::string_view name;   ///< "ttl", given as --ttl
-  std::string_view value;  ///< "SECONDS", which may also be given as 90s or 2m; empty: a switch
+  std::string_view value;  ///< "SECONDS" and "SIZE" accept units (2m, 8GiB); empty: a switch
   std::string_view help;
 };
 

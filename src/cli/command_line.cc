@@ -14,6 +14,7 @@
 
 #include "multiraft/status.h"
 
+#include "base/typed_text.h"
 #include "cli/suggestion.h"
 
 namespace multiraft::cli {
@@ -26,6 +27,7 @@ struct Slot {
   std::string value;
   bool is_switch = false;
   bool is_seconds = false;
+  bool is_size = false;
 };
 
 struct Parser {
@@ -40,6 +42,7 @@ void add_option(Parser& parser, CLI::App& app, const OptionSpec& spec) {
   slot.name = &app == &parser.app && spec.name == "key" ? kClientKeyArgument : spec.name;
   slot.is_switch = spec.value.empty();
   slot.is_seconds = spec.value == "SECONDS";
+  slot.is_size = spec.value == "SIZE";
   const std::string flags = (spec.name.size() == 1 ? "-" : "--") + std::string(spec.name) +
                             (spec.name == "output"  ? ",-o"
                              : spec.name == "group" ? ",-g"
@@ -160,6 +163,14 @@ Result<std::string> in_seconds(const Slot& slot) {
                 "--" + std::string(slot.name) + " takes whole seconds, not " + slot.value);
 }
 
+/// "2KiB" becomes "2048".
+Result<std::string> size_in_bytes(const Slot& slot) {
+  const Result<uint64_t> bytes = typed_size(slot.value);
+  if (bytes) return std::to_string(*bytes);
+  return Status(StatusCode::kInvalidArgument, "--" + std::string(slot.name) + " cannot be \"" +
+                                                  slot.value + "\": " + bytes.status().message());
+}
+
 Status collect(const Parser& parser, const CLI::App& app, std::span<const char* const> words,
                Arguments& out) {
   const auto slots = parser.slots_of.find(&app);
@@ -167,7 +178,7 @@ Status collect(const Parser& parser, const CLI::App& app, std::span<const char* 
   for (const Slot& slot : slots->second) {
     if (slot.option->count() == 0) continue;
     if (!slot.is_switch) {
-      const Result<std::string> value = in_seconds(slot);
+      const Result<std::string> value = slot.is_size ? size_in_bytes(slot) : in_seconds(slot);
       if (!value) return value.status();
       out.set(slot.name, *value);
       continue;

@@ -65,6 +65,25 @@ TEST(CommandLine, WhatIsWrong_IsUsage) {
   }
 }
 
+TEST(CommandLine, Size_IsConvertedToBytes) {
+  const auto quota = [](const char* size) -> std::string {
+    return parse({"group", "set", "7", "--quota-bytes", size}).arguments.text("quota-bytes");
+  };
+  EXPECT_EQ(quota("8GiB"), "8589934592");
+  EXPECT_EQ(quota("500 mb"), "500000000");
+  EXPECT_EQ(quota("0"), "0");
+  EXPECT_EQ(quota("18446744073709551615"), "18446744073709551615");
+  EXPECT_EQ(parse({"bench", "put", "--value-bytes=4KiB"}).arguments.text("value-bytes"), "4096");
+}
+
+TEST(CommandLine, InvalidSize_IsUsage) {
+  for (const char* size : {"GiB", "8G", "1.5GiB", "-1", "16777216TiB", "18446744073709551616"}) {
+    const CommandLine line = parse({"group", "set", "7", "--quota-bytes", size});
+    EXPECT_EQ(line.exit, Exit::kUsage) << size;
+    EXPECT_NE(line.text.find("--quota-bytes cannot be"), std::string::npos) << line.text;
+  }
+}
+
 TEST(CommandLine, Help_IsNoError) {
   const CommandLine line = parse({"--help"});
   EXPECT_EQ(line.command, nullptr);

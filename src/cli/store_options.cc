@@ -12,7 +12,7 @@ namespace multiraft::cli {
 std::vector<OptionSpec> store_options(std::vector<OptionSpec> more) {
   std::vector<OptionSpec> options = {
       {"etcd-port", "PORT", "the port on which the group serves the etcd v3 API"},
-      {"quota-bytes", "N", "maximum size of the store (default: 2147483648)"},
+      {"quota-bytes", "SIZE", "maximum size of the store, in bytes or with a unit (default: 2GiB)"},
       {"compact-after", "SECONDS", "the store compacts history older than this (0: never)"},
       {"progress", "SECONDS", "interval of the store's progress notifications (default: 600)"},
       {"rate", "N", "requests per second that each node serves for the store (0: no limit)"},

@@ -133,7 +133,7 @@ def test_APortInUse_IsInTheHealth_AndOpensWhenItIsFree(store_cluster):
 def test_TheCommandLine_CreatesShowsChangesAndDeletes(store_cluster):
     node, port, second_port = store_cluster[2], PORTS.take(), PORTS.take()
     assert "--etcd-port" in ctl(node, "group", "create", port, "1,2", "--progress=5", status=2)
-    options = ["--etcd-port", port, "--quota-bytes", 1 << 20, "--compact-after", "5m"]
+    options = ["--etcd-port", port, "--quota-bytes", "1MiB", "--compact-after", "5m"]
     store = Store(store_cluster, port, port, [1, 2])
     assert ctl(node, "group", "create", port, "1,2", *options) == ",".join(store.urls()) + "\n"
     store.wait().put("old", "1")
