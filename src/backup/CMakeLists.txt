@@ -7,7 +7,8 @@ mr_module(backup
           retrying_client.cc restore_users.cc restore_stores.cc placer.cc
           set_aside.cc store_snapshot.cc
   DEPS mr_auth mr_kv mr_registry mr_env mr_base
-  PRIVATE_DEPS mr_client mr_etcd_snapshot Boost::headers Boost::json absl::strings absl::time)
+  PRIVATE_DEPS mr_client mr_etcd_snapshot mr_mvcc Boost::headers Boost::json absl::strings
+               absl::time)
 
 mr_test(backup_test
   SOURCES archive_test.cc restore_test.cc stream_format_test.cc

@@ -4,6 +4,8 @@
 #include <vector>
 
 #include "base/limits.h"
+#include "kv/stored_value.h"
+#include "mvcc/rows.h"
 #include "registry/codec.h"
 #include "registry/types.h"
 
@@ -16,6 +18,15 @@ constexpr size_t kRegistryBytesMax = 256 * limits::kMiB;
 
 Status in_file(const std::string& path, const Status& status) {
   return {status.code(), path + ": " + status.message()};
+}
+
+/// A store also has rows for its history, leases and users, and for keys that have been deleted.
+bool is_live_store_key(const kv::Record& record) {
+  if (!record.key.starts_with(static_cast<char>(mvcc::Table::kKeys))) return false;
+  const std::optional<kv::StoredValue> stored = kv::decode_stored(record.stored);
+  if (!stored) return false;
+  const std::optional<mvcc::Head> head = mvcc::decode_head(stored->value);
+  return head && head->exists();
 }
 
 }  // namespace
@@ -34,8 +45,8 @@ Status StateReader::take(std::string_view piece) {
     return Status::ok();
   }
   if (!decoder_) decoder_ = std::make_unique<kv::SnapshotDecoder>(header.index, header.term);
-  return decoder_->append(piece, [this](const kv::Record& record) {
-    if (record.space == kv::Space::kData) ++keys_;
+  return decoder_->append(piece, [this, &header](const kv::Record& record) {
+    if (record.space == kv::Space::kData && (!header.store || is_live_store_key(record))) ++keys_;
     return sink_ ? sink_(record) : Status::ok();
   });
 }

@@ -1,5 +1,6 @@
 """etcd stores through backups, moves, lost disks and lost majorities. No revision comes twice."""
 
+import json
 import shutil
 import subprocess
 
@@ -39,10 +40,15 @@ def test_TheBackupOfACluster_KeepsSettingsKeysAndLeases(new_cluster, tmp_path):
     store.call("kv/put", {"key": b64("k"), "value": b64("saved"), "lease": lease})
     largest = "L" * 4_000
     store.put(largest, b"x" * 1_500_000)
+    store.put("deleted", "value")
+    store.call("kv/deleterange", {"key": b64("deleted")})
     cluster[1].write(1, "native", "too")
     settings = settings_of(cluster[1], store.group)
     ctl(cluster[1], "backup", "save", tmp_path / "backup")
-    ctl(cluster[1], "backup", "verify", tmp_path / "backup")
+    verify = [BIN / "multiraftctl", "backup", "verify", tmp_path / "backup", "-o", "json"]
+    files = json.loads(subprocess.check_output(verify))["files"]
+    keys = {int(file["group"]): file["keys"] for file in files}
+    assert (keys[1], keys[store.group]) == (1, 2)
     lost = store.put("k", "lost")
 
     only = ["backup", "restore", tmp_path / "backup", "--only", store.group, "--yes"]
