@@ -97,7 +97,7 @@ class RestServerImpl final : public RestServer {
 
  private:
   std::string render_metrics() const {
-    uint64_t insecure = 0;
+    uint64_t insecure = options_.insecure_store_calls ? options_.insecure_store_calls() : 0;
     for (const Counter& each : insecure_) insecure += each.value();
     return http::AccessStats::render(pointers_to(stats_)) +
            forwarding_metrics(routers_, pointers_to(forwarders_)) +

@@ -29,6 +29,8 @@ struct RestOptions {
   std::string version;  ///< The program's version, for /openapi.json.
   http::Limits limits;
   const security::Policy* security = nullptr;  ///< Null: off. Must outlive the server.
+  /// Added to multiraft_insecure_requests_total. Called on any thread; may be null.
+  std::function<uint64_t()> insecure_store_calls;
   /// Connections of each worker to each other node, for forwarded requests.
   size_t forward_connections_max = 128;
   int64_t stop_grace_ns = 5 * env::kSecond;  ///< For requests in progress during stop().

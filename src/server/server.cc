@@ -357,6 +357,7 @@ Status ServerImpl::start_rest() {
   options.forward_connections_max = plan.forward_connections_max;
   if (options_.lease_reads) options.reads = service::Consistency::kLease;
   if (is_secure()) options.security = security_.get();
+  options.insecure_store_calls = [this] { return store_ports_.insecure_calls(); };
   auto rest = rest::RestServer::start(options, *api_env_, std::move(routers));
   if (!rest) return rest.status();
   rest_ = std::move(*rest);

@@ -103,6 +103,8 @@ std::vector<std::string> StorePorts::problems() const {
   return problems;
 }
 
+uint64_t StorePorts::insecure_calls() const { return ports_ ? ports_->insecure_calls() : 0; }
+
 std::string StorePorts::metrics() const { return ports_ ? ports_->metrics() : std::string(); }
 
 }  // namespace multiraft::server

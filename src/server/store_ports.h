@@ -26,6 +26,7 @@ class StorePorts {
 
   // -- Any thread.
   std::vector<std::string> problems() const;
+  uint64_t insecure_calls() const;
   std::string metrics() const;
 
  private:

@@ -436,6 +436,26 @@ def test_Tls_AdmitsOnlyTheTenant_OnAMemberAndThroughTheRelay(secure_cluster, tmp
         assert store.get("key", node_id) == b"value"
 
 
+def test_PermissiveNode_CountsPlaintextCalls_UntilTheStoreHasACa(new_cluster, tmp_path):
+    cluster = stores.start_with_stores(new_cluster(flags=STEADY, security="permissive"), 2)
+    plain, tenant = Store.create(cluster, [1]).wait([2]), Tenant(tmp_path / "tenant")
+
+    def counted(call, *arguments, **options):
+        before = cluster[1].metric("multiraft_insecure_requests_total")
+        call(*arguments, **options)
+        return cluster[1].metric("multiraft_insecure_requests_total") - before
+
+    for node_id in (1, 2):  # Node 2 relays its calls to the member.
+        assert counted(plain.etcdctl, "put", "key", "value", nodes=[node_id]) > 0
+        assert counted(plain.get, "key", node_id) > 0
+    change = {"etcd": {"client_ca": tenant.authority.read_text()}}
+    assert cluster[1].ask("PATCH", f"/v1/groups/{plain.group}", change).status == 200
+    secure = Store(cluster, plain.group, plain.port, [1, 2], tenant).wait()
+    for node_id in (1, 2):
+        assert plain.post("kv/range", {"key": b64("key")}, node_id)[0] == 401
+        assert counted(secure.etcdctl, "get", "key", nodes=[node_id]) == 0
+
+
 def test_StoreThatDoesNotFitTheSecurityOfItsNode_AdmitsNobody(new_cluster, tmp_path):
     cluster = stores.start_with_stores(new_cluster(security="permissive"), 1)
     node = cluster[1]

@@ -156,6 +156,8 @@ class NodePorts final : public Ports {
     return groups;
   }
 
+  uint64_t insecure_calls() const override { return shared_state_.insecure_calls; }
+
   std::string metrics() const override {
     std::string text;
     const auto add = [&text](const std::string& name, const char* help, uint64_t value) {

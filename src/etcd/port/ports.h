@@ -87,6 +87,8 @@ class Ports {
   /// The stores that have refused a connection within the last minute, because of the limits for
   /// memory and file descriptors. Ascending. Any thread.
   virtual std::vector<GroupId> refusing() const = 0;
+  /// The number of calls that this node has accepted only because it is permissive. Any thread.
+  virtual uint64_t insecure_calls() const = 0;
   /// In Prometheus text format. Any thread.
   virtual std::string metrics() const = 0;
 };

@@ -40,6 +40,7 @@ struct SharedPortState {
   std::atomic<uint64_t> relayed_connections{0};
   std::atomic<uint64_t> refused_connections{0};
   std::atomic<uint64_t> limited_calls{0};
+  std::atomic<uint64_t> insecure_calls{0};
 
   mutable Mutex mutex;
   std::map<GroupId, std::string> problems MR_GUARDED_BY(mutex);

@@ -64,7 +64,11 @@ StorePort::StorePort(SharedPortState& shared_state, env::Executor& executor, Por
                        admission::Resource::kMemory)),
       service_(service),
       rate_limit_(shared_state.env.clock(), shared_state.limited_calls),
-      health_(executor, shared_state.env.clock(), rate_limit_),
+      insecure_calls_(rate_limit_, shared_state.mode == security::Mode::kPermissive &&
+                                           settings_.client_ca.empty()
+                                       ? &shared_state.insecure_calls
+                                       : nullptr),
+      health_(executor, shared_state.env.clock(), insecure_calls_),
       listener_descriptor_(descriptors_) {
   if (settings_.client_ca.empty()) {
     if (shared_state_.mode == security::Mode::kStrict) closed_because_ = kNeedsAuthorityText;

@@ -15,6 +15,7 @@
 
 #include "admission/scheduler.h"
 #include "base/lifetime.h"
+#include "etcd/port/call_counter.h"
 #include "etcd/port/grpc_health.h"
 #include "etcd/port/rate_limit.h"
 #include "etcd/port/relay.h"
@@ -99,6 +100,7 @@ class StorePort {
   std::string_view closed_because_;
   grpc::Service* service_ = nullptr;
   RateLimit rate_limit_;
+  CallCounter insecure_calls_;
   GrpcHealth health_;
 
   admission::Claim listener_descriptor_;
