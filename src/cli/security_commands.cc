@@ -104,11 +104,15 @@ Exit run_security_tenant(Session& session, const Arguments& arguments) {
   session.show_card({{"CA certificate", "authority"},
                      {"certificate", "certificate"},
                      {"key", "key"},
-                     {"expires", "expires"}},
+                     {"expires", "expires"},
+                     {"next", "next"}},
                     json::object{{"authority", directory + "/client-ca.crt"},
                                  {"certificate", directory + "/client.crt"},
                                  {"key", directory + "/client.key"},
-                                 {"expires", *expires}});
+                                 {"expires", *expires},
+                                 {"next",
+                                  "give the clients their certificate before you set --client-ca, "
+                                  "because the store then rejects plaintext clients immediately"}});
   return Exit::kOk;
 }
 

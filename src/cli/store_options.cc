@@ -18,7 +18,8 @@ std::vector<OptionSpec> store_options(std::vector<OptionSpec> more) {
       {"rate", "N", "requests per second that each node serves for the store (0: no limit)"},
       {"snapshot-format", "FORMAT", "what `etcdctl snapshot save` gets: etcd or multiraft (etcd)"},
       {"client-ca", "FILE",
-       "enable TLS for the store, and accept only client certificates signed by this CA"}};
+       "require TLS and a client certificate from this CA; a running store closes its connections "
+       "and rejects plaintext clients immediately, even on permissive nodes"}};
   options.insert(options.end(), more.begin(), more.end());
   return options;
 }

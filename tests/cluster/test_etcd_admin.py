@@ -151,6 +151,11 @@ def test_TheCommandLine_CreatesShowsChangesAndDeletes(store_cluster):
     assert moved.put("new", "1") == 2
 
 
+def test_TheCommandLine_WarnsBeforeAStoreGetsACa(store_cluster, tmp_path):
+    for command in (["security", "tenant", tmp_path / "tenant"], ["group", "set", "--help"]):
+        assert "rejects plaintext clients" in " ".join(ctl(store_cluster[1], *command).split())
+
+
 def test_OnASecureCluster_AStoreNeedsAnAuthority_WhichOnlyAdminsChange(new_cluster, tmp_path):
     cluster = start_with_stores(new_cluster(flags=STEADY, security="strict"), 1)
     node, first, second = cluster[1], Tenant(tmp_path / "a"), Tenant(tmp_path / "b")
