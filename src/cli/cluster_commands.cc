@@ -149,10 +149,11 @@ Exit run_ok_to_stop(Session& session, const Arguments& arguments) {
   for (;; std::this_thread::sleep_for(std::chrono::seconds(1))) {
     const Answer answer = session.get(target);
     if (answer.exit == Exit::kUnavailable && arguments.has("wait")) continue;
-    if (answer.exit == Exit::kNotFound && text_in(answer.json(), "code") != "no_such_node") {
+    if (!answer && text_in(answer.json(), "code") == "no_such_path") {
       return session.fail(
-          Exit::kFailure,
-          "this endpoint is too old for ok-to-stop; name an upgraded node with --endpoints");
+          Exit::kUsage,
+          "ok-to-stop needs an endpoint with version 0.3.0 or later. If no node has been upgraded "
+          "yet, run `multiraftctl health --exit-when-healthy` instead");
     }
     if (!answer) return answer.exit;
     const json::value verdict = answer.json();

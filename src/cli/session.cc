@@ -204,8 +204,8 @@ Exit Session::explain(const client::Response& response, bool is_write) {
   const json::value problem = parse_json(response.body);
   const std::string code = text_in(problem, "code");
   if (options_.group.empty() && code == "no_such_path") {
-    complain("the node at " + response.endpoint + " is too old for this request: upgrade it. " +
-             "If it has no sharded keyspace, name a group with --group or MULTIRAFTCTL_GROUP");
+    complain("the node at " + response.endpoint + " is too old for this request: upgrade it, " +
+             "or name an upgraded node with --endpoints");
     return Exit::kUsage;
   }
   std::string text = text_in(problem, "title");

@@ -205,6 +205,13 @@ def test_Command_ThatAnOldNodeDoesNotKnow_SaysToUpgrade():
     assert done.returncode == USAGE and "too old for this request: upgrade it" in done.stderr
 
 
+@pytest.mark.parametrize("group", [(), ("-g", "1")])
+def test_OkToStop_OnAnOldNode_NamesTheAlternative(group):
+    done, _ = run("node ok-to-stop 2 --wait", problem(404, "no_such_path"), group=group)
+    assert done.returncode == USAGE and "health --exit-when-healthy" in done.stderr
+    assert "--group" not in done.stderr
+
+
 def test_KeyInTheQuery_ThatAnOldNodeRefuses_IsSentInThePath():
     refusal = problem(400, "bad_request", detail='"key_base64" is not a query parameter')
     done, requests = run("del /a", refusal, answer(200))
