@@ -22,6 +22,8 @@ from tally import Tally
 
 SEED = 1
 REQUESTS = 100
+VERSION_OF_0_2_0 = 3
+COMPLETED_ACROSS_RANGES = 'multiraft_transactions_total{outcome="completed"}'
 
 pytestmark = needs_old_release
 
@@ -85,10 +87,17 @@ class Load:
         self.clients.wait(lambda: not self.clients.missing(), "each node has served each request")
         self.wait_progress()
 
+    def completed_across_ranges(self):
+        return sum(node.metric(COMPLETED_ACROSS_RANGES) for node in self.servers.nodes)
+
     def wait_progress(self):
         self.clients.wait_requests(REQUESTS)
         if self.bank:
+            before = self.completed_across_ranges()
             self.bank.wait_transfers(5)
+            self.clients.wait(
+                lambda: self.completed_across_ranges() > before, "a transaction across ranges"
+            )
         if self.store:
             self.store.wait_served_by_every_node(PATIENCE_S)
 
@@ -130,6 +139,9 @@ def test_Upgrade_NodeByNode_GoesBackAndThenForward(servers, clients, load):
     faults.prepare()
     load.start()
     old_version = version_of(nodes[0])
+    if old_version >= VERSION_OF_0_2_0:  # A wrong probe of the old binary must not weaken the test.
+        assert load.bank and load.store
+        assert {get_json(node, "/v1/cluster")["security"] for node in nodes} == {"strict"}
 
     load.replace(nodes[::2], BIN)
     load.wait_every_request_through_every_node()
