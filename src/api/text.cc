@@ -1,5 +1,6 @@
 #include "api/text.h"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <chrono>
@@ -112,7 +113,8 @@ void append_escaped(std::string& out, std::string_view text) {
         *end++ = text[at];
         continue;
       }
-      for (const char c : {'u', '0', '0', kHexDigits[code / 16], kHexDigits[code % 16]}) *end++ = c;
+      end = std::copy_n(code < 0x10 ? "u000" : "u001", 4, end);
+      *end++ = kHexDigits[code % 16];
     }
     out.append(run.data(), static_cast<size_t>(end - run.data()));
   }

@@ -17,7 +17,8 @@ namespace multiraft::kv {
 /// uses up the budget.
 class AnswerBudget {
  public:
-  static constexpr size_t kBytesMax = 16 * limits::kMiB;
+  /// A result is copied several times, so it costs the worker at least as much as an entry.
+  static constexpr size_t kBytesMax = limits::kApplyBytesPerCommit;
 
   /// The rows of transactions that a group applies in one turn. Other groups wait that long.
   static constexpr size_t kRowsMax = 1'024;

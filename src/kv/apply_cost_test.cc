@@ -131,6 +131,12 @@ TEST_F(ApplyCostTest, FinishOfLargeValues_CountsThem) {
             4U);
 }
 
+TEST_F(ApplyCostTest, TransactionsThatReturnALargeValue_TakeATurnEach) {
+  const std::string value(limits::kValueBytesMax / 2, 'v');
+  ranges_.run("k", encode_transaction({{}, {{Operation::Kind::kPut, "k", value}}, {}}));
+  EXPECT_EQ(covered(encode_transaction({{}, {{Operation::Kind::kGet, "k", ""}}, {}})), 1U);
+}
+
 /// All rows stay in the memtable, so no scan needs the disk.
 class ScanCostTest : public ::testing::Test {
  protected:

@@ -1,6 +1,8 @@
 #include "kv/outcome.h"
 
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "base/field_codec.h"
 
@@ -39,23 +41,30 @@ bool decode(ByteReader& in, const SharedBytes& data, OperationResult& result) {
 ApplyResult encode_outcome(const Outcome& outcome, LogIndex index) {
   const auto code = static_cast<uint64_t>(outcome.code);
   if (outcome == plain_outcome(outcome.code, index)) return {code, {}};
-  // The values may have megabytes, which a growing string would copy several times.
-  constexpr size_t kFieldBytesMax = 32;
-  size_t bytes = 0;
-  for (const OperationResult& result : outcome.results) {
-    bytes += kFieldBytesMax + result.value.size();
-  }
-  std::string data;
-  data.reserve(bytes);
-  ByteWriter out(data);
+  // The values may have megabytes, so only the fields between them go through a string.
+  std::string fields;
+  ByteWriter out(fields);
   out.u8(static_cast<uint8_t>((outcome.replayed ? kReplayed : 0) |
                               (outcome.succeeded ? kSucceeded : 0)));
   out.u64(outcome.revision.value);
+  std::vector<std::pair<size_t, std::string_view>> values;  // With their offsets in `fields`.
+  size_t value_bytes = 0;
   for (const OperationResult& result : outcome.results) {
     FieldEncoder{out}(result.kind, result.found, result.revision, result.expires_at,
-                      result.value.view());
+                      static_cast<uint32_t>(result.value.size()));
+    if (!result.value.empty()) values.emplace_back(fields.size(), result.value.view());
+    value_bytes += result.value.size();
   }
-  return {code, SharedBytes::copy_of(data)};
+  const auto interleave = [&](char* to) {
+    size_t copied = 0;
+    for (const auto& [offset, value] : values) {
+      to += fields.copy(to, offset - copied, copied);
+      to += value.copy(to, value.size());
+      copied = offset;
+    }
+    fields.copy(to, fields.size() - copied, copied);
+  };
+  return {code, SharedBytes::make(fields.size() + value_bytes, interleave)};
 }
 
 bool has_succeeded(const ApplyResult& result) {
