@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "base/coverage.h"
+#include "base/range_groups.h"
 #include "base/small_limits.h"
 
 namespace multiraft::admission {
@@ -18,6 +19,9 @@ constexpr size_t kIdleWindowsKept = 256;
 /// A burst begins with 16 transactions, and their results show what the others will cost.
 constexpr Cost kUnknownResultCost = WriteWindows::kCostMin / 16;
 constexpr int64_t kResultCostLifetimeNs = env::kSecond;
+constexpr int64_t kStartsAveraged = 64;
+/// A queue that has not moved for this long waits for its group, and not for the CPU.
+constexpr int64_t kQueueStallNs = 250 * env::kMillisecond;
 
 }  // namespace
 
@@ -39,6 +43,12 @@ bool WriteWindows::Window::has_room() const {
   const auto for_distance = static_cast<Cost>(fastest_ns.value_or(0) / kWindowNsPerCost);
   const Cost largest = limit_of("write window", kCostMax, kRowCost);
   return used.load(std::memory_order_relaxed) < std::min(std::max(for_distance, kCostMin), largest);
+}
+
+void WriteWindows::Queue::note_start(env::MonotonicTime now) {
+  const int64_t interval_ns = std::min(now - last_start.value_or(now), kQueueStallNs);
+  ns_per_start += (interval_ns - ns_per_start) / kStartsAveraged;
+  last_start = now;
 }
 
 const std::shared_ptr<WriteWindows::Window>& WriteWindows::window_of(Key key) {
@@ -68,6 +78,33 @@ bool WriteWindows::has_memory(Key key, size_t bytes) const {
   const size_t reserve = own <= bytes_max_ / 64 ? bytes_max_ / 16 : 0;
   return own <= limits::kPendingWriteBytesPerGroupMax &&
          waiting_bytes_ + bytes <= bytes_max_ + reserve;
+}
+
+bool WriteWindows::is_flooded(Key key) const {
+  const auto found = waiting_.find(key);
+  if (found == waiting_.end()) return false;
+  const Queue& queue = found->second;
+  if (!queue.last_start || clock_.now() - *queue.last_start > kQueueStallNs) return false;
+  // The margin allows for the error of the estimate.
+  return queue.ns_per_start * std::ssize(queue.writes) > kWaitNsMax * 3 / 4 ||
+         !has_memory(key, queue.bytes / queue.writes.size());
+}
+
+Status WriteWindows::check_backlog(const Account& account, std::optional<GroupId> group) const {
+  if (waiting_.empty()) return Status::ok();
+  const uint64_t tenant = account.tenant().id();
+  bool is_refused = group && is_flooded({tenant, *group});
+  for (auto each = windows_.lower_bound({tenant, GroupId()});
+       !group && each != windows_.end() && each->first.first == tenant; ++each) {
+    if (!is_range_group(each->first.second) || each->second->used == 0) continue;
+    is_refused = is_flooded(each->first);
+    if (!is_refused) break;
+  }
+  if (!is_refused) return Status::ok();
+  account.tenant().count_denial(Resource::kWrites);
+  return {StatusCode::kOverloaded,
+          "too many earlier writes are waiting, so this request was not applied: retry in a "
+          "moment, and send fewer writes at once"};
 }
 
 void WriteWindows::enqueue(const Account& account, const Write& write, Start start) {
@@ -119,6 +156,7 @@ void WriteWindows::advance(Key key) {
     const std::shared_ptr<Window>& window = window_of(key);
     const Status status = check(queue->second.writes.front());
     if (status && !window->has_room()) return;
+    if (status) queue->second.note_start(clock_.now());
     Waiting next = std::move(queue->second.writes.front());
     queue->second.writes.pop_front();
     queue->second.bytes -= next.bytes;

@@ -83,6 +83,10 @@ class WriteWindows {
     }
     enqueue(account, write, std::move(start));
   }
+  /// Fails if the tenant sends writes so much faster than the group applies them that another one
+  /// would be refused. Ask before parsing a large request, or the worker spends its time on writes
+  /// that it then drops. Without a group, this must hold for all ranges that the tenant writes to.
+  Status check_backlog(const Account& account, std::optional<GroupId> group) const;
   /// The write has been applied or has failed. This may start waiting writes.
   void finish(Slot slot, size_t result_bytes = 0);
   /// Refuses the waiting writes. Later ones start at once, and the stopping host refuses them.
@@ -111,11 +115,16 @@ class WriteWindows {
   struct Queue {
     std::list<Waiting> writes;
     size_t bytes = 0;
+    std::optional<env::MonotonicTime> last_start;
+    int64_t ns_per_start = 0;  ///< A moving average.
+
+    void note_start(env::MonotonicTime now);
   };
 
   const std::shared_ptr<Window>& window_of(Key key);
   std::optional<Slot> try_enter(const Account& account, const Write& write);
   bool has_memory(Key key, size_t bytes) const;
+  bool is_flooded(Key key) const;
   void enqueue(const Account& account, const Write& write, Start start);
   Status check(const Waiting& waiting) const;
   void advance(Key key);

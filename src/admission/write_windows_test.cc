@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "admission/testing/callers.h"
+#include "base/range_groups.h"
 #include "env/sim/sim_environment.h"
 
 namespace multiraft::admission {
@@ -32,6 +33,15 @@ class WriteWindowsTest : public ::testing::Test {
     windows_.finish(std::move(slots_.front()), result_bytes);
     slots_.pop_front();
   }
+  /// Leaves `waiting` writes of the noisy tenant in a queue that starts one every 10 ms.
+  void flood(GroupId group, size_t waiting) {
+    constexpr size_t kFinished = 150;
+    write(noisy_, std::string(2 + kFinished + waiting, 'w'), {group, kHalf});
+    for (size_t i = 0; i < kFinished; ++i) {
+      env_.advance(10 * env::kMillisecond);
+      finish_oldest();
+    }
+  }
 
   env::SimEnvironment env_;
   std::unique_ptr<env::Executor> executor_ = env_.start_executor("worker");
@@ -53,6 +63,33 @@ TEST_F(WriteWindowsTest, FullWindow_DelaysNoOtherTenantOrGroup_AndKeepsTheOrder)
   EXPECT_EQ(started_, "abQGc");
   finish_oldest();
   EXPECT_EQ(started_, "abQGcd");
+}
+
+TEST_F(WriteWindowsTest, BacklogThatEndsInTime_IsNotReported) {
+  flood(GroupId(1), 100);
+  EXPECT_TRUE(windows_.check_backlog(noisy_, GroupId(1)).is_ok());
+}
+
+TEST_F(WriteWindowsTest, BacklogBeyondTheDeadline_IsReportedOnlyForItsTenantAndGroup) {
+  flood(GroupId(1), 300);
+  EXPECT_EQ(windows_.check_backlog(noisy_, GroupId(1)).code(), StatusCode::kOverloaded);
+  EXPECT_TRUE(windows_.check_backlog(quiet_, GroupId(1)).is_ok());
+  EXPECT_TRUE(windows_.check_backlog(noisy_, GroupId(2)).is_ok());
+  EXPECT_TRUE(windows_.check_backlog(noisy_, std::nullopt).is_ok());
+}
+
+TEST_F(WriteWindowsTest, BacklogOfOneRange_IsReportedUnlessAnotherRangeIsInUse) {
+  flood(kFirstRangeGroup, 300);
+  EXPECT_EQ(windows_.check_backlog(noisy_, std::nullopt).code(), StatusCode::kOverloaded);
+  write(noisy_, "a", {GroupId(kFirstRangeGroup.value + 1), kHalf});
+  EXPECT_TRUE(windows_.check_backlog(noisy_, std::nullopt).is_ok());
+}
+
+TEST_F(WriteWindowsTest, BacklogOfAStuckRange_DoesNotCloseTheKeyspace) {
+  flood(kFirstRangeGroup, 300);
+  env_.advance(env::kSecond / 2);
+  EXPECT_TRUE(refusals_.empty());
+  EXPECT_TRUE(windows_.check_backlog(noisy_, std::nullopt).is_ok());
 }
 
 TEST_F(WriteWindowsTest, WriteLargerThanAnyWindow_RunsAlone) {

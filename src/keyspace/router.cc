@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "admission/scheduler.h"
+#include "admission/write_windows.h"
 #include "keyspace/exactly_once.h"
 #include "keyspace/peer_server.h"
 #include "keyspace/txn/questions.h"
@@ -47,6 +48,12 @@ void Router::read(const Caller& caller, std::string key, const service::ReadOpti
       *ranges_, caller,
       {.kind = RangeRequest::Kind::kRead, .key = std::move(key), .options = options},
       std::move(done));
+}
+
+Status Router::check_backlog(const admission::Account& account,
+                             std::optional<GroupId> group) const {
+  const admission::WriteWindows* windows = ranges_->options.windows;
+  return windows == nullptr ? Status::ok() : windows->check_backlog(account, group);
 }
 
 admission::Scheduler& Router::scheduler() const {

@@ -40,7 +40,8 @@
 
 namespace multiraft::admission {
 class Scheduler;
-}
+class WriteWindows;
+}  // namespace multiraft::admission
 
 namespace multiraft::kv {
 struct RangeCut;
@@ -71,6 +72,8 @@ struct RouterOptions {
   std::shared_ptr<admission::Tenants> tenants = std::make_shared<admission::Tenants>();
   /// That of the worker; must outlive the router. Null: the router makes one.
   admission::Scheduler* scheduler = nullptr;
+  /// Those of the worker; must outlive the router. Null if the service has none.
+  const admission::WriteWindows* windows = nullptr;
 };
 
 /// The reason of kUnknownOutcome if some ranges have removed their keys, and the next one has
@@ -184,6 +187,8 @@ class Router {
   admission::Accounts& accounts() const { return *context_.accounts; }
   /// For the work that a protocol does with large responses.
   admission::Scheduler& scheduler() const;
+  /// See WriteWindows::check_backlog(). Without a group, the request is for the keyspace.
+  Status check_backlog(const admission::Account& account, std::optional<GroupId> group) const;
   /// What a client sends as Caller::first_attempt_ms. 0 while the cluster has no stamps.
   uint64_t time_for_retries_ms() const;
   /// For a request of the program that runs the node.

@@ -212,6 +212,7 @@ void KvNode::start_services(uint64_t buffer_bytes) {
     router.transactions = &transactions_;
     router.tenants = admission_->tenants();
     router.scheduler = &admission_->scheduler(i);
+    router.windows = &admission_->windows_of(host.executor(i));
     routers_.push_back(std::make_unique<keyspace::Router>(
         *services_[i], *peers_[i], host.executor(i), node_.cluster_clock(), budgets[i], router));
   }

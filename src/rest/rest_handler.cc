@@ -100,6 +100,10 @@ void RestHandler::dispatch(http::ExchangePtr exchange, const RouteMatch& path,
   state.context = &context_;
   if (head.idempotency_key) add_time(*exchange);
   const RequestCost cost = cost_of_request(*path.route, body.size());
+  if (cost.work > 0 && path.route->takes == Body::kJsonValues) {
+    const Status room = context_.router.check_backlog(*state.account, state.group);
+    if (!room) return send_problem(*exchange, api::overloaded(room.message()));
+  }
   admission::Scheduler& scheduler = context_.router.scheduler();
   if (cost.work == 0 || scheduler.try_run([&] { admission::Meter::count(cost.work); })) {
     if (cost.parsed_bytes > 0 && !hold_bytes(*exchange, cost.parsed_bytes)) return;
