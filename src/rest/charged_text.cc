@@ -59,6 +59,15 @@ void TextWriter::expect(size_t bytes) {
   if (is_whole() && bytes <= kWholeTextBytesMax) text_.reserve(bytes);
 }
 
+void TextWriter::append_text(std::string_view text) {
+  if (text.size() <= kTextSliceBytes) {
+    text_ += text;
+    return;
+  }
+  pass_on();
+  pass_on(text);
+}
+
 void TextWriter::append_bytes(std::string_view name, std::string_view bytes) {
   if (bytes.size() <= kTextSliceBytes) {
     api::append_bytes(text_, name, bytes);
@@ -89,12 +98,16 @@ void TextWriter::append_in_slices(std::string_view name, std::string_view bytes)
 }
 
 void TextWriter::pass_on() {
-  if (!target_.empty()) {
-    MR_ASSERT(passed_bytes_ + text_.size() <= target_.size());
-    std::memcpy(target_.mutable_data() + passed_bytes_, text_.data(), text_.size());
-  }
-  passed_bytes_ += text_.size();
+  pass_on(text_);
   text_.clear();
+}
+
+void TextWriter::pass_on(std::string_view text) {
+  if (!target_.empty()) {
+    MR_ASSERT(passed_bytes_ + text.size() <= target_.size());
+    std::memcpy(target_.mutable_data() + passed_bytes_, text.data(), text.size());
+  }
+  passed_bytes_ += text.size();
 }
 
 }  // namespace multiraft::rest

@@ -28,6 +28,8 @@ class TextWriter {
  public:
   /// Only to append to, for everything except keys and values. It holds the end of the text.
   std::string& text() { return text_; }
+  /// Like appending to text(), but a large text is copied only once.
+  void append_text(std::string_view text);
   /// Like api::append_bytes().
   void append_bytes(std::string_view name, std::string_view bytes);
   /// A hint that saves copies: the whole text will have about this size.
@@ -42,6 +44,7 @@ class TextWriter {
   void append_in_slices(std::string_view name, std::string_view bytes);
   /// Empties `text_` into the target. Without one its bytes are only counted.
   void pass_on();
+  void pass_on(std::string_view text);
 
   MemoryBudget* budget_ = nullptr;  ///< Set in the first pass.
   bool is_refused_ = false;         ///< The budget has no space even for a part of the text.

@@ -118,7 +118,7 @@ void fill_text(http::Exchange& exchange, std::string_view type, std::string text
 }
 
 void fill_charged_text(http::Exchange& exchange, std::string_view type, std::string_view text) {
-  fill_charged_json(exchange, [text](TextWriter& out) { out.text() += text; });
+  fill_charged_json(exchange, [text](TextWriter& out) { out.append_text(text); });
   if (exchange.response.status == 200) exchange.response.content_type = type;
 }
 

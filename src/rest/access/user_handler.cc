@@ -12,9 +12,9 @@ namespace multiraft::rest {
 namespace {
 
 /// Caches must keep neither a token nor what differs by user.
-void send_private(http::Exchange& exchange, const std::string& json, uint16_t status = 200) {
+void send_private(http::Exchange& exchange, std::string json, uint16_t status = 200) {
   exchange.response.add_header("Cache-Control", "no-store");
-  fill_charged_text(exchange, kJsonType, json + "\n");
+  fill_charged_text(exchange, kJsonType, std::move(json) + "\n");
   if (status != 200) exchange.response.status = status;
   exchange.finish();
 }
@@ -22,7 +22,7 @@ void send_private(http::Exchange& exchange, const std::string& json, uint16_t st
 std::string token_list_text(const auth::User& user) {
   std::string text = "{\"tokens\":[";
   for (const auth::Token& token : user.tokens) append_to_list(text, api::token_text(token));
-  return text + "]}";
+  return std::move(text) + "]}";
 }
 
 constexpr const char* kNotATokenId = "the id of a token must have 16 hexadecimal digits";
