@@ -36,5 +36,5 @@ mr_test(env_sim_test
 mr_test(env_test
   SOURCES address_test.cc blocking_pool_test.cc memory/memory_environment_test.cc posix/line_writer_test.cc
           posix/posix_executor_test.cc posix/posix_file_system_test.cc posix/posix_network_test.cc
-          posix/resolver_test.cc posix/uring_writer_test.cc
+          posix/executor_core_test.cc posix/resolver_test.cc posix/uring_writer_test.cc
   DEPS mr_env_posix mr_env_sim)

@@ -43,6 +43,9 @@ class Stream {
   /// Ends the stream after everything written so far, like a server that closes after its answer.
   virtual void shutdown_write() = 0;
   virtual void close() = 0;
+  /// The stream carries heartbeats, so its executor serves it without first serving all other
+  /// streams that are ready. It lasts until move_to().
+  virtual void prioritize() = 0;
 
   virtual std::string local_address() const = 0;
   virtual std::string remote_address() const = 0;

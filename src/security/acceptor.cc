@@ -49,6 +49,7 @@ class PeekedStream final : public env::Stream {
   void write(std::span<const std::string_view> parts, Callback<void(Status)> done) override {
     inner_->write(parts, std::move(done));
   }
+  void prioritize() override { inner_->prioritize(); }
   void shutdown_write() override { inner_->shutdown_write(); }
   void close() override {
     lifetime_.end();

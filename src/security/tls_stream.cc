@@ -73,6 +73,7 @@ class TlsStream final : public env::AuthenticatedStream {
     inner_->close();
   }
 
+  void prioritize() override { inner_->prioritize(); }
   std::string local_address() const override { return inner_->local_address(); }
   std::string remote_address() const override { return inner_->remote_address(); }
   const env::Peer& peer() const override { return session_->peer(); }

@@ -11,7 +11,9 @@ namespace {
 /// Limit for I/O completions in one round. Sockets that are always ready would otherwise delay the
 /// deferred tasks, which answer them, forever.
 constexpr int kCompletionsPerRound = 256;
-constexpr int64_t kBacklogNsMax = 200 * kMillisecond;
+/// A completion that receives megabytes takes milliseconds, so their time is limited too.
+constexpr int64_t kCompletionsNsPerRound = 2 * kMillisecond;
+constexpr int64_t kBacklogNsMax = 50 * kMillisecond;
 /// Cancelled timers that may stay in the heap before it is rebuilt.
 constexpr size_t kDeadTimersMin = 64;
 
@@ -52,32 +54,37 @@ void ExecutorCore::request_stop() {
 void ExecutorCore::run() {
   t_current = this;
   for (;;) {
-    run_ready();
+    const MonotonicTime now = monotonic_now();
+    if (priority_) priority_->begin_round(now);
+    run_ready(now);
     run_completed();
     run_due_timers();
     run_completed();
     const bool last_round = run_posted();
+    if (!deferred_.empty()) {
+      run_due_timers();
+      run_completed();
+    }
     run_deferred();
     if (last_round) break;
     if (prepare_to_sleep()) sleep();
   }
+  priority_.reset();
   drop_everything();
   ended_.store(true, std::memory_order_release);
   t_current = nullptr;
 }
 
-void ExecutorCore::run_ready() {
-  // While thousands of clients are ready, a connection of Raft gets its turn only after many
-  // rounds. That takes seconds if the rounds have long tasks. So as long as a backlog lasts, it
-  // gets at least as much time as the rest of the previous round has taken.
-  MonotonicTime until;
-  if (const std::optional<MonotonicTime> since = std::exchange(backlog_left_at_, std::nullopt)) {
-    const MonotonicTime now = monotonic_now();
-    until = now + std::min(now - *since, kBacklogNsMax);
-  }
-  for (int done = 1; reactor_.poll_one(); ++done) {
-    if (done < kCompletionsPerRound) continue;
-    if (const MonotonicTime now = monotonic_now(); now >= until) {
+void ExecutorCore::run_ready(MonotonicTime now) {
+  // A heartbeat may be behind megabytes on its connection. Reading those would take seconds if the
+  // rounds have long tasks. So as long as a backlog lasts, it gets at least as much time as the
+  // rest of the previous round has taken.
+  const MonotonicTime since = std::exchange(backlog_left_at_, std::nullopt).value_or(now);
+  const MonotonicTime earliest_end = now + std::min(now - since, kBacklogNsMax);
+  const MonotonicTime usual_end = now + kCompletionsNsPerRound;
+  for (int done = 1; reactor_.poll_one(now); ++done) {
+    now = monotonic_now();
+    if (now >= earliest_end && (done >= kCompletionsPerRound || now >= usual_end)) {
       backlog_left_at_ = now;
       return;
     }
@@ -140,6 +147,7 @@ void ExecutorCore::sleep() {
     std::pop_heap(heap_.begin(), heap_.end());
     heap_.pop_back();
   }
+  if (priority_) priority_->rest();
   reactor_.wait(heap_.empty() ? nullptr : &heap_.front().when);
 }
 
@@ -213,7 +221,7 @@ void ExecutorCore::drop_everything() {
   { const std::deque<Deferred> dropped = std::exchange(deferred_, {}); }
   { const absl::flat_hash_map<TimerId, Task> dropped = std::exchange(timers_, {}); }
   // Runs the completions with ECANCELED, whose handlers hold the residents.
-  while (reactor_.poll_one()) {
+  while (reactor_.poll_one(monotonic_now())) {
   }
 }
 

@@ -13,6 +13,7 @@
 #include "base/mutex.h"
 #include "env/executor.h"
 #include "env/posix/reactor.h"
+#include "env/yield_cpu.h"
 
 namespace multiraft::env {
 
@@ -35,7 +36,8 @@ class ExecutorResident {
 ///          +------------------------- completion, timer, wake-up <-------------------+
 ///
 /// It only sleeps when all queues are empty. Tasks posted during a round run in the next one, after
-/// the sockets were checked again, so that no queue can block the others.
+/// the sockets were checked again, so that no queue can block the others. Due timers also run after
+/// the posted tasks, so that a heartbeat does not wait for two long tasks in a row.
 class ExecutorCore {
  public:
   ExecutorCore() = default;
@@ -57,6 +59,10 @@ class ExecutorCore {
   void cancel(TimerId timer);
   void attach(ExecutorResident& resident);
   void detach(ExecutorResident& resident);
+  /// From now on, background work gives way to long rounds of this loop.
+  void prioritize() {
+    if (!priority_) priority_.emplace();
+  }
   Reactor& reactor() { return reactor_; }
 
  private:
@@ -73,7 +79,7 @@ class ExecutorCore {
     }
   };
 
-  void run_ready();
+  void run_ready(MonotonicTime now);
   void run_completed();
   void run_due_timers();
   bool run_posted();
@@ -99,6 +105,7 @@ class ExecutorCore {
   uint64_t local_ran_ = 0;
   /// Set if the last round has stopped before it had run all I/O completions.
   std::optional<MonotonicTime> backlog_left_at_;
+  std::optional<PriorityLoop> priority_;
   std::vector<Task> batch_;  ///< The running tasks; kept for its memory.
   std::deque<Deferred> deferred_;
   std::vector<HeapTimer> heap_;  ///< Also has cancelled ones, skipped later.

@@ -81,6 +81,13 @@ class StreamState final : public ExecutorResident,
     }
   }
 
+  void prioritize() {
+    check_thread();
+    if (closed_) return;
+    socket_.prioritize();
+    core_->prioritize();
+  }
+
   void close() {
     if (closed_) return;
     check_thread();
@@ -212,6 +219,7 @@ class PosixStream final : public Stream {
     state_->write(parts, std::move(done));
   }
   void shutdown_write() override { state_->shutdown_write(); }
+  void prioritize() override { state_->prioritize(); }
   void close() override { state_->close(); }
   std::string local_address() const override { return state_->local_address(); }
   std::string remote_address() const override { return state_->remote_address(); }

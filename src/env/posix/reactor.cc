@@ -20,6 +20,10 @@ constexpr size_t kEventsPerCall = 256;
 /// A single request takes several rounds of the event loop within microseconds. Asking the kernel
 /// in each of them would nearly always find nothing.
 constexpr int64_t kPollIntervalNs = 50'000;
+/// New events may belong to another lane, so they are also fetched while descriptors are ready.
+constexpr int64_t kBusyPollIntervalNs = 500'000;
+/// A descriptor whose last read has returned this much waits among the uploads.
+constexpr ssize_t kUploadBytesMin = 16'384;
 
 /// Rounded up, so that no deadline is early.
 int milliseconds_until(MonotonicTime deadline) {
@@ -39,21 +43,18 @@ Reactor::Reactor()
   MR_ASSERT(::epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, wake_.get(), &event) == 0);
 }
 
-bool Reactor::poll_one() {
-  if (run_one()) return true;
-  if (ready_.empty() && monotonic_now() < next_poll_) return false;
-  begin_batch(0);
+bool Reactor::poll_one(MonotonicTime now) {
+  const int64_t age_ns = now - fetched_at_;
+  if (age_ns < kBusyPollIntervalNs && run_one()) return true;
+  if (age_ns < kPollIntervalNs) return false;
+  fetch_events(0);
   return run_one();
 }
 
 void Reactor::wait(const MonotonicTime* deadline) {
-  if (run_one()) return;
-  if (!ready_.empty()) {
-    begin_batch(0);
-  } else {
-    begin_batch(deadline == nullptr ? -1 : milliseconds_until(*deadline));
-  }
-  run_one();
+  const auto is_empty = [](const auto& lane) { return lane.empty(); };
+  if (!cancelled_.empty() || !std::ranges::all_of(ready_, is_empty)) return;
+  fetch_events(deadline == nullptr ? -1 : milliseconds_until(*deadline));
 }
 
 void Reactor::wake() {
@@ -69,39 +70,37 @@ bool Reactor::run_one() {
     task();
     return true;
   }
-  while (next_in_batch_ < batch_.size()) {
-    ReactorDescriptor* const next = batch_[next_in_batch_++];
-    if (next == nullptr) continue;
-    next->enqueued_ = false;
-    if (next->complete_one()) return true;
+  for (size_t tried = 0; tried < kLaneCount; ++tried) {
+    std::deque<ReactorDescriptor*>& lane = ready_[next_lane_];
+    next_lane_ = (next_lane_ + 1) % kLaneCount;
+    while (!lane.empty()) {
+      ReactorDescriptor* const next = lane.front();
+      lane.pop_front();
+      next->enqueued_ = false;
+      if (next->complete_one()) return true;
+    }
   }
   return false;
 }
 
-void Reactor::begin_batch(int timeout_ms) {
+void Reactor::fetch_events(int timeout_ms) {
   std::array<epoll_event, kEventsPerCall> events;
   const int count = ::epoll_wait(epoll_.get(), events.data(), events.size(), timeout_ms);
-  if (count >= 0) next_poll_ = monotonic_now() + kPollIntervalNs;
+  if (count >= 0) fetched_at_ = monotonic_now();
   for (int i = 0; i < count; ++i) {
     const epoll_event& event = events[static_cast<size_t>(i)];
     if (event.data.ptr == nullptr) continue;  // wake()
     static_cast<ReactorDescriptor*>(event.data.ptr)->on_events(event.events);
   }
-  batch_.clear();
-  next_in_batch_ = 0;
-  batch_.swap(ready_);
 }
 
 void Reactor::enqueue(ReactorDescriptor& descriptor) {
   if (std::exchange(descriptor.enqueued_, true)) return;
-  ready_.push_back(&descriptor);
+  ready_[descriptor.lane_].push_back(&descriptor);
 }
 
 void Reactor::forget(const ReactorDescriptor& descriptor) {
-  for (std::vector<ReactorDescriptor*>* list : {&ready_, &batch_}) {
-    std::replace(list->begin(), list->end(), const_cast<ReactorDescriptor*>(&descriptor),
-                 static_cast<ReactorDescriptor*>(nullptr));
-  }
+  for (auto& lane : ready_) std::erase(lane, &descriptor);
 }
 
 // -- Descriptors.
@@ -184,6 +183,9 @@ bool ReactorDescriptor::complete_read() {
   // Fewer bytes than requested: the socket is empty, and new data causes a new event. Trying again
   // would waste a system call. But the end of a stream causes no further event.
   if (n > 0 && static_cast<size_t>(n) < buffer_.size()) has_bytes_ = hung_up_;
+  if (lane_ != Reactor::kPrioritized) {
+    lane_ = n >= kUploadBytesMin ? Reactor::kUploads : Reactor::kOrdinary;
+  }
   ReadHandler done = std::exchange(read_, nullptr);
   done(error, n < 0 ? 0 : static_cast<size_t>(n));
   return true;

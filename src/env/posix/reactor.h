@@ -1,8 +1,10 @@
 #pragma once
 // An epoll event loop and the file descriptors in it. Errors are errno values; 0 means none.
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <span>
 #include <vector>
 
@@ -14,6 +16,9 @@ namespace multiraft::env {
 
 class ReactorDescriptor;
 
+/// Ready descriptors wait in three lanes, which take turns. So a heartbeat does not wait for
+/// thousands of clients, and a small request does not wait for hundreds of uploads.
+///
 /// All methods except wake() must be called on the same thread.
 class Reactor {
  public:
@@ -23,8 +28,8 @@ class Reactor {
 
   /// Runs one ready completion without waiting. False if there is none. Events of the last few
   /// microseconds may be left for a later call, or for wait().
-  bool poll_one();
-  /// Waits for a completion and runs it. Also returns after wake(), at `deadline` (nullptr: none),
+  bool poll_one(MonotonicTime now);
+  /// Waits until a completion is ready. Also returns after wake(), at `deadline` (nullptr: none),
   /// or without a reason. Deadlines have a precision of a millisecond and are never early.
   void wait(const MonotonicTime* deadline);
   /// Any thread: makes the current or the next wait() return.
@@ -32,26 +37,24 @@ class Reactor {
 
  private:
   friend class ReactorDescriptor;
+  enum Lane : uint8_t { kPrioritized, kOrdinary, kUploads, kLaneCount };
+
   bool run_one();
-  void begin_batch(int timeout_ms);
+  void fetch_events(int timeout_ms);
   void enqueue(ReactorDescriptor& descriptor);
   void forget(const ReactorDescriptor& descriptor);
 
   UniqueFd epoll_;
   UniqueFd wake_;
-  /// Descriptors that are ready; null if one was closed meanwhile. The next batch contains
-  /// these and new events, so that a descriptor that is always ready cannot block the
-  /// others.
-  std::vector<ReactorDescriptor*> ready_;
-  std::vector<ReactorDescriptor*> batch_;
-  size_t next_in_batch_ = 0;
-  MonotonicTime next_poll_;      ///< Until then, poll_one() does not ask the kernel for new events.
+  std::array<std::deque<ReactorDescriptor*>, kLaneCount> ready_;
+  size_t next_lane_ = 0;
+  MonotonicTime fetched_at_;
   std::vector<Task> cancelled_;  ///< To run with ECANCELED.
 };
 
 /// A descriptor in a Reactor: a non-blocking TCP socket, also a listening one, or anything else
 /// that can be polled. Used on the reactor's thread only, and destroyed before the reactor.
-/// Handlers are called by poll_one() and wait() only. After close() pending handlers still run
+/// Handlers are called by poll_one() only. After close() pending handlers still run
 /// once, with ECANCELED, unless the reactor is destroyed first.
 class ReactorDescriptor {
  public:
@@ -64,6 +67,7 @@ class ReactorDescriptor {
   /// then.
   [[nodiscard]] int assign(UniqueFd fd);
   int fd() const { return fd_.get(); }
+  void prioritize() { lane_ = Reactor::kPrioritized; }
 
   using ReadHandler =
       Callback<void(int error, size_t n)>;  ///< No error and 0 bytes: end of stream.
@@ -92,6 +96,7 @@ class ReactorDescriptor {
   std::span<char> buffer_;
   WaitHandler wait_readable_;
   WaitHandler wait_writable_;
+  Reactor::Lane lane_ = Reactor::kOrdinary;
   bool enqueued_ = false;
   bool wants_writable_ = false;  ///< Somebody has waited for it.
   bool readable_ = false;        ///< According to epoll, since the last wait.

@@ -90,6 +90,7 @@ Status UringWriter::open() {
   if (const int refused = signal_->assign(std::move(watched)); refused != 0) {
     return unavailable("io_uring: poll", refused);
   }
+  signal_->prioritize();
   core_->attach(*this);
   attached_ = true;
   return Status::ok();

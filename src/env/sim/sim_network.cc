@@ -99,6 +99,7 @@ class SimNetwork::StreamImpl final : public Stream {
     network_.serve_writer(connection_, side_);
   }
 
+  void prioritize() override {}  // Simulated tasks take no time, so no stream waits for another.
   void shutdown_write() override {
     if (!connection_ || end().finished) return;
     end().finished = true;

@@ -17,6 +17,7 @@ class CountedStream final : public env::Stream {
     stream_->write(parts, std::move(done));
   }
   void shutdown_write() override { stream_->shutdown_write(); }
+  void prioritize() override { stream_->prioritize(); }
   void close() override { stream_->close(); }
   std::string local_address() const override { return stream_->local_address(); }
   std::string remote_address() const override { return stream_->remote_address(); }

@@ -38,6 +38,7 @@ InboundConnection::InboundConnection(std::shared_ptr<Context> context, uint32_t 
 }
 
 void InboundConnection::start() {
+  stream_->prioritize();
   writer_.start(weak_from_this());
   reader_.start(weak_from_this());
 }

@@ -139,6 +139,7 @@ void OutboundConnection::on_handshake_accepted(Connection connection) {
   if (std::exchange(is_renewing_, false)) contact_.close(context_->now());
   connector_.reset();
   stream_ = std::move(connection.stream);
+  stream_->prioritize();
   authenticated_ = dynamic_cast<const env::AuthenticatedStream*>(stream_.get());
   incarnation_ = connection.reply.incarnation;
   contact_.open(context_->now(), incarnation_);
