@@ -85,8 +85,10 @@ class Clients:
         tasks = [asyncio.create_task(loop) for loop in loops]
         await asyncio.sleep(seconds / 2)
         self.counts, start = Counts(), time.monotonic()
+        cpu_before_s = time.process_time()
         await asyncio.sleep(seconds / 2)
         counts, elapsed_s = dataclasses.asdict(self.counts), time.monotonic() - start
+        counts["client_cpu_s"] = time.process_time() - cpu_before_s
         await cancel(tasks)
         while self.idle:
             self.idle.pop().close()

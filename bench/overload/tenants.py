@@ -6,6 +6,7 @@ import contextlib
 import dataclasses
 import functools
 import http.client
+import pathlib
 import time
 from collections.abc import Callable
 from typing import Any
@@ -29,6 +30,16 @@ QUIET_GROUP, FLOODED_GROUP = 7, 8
 Flood = Callable[[int], object]  # Gets its duration in seconds.
 
 
+def cpu_wait_ms(schedstats: list[pathlib.Path]) -> float:
+    """The total time for which these threads were ready to run but had no CPU."""
+    return sum(int(path.read_text().split()[1]) for path in schedstats) / 1e6
+
+
+def worker_schedstats(node: Any) -> list[pathlib.Path]:
+    threads = pathlib.Path(f"/proc/{node.process.pid}/task").iterdir()
+    return [each / "schedstat" for each in threads if "worker" in (each / "comm").read_text()]
+
+
 @dataclasses.dataclass
 class QuietClient:
     """Writes and reads one key in turns, on a single connection."""
@@ -36,11 +47,13 @@ class QuietClient:
     connection: http.client.HTTPConnection
     requests: list[tuple[str, str, object]]
     headers: dict[str, str]
+    schedstats: list[pathlib.Path]  # Of the workers of its node.
 
     def run_while(self, condition: Callable[[], bool]) -> dict[str, float]:
-        latencies_ms, errors = [], 0
+        latencies_ms, waits_ms, errors = [], [], 0
         while condition():
             for method, path, body in self.requests:
+                wait_before_ms = cpu_wait_ms(self.schedstats)
                 start = time.monotonic()
                 try:
                     answer = http_client.exchange(self.connection, method, path, body, self.headers)
@@ -49,9 +62,13 @@ class QuietClient:
                     self.connection.close()  # The next request connects again.
                     errors += 1
                 latencies_ms.append((time.monotonic() - start) * 1000)
+                waits_ms.append(cpu_wait_ms(self.schedstats) - wait_before_ms)
                 time.sleep(QUIET_PAUSE_S)
+        slowest = sorted(zip(latencies_ms, waits_ms))[len(latencies_ms) * 98 // 100:]
+        slow_ms, waited_ms = map(sum, zip(*slowest))
         return {"requests": len(latencies_ms), "errors": errors,
-                "p50_ms": percentile(latencies_ms, 50), "p99_ms": percentile(latencies_ms, 99)}
+                "p50_ms": percentile(latencies_ms, 50), "p99_ms": percentile(latencies_ms, 99),
+                "tail_cpu_wait": waited_ms / len(self.schedstats) / slow_ms}
 
     def run_beside(self, flood: Flood, seconds: int) -> dict[str, float]:
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
@@ -110,6 +127,7 @@ def measure_users(cluster: Any, name: str, options: argparse.Namespace, report: 
         http_client.connect(node.address, node.api_port, 30),
         [("PUT", path, b"v" * load.VALUE_BYTES), ("GET", path, None)],
         {"Authorization": f"Bearer {quiet_token}"},
+        worker_schedstats(node),
     )
     compare("quiet user", quiet, floods, name, options, report)
 
@@ -147,6 +165,7 @@ def measure_stores(cluster: Any, name: str, options: argparse.Namespace, report:
         http.client.HTTPConnection("127.0.0.1", quiet_port, timeout=30),
         [("POST", "/v3/kv/put", key | {"value": stores.b64(value)}), ("POST", "/v3/kv/range", key)],
         {},
+        worker_schedstats(first),
     )
     compare("quiet store", quiet, floods, name, options, report)
 
