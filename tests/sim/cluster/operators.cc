@@ -348,6 +348,11 @@ std::shared_ptr<const registry::RegistryView> Operators::view() {
     auto view = machines_.node(id).controller().view();
     if (view->version() > newest->version()) newest = std::move(view);
   }
+  for (const auto& operation : newest->operations().all()) {
+    if (operation->state == registry::OperationState::kCancelled) {
+      with_cancelled_move_.insert(operation->group);
+    }
+  }
   return newest;
 }
 
@@ -415,7 +420,8 @@ bool Operators::settled(std::string& missing) {
   registry->for_each_group([&](const registry::GroupRecord& group) {
     all = all && settled(group, missing);
     if (!all || !group.range) return;
-    const std::string wrong = misplacement(*registry, group, settings_, on_probation_);
+    const std::string wrong = misplacement(*registry, group, settings_, on_probation_,
+                                           with_cancelled_move_.contains(group.id));
     missing += wrong;
     all = wrong.empty();
   });

@@ -127,6 +127,8 @@ class Operators {
   bool ends_drains_ = false;
   bool ends_rules_ = false;
   std::set<NodeId> on_probation_;  ///< See misplacement().
+  /// The registry forgets an operation sooner than placement does.
+  std::set<GroupId> with_cancelled_move_;
   env::MonotonicTime repeated_at_;
   std::map<uint64_t, std::map<GroupId, host::ReplicaStatus>> seen_;
   std::map<std::pair<uint64_t, GroupId>, Hash> hashes_;

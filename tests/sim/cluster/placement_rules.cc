@@ -25,13 +25,6 @@ size_t count_zones(const std::vector<NodeId>& nodes) {
   return zones.size();
 }
 
-/// After a cancelled move, placement avoids its target for longer than a run lasts.
-bool had_cancelled_move(const registry::RegistryView& view, GroupId range) {
-  return std::ranges::any_of(view.operations().all(), [&](const auto& operation) {
-    return operation->group == range && operation->state == registry::OperationState::kCancelled;
-  });
-}
-
 }  // namespace
 
 std::string labels_of(const Settings& settings, uint64_t node) {
@@ -68,7 +61,8 @@ placement::Rule draw_rule(Prng& random, const Settings& settings) {
 }
 
 std::string misplacement(const registry::RegistryView& view, const registry::GroupRecord& range,
-                         const Settings& settings, const std::set<NodeId>& on_probation) {
+                         const Settings& settings, const std::set<NodeId>& on_probation,
+                         bool had_cancelled_move) {
   const placement::RuleSet& rules = view.rule_set();
   if (!rules.border_within(range.range->start, range.range->end).empty()) {
     return " is not split where a rule begins or ends";
@@ -107,7 +101,7 @@ std::string misplacement(const registry::RegistryView& view, const registry::Gro
   const size_t zones = count_zones(members);
   for (const NodeId spare : admitted) {
     if (range.member_on(spare) || on_probation.contains(spare)) continue;
-    if (had_cancelled_move(view, range.id)) break;
+    if (had_cancelled_move) break;
     if (!is_admitted) return " is on a node that its rule excludes";
     if (!settings.labels) break;
     std::vector<NodeId> more = members;

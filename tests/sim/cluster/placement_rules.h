@@ -22,8 +22,10 @@ placement::Rule draw_rule(Prng& random, const Settings& settings);
 
 /// Empty if the range is placed as its rule demands, as far as the nodes allow. Otherwise the rest
 /// of a sentence about the range. `on_probation`: nodes to which placement moves no replica that
-/// may as well wait, because they have failed not long ago.
+/// may as well wait, because they have failed not long ago. After a cancelled move, placement
+/// avoids its target for longer than a run lasts.
 std::string misplacement(const registry::RegistryView& view, const registry::GroupRecord& range,
-                         const Settings& settings, const std::set<NodeId>& on_probation);
+                         const Settings& settings, const std::set<NodeId>& on_probation,
+                         bool had_cancelled_move);
 
 }  // namespace multiraft::sim
