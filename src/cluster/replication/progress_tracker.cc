@@ -22,7 +22,9 @@ nodes::CopyState state_at_leader(const host::ReplicaProgress& leader,
   }
   const bool keeps_up =
       member.state == raft::ProgressState::kReplicate && member.match_index >= due;
-  return keeps_up ? CopyState::kCurrent : CopyState::kBehind;
+  // An overloaded leader drops messages and then probes its members, while they keep committing.
+  const bool commits = leader.group_commit > due && member.match_index >= leader.group_commit;
+  return keeps_up || commits ? CopyState::kCurrent : CopyState::kBehind;
 }
 
 }  // namespace

@@ -46,6 +46,14 @@ TEST_F(ProgressTrackerTest, MemberUnderLoad_IsCurrentUntilItLagsForSeconds) {
   EXPECT_EQ(lead(9'500, 9'000), CopyState::kCurrent);
 }
 
+TEST_F(ProgressTrackerTest, ProbedMember_IsCurrentOnlyWhileItTakesPartInCommits) {
+  member_.state = raft::ProgressState::kProbe;
+  EXPECT_EQ(lead(10, 10), CopyState::kBehind);
+  EXPECT_EQ(lead(20, 20), CopyState::kCurrent);
+  EXPECT_EQ(lead(20, 20), CopyState::kBehind);
+  EXPECT_EQ(lead(30, 29), CopyState::kBehind);
+}
+
 TEST_F(ProgressTrackerTest, MemberBeforeTheLogStart_NeedsASnapshotAtOnce) {
   lead(10, 10);
   replica_.first_index = LogIndex(50);
