@@ -210,3 +210,11 @@ groups:
         annotations:
           summary: 'The etcd store {{ $labels.group }} keeps refusing calls, with the reason {{ $labels.reason }}'
           description: 'The reasons are explained in docs/use/etcd.md, "Monitoring"'
+      - alert: MultiraftTenantRefused
+        expr: rate(multiraft_tenant_denials_total[5m]) > 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} keeps refusing the resource {{ $labels.resource }} to {{ $labels.tenant }}'
+          description: 'The tenant asks for more than the node can give; see docs/limits.md, "Overload"'

@@ -126,7 +126,7 @@ Exit run_verify(Session& session, const Arguments& arguments) {
   json::array files;
   Exit exit = Exit::kOk;
   for (const backup::ArchiveFile& file : archive->files) {
-    session.show_progress("reads " + file.name);
+    session.show_progress("checking " + file.name);
     backup::StateReader reader;
     const Status read = backup::read_file(env->file_system(), directory, file, reader);
     if (!read) {

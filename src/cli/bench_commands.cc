@@ -140,9 +140,7 @@ class Bench {
       return;
     }
     ++report_.failed;
-    report_.last_failure =
-        response ? "status " + std::to_string(response->status) + " from " + response->endpoint
-                 : response.status().message();
+    report_.last_failure = describe_failure(response);
   }
 
   void finish() {
