@@ -151,7 +151,7 @@ size_t StreamReader::trailer_bytes() const {
 Status StreamReader::finish() const {
   MR_RETURN_IF_ERROR(error_);
   if (ended_ && (!has(1) || has(trailer_bytes()))) return Status::ok();
-  return corrupt_at(offset_ + buffer_.size(), "the backup is cut off here");
+  return corrupt_at(offset_ + buffer_.size(), "the backup is truncated here");
 }
 
 }  // namespace multiraft::backup

@@ -89,7 +89,7 @@ TEST(BackupStream, OfAStore_HasItsSettings_AndMayHaveTheTrailerOfEtcdctl) {
   bytes.resize((bytes.size() + 511) / 512 * 512 + 32);
   EXPECT_TRUE(read(bytes, 7).is_ok());
   EXPECT_THAT(read(bytes + "x", 7).message(), HasSubstr("after the end"));
-  EXPECT_THAT(read(bytes.substr(0, bytes.size() - 1), 7).message(), HasSubstr("cut off"));
+  EXPECT_THAT(read(bytes.substr(0, bytes.size() - 1), 7).message(), HasSubstr("truncated"));
 }
 
 }  // namespace

@@ -55,8 +55,8 @@ Status BoltReader::open() {
   const Result<uint64_t> size = file_.size();
   if (!size) return size.status();
   if (*size / meta_.page_bytes >= meta_.pages) return Status::ok();
-  return damaged(absl::StrCat("it is cut off after ", *size / meta_.page_bytes, " of ", meta_.pages,
-                              " pages"));
+  return damaged(absl::StrCat("it is truncated after ", *size / meta_.page_bytes, " of ",
+                              meta_.pages, " pages"));
 }
 
 Result<bool> BoltReader::for_each(std::string_view bucket, Visit visit) const {

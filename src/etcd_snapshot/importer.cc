@@ -79,11 +79,11 @@ std::string sort_key(std::string_view key) {
 Status check_hash(env::File& file, uint64_t size) {
   if (size % kSectorBytes == 0) {
     return {StatusCode::kCorruption,
-            "the snapshot has no checksum: either it is cut off, or it was copied from the data "
+            "the snapshot has no checksum: either it is truncated, or it was copied from the data "
             "directory of etcd, in which case add --skip-hash-check"};
   }
   if (size % kSectorBytes != kSha256Bytes)
-    return damaged("its checksum is cut off, or followed by other bytes");
+    return damaged("its checksum is truncated, or followed by other bytes");
   const uint64_t end = size - kSha256Bytes;
   Sha256 hash;
   for (uint64_t offset = 0; offset < end; offset += limits::kMiB) {

@@ -78,7 +78,7 @@ def test_TheSnapshotOfEtcdctl_BecomesANewStore(new_cluster, tmp_path):
     file, cut = tmp_path / "snapshot.db", tmp_path / "cut.db"
     store.etcdctl("snapshot", "save", file)
     cut.write_bytes(file.read_bytes()[:-1])
-    assert "cut off" in ctl(node, "group", "restore", 8, "1", cut, status=1)
+    assert "truncated" in ctl(node, "group", "restore", 8, "1", cut, status=1)
     assert "choose another port" in ctl(node, "group", "restore", 8, "1", file, status=4)
 
     copy = Store(cluster, 8, PORTS.take(), [1])

@@ -89,8 +89,8 @@ def test_Export_PassesTheChecksOfEtcd_AndAFullStoreIsRestored(store_cluster, res
 def test_BadFile_IsRefusedWithItsCause_BeforeAnythingChanges(restore):
     good = recorded("3.5.30.db")
     for data, cause in [
-        (good[:8192], "cut off after 2 of"),
-        (good[:-1], "checksum is cut off"),
+        (good[:8192], "truncated after 2 of"),
+        (good[:-1], "checksum is truncated"),
         (good[:-32], "--skip-hash-check"),
         (good.replace(b"again", b"agaIn"), "does not match"),
         (b"\1" + good[1:], "does not match"),
