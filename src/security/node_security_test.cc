@@ -160,6 +160,24 @@ TEST_F(NodeSecurityTest, PartsOfAnySize_ArriveInOrder_BeforeTheEnd) {
   EXPECT_TRUE(received == sent);
 }
 
+TEST_F(NodeSecurityTest, PrioritizedStream_SendsALongWriteInOneRound) {
+  const std::string sent(200'000, 'v');  // The buffers of a loopback socket take this at once.
+  const std::string_view part = sent;
+  ASSERT_TRUE(connect(api_->network()));
+  bool is_written = false;
+  std::promise<bool> after_round;
+  thread_->run_and_wait([&] {
+    client_->prioritize();
+    client_->write({&part, 1}, [&](const Status& status) { is_written = status.is_ok(); });
+    thread_->defer([&] {
+      client_->close();
+      after_round.set_value(is_written);
+    });
+  });
+  EXPECT_TRUE(after_round.get_future().get());
+  thread_->run_and_wait([] {});
+}
+
 TEST_F(NodeSecurityTest, OwnCertificate_IsRenewedForYears_UntilTheAuthorityEnds) {
   for (const int64_t day : {31, 62, 100, 3'000, 10}) {
     const uint64_t before = security_->generation();

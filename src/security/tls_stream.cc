@@ -16,6 +16,9 @@ namespace {
 
 /// A long write is encrypted in pieces of this size, so a peer that does not read costs no more.
 constexpr size_t kPieceBytes = 48 * limits::kKiB;
+/// The event loop sends only two or three pieces of a stream per round, and a heartbeat waits for
+/// the whole frame before it. With small pieces, the largest value would take about 60 rounds.
+constexpr size_t kPrioritizedPieceBytes = 512 * limits::kKiB;
 
 void await_handshake_input(env::Stream& stream, TlsSession& session, Callback<void(Status)> done) {
   stream.read_some(session.input_space(0),
@@ -73,7 +76,10 @@ class TlsStream final : public env::AuthenticatedStream {
     inner_->close();
   }
 
-  void prioritize() override { inner_->prioritize(); }
+  void prioritize() override {
+    piece_bytes_ = kPrioritizedPieceBytes;
+    inner_->prioritize();
+  }
   std::string local_address() const override { return inner_->local_address(); }
   std::string remote_address() const override { return inner_->remote_address(); }
   const env::Peer& peer() const override { return session_->peer(); }
@@ -122,7 +128,7 @@ class TlsStream final : public env::AuthenticatedStream {
     Status status;
     do {
       status = encrypt_record();
-    } while (status && first_unsent_ < unsent_.size() && session_->output_bytes() < kPieceBytes);
+    } while (status && first_unsent_ < unsent_.size() && session_->output_bytes() < piece_bytes_);
     if (!status) return fail_later(std::move(done), std::move(status));
     is_writing_ = true;
     const std::string_view piece = session_->take_output();
@@ -179,6 +185,7 @@ class TlsStream final : public env::AuthenticatedStream {
   const std::unique_ptr<env::Stream> inner_;
   std::vector<std::string_view> unsent_;
   size_t first_unsent_ = 0;
+  size_t piece_bytes_ = kPieceBytes;
   bool is_writing_ = false;
   bool is_shut_down_ = false;
   Lifetime lifetime_;  ///< Ends when the stream is closed or moved.
