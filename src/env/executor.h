@@ -22,8 +22,8 @@ class Executor {
 
   /// Any thread. Tasks posted by the same thread run in order. Wakes the thread if it sleeps.
   virtual void post(Task task) = 0;
-  /// Only on the executor's thread. Runs after everything that is ready now (posted tasks and I/O
-  /// completions) has run once. Workers use this to collect the work of a turn.
+  /// Only on the executor's thread. Runs after the posted tasks that are ready now, and a limited
+  /// number of I/O completions. Workers use this to collect the work of a turn.
   virtual void defer(Task task) = 0;
   /// Only on the executor's thread. Runs `task` once, at or after `when`.
   virtual TimerId run_at(MonotonicTime when, Task task) = 0;

@@ -16,8 +16,7 @@ namespace {
 
 /// A long write is encrypted in pieces of this size, so a peer that does not read costs no more.
 constexpr size_t kPieceBytes = 48 * limits::kKiB;
-/// The event loop sends only two or three pieces of a stream per round, and a heartbeat waits for
-/// the whole frame before it. With small pieces, the largest value would take about 60 rounds.
+/// Streams take turns with their pieces, and a heartbeat waits for the whole frame before it.
 constexpr size_t kPrioritizedPieceBytes = 512 * limits::kKiB;
 
 void await_handshake_input(env::Stream& stream, TlsSession& session, Callback<void(Status)> done) {

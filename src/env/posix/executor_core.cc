@@ -82,7 +82,8 @@ void ExecutorCore::run_ready(MonotonicTime now) {
   const MonotonicTime since = std::exchange(backlog_left_at_, std::nullopt).value_or(now);
   const MonotonicTime earliest_end = now + std::min(now - since, kBacklogNsMax);
   const MonotonicTime usual_end = now + kCompletionsNsPerRound;
-  for (int done = 1; reactor_.poll_one(now); ++done) {
+  for (int done = 1; reactor_.poll_one(now) || !completed_.empty(); ++done) {
+    run_completed();  // A TLS stream sends the next piece of a long write from its completion.
     now = monotonic_now();
     if (now >= earliest_end && (done >= kCompletionsPerRound || now >= usual_end)) {
       backlog_left_at_ = now;

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 
 #include <array>
+#include <functional>
 #include <list>
 #include <string>
 #include <thread>
@@ -78,6 +79,24 @@ TEST_F(BusyLoopTest, SlowCompletions_DoNotHoldUpTheRound) {
   core_.request_stop();
   core_.run();
   EXPECT_LE(order_.find('T'), 2U);
+}
+
+TEST_F(BusyLoopTest, ChainOfCompletedWrites_DoesNotWaitForALongTaskAtEachLink) {
+  constexpr size_t kPieces = 100;
+  size_t pieces = 0;
+  size_t long_tasks = 0;
+  std::function<void()> send_piece = [&] {
+    if (++pieces < kPieces) core_.complete([&] { send_piece(); });
+  };
+  std::function<void()> long_task = [&] {
+    if (++long_tasks == 1) send_piece();
+    if (pieces == kPieces) return core_.request_stop();
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+    core_.post([&] { long_task(); });
+  };
+  core_.post([&] { long_task(); });
+  core_.run();
+  EXPECT_LT(long_tasks, kPieces / 4);
 }
 
 TEST_F(BusyLoopTest, TimerThatBecomesDueDuringAPostedTask_RunsBeforeTheDeferredOnes) {
