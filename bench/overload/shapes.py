@@ -3,6 +3,7 @@
 import argparse
 import contextlib
 import dataclasses
+import functools
 import re
 
 import harness
@@ -19,9 +20,11 @@ def measure(name: str, options: argparse.Namespace, report: Report) -> list[str]
     faults = []
     results = []
     flags = [*testbed.FLAGS, *options.flag]
+    security = "permissive" if options.peer_tls else None
+    new_cluster = functools.partial(harness.Cluster, flags, security=security)
     with contextlib.ExitStack() as stack:
         bed = testbed.Testbed(
-            lambda: stack.enter_context(contextlib.closing(harness.Cluster(flags))), form)
+            lambda: stack.enter_context(contextlib.closing(new_cluster())), form)
         for title, bursts in catalog.floods(form).items():
             if not re.search(options.match, title):
                 continue
