@@ -5,8 +5,10 @@
 #include <gtest/gtest.h>
 
 #include <atomic>
+#include <functional>
 #include <future>
 #include <string>
+#include <thread>
 #include <vector>
 
 #include "base/prng.h"
@@ -160,22 +162,38 @@ TEST_F(NodeSecurityTest, PartsOfAnySize_ArriveInOrder_BeforeTheEnd) {
   EXPECT_TRUE(received == sent);
 }
 
-TEST_F(NodeSecurityTest, PrioritizedStream_SendsALongWriteInOneRound) {
-  const std::string sent(200'000, 'v');  // The buffers of a loopback socket take this at once.
+TEST_F(NodeSecurityTest, PrioritizedStreams_NeedNoRoundOfTheLoopForEachPiece) {
+  const std::string sent(12'000'000, 'v');  // About 250 pieces.
   const std::string_view part = sent;
   ASSERT_TRUE(connect(api_->network()));
-  bool is_written = false;
-  std::promise<bool> after_round;
+  std::string buffer(10'000, 0);  // It ends within a record, as a frame does.
+  std::string received;
+  std::function<void()> read_next = [&] {
+    server_->read_some(buffer, [&](const Result<size_t>& n) {
+      ASSERT_TRUE(n);
+      if (received.append(buffer, 0, *n).size() < sent.size()) read_next();
+    });
+  };
+  constexpr size_t kRoundsMax = 100;
+  std::promise<size_t> rounds;
+  std::function<void(size_t)> long_task = [&](size_t round) {
+    if (received.size() == sent.size() || round == kRoundsMax) return rounds.set_value(round);
+    std::this_thread::sleep_for(std::chrono::milliseconds(50));
+    thread_->post([&, round] { long_task(round + 1); });
+  };
   thread_->run_and_wait([&] {
     client_->prioritize();
-    client_->write({&part, 1}, [&](const Status& status) { is_written = status.is_ok(); });
-    thread_->defer([&] {
-      client_->close();
-      after_round.set_value(is_written);
-    });
+    server_->prioritize();
+    client_->write({&part, 1}, [](const Status&) {});
+    read_next();
+    long_task(0);
   });
-  EXPECT_TRUE(after_round.get_future().get());
-  thread_->run_and_wait([] {});
+  EXPECT_LT(rounds.get_future().get(), kRoundsMax);
+  thread_->run_and_wait([&] {
+    client_->close();
+    server_->close();
+  });
+  EXPECT_TRUE(received == sent);
 }
 
 TEST_F(NodeSecurityTest, OwnCertificate_IsRenewedForYears_UntilTheAuthorityEnds) {

@@ -16,8 +16,6 @@ namespace {
 
 /// A long write is encrypted in pieces of this size, so a peer that does not read costs no more.
 constexpr size_t kPieceBytes = 48 * limits::kKiB;
-/// Streams take turns with their pieces, and a heartbeat waits for the whole frame before it.
-constexpr size_t kPrioritizedPieceBytes = 512 * limits::kKiB;
 
 void await_handshake_input(env::Stream& stream, TlsSession& session, Callback<void(Status)> done) {
   stream.read_some(session.input_space(0),
@@ -47,6 +45,10 @@ class TlsStream final : public env::AuthenticatedStream {
     MR_ASSERT(!buffer.empty());
     if (lifetime_.ended()) return;
     if (session_->needs_input()) return receive(buffer, std::move(done));
+    if (next_read_ != nullptr) {
+      *next_read_ = {buffer, std::move(done)};
+      return;
+    }
     executor_.post(if_alive(lifetime_, [this, buffer, done = std::move(done)]() mutable {
       deliver(buffer, std::move(done));
     }));
@@ -76,7 +78,7 @@ class TlsStream final : public env::AuthenticatedStream {
   }
 
   void prioritize() override {
-    piece_bytes_ = kPrioritizedPieceBytes;
+    is_prioritized_ = true;
     inner_->prioritize();
   }
   std::string local_address() const override { return inner_->local_address(); }
@@ -96,6 +98,11 @@ class TlsStream final : public env::AuthenticatedStream {
   }
 
  private:
+  struct Read {
+    std::span<char> buffer;
+    Callback<void(Result<size_t>)> done;
+  };
+
   /// The session checks the peer before it passes any data. This timer also ends a connection that
   /// is idle, so that the client of a quiet watch learns that it is no longer served.
   void check_peer_later() {
@@ -117,17 +124,28 @@ class TlsStream final : public env::AuthenticatedStream {
                       });
   }
 
+  /// A prioritized stream hands out all input that it has received, because a posted task would
+  /// cost it a round of the event loop for each frame.
   void deliver(std::span<char> buffer, Callback<void(Result<size_t>)> done) {
-    Result<size_t> n = session_->decrypt(buffer);
-    if (n && *n == 0 && !session_->has_ended()) return receive(buffer, std::move(done));
-    done(std::move(n));
+    for (Read read{buffer, std::move(done)}; read.done;) {
+      Result<size_t> n = session_->decrypt(read.buffer);
+      const bool has_bytes = n && *n > 0;
+      if (n && !has_bytes && !session_->has_ended())
+        return receive(read.buffer, std::move(read.done));
+      if (!is_prioritized_ || !has_bytes) return read.done(std::move(n));
+      const auto watch = lifetime_.watch();
+      next_read_ = &read;
+      std::exchange(read.done, nullptr)(std::move(n));
+      if (watch.ended()) return;
+      next_read_ = nullptr;
+    }
   }
 
   void send(Callback<void(Status)> done) {
     Status status;
     do {
       status = encrypt_record();
-    } while (status && first_unsent_ < unsent_.size() && session_->output_bytes() < piece_bytes_);
+    } while (status && first_unsent_ < unsent_.size() && session_->output_bytes() < kPieceBytes);
     if (!status) return fail_later(std::move(done), std::move(status));
     is_writing_ = true;
     const std::string_view piece = session_->take_output();
@@ -184,7 +202,8 @@ class TlsStream final : public env::AuthenticatedStream {
   const std::unique_ptr<env::Stream> inner_;
   std::vector<std::string_view> unsent_;
   size_t first_unsent_ = 0;
-  size_t piece_bytes_ = kPieceBytes;
+  Read* next_read_ = nullptr;  ///< Set while a prioritized stream calls its reader.
+  bool is_prioritized_ = false;
   bool is_writing_ = false;
   bool is_shut_down_ = false;
   Lifetime lifetime_;  ///< Ends when the stream is closed or moved.

@@ -82,9 +82,7 @@ void ExecutorCore::run_ready(MonotonicTime now) {
   const MonotonicTime since = std::exchange(backlog_left_at_, std::nullopt).value_or(now);
   const MonotonicTime earliest_end = now + std::min(now - since, kBacklogNsMax);
   const MonotonicTime usual_end = now + kCompletionsNsPerRound;
-  for (int done = 1; reactor_.poll_one(now) || !completed_.empty(); ++done) {
-    run_completed();  // A TLS stream sends the next piece of a long write from its completion.
-    now = monotonic_now();
+  for (int done = 1; reactor_.poll_one(now); ++done) {
     if (now >= earliest_end && (done >= kCompletionsPerRound || now >= usual_end)) {
       backlog_left_at_ = now;
       return;
@@ -222,7 +220,7 @@ void ExecutorCore::drop_everything() {
   { const std::deque<Deferred> dropped = std::exchange(deferred_, {}); }
   { const absl::flat_hash_map<TimerId, Task> dropped = std::exchange(timers_, {}); }
   // Runs the completions with ECANCELED, whose handlers hold the residents.
-  while (reactor_.poll_one(monotonic_now())) {
+  for (MonotonicTime now = monotonic_now(); reactor_.poll_one(now);) {
   }
 }
 

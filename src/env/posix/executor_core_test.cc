@@ -44,7 +44,10 @@ class BusyLoopTest : public testing::Test {
     });
   }
   void serve_until(size_t marks) {
-    while (order_.size() < marks) core_.reactor().poll_one(monotonic_now());
+    while (order_.size() < marks) {
+      MonotonicTime now = monotonic_now();
+      core_.reactor().poll_one(now);
+    }
   }
 
   ExecutorCore core_;
@@ -81,22 +84,19 @@ TEST_F(BusyLoopTest, SlowCompletions_DoNotHoldUpTheRound) {
   EXPECT_LE(order_.find('T'), 2U);
 }
 
-TEST_F(BusyLoopTest, ChainOfCompletedWrites_DoesNotWaitForALongTaskAtEachLink) {
-  constexpr size_t kPieces = 100;
-  size_t pieces = 0;
-  size_t long_tasks = 0;
-  std::function<void()> send_piece = [&] {
-    if (++pieces < kPieces) core_.complete([&] { send_piece(); });
+TEST_F(BusyLoopTest, ManyShortStepsOfAPeer_DoNotWaitForASlowClientEach) {
+  constexpr size_t kSteps = 5 * kClients;
+  for (size_t i = 0; i < kSteps; ++i) receive(add_socket(), 'c');
+  Socket& peer = add_socket();
+  peer.local.prioritize();
+  size_t steps = 0;
+  std::function<void(int)> step = [&](int) {
+    if (++steps == kSteps) return order_.push_back('P');
+    peer.local.async_continue_writing(step);
   };
-  std::function<void()> long_task = [&] {
-    if (++long_tasks == 1) send_piece();
-    if (pieces == kPieces) return core_.request_stop();
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
-    core_.post([&] { long_task(); });
-  };
-  core_.post([&] { long_task(); });
-  core_.run();
-  EXPECT_LT(long_tasks, kPieces / 4);
+  step(0);
+  serve_until(kSteps + 1);
+  EXPECT_LT(order_.find('P'), kSteps * 3 / 4);
 }
 
 TEST_F(BusyLoopTest, TimerThatBecomesDueDuringAPostedTask_RunsBeforeTheDeferredOnes) {

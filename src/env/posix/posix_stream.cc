@@ -17,6 +17,9 @@ namespace {
 /// The kernel's limit (IOV_MAX).
 constexpr size_t kPartsPerCall = 1024;
 
+/// A write of this size is probably a piece of a longer one, as TLS makes them.
+constexpr size_t kPieceBytesMin = 32'768;
+
 /// The socket and its pending callbacks. Lives longer than its PosixStream if an operation is still
 /// pending, and then knows that nobody waits for it.
 class StreamState final : public ExecutorResident,
@@ -62,11 +65,18 @@ class StreamState final : public ExecutorResident,
     write_done_ = std::move(done);
     unsent_.clear();
     first_unsent_ = 0;
+    size_t bytes = 0;
     for (const std::string_view part : parts) {
+      bytes += part.size();
       if (!part.empty()) unsent_.push_back({const_cast<char*>(part.data()), part.size()});
     }
     const int error = send();
     if (error == EAGAIN) return wait_to_send();
+    // A heartbeat may wait behind further pieces, which must not take a round of the loop each.
+    if (socket_.is_prioritized() && bytes >= kPieceBytesMin) {
+      return socket_.async_continue_writing(
+          [self = shared_from_this(), error](int) { self->write_completed(error); });
+    }
     // Usually everything is sent at once. The callback then needs no system call, only the queue.
     core_->complete([self = shared_from_this(), error] { self->write_completed(error); });
   }

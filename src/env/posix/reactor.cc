@@ -24,6 +24,8 @@ constexpr int64_t kPollIntervalNs = 50'000;
 constexpr int64_t kBusyPollIntervalNs = 500'000;
 /// A descriptor whose last read has returned this much waits among the uploads.
 constexpr ssize_t kUploadBytesMin = 16'384;
+/// A handler may look slow because its thread was preempted, so a lane waits at most this long.
+constexpr int64_t kLeadNsMax = 20 * kMillisecond;
 
 /// Rounded up, so that no deadline is early.
 int milliseconds_until(MonotonicTime deadline) {
@@ -43,17 +45,16 @@ Reactor::Reactor()
   MR_ASSERT(::epoll_ctl(epoll_.get(), EPOLL_CTL_ADD, wake_.get(), &event) == 0);
 }
 
-bool Reactor::poll_one(MonotonicTime now) {
+bool Reactor::poll_one(MonotonicTime& now) {
   const int64_t age_ns = now - fetched_at_;
-  if (age_ns < kBusyPollIntervalNs && run_one()) return true;
+  if (age_ns < kBusyPollIntervalNs && run_one(now)) return true;
   if (age_ns < kPollIntervalNs) return false;
   fetch_events(0);
-  return run_one();
+  return run_one(now);
 }
 
 void Reactor::wait(const MonotonicTime* deadline) {
-  const auto is_empty = [](const auto& lane) { return lane.empty(); };
-  if (!cancelled_.empty() || !std::ranges::all_of(ready_, is_empty)) return;
+  if (!cancelled_.empty() || next_lane() != kLaneCount) return;
   fetch_events(deadline == nullptr ? -1 : milliseconds_until(*deadline));
 }
 
@@ -63,22 +64,33 @@ void Reactor::wake() {
   (void)!::write(wake_.get(), &one, sizeof one);
 }
 
-bool Reactor::run_one() {
+size_t Reactor::next_lane() const {
+  size_t best = kLaneCount;
+  for (size_t lane = 0; lane < kLaneCount; ++lane) {
+    if (ready_[lane].empty()) continue;
+    if (best == kLaneCount || lead_ns_[lane] < lead_ns_[best]) best = lane;
+  }
+  return best;
+}
+
+bool Reactor::run_one(MonotonicTime& now) {
   if (!cancelled_.empty()) {
     Task task = std::move(cancelled_.back());
     cancelled_.pop_back();
     task();
+    now = monotonic_now();
     return true;
   }
-  for (size_t tried = 0; tried < kLaneCount; ++tried) {
-    std::deque<ReactorDescriptor*>& lane = ready_[next_lane_];
-    next_lane_ = (next_lane_ + 1) % kLaneCount;
-    while (!lane.empty()) {
-      ReactorDescriptor* const next = lane.front();
-      lane.pop_front();
-      next->enqueued_ = false;
-      if (next->complete_one()) return true;
-    }
+  for (size_t lane = next_lane(); lane != kLaneCount; lane = next_lane()) {
+    ReactorDescriptor* const next = ready_[lane].front();
+    ready_[lane].pop_front();
+    next->enqueued_ = false;
+    if (!next->complete_one()) continue;
+    const MonotonicTime began = std::exchange(now, monotonic_now());
+    const int64_t level_ns = lead_ns_[lane];
+    for (int64_t& lead_ns : lead_ns_) lead_ns -= std::min(lead_ns, level_ns);
+    lead_ns_[lane] = std::clamp<int64_t>(now - began, 1, kLeadNsMax);
+    return true;
   }
   return false;
 }
@@ -143,6 +155,13 @@ void ReactorDescriptor::async_wait_writable(WaitHandler handler) {
   wants_writable_ = true;
   writable_ = false;
   MR_ASSERT(watch(EPOLL_CTL_MOD) == 0);
+}
+
+void ReactorDescriptor::async_continue_writing(WaitHandler handler) {
+  MR_ASSERT(!wait_writable_);
+  wait_writable_ = std::move(handler);
+  writable_ = true;
+  reactor_.enqueue(*this);
 }
 
 void ReactorDescriptor::on_events(uint32_t events) {

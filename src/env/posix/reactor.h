@@ -16,7 +16,7 @@ namespace multiraft::env {
 
 class ReactorDescriptor;
 
-/// Ready descriptors wait in three lanes, which take turns. So a heartbeat does not wait for
+/// Ready descriptors wait in three lanes, which get equal time. So a heartbeat does not wait for
 /// thousands of clients, and a small request does not wait for hundreds of uploads.
 ///
 /// All methods except wake() must be called on the same thread.
@@ -27,8 +27,8 @@ class Reactor {
   Reactor& operator=(const Reactor&) = delete;
 
   /// Runs one ready completion without waiting. False if there is none. Events of the last few
-  /// microseconds may be left for a later call, or for wait().
-  bool poll_one(MonotonicTime now);
+  /// microseconds may be left for a later call, or for wait(). It advances `now`.
+  bool poll_one(MonotonicTime& now);
   /// Waits until a completion is ready. Also returns after wake(), at `deadline` (nullptr: none),
   /// or without a reason. Deadlines have a precision of a millisecond and are never early.
   void wait(const MonotonicTime* deadline);
@@ -39,7 +39,9 @@ class Reactor {
   friend class ReactorDescriptor;
   enum Lane : uint8_t { kPrioritized, kOrdinary, kUploads, kLaneCount };
 
-  bool run_one();
+  bool run_one(MonotonicTime& now);
+  /// The lane with ready descriptors that has used the least time, or kLaneCount.
+  size_t next_lane() const;
   void fetch_events(int timeout_ms);
   void enqueue(ReactorDescriptor& descriptor);
   void forget(const ReactorDescriptor& descriptor);
@@ -47,7 +49,8 @@ class Reactor {
   UniqueFd epoll_;
   UniqueFd wake_;
   std::array<std::deque<ReactorDescriptor*>, kLaneCount> ready_;
-  size_t next_lane_ = 0;
+  /// How much more time each lane has used than the one that was served last.
+  std::array<int64_t, kLaneCount> lead_ns_{};
   MonotonicTime fetched_at_;
   std::vector<Task> cancelled_;  ///< To run with ECANCELED.
 };
@@ -68,6 +71,7 @@ class ReactorDescriptor {
   [[nodiscard]] int assign(UniqueFd fd);
   int fd() const { return fd_.get(); }
   void prioritize() { lane_ = Reactor::kPrioritized; }
+  bool is_prioritized() const { return lane_ == Reactor::kPrioritized; }
 
   using ReadHandler =
       Callback<void(int error, size_t n)>;  ///< No error and 0 bytes: end of stream.
@@ -77,6 +81,8 @@ class ReactorDescriptor {
   /// Also completes if the descriptor is already readable or writable.
   void async_wait_readable(WaitHandler handler);
   void async_wait_writable(WaitHandler handler);
+  /// Like async_wait_writable(), for a descriptor that has just accepted a whole write.
+  void async_continue_writing(WaitHandler handler);
 
   void close();
   /// Releases the descriptor. No operation may be pending.
