@@ -66,6 +66,7 @@ void FrameReader::on_read(const Result<size_t>& result) {
   }
   bytes_read_ += *result;
   (large_ ? frame_filled_ : end_) += *result;
+  handler_.on_bytes();
   hand_out();
 }
 

@@ -25,6 +25,8 @@ class FrameReader {
     virtual ~Handler() = default;
     /// Receives an intact frame. If it returns false, reading pauses until resume().
     virtual bool on_frame(const wire::FrameHeader& header, SharedBytes payload) = 0;
+    /// Some bytes have arrived, perhaps less than a frame. It must not close the stream.
+    virtual void on_bytes() {}
     /// The last call. kUnavailable: the other side closed the connection, between two frames or in
     /// the middle of one; kIoError: the connection broke; other errors: the data is invalid.
     virtual void on_end(const Status& status) = 0;

@@ -111,6 +111,18 @@ TEST_F(StrangersTest, Handshake_TooSlow_IsClosed) {
   EXPECT_EQ(node.transport->stats().connections_refused, 2u);
 }
 
+TEST_F(StrangersTest, Frame_ThatArrivesSlowly_IsAcknowledgedBeforeItsEnd) {
+  TestNode node(*env_, 1, {.adjust = [](TransportOptions& o) {
+    o.peer_silence_max_ns = 60 * env::kMillisecond;
+  }});
+  RawConnection peer(*env_, node.address());
+  ASSERT_EQ(peer.greet(hello_from(3, node)).code, StatusCode::kOk);
+  peer.write("M");
+  wire::Received received;
+  ASSERT_TRUE(wire::decode(peer.read_frame(wire::FrameKind::kReceived), received).is_ok());
+  EXPECT_EQ(received.bytes, 1U);
+}
+
 TEST_F(StrangersTest, ManySilentConnections_DoNotStopOthers) {
   TestNode node(*env_, 1);
   std::vector<std::unique_ptr<RawConnection>> silent;

@@ -63,7 +63,6 @@ void InboundConnection::close() {
 
 bool InboundConnection::on_frame(const wire::FrameHeader& header, SharedBytes payload) {
   contact_.heard(context_->now());
-  acknowledge_later();
   if (header.kind == wire::FrameKind::kBatch) return on_batch(std::move(payload));
   if (header.kind == wire::FrameKind::kBootRecords) return on_boot_records(payload);
   return reject({StatusCode::kCorruption,

@@ -25,6 +25,8 @@ class InboundConnection final : public FrameReader::Handler,
 
   // -- FrameReader::Handler
   bool on_frame(const wire::FrameHeader& header, SharedBytes payload) override;
+  /// On a slow link, a large frame takes longer than its sender waits for an acknowledgement.
+  void on_bytes() override { acknowledge_later(); }
   void on_end(const Status& status) override;
 
  private:
