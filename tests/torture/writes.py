@@ -40,13 +40,15 @@ def send_once(
     """With an idempotency key: asks other nodes until it has a definite answer."""
     headers["Idempotency-Key"] = space.unique()
     failure: Failed = NotApplied()
-    for _ in range(ATTEMPTS_MAX):
+    for attempt in range(ATTEMPTS_MAX):
         try:
             answer = space.send(node, method, path, expected, body, headers)
-            if not isinstance(failure, Unknown):
-                require("Idempotency-Replayed" not in answer.headers, "a new request is replayed")
-            else:
+            if isinstance(failure, Unknown):
                 space.tally.event("unknown outcome settled by a repetition")
+            elif "Idempotency-Replayed" in answer.headers:
+                # A node resends a write whose leader it has lost. The model checks the effects.
+                require(attempt == 0, "a request that was refused is replayed")
+                space.tally.event("write that its node has resent")
             return answer
         except Unknown as unknown:
             failure = unknown
