@@ -175,7 +175,9 @@ class Flood:
         wrong = [f"{burst}: no request was served: {tally}" for burst, tally in self._unserved()]
         for burst, tally in zip(self.bursts, self.tallies):
             for outcome, count in tally.outcomes.items():
-                if not burst.is_polite(outcome):
+                # A secure port closes connections if too many of them wait for their handshake.
+                is_turned_away = outcome == CLOSED and self.bed.cluster.security
+                if not (burst.is_polite(outcome) or is_turned_away):
                     wrong.append(f"{burst}: {count} times {outcome} {tally.details[outcome]}")
             # A batch returns 200 even if its operations have timed out.
             if Mode.LOCKED in burst.mode and burst.route != "POST /v1/batch":
