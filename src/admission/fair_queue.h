@@ -1,8 +1,10 @@
 #pragma once
 // A queue that serves the flow with the least recent usage first (start-time fair queueing).
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <iterator>
 #include <list>
 #include <map>
 #include <set>
@@ -32,6 +34,14 @@ class FairQueue {
     if (is_new) order_.insert({level_, flow});
     lane->second.items.push_back(std::move(item));
     ++size_;
+  }
+
+  /// Like push(), but the item goes before the first one of its flow that it may overtake.
+  template <class MayOvertake>
+  void push_ahead(Flow flow, Item item, MayOvertake may_overtake) {
+    push(flow, std::move(item));
+    std::list<Item>& items = lanes_.at(flow).items;
+    items.splice(std::ranges::find_if(items, may_overtake), items, std::prev(items.end()));
   }
 
   /// The caller must charge() the item's flow, or that flow keeps the first place.

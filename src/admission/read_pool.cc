@@ -58,16 +58,17 @@ void ReadPool::set_threads_max(size_t threads) {
   threads_max_ = threads;
 }
 
-void ReadPool::run(Account account, Task read, Callback<void(const Status&)> done) {
+void ReadPool::run(Account account, Task read, Callback<void(const Status&)> done, bool continues) {
   const auto added = std::make_shared<Read>(std::move(account), std::move(read), std::move(done));
+  added->continues = continues;
   const Tenant& tenant = added->account.tenant();
   {
     const MutexLock lock(mutex_);
-    if (new_reads_.size_of(tenant.id()) + long_reads_.size_of(tenant.id()) <
+    if (new_reads_.size_of(added->flow()) + long_reads_.size_of(tenant.id()) <
         limit_of("pool reads", kWaitingPerTenantMax)) {
       ++count_;
       added->arrival = clock_.now();
-      new_reads_.push(tenant.id(), added);
+      new_reads_.push(added->flow(), added);
       start_thread();
       if (!std::exchange(is_ticking_, true)) timer_.post([this] { tick(); });
       return;
@@ -135,7 +136,7 @@ void ReadPool::run_next() {
     FairQueue<ReadPtr>& queue = can_start_long() ? long_reads_ : new_reads_;
     if (queue.empty()) return end_task();
     read = queue.pop();
-    queue.charge(read->account.tenant().id(), kStartCost);
+    queue.charge(read->flow(), kStartCost);
     running_.push_back(read);
   }
   const auto check = [&](Cost cost) { return may_continue(*read, cost); };
@@ -154,16 +155,18 @@ void ReadPool::run_next() {
     const MutexLock lock(mutex_);
     std::erase(running_, read);
     has_progressed_ = true;
-    const uint64_t flow = read->account.tenant().id();
     // If the read was stopped because nobody waits for it, the next thread or tick reports that.
     if (was_stopped && read->done) {
       MR_COVERAGE("admission: a long read starts again");
+      if (!read->is_long) new_reads_.charge(read->flow(), cost);
       read->is_long = true;
-      long_reads_.push(flow, read);
+      long_reads_.push_ahead(read->flow(), read, [&](const ReadPtr& other) {
+        return read->continues && !other->continues;
+      });
     } else {
       done = std::exchange(read->done, nullptr);
     }
-    (read->is_long ? long_reads_ : new_reads_).charge(flow, cost);
+    (read->is_long ? long_reads_ : new_reads_).charge(read->flow(), cost);
     end_task();
   }
   if (done) done(is_wanted ? Status::ok() : nobody_waits());

@@ -56,7 +56,10 @@ class ReadPool {
   /// After an error, the result must not be touched, because `read` may still be running. Errors
   /// are reported during this call or on the timer's thread. `done` is not called once the blocking
   /// pool has stopped.
-  void run(Account account, Task read, Callback<void(const Status&)> done);
+  ///
+  /// A read that `continues` a response overtakes its tenant's new reads. Otherwise hundreds of
+  /// responses would advance in step, and none would end before its deadline.
+  void run(Account account, Task read, Callback<void(const Status&)> done, bool continues = false);
   /// Stops the running reads and refuses later ones, so that the node can exit promptly.
   void stop() { is_stopped_ = true; }
 
@@ -68,8 +71,15 @@ class ReadPool {
     Read(Account its_account, Task its_read, Callback<void(const Status&)> its_done)
         : account(std::move(its_account)), read(std::move(its_read)), done(std::move(its_done)) {}
 
+    /// Short reads that continue have a flow of their own, so that they cannot starve new ones.
+    uint64_t flow() const {
+      const uint64_t tenant = account.tenant().id();
+      return continues && !is_long ? ~tenant : tenant;
+    }
+
     const Account account;
     Task read;
+    bool continues = false;
     // -- Guarded by the mutex of the ReadPool.
     Callback<void(const Status&)> done;  ///< The thread that responds takes it.
     env::MonotonicTime arrival;

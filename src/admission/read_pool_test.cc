@@ -47,6 +47,15 @@ TEST_F(ReadPoolTest, FullQueue_RefusesOnlyItsTenant_AndDelaysNoOther) {
   EXPECT_EQ(reads_.count(), ReadPool::kWaitingPerTenantMax + 1);
 }
 
+TEST_F(ReadPoolTest, NextPieceOfAResponse_OvertakesNewReads) {
+  for (size_t i = 0; i < 100; ++i) read(noisy_);
+  size_t executed_before = SIZE_MAX;
+  reads_.run(
+      noisy_, [&] { executed_before = executed_; }, [](const Status&) {}, /*continues=*/true);
+  env_.run_until_idle();
+  EXPECT_LE(executed_before, 1U);
+}
+
 TEST_F(ReadPoolTest, Replica_DoesNotWaitBehindTheQueue) {
   for (size_t i = 0; i < 100; ++i) read(noisy_);
   size_t executed_before = SIZE_MAX;
@@ -117,6 +126,32 @@ class LongReadsTest : public ::testing::Test {
   Tenants tenants_;
   std::atomic<int> running_ = 0;
 };
+
+TEST_F(LongReadsTest, LongPieceOfAResponse_GetsTheNextFreePlace) {
+  const Account first = account_of("noisy");
+  const Account others = account_of("noisy");
+  (void)run_endless(first);
+  await_running(1);
+  for (int i = 0; i < 5; ++i) (void)run_endless(others);
+  await_running(ReadPool::kLongMax);
+  // Only one thread is left, so a short read ends after the earlier reads have been queued again.
+  run(others, [] {}).wait();
+  auto is_tried = std::make_shared<std::atomic<bool>>(false);
+  std::promise<StatusCode> code;
+  std::future<StatusCode> piece = code.get_future();
+  reads_.run(
+      others,
+      [is_tried] {
+        Meter::count(ReadPool::kShortCost);
+        *is_tried = true;
+      },
+      [code = std::move(code)](const Status& status) mutable { code.set_value(status.code()); },
+      /*continues=*/true);
+  while (!*is_tried) std::this_thread::yield();
+  run(others, [] {}).wait();
+  first.end();
+  EXPECT_EQ(piece.get(), StatusCode::kOk);
+}
 
 TEST_F(LongReadsTest, EndlessReadsOfOneTenant_LetShortAndLongReadsOfAnotherFinish) {
   const Account noisy = account_of("noisy");

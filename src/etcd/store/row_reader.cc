@@ -53,6 +53,7 @@ void RowReader::wait_for_turn(Effort effort, Job job) {
 
 void RowReader::run_on_pool(Job job) {
   admission::Account account = job.account;
+  const bool is_piece = job.is_piece;
   Task read = [reader = reader_, work = std::move(job.run)]() mutable {
     work(reader, kv::ReadTier::kAny);
   };
@@ -60,7 +61,8 @@ void RowReader::run_on_pool(Job job) {
     take(number).done(status);
   });
   context_.node.admission->read_pool().run(std::move(account), std::move(read),
-                                           env::posted_to(context_.executor, std::move(finish)));
+                                           env::posted_to(context_.executor, std::move(finish)),
+                                           is_piece);
 }
 
 void RowReader::start_whole() {

@@ -54,6 +54,7 @@ class RowReader {
     /// Stores the result. Returns false if the tier was not enough.
     Callback<bool(const Source&, kv::ReadTier)> run;
     Callback<void(const Status&)> done;
+    bool is_piece = false;
   };
 
   template <class Work>
@@ -134,6 +135,7 @@ void RowReader::read(const admission::Account& account, Effort effort, Work work
             slot->charge.reset();
             done(status ? std::move(*slot->value) : Value(status));
           }};
+  job.is_piece = effort == Effort::kPiece;
   if (effort == Effort::kWhole) {
     whole_.push_back(std::move(job));
     return start_whole();
