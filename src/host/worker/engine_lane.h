@@ -103,6 +103,7 @@ class EngineLane {
   bool uncommitted_ = false;  ///< The batch is not empty; its replicas may be gone by now.
   bool resumed_ = false;
   std::optional<env::MonotonicTime> refused_since_;
+  env::MonotonicTime stuck_since_;  ///< While refusing: when the engine last reported progress.
   env::MonotonicTime retry_at_;
   env::MonotonicTime next_probe_;
   Backoff retries_;

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/progress.h"
 #include "host/succession.h"
 #include "host/testing/stall_hosts.h"
 
@@ -20,6 +21,7 @@ using testing::kHeartbeatNs;
 struct Valve {
   StatusCode refusal = StatusCode::kOk;  ///< ok: it accepts writes.
   bool keeps_up = true;
+  bool works_off_backlog = false;
   bool cold = false;  ///< Commands need data from its disk first.
   uint64_t commits = 0;
   uint64_t refused = 0;
@@ -71,6 +73,7 @@ class ValveEngine final : public StateMachineEngine {
     ++valve_.commits;
     if (valve_.refusal != StatusCode::kOk) {
       ++valve_.refused;
+      if (valve_.works_off_backlog) Progress::note();
       return {valve_.refusal, "the valve is shut"};
     }
     valve_.bytes_in_batch = 0;
@@ -171,6 +174,15 @@ TEST_F(StalledEngineTest, Leader_WhoseEngineStalls_HandsOverAndFollowsWhenItHeal
   EXPECT_EQ(put(0, kGroup, "after", "4").code(), StatusCode::kOk);
   EXPECT_EQ(status(0, kGroup).hard_state.term, term);
   EXPECT_EQ(stats(0).engine_stalled_ns, 0);
+}
+
+TEST_F(StalledEngineTest, Leader_WhoseEngineWorksOffABacklog_HandsOverOnlyIfThatLasts) {
+  valve_[0].works_off_backlog = true;
+  shut(0);
+  const Answer stuck = start_put(0, kGroup, "stuck", "x");
+  pass(4 * kElectionNs);
+  EXPECT_EQ(role(0, kGroup), raft::Role::kLeader);
+  EXPECT_TRUE(until([&] { return role(0, kGroup) != raft::Role::kLeader; }, 2 * kElectionNs));
 }
 
 TEST_F(StalledEngineTest, Follower_WhoseEngineRefuses_AppliesNothingMoreAndStillCounts) {

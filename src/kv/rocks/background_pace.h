@@ -4,7 +4,9 @@
 
 #include <atomic>
 #include <cstdint>
+#include <utility>
 
+#include "base/progress.h"
 #include "kv/rocks/flush_tracker.h"
 #include "kv/rocks/write_pressure.h"
 
@@ -29,6 +31,16 @@ class BackgroundPace {
   /// An operation such as a split waits until the writes so far are durable.
   void expedite_flushes() { awaited_epoch_ = tracker_.open_epoch(); }
 
+  /// Flushes and compactions count their steps, which shows that the disk works.
+  void count_step() const { steps_.fetch_add(1, std::memory_order_relaxed); }
+  /// Tells a worker whose commit was refused that the cause is a backlog, if it is. A compaction
+  /// that only drops rows makes no steps.
+  void note_progress() const {
+    static thread_local uint64_t steps_seen = 0;
+    const uint64_t steps = steps_;
+    if (std::exchange(steps_seen, steps) != steps || is_behind_) Progress::note();
+  }
+
   bool may_compaction_yield() const { return !is_behind_; }
   /// Writes stall when all memtables are full, so a flush yields only while the next memtable is
   /// still mostly empty.
@@ -42,6 +54,7 @@ class BackgroundPace {
  private:
   const FlushTracker& tracker_;
   const uint64_t memtable_bytes_;
+  mutable std::atomic<uint64_t> steps_ = 0;
   std::atomic<bool> is_behind_ = false;
   std::atomic<uint64_t> open_bytes_ = 0;  ///< Written to the open memtable.
   std::atomic<uint64_t> awaited_epoch_ = 0;

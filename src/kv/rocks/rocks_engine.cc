@@ -314,6 +314,7 @@ Status RocksEngine::write(RocksBatch& batch, bool no_slowdown) {
     if (written.IsIncomplete()) {
       MR_COVERAGE("kv: commit met a write stall");
       batches_refused_.fetch_add(1, std::memory_order_relaxed);
+      listener_->pace().note_progress();
     }
     return from_rocks(written, "write to " + options_.directory);
   }

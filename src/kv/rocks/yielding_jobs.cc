@@ -36,6 +36,7 @@ class YieldingCollector final : public rocksdb::TablePropertiesCollector {
     bytes_ += kRowOverheadBytes + key.size() + value.size();
     if (bytes_ >= kBytesPerYield) {
       bytes_ = 0;
+      pace_.count_step();
       if (may_yield()) env::yield_cpu();
     }
     return rocksdb::Status::OK();
