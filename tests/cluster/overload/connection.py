@@ -4,11 +4,22 @@ import asyncio
 import collections
 import dataclasses
 import socket
+import threading
 
 Address = tuple[str, int]
 
 CLOSED = "closed"  # The outcome of a request whose connection ended before its response did.
-DISCARDED = memoryview(bytearray(1 << 20))
+RECEIVE_BYTES = 1 << 20
+
+
+class Scratch(threading.local):
+    """The connections of a thread share one buffer, because they discard most of their input."""
+
+    def __init__(self) -> None:
+        self.buffer = memoryview(bytearray(RECEIVE_BYTES))
+
+
+SCRATCH = Scratch()
 
 
 @dataclasses.dataclass
@@ -51,18 +62,18 @@ class Connection:
         await asyncio.sleep(0)  # A socket that is always ready must not starve the other clients.
         await self.loop.sock_sendall(self.socket, data)
 
-    async def receive(self, bytes_max: int = len(DISCARDED)) -> memoryview:
+    async def receive(self, bytes_max: int = RECEIVE_BYTES) -> memoryview:
         """The result is valid until the caller next waits."""
         await asyncio.sleep(0)
         while True:
             try:
-                size = self.socket.recv_into(DISCARDED[:bytes_max])
+                size = self.socket.recv_into(SCRATCH.buffer[:bytes_max])
             except BlockingIOError:
                 await self._readable()
                 continue
             if size == 0:
                 raise ConnectionResetError("the node has closed the connection")
-            return DISCARDED[:size]
+            return SCRATCH.buffer[:size]
 
     async def _readable(self) -> None:
         ready, descriptor = asyncio.Event(), self.socket.fileno()

@@ -3,6 +3,7 @@
 import itertools
 from collections.abc import Callable, Iterable
 
+from harness import eventually
 from protobuf import field
 from stores import b64
 
@@ -54,8 +55,11 @@ def fill(bed: Testbed, keys: Iterable[bytes], lease: int = 0) -> None:
 def grant(bed: Testbed, leases: Iterable[int]) -> None:
     for lease, store in itertools.product(leases, bed.stores):
         # A retry, or a lease that a burst has left, finds that the lease exists.
-        status, response = store.post("lease/grant", {"ID": lease, "TTL": 36_000})
-        assert status == 200 or "already exists" in response["message"], response
+        def is_granted() -> bool:
+            status, response = store.post("lease/grant", {"ID": lease, "TTL": 36_000})
+            return status == 200 or "already exists" in response["message"]
+
+        eventually(is_granted, f"lease {lease} is granted")
 
 
 def large_values(bed: Testbed, prefix: bytes = b"f") -> None:
