@@ -9,6 +9,7 @@
 
 #include "admission/meter.h"
 #include "kv/answer_budget.h"
+#include "kv/rocks/level0_room.h"
 #include "kv/testing/keyspace_ranges.h"
 #include "kv/txn/step.h"
 #include "kv/txn/txn_table.h"
@@ -135,6 +136,23 @@ TEST_F(ApplyCostTest, TransactionsThatReturnALargeValue_TakeATurnEach) {
   const std::string value(limits::kValueBytesMax / 2, 'v');
   ranges_.run("k", encode_transaction({{}, {{Operation::Kind::kPut, "k", value}}, {}}));
   EXPECT_EQ(covered(encode_transaction({{}, {{Operation::Kind::kGet, "k", ""}}, {}})), 1U);
+}
+
+TEST(Level0Room, Ingestion_WaitsForCompactionsAndForOtherIngestions) {
+  Level0Room room;
+  uint64_t level0 = 13;
+  room.reserve(
+      10, [&] { return --level0; }, [] { return false; });
+  EXPECT_EQ(level0 + 10, WritePressure::kFilesLow);
+
+  int checks = 0;
+  room.reserve(
+      100, [] { return 0U; }, [&] { return ++checks == 3; });
+  EXPECT_EQ(checks, 3);
+  room.release(110);
+  room.reserve(
+      100, [] { return 0U; }, [&] { return ++checks > 9; });
+  EXPECT_EQ(checks, 4) << "files that can never fit need only an empty level";
 }
 
 /// All rows stay in the memtable, so no scan needs the disk.

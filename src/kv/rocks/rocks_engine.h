@@ -28,6 +28,7 @@
 #include "kv/rocks/expiry_index.h"
 #include "kv/rocks/garbage_collector.h"
 #include "kv/rocks/idempotency_cache.h"
+#include "kv/rocks/level0_room.h"
 #include "kv/rocks/passing_errors.h"
 #include "kv/rocks/pending_rows.h"
 #include "kv/rocks/rocks_extent.h"
@@ -250,6 +251,7 @@ class RocksEngine final : public KvEngine {
   Status can_flush() const { return listener_->can_flush(); }
   ExpiryIndex& expiry() { return *expiry_; }
   GarbageCollector& garbage() { return *garbage_; }
+  Level0Room& level0_room() { return level0_room_; }
   /// The batch of the calling thread.
   RocksBatch& batch_of_thread();
   /// Writes the group's pending effects, waiting for a write stall to end. kUnavailable if they
@@ -303,6 +305,7 @@ class RocksEngine final : public KvEngine {
   IdempotencyCache idempotency_tables_{options_.block_cache_bytes / 2};
   TableBorders table_borders_;
   std::atomic<uint64_t> staged_files_{0};
+  Level0Room level0_room_;
   std::atomic<uint64_t> batches_refused_{0};
 
   Mutex mutex_;

@@ -140,6 +140,12 @@ class SpillingStoreRows final : public SpillingRows {
     const Result<uint64_t> tombstone_bytes = write_tables(position, tables);
     if (!tombstone_bytes) return tombstone_bytes.status();
     runs_.reset();
+    Level0Room& room = state_.engine.level0_room();
+    const size_t files = tables.file_count() + 2;  // With the position and the memtable.
+    room.reserve(
+        files, [this] { return level0_files(state_.engine.db()); },
+        [this]() -> bool { return state_.closed; });
+    const absl::Cleanup release_room = [&] { room.release(files); };
 
     // As for a snapshot, the group can be neither removed nor opened again meanwhile.
     const MutexLock install(state_.install_mutex);

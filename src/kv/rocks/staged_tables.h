@@ -32,6 +32,7 @@ class StagedTables {
   /// flush them too, but block all writers meanwhile.
   Status install(const std::string& position_key, const std::string& position,
                  const std::vector<KeySpan>& old_spans, bool in_memtable);
+  size_t file_count() const { return paths_.size(); }
 
  private:
   /// Tables cannot be empty, so something must be written next.
