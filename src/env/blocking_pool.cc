@@ -1,5 +1,6 @@
 #include "env/blocking_pool.h"
 
+#include <algorithm>
 #include <system_error>
 #include <utility>
 
@@ -71,6 +72,7 @@ void BlockingPool::start_thread() {
 void BlockingPool::run(Thread& thread) {
   std::optional<Lane> lane;
   Task task;
+  bool needs_thread = false;
   {
     MutexLock lock(mutex_);
     lane = next_lane();
@@ -81,8 +83,13 @@ void BlockingPool::run(Thread& thread) {
       std::deque<Task>& queue = queue_of(*lane);
       task = std::move(queue.front());
       queue.pop_front();
+      // Bulk tasks and the reads of clients each leave a thread for urgent tasks, but it is the
+      // same one. Together they could keep a replica waiting for as long as they take.
+      needs_thread = urgent_running_ == 0 && threads_.size() < initial_threads_ + bulk_running_ &&
+                     std::ranges::all_of(threads_, &Thread::busy);
     }
   }
+  if (needs_thread) add_thread();
   if (task) std::exchange(task, nullptr)();
   MutexLock lock(mutex_);
   if (lane == Lane::kUrgent) --urgent_running_;

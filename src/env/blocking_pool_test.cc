@@ -5,6 +5,7 @@
 #include <array>
 #include <atomic>
 #include <future>
+#include <latch>
 #include <string>
 
 #include "env/posix/posix_env.h"
@@ -100,6 +101,26 @@ TEST(BlockingPoolTest, Stop_DestroysWhatWaits) {
   EXPECT_EQ(alive.use_count(), 1);
   pool.post(Lane::kUrgent, [alive, &ran] { ++ran; });
   EXPECT_EQ(alive.use_count(), 1);
+}
+
+TEST(BlockingPoolThreads, BulkTasksAndClientReadsTogether_LeaveAThreadForUrgentTasks) {
+  using enum BlockingPool::Lane;
+  const std::unique_ptr<Environment> env = make_posix_environment();
+  std::latch running(6);
+  std::latch urgent_done(1);
+  BlockingPool pool(*env, "pool", 4);
+  for (const auto lane : {kBulk, kBulk, kBulk, kClientRead, kClientRead, kClientRead}) {
+    pool.post(lane, [&] {
+      running.count_down();
+      urgent_done.wait();
+    });
+  }
+  running.wait();
+  std::promise<void> ran;
+  pool.post(kUrgent, [&] { ran.set_value(); });
+  EXPECT_EQ(ran.get_future().wait_for(std::chrono::minutes(1)), std::future_status::ready);
+  urgent_done.count_down();
+  pool.stop();
 }
 
 }  // namespace
