@@ -14,7 +14,8 @@ DiskStallDetector::Change DiskStallDetector::update(std::optional<env::Monotonic
     since_ns_.store(0, std::memory_order_relaxed);
     return Change::kEnded;
   }
-  if (!oldest || now - *oldest <= limit_ns_) return Change::kNone;
+  const int64_t limit_ns = now < overloaded_until_ ? kOverloadFactor * limit_ns_ : limit_ns_;
+  if (!oldest || now - *oldest <= limit_ns) return Change::kNone;
   MR_COVERAGE("host: the disk stalled");
   stalled_ = true;
   ++count_;

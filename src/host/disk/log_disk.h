@@ -35,6 +35,7 @@ class LogDisk {
 
   /// Call this once per tick, and whenever the answer matters. Reports begin and end of a stall.
   void watch(const log::Log& log, env::MonotonicTime now);
+  void note_overload(env::MonotonicTime now) { stall_.note_overload(now); }
   /// A write or a read has been running for an election timeout.
   bool stalled() const { return stall_.stalled(); }
   /// True if the stall is so long that waiting clients get an error.

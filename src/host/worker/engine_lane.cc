@@ -14,9 +14,6 @@ namespace {
 
 /// In election timeouts. Clients wait through a short stall and get an error only after this.
 constexpr int64_t kPatience = 3;
-/// In election timeouts. An engine that works off a backlog is overloaded, as the next leader's
-/// would be. If that takes longer than this, its disk is probably slow.
-constexpr int64_t kBacklogGrace = 4;
 
 bool is_refusal(const Status& status) {
   return status.code() == StatusCode::kOverloaded || status.code() == StatusCode::kNoSpace;
@@ -90,13 +87,10 @@ Status EngineLane::commit(env::MonotonicTime now) {
   if (is_refusal(status)) {
     MR_COVERAGE("engine refused a batch");
     if (!refused_since_) {
-      refused_since_ = stuck_since_ = now;
+      refused_since_ = now;
       retries_.reset();
     }
-    if (progress.take() && !stall_.stalled() &&
-        now - *refused_since_ < kBacklogGrace * options_.stall_ns) {
-      stuck_since_ = now;
-    }
+    if (progress.take()) note_overload(now);  // The engine is working off a backlog.
     refusal_ = std::move(status);
     retry_at_ = now + retries_.next_ns();
     return Status::ok();
@@ -141,8 +135,7 @@ DiskStallDetector::Change EngineLane::watch(env::MonotonicTime now) {
 }
 
 std::optional<env::MonotonicTime> EngineLane::waiting_since() const {
-  std::optional<env::MonotonicTime> oldest;
-  if (refusing()) oldest = stuck_since_;
+  std::optional<env::MonotonicTime> oldest = refused_since_;
   for (const Reading& read : reads_) {
     if (!oldest || read.since < *oldest) oldest = read.since;
   }

@@ -79,6 +79,7 @@ class EngineLane {
   /// True if the stall is so long that waiting clients get an error.
   bool stall_lasts() const;
   const DiskStallDetector& stall() const { return stall_; }
+  void note_overload(env::MonotonicTime now) { stall_.note_overload(now); }
   /// Why the engine refuses: kNoSpace or kOverloaded. Ok if it does not.
   const Status& refusal() const { return refusal_; }
 
@@ -103,7 +104,6 @@ class EngineLane {
   bool uncommitted_ = false;  ///< The batch is not empty; its replicas may be gone by now.
   bool resumed_ = false;
   std::optional<env::MonotonicTime> refused_since_;
-  env::MonotonicTime stuck_since_;  ///< While refusing: when the engine last reported progress.
   env::MonotonicTime retry_at_;
   env::MonotonicTime next_probe_;
   Backoff retries_;

@@ -58,6 +58,10 @@ const EngineLane* EngineLanes::take_resumed() {
   return nullptr;
 }
 
+void EngineLanes::note_overload() {
+  for (const auto& lane : lanes_) lane->note_overload(clock_.now());
+}
+
 void EngineLanes::watch() {
   int64_t oldest_ns = 0;
   for (const auto& lane : lanes_) {

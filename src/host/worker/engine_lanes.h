@@ -38,6 +38,7 @@ class EngineLanes {
 
   /// Call this once per tick. Reports to the listener when an engine begins or ends to stall.
   void watch();
+  void note_overload();
   /// Explains to waiting clients what the lane waits for.
   std::string stall_message(const EngineLane& lane) const;
   /// Since when the engine that has been stalled longest accepts no batch. Any thread.

@@ -185,6 +185,22 @@ TEST_F(StalledEngineTest, Leader_WhoseEngineWorksOffABacklog_HandsOverOnlyIfThat
   EXPECT_TRUE(until([&] { return role(0, kGroup) != raft::Role::kLeader; }, 2 * kElectionNs));
 }
 
+TEST_F(StalledEngineTest, SlowRead_OnANodeThatIsShortOfCpu_IsAStallOnlyAfterwards) {
+  valve_[0].cold = true;
+  set_pool_paused(true);
+  const Answer stuck = start_put(0, kGroup, "stuck", "x");
+  for (int task = 0; task < 6; ++task) {
+    node(0).env->set_paused("worker-0", true);
+    pass(3 * kHeartbeatNs);
+    node(0).env->set_paused("worker-0", false);
+    pass(kHeartbeatNs);
+  }
+  EXPECT_FALSE(stalled(0));
+  EXPECT_EQ(role(0, kGroup), raft::Role::kLeader);
+  EXPECT_TRUE(until([&] { return stalled(0); }, 3 * kElectionNs));
+  set_pool_paused(false);
+}
+
 TEST_F(StalledEngineTest, Follower_WhoseEngineRefuses_AppliesNothingMoreAndStillCounts) {
   shut(2);
   ASSERT_EQ(put(0, kGroup, "first", "x").code(), StatusCode::kOk);

@@ -241,6 +241,11 @@ void Worker::tick() {
   const int64_t heartbeat_ns = options().heartbeat_ns;
   note_pause(schedule_.tick_time());
   const int64_t late_ns = now() - schedule_.tick_time();
+  if (late_ns > heartbeat_ns) {
+    // The threads that use the disk are probably short of CPU time too.
+    disk_.note_overload(now());
+    lanes_.note_overload();
+  }
   if (replicas_.interval_begins()) begin_interval();
   if (late_ns > heartbeat_ns) {
     // This thread, or the whole machine, was paused. The clock of the leases should show that, but
