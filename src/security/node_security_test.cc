@@ -163,7 +163,7 @@ TEST_F(NodeSecurityTest, PartsOfAnySize_ArriveInOrder_BeforeTheEnd) {
 }
 
 TEST_F(NodeSecurityTest, PrioritizedStreams_NeedNoRoundOfTheLoopForEachPiece) {
-  const std::string sent(12'000'000, 'v');  // About 250 pieces.
+  const std::string sent(8'000'000, 'v');  // About 160 pieces.
   const std::string_view part = sent;
   ASSERT_TRUE(connect(api_->network()));
   std::string buffer(10'000, 0);  // It ends within a record, as a frame does.
@@ -174,7 +174,7 @@ TEST_F(NodeSecurityTest, PrioritizedStreams_NeedNoRoundOfTheLoopForEachPiece) {
       if (received.append(buffer, 0, *n).size() < sent.size()) read_next();
     });
   };
-  constexpr size_t kRoundsMax = 100;
+  constexpr size_t kRoundsMax = 60;
   std::promise<size_t> rounds;
   std::function<void(size_t)> long_task = [&](size_t round) {
     if (received.size() == sent.size() || round == kRoundsMax) return rounds.set_value(round);

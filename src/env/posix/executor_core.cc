@@ -84,7 +84,9 @@ void ExecutorCore::run_ready(MonotonicTime now) {
   const MonotonicTime usual_end = now + kCompletionsNsPerRound;
   for (int done = 1; reactor_.poll_one(now); ++done) {
     if (now >= earliest_end && (done >= kCompletionsPerRound || now >= usual_end)) {
-      backlog_left_at_ = now;
+      // If the thread was preempted, the time has passed without much work.
+      reactor_.poll_prioritized();
+      backlog_left_at_ = monotonic_now();
       return;
     }
   }

@@ -84,6 +84,18 @@ TEST_F(BusyLoopTest, SlowCompletions_DoNotHoldUpTheRound) {
   EXPECT_LE(order_.find('T'), 2U);
 }
 
+TEST_F(BusyLoopTest, RoundThatIsOutOfTime_StillServesAllPeers) {
+  for (size_t i = 0; i < kClients; ++i) {
+    Socket& peer = add_socket();
+    peer.local.prioritize();
+    receive(peer, 'P');
+  }
+  core_.post([this] { order_ += 'T'; });
+  core_.request_stop();
+  core_.run();
+  EXPECT_EQ(order_.find('T'), kClients);
+}
+
 TEST_F(BusyLoopTest, ManyShortStepsOfAPeer_DoNotWaitForASlowClientEach) {
   constexpr size_t kSteps = 5 * kClients;
   for (size_t i = 0; i < kSteps; ++i) receive(add_socket(), 'c');

@@ -53,6 +53,23 @@ bool Reactor::poll_one(MonotonicTime& now) {
   return run_one(now);
 }
 
+void Reactor::poll_prioritized() {
+  constexpr int kFetchesMax = 64;
+  constexpr size_t kFurtherCompletions = 32;
+  for (int fetches = 0; fetches < kFetchesMax && fetch_events(0);) ++fetches;
+  const std::deque<ReactorDescriptor*>& lane = ready_[kPrioritized];
+  for (size_t left = lane.size() + kFurtherCompletions; left > 0 && !lane.empty(); --left) {
+    run_first_of(kPrioritized);
+  }
+}
+
+bool Reactor::run_first_of(size_t lane) {
+  ReactorDescriptor* const next = ready_[lane].front();
+  ready_[lane].pop_front();
+  next->enqueued_ = false;
+  return next->complete_one();
+}
+
 void Reactor::wait(const MonotonicTime* deadline) {
   if (!cancelled_.empty() || next_lane() != kLaneCount) return;
   fetch_events(deadline == nullptr ? -1 : milliseconds_until(*deadline));
@@ -82,10 +99,7 @@ bool Reactor::run_one(MonotonicTime& now) {
     return true;
   }
   for (size_t lane = next_lane(); lane != kLaneCount; lane = next_lane()) {
-    ReactorDescriptor* const next = ready_[lane].front();
-    ready_[lane].pop_front();
-    next->enqueued_ = false;
-    if (!next->complete_one()) continue;
+    if (!run_first_of(lane)) continue;
     const MonotonicTime began = std::exchange(now, monotonic_now());
     const int64_t level_ns = lead_ns_[lane];
     for (int64_t& lead_ns : lead_ns_) lead_ns -= std::min(lead_ns, level_ns);
@@ -95,7 +109,7 @@ bool Reactor::run_one(MonotonicTime& now) {
   return false;
 }
 
-void Reactor::fetch_events(int timeout_ms) {
+bool Reactor::fetch_events(int timeout_ms) {
   std::array<epoll_event, kEventsPerCall> events;
   const int count = ::epoll_wait(epoll_.get(), events.data(), events.size(), timeout_ms);
   if (count >= 0) fetched_at_ = monotonic_now();
@@ -104,6 +118,7 @@ void Reactor::fetch_events(int timeout_ms) {
     if (event.data.ptr == nullptr) continue;  // wake()
     static_cast<ReactorDescriptor*>(event.data.ptr)->on_events(event.events);
   }
+  return count == static_cast<int>(kEventsPerCall);
 }
 
 void Reactor::enqueue(ReactorDescriptor& descriptor) {

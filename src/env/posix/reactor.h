@@ -29,6 +29,8 @@ class Reactor {
   /// Runs one ready completion without waiting. False if there is none. Events of the last few
   /// microseconds may be left for a later call, or for wait(). It advances `now`.
   bool poll_one(MonotonicTime& now);
+  /// Runs a limited number of completions of prioritized descriptors, whatever time they have used.
+  void poll_prioritized();
   /// Waits until a completion is ready. Also returns after wake(), at `deadline` (nullptr: none),
   /// or without a reason. Deadlines have a precision of a millisecond and are never early.
   void wait(const MonotonicTime* deadline);
@@ -42,7 +44,9 @@ class Reactor {
   bool run_one(MonotonicTime& now);
   /// The lane with ready descriptors that has used the least time, or kLaneCount.
   size_t next_lane() const;
-  void fetch_events(int timeout_ms);
+  /// Returns true if the kernel may have more.
+  bool fetch_events(int timeout_ms);
+  bool run_first_of(size_t lane);
   void enqueue(ReactorDescriptor& descriptor);
   void forget(const ReactorDescriptor& descriptor);
 
