@@ -202,7 +202,7 @@ def notes_of_import(node, data):
     (b"key,value\n//a,1\n", {"//a": "1"}, "looks like a comment"),
     (b"key,,value\na,x,1\n", {"a": "1"}, "its column has no name"),
     (b"key,value,ttl\na,1\n", {"a": "1"}, "fewer cells than the header"),
-    (b"key,value\na,1\na,2\n", {"a": "2"}, 'the key "a" comes more than once'),
+    (b"key,value\na,1\na,2\n", {"a": "2"}, 'the key "a" appears more than once'),
     (EXPORT + b'a,"1,,,\nb,2",,,\n', {"a": "1,,,\nb,2"}, "one cell of several lines"),
     (EXPORT + b"a,\"'-x,y'\",,,\n", {"a": "-x,y'"}, "the apostrophe that export has added"),
     (EXPORT + b'"a",,,,\n', {"a": ""}, "an empty value is stored"),

@@ -270,4 +270,4 @@ def test_Upgrade_OneNodeAfterTheOther_UnderLoad(new_cluster, tmp_path):
         load.wait_progress()
     load.check(cluster[1], tmp_path)
     version = cluster[1].ask("GET", "/v1/cluster").json()["cluster_version"]
-    cluster[3].wait_logged(f"the cluster is at version {version}")
+    cluster[3].wait_logged(f"the cluster works with version {version}")

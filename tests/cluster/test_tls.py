@@ -137,8 +137,8 @@ def test_OpenNode_WarnsBeyondLoopback_AndSurvivesSighup(new_cluster):
 def test_NodeWithoutTlsOrOfAnotherAuthority_EndsWithStatus4(secure, new_cluster):
     for mode, why, logged in (
         (None, "only accepts TLS", "does not speak TLS"),
-        ("strict", "another authority", "does not accept our certificate"),
-        ("permissive", "another authority", "does not accept our certificate"),
+        ("strict", "not in ca.crt", "does not accept our certificate"),
+        ("permissive", "not in ca.crt", "does not accept our certificate"),
     ):
         stranger = new_cluster(security=mode).add(9, join=secure[1]).start()
         assert stranger.wait_exit() == 4
