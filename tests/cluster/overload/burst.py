@@ -2,6 +2,7 @@
 
 import asyncio
 import dataclasses
+import re
 import time
 from typing import Any
 
@@ -85,6 +86,7 @@ class Result:
     served: int = 0
     refused: int = 0
     elections: int = 0
+    election_log: str = ""
     wrong_responses: list[str] = dataclasses.field(default_factory=list)
 
     @property
@@ -100,7 +102,7 @@ class Result:
         if self.exceeds_memory:
             faults.append(f"with -memory_mb={MEMORY_MIB}, the peaks are {self.peaks_mib} MiB")
         if self.elections:
-            faults.append(f"{self.elections} elections in other groups")
+            faults.append(f"{self.elections} elections in other groups\n{self.election_log}")
         return faults
 
 
@@ -210,10 +212,24 @@ def crash_of(node: Any) -> str:
     return f"node {node.id} has exited with status {node.process.poll()}\n{node.tail(5)}"
 
 
+def election_log(bed: Testbed, offsets: dict[int, int]) -> str:
+    """The log lines from these offsets on that show why a leader was replaced."""
+    groups = "|".join(map(str, [0, *bed.bystanders]))
+    cause = re.compile(rf"group ({groups}): .*(gives up|hands over|steps down)"
+                       r"|the (disk|engine) of node|node not reached")
+    lines = [
+        f"{line} [node {node.id}]" for node in bed.nodes
+        for line in node.log_path.read_bytes()[offsets[node.id]:].decode("latin1").splitlines()
+        if cause.search(line)
+    ]
+    return "\n".join(sorted(lines)[:30])
+
+
 def run(bed: Testbed, bursts: list[Burst]) -> Result:
     """Sends the bursts at the same time. Afterwards the testbed is ready for the next ones."""
     bed.set_locked(any(Mode.LOCKED in burst.mode for burst in bursts))
     terms = bed.terms()
+    offsets = {node.id: node.log_path.stat().st_size for node in bed.nodes}
     for node in bed.nodes:
         reset_peak(node)
     result = Result({})
@@ -227,6 +243,7 @@ def run(bed: Testbed, bursts: list[Burst]) -> Result:
         result.refused = sum(tally.outcomes.total() for tally in flood.tallies) - result.served
         wait_until_recovered(bed, bursts)
         result.elections = sum(term - terms[group] for group, term in bed.terms().items())
+        result.election_log = election_log(bed, offsets)
         has_recovered = True
     except (AssertionError, OSError) as error:
         result.wrong_responses.append(f"a request beside the bursts has failed: {error!r}")
