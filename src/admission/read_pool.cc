@@ -160,9 +160,12 @@ void ReadPool::run_next() {
       MR_COVERAGE("admission: a long read starts again");
       if (!read->is_long) new_reads_.charge(read->flow(), cost);
       read->is_long = true;
-      long_reads_.push_ahead(read->flow(), read, [&](const ReadPtr& other) {
-        return read->continues && !other->continues;
-      });
+      if (read->continues) {
+        long_reads_.push_ahead(read->flow(), read,
+                               [](const ReadPtr& other) { return !other->continues; });
+      } else {
+        long_reads_.push(read->flow(), read);
+      }
     } else {
       done = std::exchange(read->done, nullptr);
     }
