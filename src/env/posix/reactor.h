@@ -61,7 +61,7 @@ class Reactor {
 
 /// A descriptor in a Reactor: a non-blocking TCP socket, also a listening one, or anything else
 /// that can be polled. Used on the reactor's thread only, and destroyed before the reactor.
-/// Handlers are called by poll_one() only. After close() pending handlers still run
+/// Handlers are called only by the poll methods. After close() pending handlers still run
 /// once, with ECANCELED, unless the reactor is destroyed first.
 class ReactorDescriptor {
  public:
