@@ -38,5 +38,64 @@ TEST(BusyWorker, ManyGroupsAndTasksShorterThanTheElectionTimeout_KeepsItsLeaders
   EXPECT_TRUE(s.leads(0));
 }
 
+/// The parameter says whether groups hibernate.
+class LateLeader : public ::testing::TestWithParam<bool> {
+ protected:
+  static constexpr int64_t kElectionNs = SimHosts::kElectionNs;
+
+  void SetUp() override {
+    ASSERT_TRUE(hosts().put(0, "k", "v").is_ok());
+    hosts().pass(kElectionNs);
+    run_task_of(kElectionNs * 7 / 10);
+  }
+  SimHosts& hosts() { return hosts_; }
+  void run_task_of(int64_t ns) {
+    hosts().set_paused(0, true);
+    hosts().pass(ns);
+    hosts().set_paused(0, false);
+    hosts().pass(2 * SimHosts::kHeartbeatNs);
+  }
+  bool is_replaced_after(int64_t ns) {
+    hosts().pass(ns);
+    return hosts().leads(1) || hosts().leads(2);
+  }
+
+ private:
+  static HostOptions options() {
+    HostOptions options;
+    options.hibernate = GetParam();
+    return options;
+  }
+
+  SimHosts hosts_{1, options()};
+};
+
+TEST_P(LateLeader, TasksLongerThanTheElectionTimeout_KeepsItsLeadership) {
+  const Term term = hosts().status(1).raft.hard_state.term;
+  for (int task = 0; task < 5; ++task) run_task_of(kElectionNs * 5 / 2);
+  EXPECT_EQ(hosts().status(1).raft.hard_state.term, term);
+  EXPECT_TRUE(hosts().put(1, "k", "w").is_ok());
+}
+
+TEST_P(LateLeader, Freezes_IsReplacedAfterThreeElectionTimeouts) {
+  hosts().set_paused(0, true);
+  EXPECT_TRUE(is_replaced_after(kElectionNs * 7 / 2));
+  hosts().set_paused(0, false);
+}
+
+TEST_P(LateLeader, FreezesAfterItHasRecovered_IsReplacedAfterOneElectionTimeout) {
+  hosts().pass(10 * kElectionNs);
+  hosts().set_paused(0, true);
+  EXPECT_TRUE(is_replaced_after(kElectionNs * 3 / 2));
+  hosts().set_paused(0, false);
+}
+
+TEST_P(LateLeader, ProcessEnds_IsReplacedAtOnce) {
+  hosts().crash(0);
+  EXPECT_TRUE(is_replaced_after(kElectionNs / 2));
+}
+
+INSTANTIATE_TEST_SUITE_P(Hibernation, LateLeader, ::testing::Bool());
+
 }  // namespace
 }  // namespace multiraft::host::testing

@@ -147,6 +147,7 @@ class Core {
   bool has_unapplied_conf_change() const;
   void request_votes(Campaign kind);
   bool promise_runs() const;
+  uint32_t leader_grace_ticks() const;
   bool keeps_its_leader() const;
   void handle_vote_request(const Message& message);
   void handle_vote_response(const Message& message);

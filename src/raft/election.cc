@@ -160,6 +160,11 @@ void Core::handle_vote_response(const Message& message) {
 
 bool Core::promise_runs() const { return ticks_ < promised_until_tick_; }
 
+uint32_t Core::leader_grace_ticks() const {
+  if (config_.delays == nullptr || leader() == kNoReplica) return 0;
+  return config_.delays->grace_ticks(leader().node());
+}
+
 /// A replica that heard from a leader within the shortest election timeout ignores vote requests
 /// and their higher term (thesis 4.2.3, 6.2). Example: replica 4 was removed from {1, 2, 3, 4} and
 /// does not know it. It hears no heartbeats and campaigns again and again. Without this rule each
@@ -167,7 +172,8 @@ bool Core::promise_runs() const { return ticks_ < promised_until_tick_; }
 bool Core::keeps_its_leader() const {
   if (!config_.check_quorum) return false;
   if (promise_runs()) return true;
-  return leader() != kNoReplica && election_elapsed_ < config_.election_ticks;
+  return leader() != kNoReplica &&
+         election_elapsed_ < config_.election_ticks + leader_grace_ticks();
 }
 
 void Core::handle_vote_request(const Message& message) {

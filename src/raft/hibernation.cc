@@ -133,7 +133,7 @@ bool Core::give_up_silent_leader() {
   FollowerRole* follower = following();
   if (follower == nullptr || follower->leader == kNoReplica || promise_runs()) return false;
   // The last heartbeat of the group may be one tick newer than that of the node.
-  if (election_elapsed_ + 1 < config_.election_ticks) return false;
+  if (election_elapsed_ + 1 < config_.election_ticks + leader_grace_ticks()) return false;
   log_info(id(), " gives up leader ", follower->leader, ": its node is silent");
   become_follower(term_, kNoReplica);
   return true;

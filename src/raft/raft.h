@@ -80,6 +80,8 @@ struct Config {
   uint32_t election_ticks = 10;
   /// A leader sends something to every member at least this often.
   uint32_t heartbeat_ticks = 1;
+  /// Must outlive the core. If it is null, no leader gets a grace period.
+  const NodeDelays* delays = nullptr;
 
   // -- Elections.
 
@@ -308,7 +310,7 @@ class Raft {
   void forget_leader();
   /// At a follower whose leader's node has fallen silent: forgets the leader and restarts the
   /// election timeout, so that the caller can choose who campaigns. False, without that effect, if
-  /// the leader itself was heard within an election timeout.
+  /// the leader itself was heard within an election timeout and its grace period.
   bool give_up_silent_leader();
   /// Ends hibernation and any attempt at it. Messages, proposals and reads do so by themselves.
   void wake();

@@ -159,6 +159,14 @@ class NodeLiveness {
   virtual uint32_t silent_ticks(NodeId node) const = 0;
 };
 
+/// What the host knows about nodes whose heartbeats have recently been late.
+class NodeDelays {
+ public:
+  virtual ~NodeDelays() = default;
+  /// Followers wait this much longer than an election timeout for a leader on the node.
+  virtual uint32_t grace_ticks(NodeId node) const = 0;
+};
+
 /// Size of an entry in bytes as limits count it: payload plus fixed fields.
 inline size_t entry_bytes(const Entry& e) { return e.data.size() + 24; }
 

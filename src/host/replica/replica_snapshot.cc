@@ -83,6 +83,7 @@ Status Replica::recover() {
   }
   // The leader of group 0 learns from its heartbeats which nodes take part in the cluster.
   if (options.hibernate && id() != GroupId{}) config.liveness = services_.liveness();
+  config.delays = services_.delays();
   config.applied = applied;
   config.message_bytes_max = limits::kMessageBytesMax;
   config.committed_bytes_per_ready_max = limits::kCommittedBytesPerReadyMax;

@@ -153,6 +153,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
     schedule_.activate(replica);
   }
   const raft::NodeLiveness* liveness() const override { return &liveness_; }
+  const raft::NodeDelays* delays() const override { return &liveness_; }
   /// True if the node has sent no pulse for an election timeout.
   bool is_silent(NodeId node) const;
   void send(GroupId group, raft::Message message) override;

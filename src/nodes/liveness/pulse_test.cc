@@ -46,5 +46,53 @@ TEST(PulseWatch, NewEpochWithoutASilence_IsReported) {
   EXPECT_EQ(watch.tick(board.heard()).fresh, std::vector{kOther});
 }
 
+class PulseGrace : public ::testing::Test {
+ protected:
+  PulseGrace() { pulse_after(0); }
+
+  /// Returns the ticks at which the node was reported as silent.
+  std::vector<uint32_t> pulse_after(uint32_t silent_ticks, uint64_t epoch = 5) {
+    std::vector<uint32_t> reports;
+    for (uint32_t tick = 1; tick <= silent_ticks; ++tick) {
+      if (!watch_.tick(board_.heard()).silent.empty()) reports.push_back(tick);
+    }
+    board_.received(kOther, {epoch});
+    (void)watch_.tick(board_.heard());
+    return reports;
+  }
+  uint32_t grace() const { return watch_.grace_ticks(kOther); }
+
+ private:
+  PulseBoard board_{1, 7};
+  PulseWatch watch_{kElectionTicks};
+};
+
+TEST_F(PulseGrace, LatePulses_RaiseItUpToALimitAndPunctualOnesEndIt) {
+  pulse_after(1);
+  EXPECT_EQ(grace(), 0U);
+  pulse_after(3);
+  pulse_after(2);
+  EXPECT_EQ(grace(), 12U);
+  pulse_after(21);
+  EXPECT_EQ(grace(), 2 * kElectionTicks);
+  for (uint32_t pulse = 0; pulse < 10 * kElectionTicks; ++pulse) {
+    EXPECT_GT(grace(), 0U);
+    pulse_after(0);
+  }
+  EXPECT_EQ(grace(), 0U);
+}
+
+TEST_F(PulseGrace, SilenceOutlastsIt_IsReportedAgainAndLeavesNoGrace) {
+  pulse_after(3);
+  EXPECT_EQ(pulse_after(50), (std::vector{kElectionTicks, kElectionTicks + 12}));
+  EXPECT_EQ(grace(), 0U);
+}
+
+TEST_F(PulseGrace, QuickRestart_LeavesNoGrace) {
+  pulse_after(3);
+  pulse_after(3, 6);
+  EXPECT_EQ(grace(), 0U);
+}
+
 }  // namespace
 }  // namespace multiraft::nodes

@@ -13,11 +13,15 @@ namespace multiraft::nodes {
 
 /// Silence is counted in the worker's own ticks, not in time: a process that was paused has not
 /// read its sockets, and must not take all others for dead. No clock, no I/O; one thread.
-class PulseWatch final : public raft::NodeLiveness {
+///
+/// A node whose pulses have recently been late is probably overloaded, so its leaders get a grace
+/// period (docs/adr/0059-grace-for-late-leaders.md).
+class PulseWatch final : public raft::NodeLiveness, public raft::NodeDelays {
  public:
   struct Changes {
-    std::vector<NodeId> silent;  ///< No pulse for an election timeout.
-    std::vector<NodeId> fresh;   ///< New, heard again after a silence, or in another epoch.
+    /// No pulse for an election timeout. A node is reported again when its grace period ends.
+    std::vector<NodeId> silent;
+    std::vector<NodeId> fresh;  ///< New, heard again after a silence, or in another epoch.
   };
 
   explicit PulseWatch(uint32_t election_ticks) : election_ticks_(election_ticks) {}
@@ -25,12 +29,21 @@ class PulseWatch final : public raft::NodeLiveness {
   /// Call this once per heartbeat interval with PulseBoard::heard(). Each change is reported once.
   Changes tick(const std::map<NodeId, HeardPulses>& heard);
   uint32_t silent_ticks(NodeId node) const override;
+  uint32_t grace_ticks(NodeId node) const override;
 
  private:
   struct Peer {
     HeardPulses heard;
     uint32_t silent_ticks = 0;
+    uint32_t grace_ticks = 0;
+    uint32_t pulses_since_decay = 0;
   };
+
+  bool has_failed(const Peer& peer) const {
+    return peer.silent_ticks >= election_ticks_ + peer.grace_ticks;
+  }
+  /// Called when a pulse ends the peer's silence.
+  void adapt_grace(Peer& peer) const;
 
   const uint32_t election_ticks_;
   std::map<NodeId, Peer> peers_;
