@@ -126,6 +126,7 @@ class StateMachine {
     /// How many commands, from the first on, can be applied afterwards without waiting for the
     /// disk: no more than can be looked up quickly. 0, without `reads`: the first one needs the
     /// state of another group, which is not there yet. The host asks again after a moment.
+    /// If it is 0 with `reads`, the host asks again when they have run.
     size_t commands = 0;
   };
   /// Called before apply() of these commands; there is at least one.

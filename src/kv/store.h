@@ -12,6 +12,7 @@
 #include <string>
 #include <string_view>
 
+#include "kv/store/long_commands.h"
 #include "multiraft/status.h"
 #include "multiraft/types.h"
 
@@ -94,6 +95,11 @@ class StoreMachine {
   virtual void replaced(GroupId group) = 0;
   /// The state machine of a group, which need not be a store, no longer exists.
   virtual void closed(GroupId group) = 0;
+
+  LongCommands& long_commands() { return long_commands_; }
+
+ private:
+  LongCommands long_commands_;
 };
 
 }  // namespace multiraft::kv

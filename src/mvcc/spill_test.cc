@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <deque>
 #include <string>
 #include <thread>
 #include <vector>
@@ -203,6 +204,41 @@ TEST_F(SpillTest, EarlierEntriesAndARunningTask_AreAwaited) {
   run_on_both(delete_all_);
 }
 
+TEST_F(SpillTest, OtherStoresRunLongCommands_OnlyLongOnesWaitAndTheyNeedNoThread) {
+  fill(100);
+  std::string comparisons;
+  for (int i = 0; i < 20; ++i)
+    comparisons += "compare { key: 'large' target: VALUE result: GREATER value: '' }";
+  const SharedBytes long_read = command<etcdserverpb::TxnRequest>(
+      Kind::kTxn, comparisons + "success { request_put { key: 'compared' } }");
+  for (TestReplica* replica : {&rocks_, &memory_})
+    replica->one(put("large", std::string(1 << 20, 'v')));
+
+  int uncached_key = 0;
+  for (const SharedBytes& payload : {long_read, delete_all_}) {
+    rocks_.restart();
+    std::deque<kv::LongCommands::Permit> others;
+    while (rocks_.long_commands().has_room())
+      others.emplace_back(rocks_.long_commands()).try_acquire();
+    const int pool_tasks = rocks_.pool_tasks;
+    run_on_both(put(key(uncached_key += 30), "short"));
+    EXPECT_GT(rocks_.pool_tasks, pool_tasks);
+
+    const Command entry{rocks_.machine->applied_index() + 1, rocks_.term, payload.view()};
+    StateMachine::Prefetch attempt = rocks_.machine->prefetch({&entry, 1});
+    ASSERT_TRUE(attempt.reads);
+    attempt.reads();
+    const StateMachine::Prefetch waiting = rocks_.machine->prefetch({&entry, 1});
+    EXPECT_FALSE(waiting.reads);
+    EXPECT_EQ(attempt.commands + waiting.commands, 0U);
+    EXPECT_EQ(hash(rocks_), hash(memory_));
+
+    others.pop_back();
+    run_on_both(payload);
+    EXPECT_TRUE(rocks_.long_commands().has_room());
+  }
+}
+
 TEST_F(SpillTest, FullDisk_LeavesTheChangesInMemory) {
   fill(20);
   rocks_.restart();
@@ -211,6 +247,7 @@ TEST_F(SpillTest, FullDisk_LeavesTheChangesInMemory) {
   rocks_.disk().set_full(false);
   EXPECT_EQ(hash(rocks_), hash(memory_));
   EXPECT_FALSE(rocks_.has_staged_files());
+  EXPECT_EQ(prefetch(rocks_).commands, 1U);
   rocks_.submit({delete_all_}, /*at_once=*/true);
   memory_.one(delete_all_);
   EXPECT_EQ(hash(rocks_), hash(memory_));

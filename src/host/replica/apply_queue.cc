@@ -15,7 +15,8 @@ constexpr size_t kEntriesAtOnce = 4'096;
 
 void ApplyQueue::clear() {
   work_.clear();
-  applied_of_front_ = ready_ = reading_ = 0;
+  applied_of_front_ = ready_ = 0;
+  reading_.reset();
 }
 
 Task ApplyQueue::prepare(StateMachine& state_machine) {
@@ -39,10 +40,14 @@ Task ApplyQueue::prepare(StateMachine& state_machine) {
   StateMachine::Prefetch prefetch;
   if (!commands_.empty()) {
     prefetch = state_machine.prefetch(commands_);
-    MR_ASSERT((prefetch.commands > 0 || !prefetch.reads) && prefetch.commands <= commands_.size());
+    MR_ASSERT(prefetch.commands <= commands_.size());
     if (prefetch.commands < commands_.size()) entries = commands_at_[prefetch.commands];
   }
-  (prefetch.reads ? reading_ : ready_) = entries;
+  if (prefetch.reads) {
+    reading_ = entries;
+  } else {
+    ready_ = entries;
+  }
   return std::move(prefetch.reads);
 }
 

@@ -7,6 +7,7 @@
 
 #include <cstddef>
 #include <deque>
+#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
@@ -34,8 +35,8 @@ class ApplyQueue {
   /// null if there is nothing to read; then ready() is 0 only if the state machine waits for
   /// another group. Not to be called while the queue is empty or a read is under way.
   Task prepare(StateMachine& state_machine);
-  bool reading() const { return reading_ > 0; }
-  void read_done() { ready_ = std::exchange(reading_, 0); }
+  bool reading() const { return reading_.has_value(); }
+  void read_done() { ready_ = std::exchange(reading_, std::nullopt).value_or(0); }
   /// Number of entries that are ready to be applied.
   size_t ready() const { return ready_; }
 
@@ -49,9 +50,9 @@ class ApplyQueue {
 
  private:
   std::deque<raft::StorageApply> work_;
-  size_t applied_of_front_ = 0;  ///< Applied entries of work_.front().
-  size_t ready_ = 0;             ///< Ready entries after those.
-  size_t reading_ = 0;           ///< Entries that are ready after the read under way.
+  size_t applied_of_front_ = 0;    ///< Applied entries of work_.front().
+  size_t ready_ = 0;               ///< Ready entries after those.
+  std::optional<size_t> reading_;  ///< Entries that are ready after the read under way.
   std::vector<raft::Message> responses_;
   // Members only so that their memory is reused.
   std::vector<Command> commands_;

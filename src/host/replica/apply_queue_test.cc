@@ -63,6 +63,20 @@ class ApplyQueueTest : public ::testing::Test {
   ApplyQueue queue_;
 };
 
+TEST_F(ApplyQueueTest, ReadsThatPromiseNoCommand_TheMachineIsAskedAgain) {
+  add(2);
+  machine_.cold = true;
+  machine_.at_once = 0;
+  EXPECT_NE(queue_.prepare(machine_), nullptr);
+  EXPECT_TRUE(queue_.reading());
+  queue_.read_done();
+  EXPECT_EQ(queue_.ready(), 0U);
+  machine_.cold = false;
+  machine_.at_once = 2;
+  EXPECT_EQ(queue_.prepare(machine_), nullptr);
+  EXPECT_EQ(queue_.ready(), 2U);
+}
+
 TEST_F(ApplyQueueTest, Entries_AreAppliedInPieces_AndAnsweredWhenTheirWorkIsComplete) {
   add(3);
   add(1);

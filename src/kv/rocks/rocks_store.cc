@@ -127,6 +127,9 @@ class SpillingStoreRows final : public SpillingRows {
 
   Status spill(const RowChanges& changes) override {
     if (state_.closed) return closed_status();
+    if (!admission::Meter::count(LongCommands::kCostMin)) {
+      return {StatusCode::kUnavailable, "other stores are running long commands"};
+    }
     if (!runs_) runs_.emplace(state_.engine);
     return runs_->add(changes);
   }

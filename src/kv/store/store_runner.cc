@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "admission/meter.h"
 #include "base/coverage.h"
 #include "base/task.h"
 #include "kv/answer_budget.h"
@@ -44,6 +45,20 @@ struct StoreRunner::Prepared {
     if (const auto rows = reader.store_rows(tier)) run(machine, interest, commands, **rows);
     is_ready = true;
   }
+  /// Leaves the first command for a later task if it is long and gets no permit.
+  void run_on_pool(StoreMachine& machine, const StoreInterest& interest,
+                   std::span<const Command> commands, const Spilling& spilling) {
+    LongCommands::Permit permit(machine.long_commands());
+    if (!needs_permit || permit.try_acquire()) {
+      const auto may_continue = [&](admission::Cost cost) {
+        return cost < LongCommands::kCostMin || permit.try_acquire();
+      };
+      const admission::Meter meter(may_continue);
+      run_and_install(machine, interest, commands, spilling);
+      needs_permit = meter.has_stopped() && items.empty();
+    }
+    is_ready = true;
+  }
   /// The first command may have any number of changes.
   void run_and_install(const StoreMachine& machine, const StoreInterest& interest,
                        std::span<const Command> commands, const Spilling& spilling) {
@@ -55,7 +70,6 @@ struct StoreRunner::Prepared {
         run(machine, interest, commands, **rows);
       }
     }
-    is_ready = true;
   }
   void install(const Command& entry, SpillingRows& rows) {
     StoreEffect& effect = *items.front().effect;
@@ -111,7 +125,9 @@ struct StoreRunner::Prepared {
 
   std::vector<Item> items;
   size_t next = 0;
-  Status failure;  ///< Of an installation that may or may not have changed the state.
+  LogIndex first_on_pool;     ///< The first command of the pool's task, if there is such a task.
+  bool needs_permit = false;  ///< That command is known to be long, and has not run yet.
+  Status failure;             ///< Of an installation that may or may not have changed the state.
   std::atomic<bool> is_ready = false;
 };
 
@@ -124,9 +140,14 @@ StateMachine::Prefetch StoreRunner::prefetch(std::span<const Command> commands,
                                              std::shared_ptr<const KvReader> applied,
                                              Spilling spilling) {
   const auto ready = [&] { return prepared_ ? prepared_->skip_to(commands.front().index) : 0; };
-  if (ready() > 0) return {nullptr, std::min(ready(), commands.size())};
   // A replica that starts over asks again while its former task may still install the command.
-  if (prepared_ && !prepared_->is_ready && prepared_.use_count() > 1) return {nullptr, 0};
+  if (prepared_.use_count() > 1 && !prepared_->is_ready) return {nullptr, 0};
+  if (ready() > 0) return {nullptr, std::min(ready(), commands.size())};
+  const bool was_on_pool =
+      prepared_ && prepared_->is_ready && prepared_->first_on_pool == commands.front().index;
+  // The task has met an error. apply() meets it again, and reports it.
+  if (was_on_pool && !prepared_->needs_permit) return {nullptr, 1};
+  if (was_on_pool && !machine_->long_commands().has_room()) return {nullptr, 0};
   forget();
   if (machine_ == nullptr || applied == nullptr) return {nullptr, 1};
   const StoreInterest interest = machine_->interest(group_);
@@ -149,14 +170,15 @@ StateMachine::Prefetch StoreRunner::prefetch(std::span<const Command> commands,
     cold.push_back({command.index, command.term, copies.back().view()});
   }
   prepared_ = std::make_shared<Prepared>();
-  // After an error apply() meets it again, and reports it.
+  prepared_->first_on_pool = commands.front().index;
+  prepared_->needs_permit = was_on_pool;
   Task run = [prepared = prepared_, machine = machine_, interest, applied = std::move(applied),
               cold = std::move(cold), copies = std::move(copies), spilling = std::move(spilling)] {
-    if (spilling.open) return prepared->run_and_install(*machine, interest, cold, spilling);
+    if (spilling.open) return prepared->run_on_pool(*machine, interest, cold, spilling);
     prepared->read_and_run(*machine, interest, cold, *applied, ReadTier::kAny);
   };
-  // Only the task learns how many effects fit into memory. The next call announces the others.
-  return {std::move(run), 1};
+  // Only the task learns how many effects there are. The next call announces them.
+  return {std::move(run), 0};
 }
 
 Result<ResultCode> StoreRunner::apply(const Command& entry, const CommandView& command,

@@ -112,8 +112,9 @@ class SimMachine final : public kv::KvStateMachine {
     const uint64_t draw = commands.front().index.value;
     Task reads = !in_memory() && draw % 4 == 0 ? Task([] {}) : nullptr;
     // The real machine knows which commands must be applied separately.
-    const size_t most = memory_->prefetch(commands).commands;
-    if (most == 0) return {};
+    Prefetch real = memory_->prefetch(commands);
+    const size_t most = real.commands;
+    if (most == 0) return real;
     return {std::move(reads), draw % 3 == 0 ? 1 : most};
   }
   std::optional<Offspring> offspring_of(std::string_view command) const override {
