@@ -90,8 +90,17 @@ void LeaderTasks::configure() {
 void LeaderTasks::expire() {
   const std::optional<env::MonotonicTime> next = status_.leases.next_deadline();
   if (!next || !may_begin(expiring_, *next)) return;
+  if (*next > expires_through_) {
+    // After a pause of this worker, renewals that were sent in time are still unread. They get a
+    // moment to enter the log first, and more time if the pause is evident.
+    const int64_t election_ns = context_.node.election_ns;
+    expires_through_ = context_.now();
+    const int64_t late_ns = expires_through_ - std::max(*next, expiring_.not_before);
+    expiring_.not_before = expires_through_ + std::clamp(late_ns, election_ns / 10, election_ns);
+    return timer_.run_by(expiring_.not_before);
+  }
   MR_COVERAGE("store: leases expire");
-  propose(expiring_, [due = status_.leases.due(context_.now(), mvcc::kLeasesAtOnce)](
+  propose(expiring_, [due = status_.leases.due(expires_through_, mvcc::kLeasesAtOnce)](
                          mvcc::Origin origin) { return mvcc::encode_expire(origin, due); });
 }
 

@@ -60,6 +60,8 @@ class LeaderTasks {
   Proposals& proposals_;
   const StoreStatus& status_;
   TaskState configuring_, expiring_, sweeping_, compacting_;
+  /// Leases with a later deadline first wait for renewals that are under way.
+  env::MonotonicTime expires_through_{INT64_MIN};
   std::list<Sample> samples_;
   Timer timer_;
 };
