@@ -193,6 +193,14 @@ bool ReactorDescriptor::can_complete() const {
 
 /// Runs one handler, which may destroy this object.
 bool ReactorDescriptor::complete_one() {
+  // Reads and writes take turns, or a long transfer would keep its acknowledgements unread.
+  if (wait_writable_ && writable_ && read_ && has_bytes_) {
+    is_turn_of_read_ = !is_turn_of_read_;
+    if (is_turn_of_read_) {
+      reactor_.enqueue(*this);
+      if (complete_read()) return true;
+    }
+  }
   for (auto [handler, is_ready] :
        {std::pair(&wait_writable_, writable_), std::pair(&wait_readable_, readable_)}) {
     if (!*handler || !is_ready) continue;

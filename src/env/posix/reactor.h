@@ -112,7 +112,8 @@ class ReactorDescriptor {
   bool readable_ = false;        ///< According to epoll, since the last wait.
   bool writable_ = false;
   bool has_bytes_ = false;  ///< It is worth trying to read.
-  bool hung_up_ = false;    ///< No more events will come for remaining data.
+  bool is_turn_of_read_ = false;
+  bool hung_up_ = false;  ///< No more events will come for remaining data.
 };
 
 }  // namespace multiraft::env
