@@ -72,9 +72,35 @@ class LateLeader : public ::testing::TestWithParam<bool> {
 
 TEST_P(LateLeader, TasksLongerThanTheElectionTimeout_KeepsItsLeadership) {
   const Term term = hosts().status(1).raft.hard_state.term;
-  for (int task = 0; task < 5; ++task) run_task_of(kElectionNs * 5 / 2);
+  for (int task = 0; task < 3; ++task) run_task_of(kElectionNs * 5 / 2);
   EXPECT_EQ(hosts().status(1).raft.hard_state.term, term);
   EXPECT_TRUE(hosts().put(1, "k", "w").is_ok());
+}
+
+TEST_P(LateLeader, HardlyRunsForALongTime_IsReplaced) {
+  for (int task = 0; task < 7; ++task) run_task_of(kElectionNs * 5 / 2);
+  EXPECT_TRUE(is_replaced_after(0));
+}
+
+TEST_P(LateLeader, WriteDuringTheGracePeriod_WaitsForTheNextLeader) {
+  hosts().set_paused(0, true);
+  hosts().pass(kElectionNs * 3 / 2);
+  EXPECT_TRUE(hosts().put(1, "k", "w").is_ok());
+  hosts().set_paused(0, false);
+}
+
+TEST_P(LateLeader, FollowersAreLateToo_StepsDownOnlyAfterTheirGracePeriod) {
+  const auto leads_after_pause_of = [&](int64_t ns) {
+    for (const size_t follower : {1U, 2U}) hosts().set_paused(follower, true);
+    hosts().pass(ns);
+    const bool leads = hosts().leads(0);
+    for (const size_t follower : {1U, 2U}) hosts().set_paused(follower, false);
+    hosts().pass(2 * SimHosts::kHeartbeatNs);
+    return leads;
+  };
+  EXPECT_TRUE(leads_after_pause_of(kElectionNs * 7 / 10));
+  EXPECT_TRUE(leads_after_pause_of(kElectionNs * 5 / 2));
+  EXPECT_FALSE(leads_after_pause_of(kElectionNs * 33 / 10));
 }
 
 TEST_P(LateLeader, Freezes_IsReplacedAfterThreeElectionTimeouts) {
@@ -91,8 +117,15 @@ TEST_P(LateLeader, FreezesAfterItHasRecovered_IsReplacedAfterOneElectionTimeout)
 }
 
 TEST_P(LateLeader, ProcessEnds_IsReplacedAtOnce) {
+  hosts().pass(SimHosts::kHeartbeatNs / 2);
   hosts().crash(0);
   EXPECT_TRUE(is_replaced_after(kElectionNs / 2));
+}
+
+// A heartbeat that arrives after the disconnect makes the followers believe in the leader again.
+TEST_P(LateLeader, ProcessEndsRightAfterAHeartbeat_GetsNoGracePeriod) {
+  hosts().crash(0);
+  EXPECT_TRUE(is_replaced_after(kElectionNs * 3 / 2));
 }
 
 INSTANTIATE_TEST_SUITE_P(Hibernation, LateLeader, ::testing::Bool());

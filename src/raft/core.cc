@@ -91,7 +91,8 @@ Status Core::step_checked(Message message) {
     return Status::ok();
   }
   if (message.term > term_) {
-    if (is_vote_request(message.type) && !message.leadership_transfer && keeps_its_leader()) {
+    if (is_vote_request(message.type) && !message.leadership_transfer &&
+        keeps_its_leader(message.from)) {
       // A replica that lost contact, or was removed, must not disturb a group that works (thesis
       // 4.2.3, 6.2).
       log_info(id(), " ignores ", message_type_name(message.type), " of ", message.from,
@@ -342,7 +343,7 @@ void Core::tick_leader() {
   if (try_to_hibernate(*leading())) return;
   ++heartbeat_elapsed_;
   ++election_elapsed_;
-  if (election_elapsed_ >= config_.election_ticks) {
+  if (election_elapsed_ >= config_.election_ticks && !awaits_late_voters(*leading())) {
     election_elapsed_ = 0;
     if (config_.check_quorum) check_quorum_active(*leading());
     LeaderRole* leader = leading();

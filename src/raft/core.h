@@ -148,7 +148,8 @@ class Core {
   void request_votes(Campaign kind);
   bool promise_runs() const;
   uint32_t leader_grace_ticks() const;
-  bool keeps_its_leader() const;
+  bool keeps_its_leader(ReplicaId candidate) const;
+  bool awaits_late_voters(const LeaderRole& leader) const;
   void handle_vote_request(const Message& message);
   void handle_vote_response(const Message& message);
   void reject_vote(Message answer);

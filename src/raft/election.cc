@@ -169,11 +169,13 @@ uint32_t Core::leader_grace_ticks() const {
 /// and their higher term (thesis 4.2.3, 6.2). Example: replica 4 was removed from {1, 2, 3, 4} and
 /// does not know it. It hears no heartbeats and campaigns again and again. Without this rule each
 /// of its terms would depose a leader that serves 1, 2 and 3 well.
-bool Core::keeps_its_leader() const {
+bool Core::keeps_its_leader(ReplicaId candidate) const {
   if (!config_.check_quorum) return false;
   if (promise_runs()) return true;
-  return leader() != kNoReplica &&
-         election_elapsed_ < config_.election_ticks + leader_grace_ticks();
+  if (leader_role()) return true;
+  // A leader that campaigns has stepped down.
+  const uint32_t grace = candidate == leader() ? 0 : leader_grace_ticks();
+  return leader() != kNoReplica && election_elapsed_ < config_.election_ticks + grace;
 }
 
 void Core::handle_vote_request(const Message& message) {
@@ -258,6 +260,22 @@ void Core::check_quorum_active(LeaderRole& leader) {
     member.missed_check = !member.recent_active;
     member.recent_active = member.id == id();
   }
+}
+
+/// The check of the quorum is postponed if it would fail only because of voters whose grace period
+/// is still running.
+bool Core::awaits_late_voters(const LeaderRole& leader) const {
+  if (config_.delays == nullptr) return false;
+  const auto has_quorum = [&](bool with_late_voters) {
+    const VoteResult result = quorum_vote(conf_, [&](ReplicaId voter) {
+      const Progress* member = find_progress(leader.progress, voter);
+      if (voter == id() || (member != nullptr && member->recent_active)) return 1;
+      const uint32_t grace = with_late_voters ? config_.delays->grace_ticks(voter.node()) : 0;
+      return election_elapsed_ < config_.election_ticks + grace ? 1 : -1;
+    });
+    return result == VoteResult::kWon;
+  };
+  return !has_quorum(false) && has_quorum(true);
 }
 
 void Core::forget_leader() {

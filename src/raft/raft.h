@@ -80,7 +80,7 @@ struct Config {
   uint32_t election_ticks = 10;
   /// A leader sends something to every member at least this often.
   uint32_t heartbeat_ticks = 1;
-  /// Must outlive the core. If it is null, no leader gets a grace period.
+  /// Must outlive the core. If it is null, no member gets a grace period.
   const NodeDelays* delays = nullptr;
 
   // -- Elections.

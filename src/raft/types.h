@@ -163,7 +163,7 @@ class NodeLiveness {
 class NodeDelays {
  public:
   virtual ~NodeDelays() = default;
-  /// Followers wait this much longer than an election timeout for a leader on the node.
+  /// Leaders and followers wait this much longer than usual for a replica on the node.
   virtual uint32_t grace_ticks(NodeId node) const = 0;
 };
 

@@ -50,7 +50,7 @@ class ReplicaContext {
   virtual bool is_connected(NodeId) const { return true; }
   /// Null: no replica hibernates.
   virtual const raft::NodeLiveness* liveness() const { return nullptr; }
-  /// If this is null, no leader gets a grace period.
+  /// If this is null, no member gets a grace period.
   virtual const raft::NodeDelays* delays() const { return nullptr; }
 
   /// Decides who may create replicas on this node.

@@ -190,6 +190,8 @@ void Worker::forward(GroupId group, NodeId leader, PendingWrite write) {
       std::clamp<int64_t>((write.deadline - now()) / env::kMillisecond, 1, UINT32_MAX));
   const uint64_t id = requests_.add_write(group, leader, std::move(write));
   request.id = id;
+  // The leader may be about to be replaced, and a write that was sent to it could not be retried.
+  if (is_silent(leader) && liveness_.grace_ticks(leader) > 0) return requests_.not_sent(id);
   if (const Status sent = transport_->send(leader, std::move(request)); !sent) {
     // If the leader is unreachable the write waits. A full send queue is answered at once.
     if (sent.code() == StatusCode::kUnavailable) {
@@ -240,6 +242,7 @@ void Worker::on_disconnected(NodeId node, bool ever_connected) {
   requests_.disconnected(node, ever_connected);
   if (!ever_connected) return;
   for (Replica* replica : replicas_.led_by(options().identity.node)) replica->member_down(node);
+  liveness_.disconnected(node);
   leaders_down(node);
   listener().on_node_down(node);
 }

@@ -11,6 +11,8 @@ constexpr uint32_t kGraceTicksPerLateTick = 4;
 constexpr uint32_t kGraceElectionTimeoutsMax = 2;
 /// The longest grace period therefore disappears within ten election timeouts.
 constexpr uint32_t kPulsesPerDecay = 5;
+/// A node that is mostly silent for this many election timeouts serves too little to keep leading.
+constexpr uint32_t kOverdueElectionTimeoutsMax = 10;
 
 }  // namespace
 
@@ -34,12 +36,28 @@ PulseWatch::Changes PulseWatch::tick(const std::map<NodeId, HeardPulses>& heard)
 }
 
 void PulseWatch::adapt_grace(Peer& peer) const {
-  if (peer.silent_ticks >= kLateTicksMin) {
+  if (peer.silent_ticks >= election_ticks_) {
+    peer.overdue_ticks += peer.silent_ticks;
+  } else if (peer.overdue_ticks > 0) {
+    --peer.overdue_ticks;
+  }
+  if (peer.overdue_ticks > kOverdueElectionTimeoutsMax * election_ticks_) {
+    peer.grace_ticks = 0;
+  } else if (peer.silent_ticks >= kLateTicksMin) {
     peer.grace_ticks = std::clamp(kGraceTicksPerLateTick * peer.silent_ticks, peer.grace_ticks,
                                   kGraceElectionTimeoutsMax * election_ticks_);
   } else if (peer.grace_ticks > 0 && ++peer.pulses_since_decay == kPulsesPerDecay) {
     peer.pulses_since_decay = 0;
     --peer.grace_ticks;
+  }
+}
+
+void PulseWatch::disconnected(NodeId node) {
+  if (const auto found = peers_.find(node); found != peers_.end()) {
+    Peer& peer = found->second;
+    if (has_failed(peer)) return;
+    // If the election timeout has already passed, the next tick reports the node.
+    peer.grace_ticks = std::max(peer.silent_ticks + 1, election_ticks_) - election_ticks_;
   }
 }
 

@@ -14,8 +14,8 @@ namespace multiraft::nodes {
 /// Silence is counted in the worker's own ticks, not in time: a process that was paused has not
 /// read its sockets, and must not take all others for dead. No clock, no I/O; one thread.
 ///
-/// A node whose pulses have recently been late is probably overloaded, so its leaders get a grace
-/// period (docs/adr/0059-grace-for-late-leaders.md).
+/// A node whose pulses have recently been late is probably overloaded, so its replicas get a grace
+/// period (docs/adr/0059-grace-for-late-nodes.md).
 class PulseWatch final : public raft::NodeLiveness, public raft::NodeDelays {
  public:
   struct Changes {
@@ -28,6 +28,8 @@ class PulseWatch final : public raft::NodeLiveness, public raft::NodeDelays {
 
   /// Call this once per heartbeat interval with PulseBoard::heard(). Each change is reported once.
   Changes tick(const std::map<NodeId, HeardPulses>& heard);
+  /// Ends the grace period, because the process of the node has probably ended.
+  void disconnected(NodeId node);
   uint32_t silent_ticks(NodeId node) const override;
   uint32_t grace_ticks(NodeId node) const override;
 
@@ -37,6 +39,8 @@ class PulseWatch final : public raft::NodeLiveness, public raft::NodeDelays {
     uint32_t silent_ticks = 0;
     uint32_t grace_ticks = 0;
     uint32_t pulses_since_decay = 0;
+    /// The sum of the silences that needed the grace period, minus one for each other pulse.
+    uint32_t overdue_ticks = 0;
   };
 
   bool has_failed(const Peer& peer) const {
