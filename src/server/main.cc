@@ -11,6 +11,7 @@
 #include "base/mutex.h"
 #include "env/posix/posix_env.h"
 #include "env/posix/process.h"
+#include "server/heap_trimmer.h"
 #include "server/logging.h"
 #include "server/options.h"
 #include "server/security_plan.h"
@@ -96,7 +97,7 @@ class StartWatch {
 
 /// Runs one server from start to stop. nullopt: its replicas must be abandoned.
 std::optional<ExitStatus> serve_once(const ServerOptions& options, env::Environment& env,
-                                     env::StopSignal& stop_signal) {
+                                     env::StopSignal& stop_signal, HeapTrimmer& trimmer) {
   ShutdownRequest shutdown_request([&stop_signal] { stop_signal.notify(); });
   StartWatch watch(env, stop_signal);
   auto server = Server::start(options, env, shutdown_request,
@@ -112,7 +113,8 @@ std::optional<ExitStatus> serve_once(const ServerOptions& options, env::Environm
   }
   while (signal.empty() && !shutdown_request.requested()) {
     if (stop_signal.take_hangup()) (*server)->reload();
-    signal = stop_signal.wait();
+    trimmer.update(env::resident_bytes());
+    signal = stop_signal.wait_for(HeapTrimmer::kIntervalNs);
   }
   if (!signal.empty()) log_event(Severity::kInfo, "stopping", {{"signal", signal}});
   const bool rejoins = signal.empty() && shutdown_request.rejoins();
@@ -134,7 +136,8 @@ int serve(const CommandLine& line, env::Environment& env, env::StopSignal& stop_
               {{"name", setting.name}, {"ignored", setting.place}});
   }
   std::optional<ExitStatus> status;
-  while (!(status = serve_once(options, env, stop_signal))) {
+  HeapTrimmer trimmer(options.memory_bytes != 0 ? options.memory_bytes : env::memory_bytes());
+  while (!(status = serve_once(options, env, stop_signal, trimmer))) {
     // The server is destroyed, so the directory is not locked any more.
     if (Status given_up = give_up_replicas(options, env); !given_up) {
       log_event(

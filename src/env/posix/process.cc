@@ -64,16 +64,6 @@ uint64_t count_open_files() {
   return count > 0 ? count - 1 : 0;  // Without the listing's own one.
 }
 
-uint64_t resident_bytes() {
-  std::FILE* file = std::fopen("/proc/self/statm", "re");
-  if (!file) return 0;
-  unsigned long total = 0;
-  unsigned long resident = 0;
-  const int fields = std::fscanf(file, "%lu %lu", &total, &resident);
-  std::fclose(file);
-  return fields == 2 ? uint64_t{resident} * static_cast<uint64_t>(sysconf(_SC_PAGESIZE)) : 0;
-}
-
 /// A line about the uncaught exception; empty if it has another cause. Allocates nothing.
 std::string_view missing_resource() {
   try {
@@ -192,6 +182,16 @@ uint64_t memory_bytes() {
   const auto pages = static_cast<uint64_t>(std::max(1L, sysconf(_SC_PHYS_PAGES)));
   const uint64_t bytes = pages * static_cast<uint64_t>(std::max(1L, sysconf(_SC_PAGESIZE)));
   return std::min(bytes, control_group_limits().memory_bytes);
+}
+
+uint64_t resident_bytes() {
+  std::FILE* file = std::fopen("/proc/self/statm", "re");
+  if (!file) return 0;
+  unsigned long total = 0;
+  unsigned long resident = 0;
+  const int fields = std::fscanf(file, "%lu %lu", &total, &resident);
+  std::fclose(file);
+  return fields == 2 ? uint64_t{resident} * static_cast<uint64_t>(sysconf(_SC_PAGESIZE)) : 0;
 }
 
 bool has_limit_on_mappings() {

@@ -59,6 +59,8 @@ std::string host_name();
 uint32_t processor_count();
 /// Memory this process may use: that of the machine, or less if its control group has a limit.
 uint64_t memory_bytes();
+/// The resident memory of this process, or 0 if it cannot be read.
+uint64_t resident_bytes();
 /// True if a limit counts mapped memory, whether it is in use or not (ulimit -d or -v). Allocates
 /// nothing.
 bool has_limit_on_mappings();
