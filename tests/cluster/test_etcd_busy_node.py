@@ -6,23 +6,39 @@ import json
 import signal
 import time
 
+import pytest
 from clock import SLOWDOWN
 from harness import STEADY, eventually
 from stores import Store, b64, start_with_stores
 
 
-def test_KeepAlivesThatWaitForAPausedLeader_RenewTheirLeases(new_cluster):
-    cluster = start_with_stores(new_cluster(flags=STEADY), 1)
-    store = Store.create(cluster)
+@contextlib.contextmanager
+def paused(nodes, seconds):
+    for node in nodes:
+        node.signal(signal.SIGSTOP)
+    yield
+    time.sleep(seconds)  # This is the fault, and not a wait for a condition.
+    for node in nodes:
+        node.signal(signal.SIGCONT)
+
+
+@pytest.mark.parametrize("role", ["leader", "followers"])
+def test_KeepAlivesThatWaitAtAPausedNode_RenewTheirLeases(new_cluster, role):
     ttl_s = 4 * SLOWDOWN
+    # The pause must not cause an election, after which every lease would be extended anyway.
+    flags = ["-heartbeat_ms=100", f"-election_ms={(ttl_s + 3) * 1000}"]
+    cluster = start_with_stores(new_cluster(flags=flags))
+    store = Store.create(cluster)
+    leader = cluster.leader(store.group)
+    nodes = [leader] if role == "leader" else [node for node in cluster if node is not leader]
     leases = [store.call("lease/grant", {"TTL": ttl_s})["ID"] for _ in range(8)]
     with contextlib.ExitStack() as stack:
-        cluster[1].signal(signal.SIGSTOP)
-        connections = [stack.enter_context(contextlib.closing(store.connect(1))) for _ in leases]
-        for lease, connection in zip(leases, connections, strict=True):
-            connection.request("POST", "/v3/lease/keepalive", json.dumps({"ID": lease}))
-        time.sleep(ttl_s + 1)  # The pause must outlast the leases.
-        cluster[1].signal(signal.SIGCONT)
+        connections = [
+            stack.enter_context(contextlib.closing(store.connect(nodes[0].id))) for _ in leases
+        ]
+        with paused(nodes, ttl_s + 1.5):
+            for lease, connection in zip(leases, connections, strict=True):
+                connection.request("POST", "/v3/lease/keepalive", json.dumps({"ID": lease}))
         results = [json.loads(each.getresponse().readline())["result"] for each in connections]
     assert [result.get("TTL") for result in results] == [str(ttl_s)] * len(leases)
     eventually(lambda: "leases" not in store.call("lease/leases", {}), "the leases expire")

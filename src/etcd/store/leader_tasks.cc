@@ -14,11 +14,15 @@ constexpr env::MonotonicTime kAtOnce{INT64_MIN};
 /// A compaction by age keeps history for up to one sampling interval longer than configured.
 constexpr int64_t kSamplesPerPeriod = 10;
 constexpr int64_t kTimerNsMax = 24 * 3600 * env::kSecond;
+/// Leases must also expire on a worker that is always late.
+constexpr int kRepeatedWaitsMax = 2;
 
 }  // namespace
 
-LeaderTasks::LeaderTasks(Context& context, Proposals& proposals, const StoreStatus& status)
+LeaderTasks::LeaderTasks(Context& context, GroupId group, Proposals& proposals,
+                         const StoreStatus& status)
     : context_(context),
+      group_(group),
       proposals_(proposals),
       status_(status),
       timer_(context.executor, [this] { look(); }) {}
@@ -91,17 +95,35 @@ void LeaderTasks::expire() {
   const std::optional<env::MonotonicTime> next = status_.leases.next_deadline();
   if (!next || !may_begin(expiring_, *next)) return;
   if (*next > expires_through_) {
-    // After a pause of this worker, renewals that were sent in time are still unread. They get a
-    // moment to enter the log first, and more time if the pause is evident.
-    const int64_t election_ns = context_.node.election_ns;
     expires_through_ = context_.now();
-    const int64_t late_ns = expires_through_ - std::max(*next, expiring_.not_before);
-    expiring_.not_before = expires_through_ + std::clamp(late_ns, election_ns / 10, election_ns);
-    return timer_.run_by(expiring_.not_before);
+    repeated_waits_left_ = kRepeatedWaitsMax;
+    return await_renewals(std::max(*next, expiring_.not_before));
   }
+  const bool has_paused = context_.now() - expiring_.not_before > context_.node.election_ns / 10;
+  if (has_paused && repeated_waits_left_ > 0) {
+    --repeated_waits_left_;
+    return await_renewals(expiring_.not_before);
+  }
+  repeated_waits_left_ = 0;
   MR_COVERAGE("store: leases expire");
   propose(expiring_, [due = status_.leases.due(expires_through_, mvcc::kLeasesAtOnce)](
                          mvcc::Origin origin) { return mvcc::encode_expire(origin, due); });
+}
+
+// After a pause of this worker or of the followers, renewals that were sent in time are still
+// unread. A linearizable read ends when a quorum runs again. The renewals then get a moment to
+// enter the log, and more time if there was a pause. A failed read counts too, so that clients
+// cannot prevent the expiry by filling the queue of reads.
+void LeaderTasks::await_renewals(env::MonotonicTime due) {
+  expiring_.is_running = true;
+  auto wait = [this, due](const host::ReadPermit&) {
+    const int64_t election_ns = context_.node.election_ns;
+    const env::MonotonicTime now = context_.now();
+    expiring_.is_running = false;
+    expiring_.not_before = now + std::clamp(now - due, election_ns / 10, election_ns);
+    timer_.run_by(expiring_.not_before);
+  };
+  context_.host.read(group_, host::ReadMode::kLinearizable, if_alive(lifetime_, wait));
 }
 
 // A sample is dated at the end of its interval, which is never before the store reached its

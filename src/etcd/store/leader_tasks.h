@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <list>
 
+#include "base/lifetime.h"
 #include "etcd/store/context.h"
 #include "etcd/store/lease_table.h"
 #include "etcd/store/proposals.h"
@@ -31,11 +32,14 @@ struct StoreStatus {
 
 class LeaderTasks {
  public:
-  LeaderTasks(Context& context, Proposals& proposals, const StoreStatus& status);
+  LeaderTasks(Context& context, GroupId group, Proposals& proposals, const StoreStatus& status);
 
   /// To be called after every change of the status. Cheap if there is nothing to do.
   void look();
-  void close() { timer_.stop(); }
+  void close() {
+    timer_.stop();
+    lifetime_.end();
+  }
 
  private:
   /// Each task has at most one command in flight, and pauses after a command that had no effect.
@@ -53,17 +57,21 @@ class LeaderTasks {
   void propose(TaskState& task, Proposals::Encode encode);
   void configure();
   void expire();
+  void await_renewals(env::MonotonicTime due);
   void take_sample();
   void compact();
 
   Context& context_;
+  const GroupId group_;
   Proposals& proposals_;
   const StoreStatus& status_;
   TaskState configuring_, expiring_, sweeping_, compacting_;
   /// Leases with a later deadline first wait for renewals that are under way.
   env::MonotonicTime expires_through_{INT64_MIN};
+  int repeated_waits_left_ = 0;
   std::list<Sample> samples_;
   Timer timer_;
+  Lifetime lifetime_;
 };
 
 }  // namespace multiraft::etcd
