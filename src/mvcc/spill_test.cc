@@ -218,8 +218,9 @@ TEST_F(SpillTest, OtherStoresRunLongCommands_OnlyLongOnesWaitAndTheyNeedNoThread
   for (const SharedBytes& payload : {long_read, delete_all_}) {
     rocks_.restart();
     std::deque<kv::LongCommands::Permit> others;
-    while (rocks_.long_commands().has_room())
-      others.emplace_back(rocks_.long_commands()).try_acquire();
+    for (const GroupId other : {GroupId(101), GroupId(102)}) {
+      ASSERT_TRUE(others.emplace_back(rocks_.long_commands(), other).try_acquire());
+    }
     const int pool_tasks = rocks_.pool_tasks;
     run_on_both(put(key(uncached_key += 30), "short"));
     EXPECT_GT(rocks_.pool_tasks, pool_tasks);
@@ -234,9 +235,18 @@ TEST_F(SpillTest, OtherStoresRunLongCommands_OnlyLongOnesWaitAndTheyNeedNoThread
     EXPECT_EQ(hash(rocks_), hash(memory_));
 
     others.pop_back();
+    EXPECT_FALSE(others.emplace_back(rocks_.long_commands(), GroupId(102)).try_acquire())
+        << "a store has overtaken the one that waits";
     run_on_both(payload);
-    EXPECT_TRUE(rocks_.long_commands().has_room());
   }
+}
+
+TEST(LongCommands, StoresThatNeverUseTheirTurn_LoseIt) {
+  kv::LongCommands commands;
+  ASSERT_TRUE(commands.poll(GroupId(1)) && commands.poll(GroupId(2)));
+  EXPECT_FALSE(commands.poll(GroupId(3)));
+  for (int poll = 0; poll < 100; ++poll) commands.poll(GroupId(3));
+  EXPECT_TRUE(kv::LongCommands::Permit(commands, GroupId(3)).try_acquire());
 }
 
 TEST_F(SpillTest, FullDisk_LeavesTheChangesInMemory) {

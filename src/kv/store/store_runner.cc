@@ -46,9 +46,9 @@ struct StoreRunner::Prepared {
     is_ready = true;
   }
   /// Leaves the first command for a later task if it is long and gets no permit.
-  void run_on_pool(StoreMachine& machine, const StoreInterest& interest,
+  void run_on_pool(StoreMachine& machine, GroupId group, const StoreInterest& interest,
                    std::span<const Command> commands, const Spilling& spilling) {
-    LongCommands::Permit permit(machine.long_commands());
+    LongCommands::Permit permit(machine.long_commands(), group);
     if (!needs_permit || permit.try_acquire()) {
       const auto may_continue = [&](admission::Cost cost) {
         return cost < LongCommands::kCostMin || permit.try_acquire();
@@ -147,7 +147,7 @@ StateMachine::Prefetch StoreRunner::prefetch(std::span<const Command> commands,
       prepared_ && prepared_->is_ready && prepared_->first_on_pool == commands.front().index;
   // The task has met an error. apply() meets it again, and reports it.
   if (was_on_pool && !prepared_->needs_permit) return {nullptr, 1};
-  if (was_on_pool && !machine_->long_commands().has_room()) return {nullptr, 0};
+  if (was_on_pool && !machine_->long_commands().poll(group_)) return {nullptr, 0};
   forget();
   if (machine_ == nullptr || applied == nullptr) return {nullptr, 1};
   const StoreInterest interest = machine_->interest(group_);
@@ -172,9 +172,10 @@ StateMachine::Prefetch StoreRunner::prefetch(std::span<const Command> commands,
   prepared_ = std::make_shared<Prepared>();
   prepared_->first_on_pool = commands.front().index;
   prepared_->needs_permit = was_on_pool;
-  Task run = [prepared = prepared_, machine = machine_, interest, applied = std::move(applied),
-              cold = std::move(cold), copies = std::move(copies), spilling = std::move(spilling)] {
-    if (spilling.open) return prepared->run_on_pool(*machine, interest, cold, spilling);
+  Task run = [prepared = prepared_, machine = machine_, group = group_, interest,
+              applied = std::move(applied), cold = std::move(cold), copies = std::move(copies),
+              spilling = std::move(spilling)] {
+    if (spilling.open) return prepared->run_on_pool(*machine, group, interest, cold, spilling);
     prepared->read_and_run(*machine, interest, cold, *applied, ReadTier::kAny);
   };
   // Only the task learns how many effects there are. The next call announces them.
