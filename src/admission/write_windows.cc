@@ -112,7 +112,12 @@ void WriteWindows::enqueue(const Account& account, const Write& write, Start sta
   const size_t bytes = kWaitingWriteBytes + write.bytes;
   if (!has_memory(key, bytes)) {
     account.tenant().count_denial(Resource::kWrites);
-    return executor_.defer([start = std::move(start)]() mutable { start(no_memory(), {}); });
+    return executor_.defer([start = std::move(start)]() mutable {
+      start({StatusCode::kOverloaded,
+             "too many bytes of writes are waiting, so this write was not applied: retry in a "
+             "moment, and send fewer writes at once"},
+            {});
+    });
   }
   MR_COVERAGE("admission: write waits for its window");
   const env::MonotonicTime now = clock_.now();

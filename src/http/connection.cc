@@ -11,6 +11,10 @@
 namespace multiraft::http {
 namespace {
 
+constexpr const char* kNoMemoryForBodyText =
+    "the server has no memory for more request bodies: retry in a moment, and send fewer large "
+    "requests at once";
+
 /// The buffer of an idle connection; large enough for most requests.
 constexpr size_t kReadBytesFirst = 4 * limits::kKiB;
 constexpr size_t kReadBytesMax = 2 * limits::kHttpHeaderBytesMax;
@@ -106,8 +110,7 @@ std::span<char> Connection::read_target() {
   }
   if (state_ == State::kBody) {
     const std::span<char> room = request_.body.room(request_.body_bytes);
-    if (room.empty())
-      refuse(ProtocolError::kOverloaded, "the server is holding too many request bodies");
+    if (room.empty()) refuse(ProtocolError::kOverloaded, kNoMemoryForBodyText);
     return room;
   }
   if (state_ == State::kHead) {
@@ -275,7 +278,7 @@ bool Connection::begin_body() {
   if (!wants_body()) return refuse_unread_body();
   if (arrived == 0) send_continue();
   if (!request_.body.append(in_.view().substr(request_.head_bytes))) {
-    return refuse(ProtocolError::kOverloaded, "the server is holding too many request bodies");
+    return refuse(ProtocolError::kOverloaded, kNoMemoryForBodyText);
   }
   in_.consume_after(request_.head_bytes, arrived);
   since_ = set_.now();
@@ -322,7 +325,7 @@ bool Connection::step_chunks() {
     case ChunkDecoder::State::kTooLarge:
       return refuse(ProtocolError::kBodyTooLarge, "the body is too large");
     case ChunkDecoder::State::kNoMemory:
-      return refuse(ProtocolError::kOverloaded, "the server is holding too many request bodies");
+      return refuse(ProtocolError::kOverloaded, kNoMemoryForBodyText);
   }
   return false;
 }

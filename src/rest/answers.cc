@@ -72,7 +72,7 @@ void add_time(http::Exchange& exchange) {
 bool hold_bytes(http::Exchange& exchange, size_t bytes) {
   if (exchange.hold(bytes)) return true;
   MR_COVERAGE("write refused for the bytes that wait");
-  send_problem(exchange, api::overloaded("too many bytes of writes and responses are being held: "
+  send_problem(exchange, api::overloaded("the memory for requests and responses is full: "
                                          "retry in a moment, and send fewer requests at once"));
   return false;
 }

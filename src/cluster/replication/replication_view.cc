@@ -160,7 +160,7 @@ void ReplicationView::list_members(const registry::GroupRecord& group, GroupRepl
   }
 }
 
-/// A leader needs up to two election timeouts to notice what the node of a member knows at once.
+/// A leader needs several election timeouts to notice what the node of a member knows at once.
 void ReplicationView::apply_condition(const registry::GroupRecord& group, Copy& copy) {
   const NodeCondition& node = condition(copy.node);
   if (node.state == CopyState::kDown) copy.state = node.state;
