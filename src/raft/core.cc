@@ -329,7 +329,8 @@ void Core::tick() {
 void Core::tick_election() {
   ++election_elapsed_;
   call_for_leader();
-  if (election_elapsed_ < randomized_election_timeout_ + leader_grace_ticks()) return;
+  if (election_elapsed_ < randomized_election_timeout_) return;
+  if (election_elapsed_ - randomized_election_timeout_ < leader_grace_ticks()) return;
   if (!promotable()) {
     // It never campaigns, so nothing else would end its belief in a leader that has stepped down.
     if (leader() != kNoReplica && !promise_runs()) become_follower(term_, kNoReplica);
