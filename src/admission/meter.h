@@ -30,8 +30,7 @@ class Meter {
   Meter(const Meter&) = delete;
   Meter& operator=(const Meter&) = delete;
 
-  /// Returns false if the work must stop. Without a meter, as when a command is applied, it always
-  /// returns true.
+  /// Returns false if the work must stop. Without a meter, it always returns true.
   static bool count(Cost cost) { return current_ == nullptr || current_->add(cost); }
 
   Cost cost() const { return cost_; }

@@ -16,10 +16,12 @@ from stores import Store, b64, start_with_stores
 def paused(nodes, seconds):
     for node in nodes:
         node.signal(signal.SIGSTOP)
-    yield
-    time.sleep(seconds)  # This is the fault, and not a wait for a condition.
-    for node in nodes:
-        node.signal(signal.SIGCONT)
+    try:
+        yield
+        time.sleep(seconds)  # The pause must outlast a TTL, which a stopped node cannot report.
+    finally:
+        for node in nodes:
+            node.signal(signal.SIGCONT)
 
 
 @pytest.mark.parametrize("role", ["leader", "followers"])

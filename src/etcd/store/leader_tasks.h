@@ -66,7 +66,7 @@ class LeaderTasks {
   Proposals& proposals_;
   const StoreStatus& status_;
   TaskState configuring_, expiring_, sweeping_, compacting_;
-  /// Leases with a later deadline first wait for renewals that are under way.
+  /// Leases with a later deadline first wait for renewals that have already been sent.
   env::MonotonicTime expires_through_{INT64_MIN};
   int repeated_waits_left_ = 0;
   std::list<Sample> samples_;

@@ -52,7 +52,7 @@ class ApplyQueue {
   std::deque<raft::StorageApply> work_;
   size_t applied_of_front_ = 0;    ///< Applied entries of work_.front().
   size_t ready_ = 0;               ///< Ready entries after those.
-  std::optional<size_t> reading_;  ///< Entries that are ready after the read under way.
+  std::optional<size_t> reading_;  ///< Entries that are ready after the current read.
   std::vector<raft::Message> responses_;
   // Members only so that their memory is reused.
   std::vector<Command> commands_;

@@ -127,6 +127,7 @@ class SpillingStoreRows final : public SpillingRows {
 
   Status spill(const RowChanges& changes) override {
     if (state_.closed) return closed_status();
+    // A command that writes files counts as long, however little it has read.
     if (!admission::Meter::count(LongCommands::kCostMin)) {
       return {StatusCode::kUnavailable, "other stores are running long commands"};
     }
