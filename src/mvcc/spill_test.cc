@@ -85,6 +85,16 @@ TEST_F(SpillTest, RevocationOfSeveralPieces_BypassesTheBatch) {
   EXPECT_EQ(rocks_.range("key: '1' range_end: '2'"), "header { revision: 802 }");
 }
 
+TEST_F(SpillTest, DeletionOfManyTablesWorth_DoesNotFillLevel0) {
+  fill(200);
+  rocks_.restart();
+  rocks_.disk().hold_compactions(true);
+  const uint64_t files_before = rocks_.engine->stats().l0_files;
+  run_on_both(delete_all_);
+  EXPECT_LE(rocks_.engine->stats().l0_files, files_before + 2) << "the rows and the position";
+  rocks_.disk().hold_compactions(false);
+}
+
 TEST_F(SpillTest, ExpiryAndSweep_BypassTheBatch) {
   fill(100);
   const Lease lease{kLease, 0, 1};

@@ -20,6 +20,10 @@
 namespace multiraft::kv {
 namespace {
 
+/// The files of a command overlap with recent writes, so they all enter level 0, where too many
+/// files stop the writes of the whole node. With this size, the largest command has about eight.
+constexpr uint64_t kIngestedFileBytes = 64 * limits::kMiB;
+
 Result<std::string_view> value_in(std::string_view stored, GroupId group) {
   if (stored.empty()) return stored;
   const std::optional<StoredValue> decoded = decode_stored(stored);
@@ -140,7 +144,7 @@ class SpillingStoreRows final : public SpillingRows {
     MR_ASSERT(entry.index.value == position.position.index.value + 1);
     position.position.index = entry.index;
     position.position.term = entry.term;
-    StagedTables tables(state_.engine);
+    StagedTables tables(state_.engine, kIngestedFileBytes);
     const Result<uint64_t> tombstone_bytes = write_tables(position, tables);
     if (!tombstone_bytes) return tombstone_bytes.status();
     runs_.reset();
@@ -173,9 +177,8 @@ class SpillingStoreRows final : public SpillingRows {
   Result<uint64_t> write_tables(const StatePosition& position, StagedTables& tables) const {
     const TabletPrefix prefix(position.tablet, Space::kData);
     const ValueHead head(position.position.revision());
-    // The index of a file is built in memory, and with long keys it is as large as all of them,
-    // however well the file is compressed.
-    const uint64_t key_bytes_max = state_.engine.rocks_options().target_file_size_base / 2;
+    // The index of a file is built in memory and grows with its keys, however well the file is
+    // compressed. So the keys are limited too.
     uint64_t key_bytes = 0;
     uint64_t tombstone_bytes = 0;
     std::string key;
@@ -192,7 +195,7 @@ class SpillingStoreRows final : public SpillingRows {
         MR_RETURN_IF_ERROR(tables.add(key, stored.assign(head.view()).append(change.row())));
       }
       key_bytes += key.size();
-      if (key_bytes < key_bytes_max) continue;
+      if (key_bytes < kIngestedFileBytes) continue;
       key_bytes = 0;
       MR_RETURN_IF_ERROR(tables.end_file());
     }

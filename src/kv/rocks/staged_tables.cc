@@ -45,7 +45,7 @@ Status StagedTables::install(const std::string& position_key, const std::string&
 
 Status StagedTables::begin_row() {
   if (writer_ != nullptr) {
-    if (writer_->FileSize() < engine_.rocks_options().target_file_size_base) return Status::ok();
+    if (writer_->FileSize() < file_bytes_) return Status::ok();
     MR_COVERAGE("kv: restore into several files");
     MR_RETURN_IF_ERROR(end_file());
   }

@@ -16,7 +16,10 @@ namespace multiraft::kv {
 /// after a crash at the next start.
 class StagedTables {
  public:
-  explicit StagedTables(RocksEngine& engine) : engine_(engine) {}
+  explicit StagedTables(RocksEngine& engine)
+      : StagedTables(engine, engine.rocks_options().target_file_size_base) {}
+  StagedTables(RocksEngine& engine, uint64_t file_bytes)
+      : engine_(engine), file_bytes_(file_bytes) {}
   ~StagedTables();
   StagedTables(const StagedTables&) = delete;
   StagedTables& operator=(const StagedTables&) = delete;
@@ -40,6 +43,7 @@ class StagedTables {
   Status written(const rocksdb::Status& status) const;
 
   RocksEngine& engine_;
+  const uint64_t file_bytes_;
   std::unique_ptr<rocksdb::SstFileWriter> writer_;
   std::vector<std::string> paths_;
 };
