@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "admission/apply_cost.h"
+#include "kv/store/spill_retries.h"
 #include "mvcc/rows.h"
 #include "mvcc/testing/test_replica.h"
 #include "mvcc/writer.h"
@@ -259,18 +260,46 @@ TEST(LongCommands, StoresThatNeverUseTheirTurn_LoseIt) {
   EXPECT_TRUE(kv::LongCommands::Permit(commands, GroupId(3)).try_acquire());
 }
 
-TEST_F(SpillTest, FullDisk_LeavesTheChangesInMemory) {
+TEST_F(SpillTest, FullDisk_LeavesModerateChangesInMemory) {
   fill(20);
   rocks_.restart();
   rocks_.disk().set_full(true);
   prefetch(rocks_).reads();
-  rocks_.disk().set_full(false);
   EXPECT_EQ(hash(rocks_), hash(memory_));
   EXPECT_FALSE(rocks_.has_staged_files());
-  EXPECT_EQ(prefetch(rocks_).commands, 1U);
-  rocks_.submit({delete_all_}, /*at_once=*/true);
+  rocks_.one(delete_all_);
   memory_.one(delete_all_);
   EXPECT_EQ(hash(rocks_), hash(memory_));
+  rocks_.disk().set_full(false);
+}
+
+TEST_F(SpillTest, FullDisk_MakesLargeChangesWaitForSpace) {
+  fill(200);
+  rocks_.restart();
+  rocks_.disk().set_full(true);
+  for (int attempts = 0; attempts < 2;) {
+    StateMachine::Prefetch attempt = prefetch(rocks_);
+    ASSERT_EQ(attempt.commands, 0U) << "the command would be applied in memory";
+    if (!attempt.reads) continue;
+    attempt.reads();
+    ++attempts;
+  }
+  EXPECT_EQ(hash(rocks_), hash(memory_));
+  EXPECT_FALSE(rocks_.has_staged_files());
+  rocks_.disk().set_full(false);
+  run_on_both(delete_all_);
+}
+
+TEST(SpillRetries, FirstRetryIsImmediate_AndLaterOnesWaitLonger) {
+  constexpr uint64_t kSecond = 1'000'000'000;
+  kv::SpillRetries retries;
+  retries.note_failure(kSecond);
+  EXPECT_TRUE(retries.is_due(kSecond));
+  EXPECT_FALSE(retries.is_stuck());
+  for (int failure = 0; failure < 20; ++failure) retries.note_failure(kSecond);
+  EXPECT_TRUE(retries.is_stuck());
+  EXPECT_FALSE(retries.is_due(15 * kSecond));
+  EXPECT_TRUE(retries.is_due(16 * kSecond));
 }
 
 /// Discards what is spilled, and measures the heap at these moments.

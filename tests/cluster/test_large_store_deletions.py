@@ -1,11 +1,15 @@
 """One command that deletes many keys of an etcd store needs little memory, also when replayed."""
 
 import concurrent.futures
+import os
+import random
+import shutil
 
 import pytest
 from clock import SANITIZED
-from harness import STEADY
-from stores import Store, b64, start_with_stores
+from harness import STEADY, eventually
+from scratch import small_disk
+from stores import Store, add_node, b64, start_with_stores
 from test_budgets import MEMORY_MIB, peak_mib
 
 pytestmark = pytest.mark.skipif(SANITIZED, reason="sanitizers need memory of their own")
@@ -15,10 +19,10 @@ LEASE = 7
 KEYS = 16_000  # The keys of one lease may have 64 MiB together.
 
 
-def fill(store):
+def fill(store, padding=lambda size: "x" * size):
     store.call("lease/grant", {"ID": LEASE, "TTL": 3_600})
     for first in range(0, KEYS, 125):
-        keys = (f"k{n:06}".ljust(4_000, "x") for n in range(first, first + 125))
+        keys = (f"k{n:06}{padding(3_993)}" for n in range(first, first + 125))
         puts = [{"request_put": {"key": b64(key), "lease": LEASE}} for key in keys]
         store.call("kv/txn", {"success": puts})
 
@@ -50,3 +54,29 @@ def test_DeletionAndRevocationAtOnce_NeedLittleMemory_AndSurviveACrash(new_clust
     node.start()
     assert [count(store.wait()) for store in stores] == [0, 0]
     assert peak_mib(node) < 1.25 * MEMORY_MIB
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk needs root")
+def test_DeletionOnAFullDisk_WaitsForSpace_AndNeedsLittleMemory(new_cluster):
+    cluster = new_cluster(flags=[*STEADY, f"-memory_mb={MEMORY_MIB}"])
+    node = add_node(cluster, 1)
+    with small_disk(node.state_dir, mib=1_000):
+        cluster.start_added()
+        store = Store.create(cluster)
+        noise = random.Random(1)
+        fill(store, lambda size: noise.randbytes(size).hex()[:size])
+        before = peak_mib(node)
+        ballast = node.state_dir / "ballast"
+        with ballast.open("wb") as file:
+            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(ballast).free - (20 << 20))
+
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            pool.submit(store.post, "kv/deleterange", EVERYTHING)
+            eventually(lambda: "waits to apply" in node.log_path.read_text(), "the store waits")
+            assert node.ask("DELETE", "/v1/kv/other", again=(429, 503, 504)).status < 500
+            ballast.unlink()
+        eventually(lambda: store.post("kv/range", EVERYTHING | {"count_only": True})[0] == 200,
+                   "the store continues")
+        assert count(store) == 0
+        assert peak_mib(node) - before < 150
+        node.kill()

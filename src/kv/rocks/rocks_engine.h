@@ -246,7 +246,7 @@ class RocksEngine final : public KvEngine {
 
   rocksdb::DB& db() { return *db_; }
   const rocksdb::Options& rocks_options() const { return rocks_options_; }
-  size_t store_buffer_bytes() const { return options_.store_buffer_bytes; }
+  const RocksOptions& options() const { return options_; }
   FlushTracker& tracker() { return listener_->tracker(); }
   Status can_flush() const { return listener_->can_flush(); }
   ExpiryIndex& expiry() { return *expiry_; }

@@ -11,11 +11,11 @@
 namespace multiraft::kv {
 namespace {
 
-uint64_t rocks_now_ns() { return rocksdb::SystemClock::Default()->NowNanos(); }
-
 bool is_temporary(const rocksdb::Status& error) { return error.IsNoSpace() || passes(error); }
 
 }  // namespace
+
+uint64_t rocks_now_ns() { return rocksdb::SystemClock::Default()->NowNanos(); }
 
 Status RocksListener::can_flush() const { return gate_.check(rocks_now_ns()); }
 

@@ -12,6 +12,9 @@
 
 namespace multiraft::kv {
 
+/// RocksDB's monotonic clock.
+uint64_t rocks_now_ns();
+
 /// Reports flushes to a tracker, and measures whether compactions keep up. Must outlive the
 /// database, whose threads call it.
 class RocksListener final : public rocksdb::EventListener {

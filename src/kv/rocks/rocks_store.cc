@@ -6,6 +6,7 @@
 #include <absl/cleanup/cleanup.h>
 #include <rocksdb/iterator.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "base/assert.h"
@@ -46,7 +47,7 @@ class CommittedStoreRows final : public StoreRows {
   }
   void open(TabletId tablet) { prefix_.emplace(tablet, Space::kData); }
   const StatePosition& position() const { return view_.at(); }
-  size_t buffer_bytes_max() const override { return state_.engine.store_buffer_bytes(); }
+  size_t buffer_bytes_max() const override { return state_.engine.options().store_buffer_bytes; }
 
   Result<std::string_view> find(std::string_view key) override {
     if (!prefix_ || !valid_key(key)) return std::string_view();
@@ -126,8 +127,18 @@ class SpillingStoreRows final : public SpillingRows {
     return change.status();
   }
 
-  size_t buffer_bytes_max() const override { return committed_.buffer_bytes_max(); }
+  size_t buffer_bytes_max() const override { return buffer_bytes_max_; }
   bool has_spilled() const override { return runs_.has_value(); }
+  /// The cache is an eighth of the memory by default, and the changes are copied twice.
+  void enlarge_buffer() override {
+    buffer_bytes_max_ = std::max(buffer_bytes_max_, state_.engine.options().block_cache_bytes / 2);
+  }
+  void warn_of_wait(const Status& cause) const override {
+    const auto& warn = state_.engine.options().on_warning;
+    if (!warn) return;
+    warn("store " + to_string(state_.group) + " waits to apply a large command (" +
+         std::string(cause.message()) + "); free space or other resources, and it continues");
+  }
 
   Status spill(const RowChanges& changes) override {
     if (state_.closed) return closed_status();
@@ -205,6 +216,7 @@ class SpillingStoreRows final : public SpillingRows {
 
   RocksState& state_;
   CommittedStoreRows committed_;
+  size_t buffer_bytes_max_ = committed_.buffer_bytes_max();
   std::optional<SortedRuns> runs_;
 };
 
@@ -259,11 +271,13 @@ Result<std::unique_ptr<StoreRows>> RocksState::store_rows(ReadTier tier) const {
 
 StoreRunner::Spilling spilling_of(const std::shared_ptr<RocksState>& state) {
   const MutexLock lock(state->mutex);
-  return {state->applied.position.index, [state]() -> Result<std::unique_ptr<SpillingRows>> {
+  return {state->applied.position.index,
+          [state]() -> Result<std::unique_ptr<SpillingRows>> {
             auto rows = std::make_unique<SpillingStoreRows>(*state);
             MR_RETURN_IF_ERROR(rows->open());
             return std::unique_ptr<SpillingRows>(std::move(rows));
-          }};
+          },
+          rocks_now_ns};
 }
 
 std::unique_ptr<StoreRows> RocksRows::store_rows() {

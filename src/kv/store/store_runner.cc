@@ -12,6 +12,7 @@
 #include "kv/applier.h"
 #include "kv/kv_engine.h"
 #include "kv/store.h"
+#include "kv/store/spill_retries.h"
 
 namespace multiraft::kv {
 namespace {
@@ -22,6 +23,11 @@ constexpr size_t kColdCommandBytesMax = 1 * limits::kMiB;
 
 bool is_too_late(const Command& entry, const CommandView& command) {
   return command.last_term && entry.term > command.last_term;
+}
+
+/// The state is unchanged, and the command can succeed once space or descriptors are free.
+bool is_shortage(const Status& status) {
+  return status.code() == StatusCode::kNoSpace || status.code() == StatusCode::kOverloaded;
 }
 
 size_t memory_of(const StoreEffect& effect) {
@@ -45,7 +51,8 @@ struct StoreRunner::Prepared {
     if (const auto rows = reader.store_rows(tier)) run(machine, interest, commands, **rows);
     is_ready = true;
   }
-  /// Leaves the first command for a later task if it is long and gets no permit.
+  /// Leaves the first command for a later task if it is long and gets no permit, or if the disk has
+  /// no room for its changes.
   void run_on_pool(StoreMachine& machine, GroupId group, const StoreInterest& interest,
                    std::span<const Command> commands, const Spilling& spilling) {
     LongCommands::Permit permit(machine.long_commands(), group);
@@ -55,21 +62,26 @@ struct StoreRunner::Prepared {
       };
       const admission::Meter meter(may_continue);
       run_and_install(machine, interest, commands, spilling);
-      needs_permit = meter.has_stopped() && items.empty();
+      needs_permit = items.empty() && (meter.has_stopped() || is_shortage(error));
     }
     is_ready = true;
   }
   /// The first command may have any number of changes.
   void run_and_install(const StoreMachine& machine, const StoreInterest& interest,
                        std::span<const Command> commands, const Spilling& spilling) {
-    if (const Result<std::unique_ptr<SpillingRows>> rows = spilling.open()) {
-      run(machine, interest, commands.first(1), **rows);
-      if (!items.empty() && (*rows)->has_spilled()) {
-        install(commands.front(), **rows);
-      } else if (!items.empty()) {
-        run(machine, interest, commands, **rows);
-      }
+    const Result<std::unique_ptr<SpillingRows>> opened = spilling.open();
+    if (!opened) return;
+    SpillingRows& rows = **opened;
+    if (retries.has_failed()) rows.enlarge_buffer();
+    run(machine, interest, commands.first(1), rows);
+    if (!items.empty() && rows.has_spilled()) {
+      install(commands.front(), rows);
+    } else if (!items.empty()) {
+      run(machine, interest, commands, rows);
     }
+    if (!items.empty() || !is_shortage(error)) return;
+    retries.note_failure(spilling.now_ns());
+    if (retries.is_stuck()) rows.warn_of_wait(error);
   }
   void install(const Command& entry, SpillingRows& rows) {
     StoreEffect& effect = *items.front().effect;
@@ -77,14 +89,9 @@ struct StoreRunner::Prepared {
     Status status = rows.spill(std::exchange(effect.rows, {}));
     if (status) status = rows.install(entry);
     if (status) return;
-    // If the state is unchanged, apply() runs the command again in memory. That may be too much for
-    // the node, but apply() cannot wait, and stopping the node because its disk is full is worse.
     items.clear();
-    const StatusCode code = status.code();
-    if (code != StatusCode::kNoSpace && code != StatusCode::kOverloaded &&
-        code != StatusCode::kUnavailable) {
-      failure = std::move(status);
-    }
+    const bool is_unchanged = is_shortage(status) || status.code() == StatusCode::kUnavailable;
+    (is_unchanged ? error : failure) = std::move(status);
   }
   /// Continues after the commands that have items. Stops at an error, and when the effects take too
   /// much memory or are enough for one turn.
@@ -112,7 +119,10 @@ struct StoreRunner::Prepared {
       ChangedRows changed(below, changes);
       Result<std::unique_ptr<StoreEffect>> effect =
           machine.run(view.value, items.empty() ? below : changed, interest);
-      if (!effect) break;
+      if (!effect) {
+        error = effect.status();
+        break;
+      }
       items.push_back({command.index, std::move(*effect)});
     }
   }
@@ -127,6 +137,8 @@ struct StoreRunner::Prepared {
   size_t next = 0;
   LogIndex first_on_pool;     ///< The first command of the pool's task, if there is such a task.
   bool needs_permit = false;  ///< That command is known to be long, and has not run yet.
+  SpillRetries retries;       ///< Of that command, over all of its tasks.
+  Status error;               ///< Why a command has no item. The state is unchanged.
   Status failure;             ///< Of an installation that may or may not have changed the state.
   std::atomic<bool> is_ready = false;
 };
@@ -147,6 +159,8 @@ StateMachine::Prefetch StoreRunner::prefetch(std::span<const Command> commands,
       prepared_ && prepared_->is_ready && prepared_->first_on_pool == commands.front().index;
   // The task has met an error. apply() meets it again, and reports it.
   if (was_on_pool && !prepared_->needs_permit) return {nullptr, 1};
+  const SpillRetries retries = was_on_pool ? prepared_->retries : SpillRetries();
+  if (retries.has_failed() && !retries.is_due(spilling.now_ns())) return {nullptr, 0};
   if (was_on_pool && !machine_->long_commands().poll(group_)) return {nullptr, 0};
   forget();
   if (machine_ == nullptr || applied == nullptr) return {nullptr, 1};
@@ -172,6 +186,7 @@ StateMachine::Prefetch StoreRunner::prefetch(std::span<const Command> commands,
   prepared_ = std::make_shared<Prepared>();
   prepared_->first_on_pool = commands.front().index;
   prepared_->needs_permit = was_on_pool;
+  prepared_->retries = retries;
   Task run = [prepared = prepared_, machine = machine_, group = group_, interest,
               applied = std::move(applied), cold = std::move(cold), copies = std::move(copies),
               spilling = std::move(spilling)] {

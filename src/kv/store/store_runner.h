@@ -25,6 +25,10 @@ class SpillingRows : public StoreRows {
  public:
   /// True once spill() was called. The rows are then of no use to other commands.
   virtual bool has_spilled() const = 0;
+  /// Raises buffer_bytes_max() as far as the node's memory allows, to spare the disk.
+  virtual void enlarge_buffer() = 0;
+  /// Tells the operator that the store waits because of this error.
+  virtual void warn_of_wait(const Status& cause) const = 0;
   /// Makes the spilled changes visible and durable, atomically with the position of `entry`. After
   /// kNoSpace, kOverloaded and kUnavailable the state is unchanged.
   virtual Status install(const Command& entry) = 0;
@@ -37,6 +41,7 @@ class StoreRunner {
   struct Spilling {
     LogIndex applied;  ///< Only the entry after this one can be installed.
     std::function<Result<std::unique_ptr<SpillingRows>>()> open;  ///< Called on the pool.
+    uint64_t (*now_ns)();  ///< A monotonic clock. Called on both threads.
   };
 
   /// `machine` is null on a node that has no stores.

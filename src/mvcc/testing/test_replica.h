@@ -99,8 +99,8 @@ class TestReplica final : public Machine {
       if (prefetch.reads) {
         ++pool_tasks;
         prefetch.reads();
-        if (prefetch.commands == 0) continue;
       }
+      if (prefetch.commands == 0) continue;
       std::vector<ApplyResult> results(prefetch.commands);
       const auto piece = left.first(prefetch.commands);
       const size_t reported = reported_.size();
