@@ -213,6 +213,12 @@ TEST_F(HealthTest, DiskThatIsNearlyFull_IsDegraded) {
   EXPECT_EQ(assess().status(), "degraded");
 }
 
+TEST_F(HealthTest, SmallDiskThatIsMostlyFree_IsOk) {
+  nodes_[0].disk_total_bytes = uint64_t{512} << 20;
+  nodes_[0].disk_free_bytes = uint64_t{400} << 20;
+  EXPECT_THAT(reasons(), IsEmpty());
+}
+
 TEST(GroupName, OfARange_ShowsItsKeysAsShortAsciiText) {
   registry::GroupRecord group;
   group.id = GroupId(9);

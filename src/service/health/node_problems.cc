@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "env/clock.h"
+#include "host/disk/disk_guard.h"
 #include "nodes/port_problems.h"
 #include "service/health/group_census.h"
 #include "service/health/names.h"
@@ -15,8 +16,12 @@ namespace multiraft::service {
 namespace {
 
 constexpr size_t kPortProblemsShownMax = 16;
-/// See host/disk/disk_guard.h: below this a node refuses writes that make the state grow.
-constexpr uint64_t kDiskLowBytes = uint64_t{768} << 20;
+
+/// For nodes that send no report. The size of their log segments is unknown, but it can only raise
+/// the threshold.
+bool lacks_disk_space(const NodeInfo& node) {
+  return node.disk_free_bytes < host::DiskThresholds::of(node.disk_total_bytes, 0).low_bytes;
+}
 
 Problem port_problem(NodeId node, const std::string& text) {
   const std::string summary = "node " + to_string(node) + ": " + text;
@@ -144,9 +149,7 @@ void assess_nodes(const std::vector<NodeInfo>& known, cluster::ReplicationView& 
     if (is_suspect || condition.state == nodes::CopyState::kUnknown) {
       unreachable.add(node.id, address);
     }
-    if (condition.disk_low || (node.disk_total_bytes > 0 && node.disk_free_bytes < kDiskLowBytes)) {
-      low.add(node.id);
-    }
+    if (condition.disk_low || lacks_disk_space(node)) low.add(node.id);
   }
   health.dead = dead.count();
 
