@@ -151,6 +151,10 @@ Result<std::unique_ptr<NodeIdentity>> NodeIdentity::open(env::Environment& env,
     // creates it again). If there is none, return the first error.
     if (fs.remove(state_dir + "/reserve")) saved = identity->save(facts);
   }
+  if (saved.code() == StatusCode::kNoSpace) {
+    return Status(StatusCode::kNoSpace,
+                  saved.message() + "; free space on that file system and start the node again");
+  }
   if (!saved) return saved;
   return identity;
 }

@@ -163,6 +163,17 @@ def test_Leader_WhoseDiskRunsOutOfInodes_HandsOverAndHealsByItself(new_cluster):
 
 
 @needs_root
+def test_Start_OnADiskWithoutAnySpace_SaysWhatToDo(tmp_path):
+    with small_disk(tmp_path):
+        with contextlib.suppress(OSError), open(tmp_path / "ballast", "wb", buffering=0) as file:
+            while True:
+                file.write(bytes(1 << 20))
+        status, said = run_to_exit([f"-state_dir={tmp_path}/d", "-id=1", "-raft=:0", "-api=:0"])
+    assert status == 3, said
+    assert "free space on that file system" in said
+
+
+@needs_root
 def test_StateDirectory_OnAReadOnlyDisk_IsRefused():
     with tempfile.TemporaryDirectory() as folder:
         subprocess.run(

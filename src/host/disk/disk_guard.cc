@@ -178,16 +178,17 @@ std::optional<uint64_t> DiskGuard::free_files() const {
 std::string DiskGuard::describe() const {
   if (files_low_) {
     return "node " + to_string(node_) + " can create " + std::to_string(free_files_) +
-           " more files (inodes) in " + state_dir_ + "; writes that need space are refused below " +
-           std::to_string(thresholds_.low_files) + " and accepted again from " +
-           std::to_string(thresholds_.ok_files) + " on";
+           " more files (inodes) in " + state_dir_ + "; once that falls below " +
+           std::to_string(thresholds_.low_files) +
+           ", writes that need space are refused until it is " +
+           std::to_string(thresholds_.ok_files);
   }
   const uint64_t needed_bytes =
       thresholds_.ok_bytes + (state() == DiskState::kCritical ? thresholds_.reserve_bytes : 0);
   return "node " + to_string(node_) + " has " + mebibytes(free_bytes_) +
-         " of free disk space left in " + state_dir_ +
-         "; writes that need space are refused below " + mebibytes(thresholds_.low_bytes) +
-         " and accepted again from " + mebibytes(needed_bytes) + " on";
+         " of free disk space left in " + state_dir_ + "; once that falls below " +
+         mebibytes(thresholds_.low_bytes) + ", writes that need space are refused until it is " +
+         mebibytes(needed_bytes);
 }
 
 Status DiskGuard::check_headroom() const {
@@ -207,7 +208,7 @@ Status DiskGuard::no_space_status() const {
   return Status(
       StatusCode::kNoSpace,
       describe() +
-          ". Delete keys, or free disk space: writes then work again without a restart. Reads, " +
+          ". Delete keys, compact etcd stores, or free disk space; no restart is needed. Reads, " +
           "deletes and membership changes still work");
 }
 
