@@ -128,6 +128,10 @@ class StateMachine {
     /// state of another group, which is not there yet. The host asks again after a moment.
     /// If it is 0 with `reads`, the host asks again when they have run.
     size_t commands = 0;
+    /// Only with 0 commands: the first one cannot be applied until an operator removes this cause,
+    /// such as a full disk. Meanwhile the replica accepts no entries, and does not lead if another
+    /// member can.
+    Status obstacle{};
   };
   /// Called before apply() of these commands; there is at least one.
   virtual Prefetch prefetch(std::span<const Command> commands) {

@@ -67,7 +67,8 @@ struct ReplicaStatus {
 struct ReplicaProgress {
   GroupId group;
   bool has_leader = false;
-  bool has_state = false;  ///< False before its first snapshot, and while it installs one.
+  /// False before its first snapshot, while it installs one, and while it cannot apply entries.
+  bool has_state = false;
   bool stopped = false;
   bool hibernates = false;
   LogIndex group_commit;  ///< The highest commit index that it has heard of.

@@ -267,7 +267,13 @@ TEST_F(SpillTest, FullDisk_LeavesModerateChangesInMemory) {
   prefetch(rocks_).reads();
   EXPECT_EQ(hash(rocks_), hash(memory_));
   EXPECT_FALSE(rocks_.has_staged_files());
+  prefetch(rocks_).reads();
+  kv::LongCommands::Permit second(rocks_.long_commands(), GroupId(101));
+  kv::LongCommands::Permit third(rocks_.long_commands(), GroupId(102));
+  EXPECT_TRUE(second.try_acquire());
+  EXPECT_FALSE(third.try_acquire()) << "the changes in memory must keep their permit";
   rocks_.one(delete_all_);
+  EXPECT_TRUE(third.try_acquire());
   memory_.one(delete_all_);
   EXPECT_EQ(hash(rocks_), hash(memory_));
   rocks_.disk().set_full(false);
@@ -277,12 +283,10 @@ TEST_F(SpillTest, FullDisk_MakesLargeChangesWaitForSpace) {
   fill(200);
   rocks_.restart();
   rocks_.disk().set_full(true);
-  for (int attempts = 0; attempts < 2;) {
-    StateMachine::Prefetch attempt = prefetch(rocks_);
+  for (StateMachine::Prefetch attempt; attempt.obstacle.is_ok();) {
+    attempt = prefetch(rocks_);
     ASSERT_EQ(attempt.commands, 0U) << "the command would be applied in memory";
-    if (!attempt.reads) continue;
-    attempt.reads();
-    ++attempts;
+    if (attempt.reads) attempt.reads();
   }
   EXPECT_EQ(hash(rocks_), hash(memory_));
   EXPECT_FALSE(rocks_.has_staged_files());
@@ -292,12 +296,13 @@ TEST_F(SpillTest, FullDisk_MakesLargeChangesWaitForSpace) {
 
 TEST(SpillRetries, FirstRetryIsImmediate_AndLaterOnesWaitLonger) {
   constexpr uint64_t kSecond = 1'000'000'000;
+  const Status full(StatusCode::kNoSpace, "full");
   kv::SpillRetries retries;
-  retries.note_failure(kSecond);
+  retries.note_failure(full, kSecond);
   EXPECT_TRUE(retries.is_due(kSecond));
-  EXPECT_FALSE(retries.is_stuck());
-  for (int failure = 0; failure < 20; ++failure) retries.note_failure(kSecond);
-  EXPECT_TRUE(retries.is_stuck());
+  EXPECT_TRUE(retries.obstacle().is_ok());
+  for (int failure = 0; failure < 20; ++failure) retries.note_failure(full, kSecond);
+  EXPECT_EQ(retries.obstacle().code(), StatusCode::kNoSpace);
   EXPECT_FALSE(retries.is_due(15 * kSecond));
   EXPECT_TRUE(retries.is_due(16 * kSecond));
 }

@@ -31,6 +31,11 @@ def count(store):
     return int(store.call("kv/range", {**EVERYTHING, "count_only": True}).get("count", 0))
 
 
+def has_count(store, node_id, keys):
+    status, response = store.post("kv/range", {**EVERYTHING, "count_only": True}, node_id)
+    return status == 200 and int(response.get("count", 0)) == keys
+
+
 def test_DeletionAndRevocationAtOnce_NeedLittleMemory_AndSurviveACrash(new_cluster):
     cluster = start_with_stores(new_cluster(flags=[*STEADY, f"-memory_mb={MEMORY_MIB}"]), 1)
     node = cluster[1]
@@ -56,27 +61,42 @@ def test_DeletionAndRevocationAtOnce_NeedLittleMemory_AndSurviveACrash(new_clust
     assert peak_mib(node) < 1.25 * MEMORY_MIB
 
 
+def leave_free(node, mib):
+    """Fills the node's disk with a file, and returns its path."""
+    ballast = node.state_dir / "ballast"
+    with ballast.open("wb") as file:
+        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(ballast).free - (mib << 20))
+    return ballast
+
+
+def problems(node):
+    return [problem["code"] for problem in node.request("GET", "/v1/health").json()["problems"]]
+
+
 @pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk needs root")
-def test_DeletionOnAFullDisk_WaitsForSpace_AndNeedsLittleMemory(new_cluster):
-    cluster = new_cluster(flags=[*STEADY, f"-memory_mb={MEMORY_MIB}"])
-    node = add_node(cluster, 1)
-    with small_disk(node.state_dir, mib=1_000):
+def test_DeletionOnAFullDisk_WaitsForSpace_AndHarmsNoOtherGroup(new_cluster):
+    cluster = new_cluster(flags=[f"-memory_mb={MEMORY_MIB}"])
+    first = add_node(cluster, 1)
+    add_node(cluster, 2, first)
+    full = add_node(cluster, 3, first)
+    with small_disk(full.state_dir, mib=1_000):
         cluster.start_added()
-        store = Store.create(cluster)
+        store, neighbour = Store.create(cluster), Store.create(cluster, [3])
         noise = random.Random(1)
         fill(store, lambda size: noise.randbytes(size).hex()[:size])
-        before = peak_mib(node)
-        ballast = node.state_dir / "ballast"
-        with ballast.open("wb") as file:
-            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(ballast).free - (20 << 20))
+        eventually(lambda: has_count(store, 3, KEYS), "node 3 has the keys")
+        before = peak_mib(full)
+        ballast = leave_free(full, 20)
 
-        with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            pool.submit(store.post, "kv/deleterange", EVERYTHING)
-            eventually(lambda: "waits to apply" in node.log_path.read_text(), "the store waits")
-            assert node.ask("DELETE", "/v1/kv/other", again=(429, 503, 504)).status < 500
-            ballast.unlink()
-        eventually(lambda: store.post("kv/range", EVERYTHING | {"count_only": True})[0] == 200,
-                   "the store continues")
-        assert count(store) == 0
-        assert peak_mib(node) - before < 150
-        node.kill()
+        eventually(lambda: store.post("kv/deleterange", EVERYTHING)[0] == 200, "the deletion")
+        eventually(lambda: "cannot be applied" in full.log_path.read_text(), "node 3 waits")
+        eventually(lambda: "replicas_behind" in problems(first), "health reports the replica")
+        # This is more than node 3 has space for in its log.
+        for _ in range(200):
+            store.put("z", "v" * 1_000_000)
+        neighbour.call("kv/deleterange", EVERYTHING)
+
+        ballast.unlink()
+        eventually(lambda: has_count(store, 3, 0), "node 3 continues")
+        assert peak_mib(full) - before < 200
+        full.kill()

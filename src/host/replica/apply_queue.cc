@@ -17,6 +17,7 @@ void ApplyQueue::clear() {
   work_.clear();
   applied_of_front_ = ready_ = 0;
   reading_.reset();
+  obstacle_ = Status::ok();
 }
 
 Task ApplyQueue::prepare(StateMachine& state_machine) {
@@ -43,6 +44,7 @@ Task ApplyQueue::prepare(StateMachine& state_machine) {
     MR_ASSERT(prefetch.commands <= commands_.size());
     if (prefetch.commands < commands_.size()) entries = commands_at_[prefetch.commands];
   }
+  obstacle_ = std::move(prefetch.obstacle);
   if (prefetch.reads) {
     reading_ = entries;
   } else {

@@ -39,6 +39,8 @@ class ApplyQueue {
   void read_done() { ready_ = std::exchange(reading_, std::nullopt).value_or(0); }
   /// Number of entries that are ready to be applied.
   size_t ready() const { return ready_; }
+  /// The obstacle that the state machine reported in the last prepare(); ok if there was none.
+  const Status& obstacle() const { return obstacle_; }
 
   /// The next ready entries: at least one, and no more once they reach `bytes_max`. Valid until
   /// applied() or clear().
@@ -53,6 +55,7 @@ class ApplyQueue {
   size_t applied_of_front_ = 0;    ///< Applied entries of work_.front().
   size_t ready_ = 0;               ///< Ready entries after those.
   std::optional<size_t> reading_;  ///< Entries that are ready after the current read.
+  Status obstacle_;
   std::vector<raft::Message> responses_;
   // Members only so that their memory is reused.
   std::vector<Command> commands_;

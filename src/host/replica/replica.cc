@@ -46,7 +46,7 @@ ReplicaProgress Replica::progress() const {
   ReplicaProgress result;
   result.group = id();
   result.has_leader = core_->leader() != raft::kNoReplica;
-  result.has_state = !unfilled() && !install_.under_way();
+  result.has_state = !unfilled() && !install_.under_way() && !is_blocked();
   result.stopped = stopped();
   result.hibernates = core_->hibernates();
   result.commit = core_->commit_index();
@@ -97,6 +97,9 @@ bool Replica::transfer_leadership_away() {
 
 void Replica::step(raft::Message message) {
   if (silent()) return;
+  // Entries that cannot be applied cannot be cut from the log either. They would use up the space
+  // that the other groups of the worker need. The leader sends them again later.
+  if (is_blocked() && !message.entries.empty()) return;
   const ReplicaId from = message.from;
   const raft::MessageType type = message.type;
   const Term term = message.term;
@@ -183,14 +186,19 @@ void Replica::handle_disk_stall() {
 }
 
 bool Replica::stalled() const {
-  return services_.disk_stalled() || (lane != nullptr && lane->stalled());
+  return is_blocked() || services_.disk_stalled() || (lane != nullptr && lane->stalled());
 }
 
 bool Replica::stall_lasts() const {
-  return services_.disk_stall_is_long() || (lane != nullptr && lane->stall_lasts());
+  return is_blocked() || services_.disk_stall_is_long() || (lane != nullptr && lane->stall_lasts());
 }
 
 Status Replica::stall_status() const {
+  if (is_blocked()) {
+    return {StatusCode::kUnavailable, "group " + to_string(id()) + " waits on node " +
+                                          to_string(replica().node()) + ": " +
+                                          to_apply_.obstacle().message()};
+  }
   if (services_.disk_stalled() || lane == nullptr || !(lane->refusing() || lane->stalled())) {
     return {StatusCode::kUnavailable,
             services_.disk_stalled() ? services_.disk_stall_message() : ""};

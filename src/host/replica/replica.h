@@ -239,9 +239,11 @@ class Replica {
   void postpone_apply();
   /// Returns the size of the results.
   size_t apply_entries(std::span<const raft::Entry> entries);
+  /// True while its next command cannot be applied without an operator's help.
+  bool is_blocked() const { return !to_apply_.obstacle().is_ok(); }
   bool stalled() const;
   bool stall_lasts() const;
-  /// The error for clients while the disk of the log, or the engine, is stalled.
+  /// The error for clients while the replica is blocked, or its disk or engine is stalled.
   Status stall_status() const;
   void flush_commands(LogIndex last_index, Term last_term);
   void answer_applied(const raft::Entry& entry, ApplyResult result);

@@ -32,7 +32,12 @@ void Replica::tick_pace() {
 
 bool Replica::begin_apply() {
   if (to_apply_.empty() || to_apply_.reading()) return false;
+  // What is prepared stays in memory until the engine accepts it. All replicas of the lane are
+  // activated when it resumes.
+  if (lane != nullptr && lane->refusing()) return false;
+  const bool was_blocked = is_blocked();
   Task reads = to_apply_.prepare(*state_machine_);
+  if (is_blocked() && !was_blocked) services_.warn(stall_status().message());
   if (!reads) {
     if (to_apply_.ready() == 0) postpone_apply();
     return to_apply_.ready() > 0;

@@ -90,6 +90,25 @@ TEST_F(GroupPrefetchTest, ColdKeys_AreReadBeforeTheirCommandsAreApplied) {
   EXPECT_TRUE(services_->blocking.empty());
 }
 
+TEST_F(GroupPrefetchTest, Obstacle_KeepsTheLogFromGrowing_UntilItIsRemoved) {
+  create({1});
+  run();
+  state_.obstacle = {StatusCode::kNoSpace, "the disk is full"};
+  write(1, 10);
+  const LogIndex blocked_at = log().last_index();
+  EXPECT_FALSE(group().progress().has_state);
+  EXPECT_FALSE(group().judge_snapshot(Term(9), {blocked_at + 9, Term(9), {}}).is_ok());
+  write(3, 10);
+  EXPECT_EQ(log().last_index(), blocked_at);
+  EXPECT_EQ(services_->warnings.size(), 1u);
+
+  state_.obstacle = Status::ok();
+  run();
+  write(1, 10);
+  EXPECT_EQ(state_.index, blocked_at + 1);
+  EXPECT_TRUE(group().progress().has_state);
+}
+
 TEST_F(GroupPrefetchTest, EntriesThatCameDuringARead_AreAskedForThemselves) {
   create({1});
   run();

@@ -170,6 +170,8 @@ void Replica::snapshot_sent(ReplicaId to, uint64_t stream, const Status& status)
 
 Status Replica::judge_snapshot(Term term, const raft::Snapshot& snapshot) const {
   if (stopped()) return stop_.why;
+  // A snapshot is installed only after the earlier entries, and would take space meanwhile.
+  if (is_blocked()) return stall_status();
   if (term < core_->term()) {
     MR_COVERAGE("snapshot of a leader whose term is over");
     return {StatusCode::kConflict, "the term of the snapshot's leader is over"};

@@ -26,6 +26,7 @@ class FakeStateMachine final : public StateMachine {
     LogIndex durable;
     bool in_memory = false;
     bool cold = false;  ///< Commands need data from the disk.
+    Status obstacle;    ///< Unless it is ok, no command can be applied.
     int prefetched = 0;
     size_t prefetch_max = SIZE_MAX;  ///< Limit of commands per call.
     std::vector<size_t> batches;     ///< Number of commands in each apply().
@@ -57,6 +58,7 @@ class FakeStateMachine final : public StateMachine {
     return Status::ok();
   }
   Prefetch prefetch(std::span<const Command> commands) override {
+    if (!state_.obstacle) return {nullptr, 0, state_.obstacle};
     const size_t covered = std::min(commands.size(), state_.prefetch_max);
     if (!state_.cold) return {nullptr, covered};
     Task reads = [&state = state_] {

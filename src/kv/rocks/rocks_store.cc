@@ -133,12 +133,6 @@ class SpillingStoreRows final : public SpillingRows {
   void enlarge_buffer() override {
     buffer_bytes_max_ = std::max(buffer_bytes_max_, state_.engine.options().block_cache_bytes / 2);
   }
-  void warn_of_wait(const Status& cause) const override {
-    const auto& warn = state_.engine.options().on_warning;
-    if (!warn) return;
-    warn("store " + to_string(state_.group) + " waits to apply a large command (" +
-         std::string(cause.message()) + "); free space or other resources, and it continues");
-  }
 
   Status spill(const RowChanges& changes) override {
     if (state_.closed) return closed_status();

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -55,43 +56,47 @@ struct StoreRunner::Prepared {
   /// no room for its changes.
   void run_on_pool(StoreMachine& machine, GroupId group, const StoreInterest& interest,
                    std::span<const Command> commands, const Spilling& spilling) {
-    LongCommands::Permit permit(machine.long_commands(), group);
-    if (!needs_permit || permit.try_acquire()) {
+    permit.emplace(machine.long_commands(), group);
+    if (!needs_permit || permit->try_acquire()) {
       const auto may_continue = [&](admission::Cost cost) {
-        return cost < LongCommands::kCostMin || permit.try_acquire();
+        return cost < LongCommands::kCostMin || permit->try_acquire();
       };
       const admission::Meter meter(may_continue);
       run_and_install(machine, interest, commands, spilling);
-      needs_permit = items.empty() && (meter.has_stopped() || is_shortage(error));
+      const bool must_retry = items.empty() && is_shortage(error);
+      if (must_retry) retries.note_failure(error, spilling.now_ns());
+      needs_permit = must_retry || (items.empty() && meter.has_stopped());
     }
+    // A retry may leave a large effect in memory. It keeps its permit until it is applied, so that
+    // such effects do not pile up while a full disk makes the engine refuse them.
+    if (items.empty() || !retries.has_failed()) permit.reset();
     is_ready = true;
   }
   /// The first command may have any number of changes.
   void run_and_install(const StoreMachine& machine, const StoreInterest& interest,
                        std::span<const Command> commands, const Spilling& spilling) {
     const Result<std::unique_ptr<SpillingRows>> opened = spilling.open();
-    if (!opened) return;
+    if (!opened) {
+      error = opened.status();
+      return;
+    }
     SpillingRows& rows = **opened;
     if (retries.has_failed()) rows.enlarge_buffer();
     run(machine, interest, commands.first(1), rows);
-    if (!items.empty() && rows.has_spilled()) {
-      install(commands.front(), rows);
+    if (rows.has_spilled()) {
+      if (!items.empty()) install(commands.front(), rows);
+      // apply() must not run this command again, because it would keep all changes in memory.
+      if (!is_shortage(error) && error.code() != StatusCode::kUnavailable) failure = error;
     } else if (!items.empty()) {
       run(machine, interest, commands, rows);
     }
-    if (!items.empty() || !is_shortage(error)) return;
-    retries.note_failure(spilling.now_ns());
-    if (retries.is_stuck()) rows.warn_of_wait(error);
   }
   void install(const Command& entry, SpillingRows& rows) {
     StoreEffect& effect = *items.front().effect;
     if (!effect.has_spilled_rows) return;
-    Status status = rows.spill(std::exchange(effect.rows, {}));
-    if (status) status = rows.install(entry);
-    if (status) return;
-    items.clear();
-    const bool is_unchanged = is_shortage(status) || status.code() == StatusCode::kUnavailable;
-    (is_unchanged ? error : failure) = std::move(status);
+    error = rows.spill(std::exchange(effect.rows, {}));
+    if (error.is_ok()) error = rows.install(entry);
+    if (!error.is_ok()) items.clear();
   }
   /// Continues after the commands that have items. Stops at an error, and when the effects take too
   /// much memory or are enough for one turn.
@@ -138,8 +143,9 @@ struct StoreRunner::Prepared {
   LogIndex first_on_pool;     ///< The first command of the pool's task, if there is such a task.
   bool needs_permit = false;  ///< That command is known to be long, and has not run yet.
   SpillRetries retries;       ///< Of that command, over all of its tasks.
-  Status error;               ///< Why a command has no item. The state is unchanged.
-  Status failure;             ///< Of an installation that may or may not have changed the state.
+  Status error;               ///< Why a command has no item.
+  Status failure;             ///< Stops the node. An installation may have changed the state.
+  std::optional<LongCommands::Permit> permit;
   std::atomic<bool> is_ready = false;
 };
 
@@ -160,8 +166,10 @@ StateMachine::Prefetch StoreRunner::prefetch(std::span<const Command> commands,
   // The task has met an error. apply() meets it again, and reports it.
   if (was_on_pool && !prepared_->needs_permit) return {nullptr, 1};
   const SpillRetries retries = was_on_pool ? prepared_->retries : SpillRetries();
-  if (retries.has_failed() && !retries.is_due(spilling.now_ns())) return {nullptr, 0};
-  if (was_on_pool && !machine_->long_commands().poll(group_)) return {nullptr, 0};
+  const bool is_due = !retries.has_failed() || retries.is_due(spilling.now_ns());
+  if (was_on_pool && !(is_due && machine_->long_commands().poll(group_))) {
+    return {nullptr, 0, retries.obstacle()};
+  }
   forget();
   if (machine_ == nullptr || applied == nullptr) return {nullptr, 1};
   const StoreInterest interest = machine_->interest(group_);
@@ -194,7 +202,7 @@ StateMachine::Prefetch StoreRunner::prefetch(std::span<const Command> commands,
     prepared->read_and_run(*machine, interest, cold, *applied, ReadTier::kAny);
   };
   // Only the task learns how many effects there are. The next call announces them.
-  return {std::move(run), 0};
+  return {std::move(run), 0, retries.obstacle()};
 }
 
 Result<ResultCode> StoreRunner::apply(const Command& entry, const CommandView& command,

@@ -27,8 +27,6 @@ class SpillingRows : public StoreRows {
   virtual bool has_spilled() const = 0;
   /// Raises buffer_bytes_max() as far as the node's memory allows, to spare the disk.
   virtual void enlarge_buffer() = 0;
-  /// Tells the operator that the store waits because of this error.
-  virtual void warn_of_wait(const Status& cause) const = 0;
   /// Makes the spilled changes visible and durable, atomically with the position of `entry`. After
   /// kNoSpace, kOverloaded and kUnavailable the state is unchanged.
   virtual Status install(const Command& entry) = 0;
