@@ -109,7 +109,7 @@ TEST_F(DiskGuardTest, Disk_FillsAndEmpties_RefusesAndHealsByItself) {
   EXPECT_EQ(guard_->state(), DiskState::kCritical);
   EXPECT_FALSE(has_reserve());
   const std::string needed = std::to_string((t.ok_bytes + t.reserve_bytes) / limits::kMiB);
-  EXPECT_NE(guard_->no_space_status().message().find("again from " + needed), std::string::npos);
+  EXPECT_NE(guard_->no_space_status().message().find("until it is " + needed), std::string::npos);
   ASSERT_TRUE(fs().remove("filler"));
   run();
   EXPECT_EQ(guard_->state(), DiskState::kOk);

@@ -72,7 +72,7 @@ bool Replica::idle() const {
 }
 
 bool Replica::transfer_leadership_away() {
-  if (core_->role() != raft::Role::kLeader) return idle();
+  if (core_->role() != raft::Role::kLeader) return idle() || is_blocked();
   const raft::RaftStatus status = core_->status();
   if (status.transfer_target != raft::kNoReplica) return false;
   const raft::MemberProgress* best = nullptr;
@@ -90,7 +90,7 @@ bool Replica::transfer_leadership_away() {
     if (has_willing) return false;
     best = best_drained;
   }
-  if (best == nullptr) return idle();
+  if (best == nullptr) return idle() || is_blocked();
   transfer_leadership(best->id);
   return false;
 }
@@ -367,6 +367,9 @@ void Replica::handle_soft_state(const raft::SoftState& state) {
 
 void Replica::handle_message(raft::Message message) {
   if (silent()) return;
+  // Each response would make the leader resend the entries that this replica drops, and would mark
+  // the replica as a possible successor.
+  if (is_blocked() && message.type == raft::MessageType::kHeartbeatResp) return;
   if (message.type != raft::MessageType::kSnap) {
     services_.send(id(), std::move(message));
     return;

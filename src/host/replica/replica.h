@@ -154,7 +154,7 @@ class Replica {
   /// True if no callback of the log is pending, which might reach a successor of this replica.
   bool all_durable() const { return appends_.all_durable(); }
   /// For a node that stops: transfers leadership to the member that has caught up furthest. True
-  /// once this replica is idle and not the leader, or if no member can take over.
+  /// once this replica is idle or blocked and not the leader, or if no member can take over.
   bool transfer_leadership_away();
 
   /// The index of the state that readers see, which lacks what the engine has only buffered.

@@ -90,22 +90,42 @@ TEST_F(GroupPrefetchTest, ColdKeys_AreReadBeforeTheirCommandsAreApplied) {
   EXPECT_TRUE(services_->blocking.empty());
 }
 
-TEST_F(GroupPrefetchTest, Obstacle_KeepsTheLogFromGrowing_UntilItIsRemoved) {
-  create({1});
-  run();
+TEST_F(GroupPrefetchTest, Obstacle_TakesAFollowerOutOfReplication_UntilItIsRemoved) {
+  create({1, 2, 3});
+  const Term term(3);
+  const auto append = [&] {
+    step(raft::MessageType::kApp, 2, [&](raft::Message& message) {
+      message.term = term;
+      message.index = log().last_index();
+      message.log_term = message.index == LogIndex(1) ? log().log_start().term : term;
+      message.commit = message.index + 1;
+      raft::Entry& entry = message.entries.emplace_back();
+      entry.index = message.commit;
+      entry.term = term;
+      entry.data = SharedBytes::copy_of("command");
+    });
+    pass(2 * options_.heartbeat_ns);
+  };
+  const auto responds = [&] {
+    services_->sent.clear();
+    step(raft::MessageType::kHeartbeat, 2, [](raft::Message&) {});
+    return !services_->sent.empty();
+  };
   state_.obstacle = {StatusCode::kNoSpace, "the disk is full"};
-  write(1, 10);
-  const LogIndex blocked_at = log().last_index();
+  append();
+  append();
+  EXPECT_EQ(log().last_index(), LogIndex(2));
+  EXPECT_FALSE(responds());
   EXPECT_FALSE(group().progress().has_state);
-  EXPECT_FALSE(group().judge_snapshot(Term(9), {blocked_at + 9, Term(9), {}}).is_ok());
-  write(3, 10);
-  EXPECT_EQ(log().last_index(), blocked_at);
+  EXPECT_FALSE(group().judge_snapshot(term, {LogIndex(9), term, {}}).is_ok());
+  EXPECT_TRUE(group().transfer_leadership_away()) << "a shutdown must not wait for it";
   EXPECT_EQ(services_->warnings.size(), 1u);
 
   state_.obstacle = Status::ok();
   run();
-  write(1, 10);
-  EXPECT_EQ(state_.index, blocked_at + 1);
+  append();
+  EXPECT_EQ(state_.index, LogIndex(3));
+  EXPECT_TRUE(responds());
   EXPECT_TRUE(group().progress().has_state);
 }
 
