@@ -4,7 +4,7 @@ mr_module(kv
          range_split.h record.h snapshot_format.h state_hash.h types.h rocks/rocks_verify.h
          counter.h refill.h restore_mark.h
          reader_of.h revision_floor.h store.h txn/backup_reader.h txn/step.h txn/txn_table.h
-         stored_value.h store/long_commands.h store/spill_retries.h
+         stored_value.h store/effect_budget.h store/long_commands.h store/spill_retries.h
   SOURCES applier.cc command.cc command_decode.cc idempotency.cc kv_engine.cc outcome.cc
           range_merge.cc snapshot_format.cc snapshot_stream.cc memory/cow_map.cc
           memory/memory_engine.cc memory/memory_state.cc rocks/passing_errors.cc

@@ -12,6 +12,7 @@
 #include <string>
 #include <string_view>
 
+#include "kv/store/effect_budget.h"
 #include "kv/store/long_commands.h"
 #include "multiraft/status.h"
 #include "multiraft/types.h"
@@ -97,9 +98,11 @@ class StoreMachine {
   virtual void closed(GroupId group) = 0;
 
   LongCommands& long_commands() { return long_commands_; }
+  EffectBudget& effect_budget() { return effect_budget_; }
 
  private:
   LongCommands long_commands_;
+  EffectBudget effect_budget_;
 };
 
 }  // namespace multiraft::kv

@@ -252,6 +252,27 @@ TEST_F(SpillTest, OtherStoresRunLongCommands_OnlyLongOnesWaitAndTheyNeedNoThread
   }
 }
 
+TEST_F(SpillTest, OtherStoresHoldTheMemoryForEffects_OnlyLargeEffectsWait) {
+  rocks_.set_buffer_bytes(8 << 20);
+  fill(100);
+  const SharedBytes large_put = put("large", std::string(1 << 20, 'v'));
+  for (const SharedBytes& payload : {large_put, delete_all_}) {
+    if (payload.view() == delete_all_.view()) rocks_.restart();  // The pool must run this one.
+    {
+      const kv::EffectBudget::Charge others(rocks_.effect_budget(), kv::EffectBudget::kBytesMax);
+      run_on_both(put("small", "v"));
+      const Command entry{rocks_.machine->applied_index() + 1, rocks_.term, payload.view()};
+      StateMachine::Prefetch attempt = rocks_.machine->prefetch({&entry, 1});
+      if (attempt.reads) attempt.reads();
+      const StateMachine::Prefetch waiting = rocks_.machine->prefetch({&entry, 1});
+      EXPECT_FALSE(waiting.reads);
+      EXPECT_EQ(attempt.commands + waiting.commands, 0U);
+    }
+    EXPECT_EQ(shown(rocks_.one(payload).answer), shown(memory_.one(payload).answer));
+    EXPECT_EQ(hash(rocks_), hash(memory_));
+  }
+}
+
 TEST(LongCommands, StoresThatNeverUseTheirTurn_LoseIt) {
   kv::LongCommands commands;
   ASSERT_TRUE(commands.poll(GroupId(1)) && commands.poll(GroupId(2)));
@@ -267,13 +288,7 @@ TEST_F(SpillTest, FullDisk_LeavesModerateChangesInMemory) {
   prefetch(rocks_).reads();
   EXPECT_EQ(hash(rocks_), hash(memory_));
   EXPECT_FALSE(rocks_.has_staged_files());
-  prefetch(rocks_).reads();
-  kv::LongCommands::Permit second(rocks_.long_commands(), GroupId(101));
-  kv::LongCommands::Permit third(rocks_.long_commands(), GroupId(102));
-  EXPECT_TRUE(second.try_acquire());
-  EXPECT_FALSE(third.try_acquire()) << "the changes in memory must keep their permit";
   rocks_.one(delete_all_);
-  EXPECT_TRUE(third.try_acquire());
   memory_.one(delete_all_);
   EXPECT_EQ(hash(rocks_), hash(memory_));
   rocks_.disk().set_full(false);

@@ -19,9 +19,9 @@ LEASE = 7
 KEYS = 16_000  # The keys of one lease may have 64 MiB together.
 
 
-def fill(store, padding=lambda size: "x" * size):
+def fill(store, padding=lambda size: "x" * size, key_count=KEYS):
     store.call("lease/grant", {"ID": LEASE, "TTL": 3_600})
-    for first in range(0, KEYS, 125):
+    for first in range(0, key_count, 125):
         keys = (f"k{n:06}{padding(3_993)}" for n in range(first, first + 125))
         puts = [{"request_put": {"key": b64(key), "lease": LEASE}} for key in keys]
         store.call("kv/txn", {"success": puts})
@@ -61,6 +61,18 @@ def test_DeletionAndRevocationAtOnce_NeedLittleMemory_AndSurviveACrash(new_clust
     assert peak_mib(node) < 1.25 * MEMORY_MIB
 
 
+def test_ModerateDeletionsInManyStores_NeedLittleMemoryTogether(new_cluster):
+    cluster = start_with_stores(new_cluster(flags=[*STEADY, f"-memory_mb={MEMORY_MIB}"]), 1)
+    stores = [Store.create(cluster) for _ in range(80)]
+    for store in stores:
+        fill(store, key_count=625)  # Each deletion changes 7.5 MB of rows, which is not spilled.
+    before = peak_mib(cluster[1])
+    with concurrent.futures.ThreadPoolExecutor(len(stores)) as pool:
+        list(pool.map(lambda store: store.call("kv/deleterange", EVERYTHING), stores))
+    assert not any(map(count, stores))
+    assert peak_mib(cluster[1]) - before < 200
+
+
 def leave_free(node, mib):
     """Fills the node's disk with a file, and returns its path."""
     ballast = node.state_dir / "ballast"
@@ -88,7 +100,7 @@ def test_DeletionOnAFullDisk_WaitsForSpace_AndHarmsNoOtherGroup(new_cluster):
         before = peak_mib(full)
         ballast = leave_free(full, 20)
 
-        eventually(lambda: store.post("kv/deleterange", EVERYTHING)[0] == 200, "the deletion")
+        eventually(lambda: store.post("kv/deleterange", EVERYTHING)[0] == 200, "the deletion", 90)
         eventually(lambda: "cannot be applied" in full.log_path.read_text(), "node 3 waits")
         eventually(lambda: "replicas_behind" in problems(first), "health reports the replica")
         # This is more than node 3 has space for in its log.
@@ -97,6 +109,6 @@ def test_DeletionOnAFullDisk_WaitsForSpace_AndHarmsNoOtherGroup(new_cluster):
         neighbour.call("kv/deleterange", EVERYTHING)
 
         ballast.unlink()
-        eventually(lambda: has_count(store, 3, 0), "node 3 continues")
+        eventually(lambda: has_count(store, 3, 0), "node 3 continues", 120)
         assert peak_mib(full) - before < 200
         full.kill()

@@ -21,6 +21,8 @@ namespace {
 /// For one task of the pool, which gets a copy of the commands.
 constexpr size_t kColdCommandsMax = 256;
 constexpr size_t kColdCommandBytesMax = 1 * limits::kMiB;
+/// The memory of a changed row besides its bytes.
+constexpr size_t kRowOverheadBytes = 128;
 
 bool is_too_late(const Command& entry, const CommandView& command) {
   return command.last_term && entry.term > command.last_term;
@@ -47,30 +49,45 @@ struct StoreRunner::Prepared {
   };
 
   /// Runs on the rows that readers see. A command with too many changes ends the run.
-  void read_and_run(const StoreMachine& machine, const StoreInterest& interest,
+  void read_and_run(StoreMachine& machine, const StoreInterest& interest,
                     std::span<const Command> commands, const KvReader& reader, ReadTier tier) {
     if (const auto rows = reader.store_rows(tier)) run(machine, interest, commands, **rows);
+    charge_or_drop(machine.effect_budget());
     is_ready = true;
   }
-  /// Leaves the first command for a later task if it is long and gets no permit, or if the disk has
-  /// no room for its changes.
+  /// Leaves the first command for a later task if it is long and gets no permit, or if the disk or
+  /// the memory has no room for its changes.
   void run_on_pool(StoreMachine& machine, GroupId group, const StoreInterest& interest,
                    std::span<const Command> commands, const Spilling& spilling) {
-    permit.emplace(machine.long_commands(), group);
-    if (!needs_permit || permit->try_acquire()) {
+    LongCommands::Permit permit(machine.long_commands(), group);
+    // Many stores see the same room and start a task, and only the first few can use it.
+    needs_memory = needs_memory && !machine.effect_budget().has_room();
+    if (!needs_memory && (!needs_permit || permit.try_acquire())) {
       const auto may_continue = [&](admission::Cost cost) {
-        return cost < LongCommands::kCostMin || permit->try_acquire();
+        return cost < LongCommands::kCostMin || permit.try_acquire();
       };
       const admission::Meter meter(may_continue);
       run_and_install(machine, interest, commands, spilling);
       const bool must_retry = items.empty() && is_shortage(error);
       if (must_retry) retries.note_failure(error, spilling.now_ns());
       needs_permit = must_retry || (items.empty() && meter.has_stopped());
+      charge_or_drop(machine.effect_budget());
     }
-    // A retry may leave a large effect in memory. It keeps its permit until it is applied, so that
-    // such effects do not pile up while a full disk makes the engine refuse them.
-    if (items.empty() || !retries.has_failed()) permit.reset();
     is_ready = true;
+  }
+  /// The size of an effect is known only after its command has run. Dropping it is safe, because
+  /// nothing has been written, unless the command was installed.
+  void charge_or_drop(EffectBudget& budget) {
+    size_t bytes = 0;
+    bool is_installed = false;
+    for (const Item& item : items) {
+      if (item.effect == nullptr) continue;
+      bytes += memory_of(*item.effect) + item.effect->rows.size() * kRowOverheadBytes;
+      is_installed = is_installed || item.effect->has_spilled_rows;
+    }
+    needs_memory = !is_installed && !budget.allows(bytes);
+    if (needs_memory) return items.clear();
+    charge.emplace(budget, bytes);
   }
   /// The first command may have any number of changes.
   void run_and_install(const StoreMachine& machine, const StoreInterest& interest,
@@ -142,10 +159,11 @@ struct StoreRunner::Prepared {
   size_t next = 0;
   LogIndex first_on_pool;     ///< The first command of the pool's task, if there is such a task.
   bool needs_permit = false;  ///< That command is known to be long, and has not run yet.
+  bool needs_memory = false;  ///< The effects were dropped because the budget was used up.
   SpillRetries retries;       ///< Of that command, over all of its tasks.
   Status error;               ///< Why a command has no item.
   Status failure;             ///< Stops the node. An installation may have changed the state.
-  std::optional<LongCommands::Permit> permit;
+  std::optional<EffectBudget::Charge> charge;
   std::atomic<bool> is_ready = false;
 };
 
@@ -163,11 +181,14 @@ StateMachine::Prefetch StoreRunner::prefetch(std::span<const Command> commands,
   if (ready() > 0) return {nullptr, std::min(ready(), commands.size())};
   const bool was_on_pool =
       prepared_ && prepared_->is_ready && prepared_->first_on_pool == commands.front().index;
+  const bool needs_permit = was_on_pool && prepared_->needs_permit;
+  const bool needs_memory = prepared_ && prepared_->is_ready && prepared_->needs_memory;
   // The task has met an error. apply() meets it again, and reports it.
-  if (was_on_pool && !prepared_->needs_permit) return {nullptr, 1};
+  if (was_on_pool && !needs_permit && !needs_memory) return {nullptr, 1};
   const SpillRetries retries = was_on_pool ? prepared_->retries : SpillRetries();
   const bool is_due = !retries.has_failed() || retries.is_due(spilling.now_ns());
-  if (was_on_pool && !(is_due && machine_->long_commands().poll(group_))) {
+  if (!is_due || (needs_memory && !machine_->effect_budget().has_room()) ||
+      (needs_permit && !machine_->long_commands().poll(group_))) {
     return {nullptr, 0, retries.obstacle()};
   }
   forget();
@@ -175,7 +196,7 @@ StateMachine::Prefetch StoreRunner::prefetch(std::span<const Command> commands,
   const StoreInterest interest = machine_->interest(group_);
   prepared_ = std::make_shared<Prepared>();
   prepared_->read_and_run(*machine_, interest, commands, *applied, ReadTier::kCached);
-  if (ready() > 0) return {nullptr, ready()};
+  if (ready() > 0 || prepared_->needs_memory) return {nullptr, ready()};
   // The host first applies the entries without a command that precede this one. Applying them after
   // an installation would move the stored position back.
   if (spilling.open && commands.front().index.value != spilling.applied.value + 1) {
@@ -193,7 +214,8 @@ StateMachine::Prefetch StoreRunner::prefetch(std::span<const Command> commands,
   }
   prepared_ = std::make_shared<Prepared>();
   prepared_->first_on_pool = commands.front().index;
-  prepared_->needs_permit = was_on_pool;
+  prepared_->needs_permit = needs_permit;
+  prepared_->needs_memory = needs_memory;
   prepared_->retries = retries;
   Task run = [prepared = prepared_, machine = machine_, group = group_, interest,
               applied = std::move(applied), cold = std::move(cold), copies = std::move(copies),
