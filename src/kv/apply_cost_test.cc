@@ -140,10 +140,10 @@ TEST_F(ApplyCostTest, TransactionsThatReturnALargeValue_TakeATurnEach) {
 
 TEST(Level0Room, Ingestion_WaitsForCompactionsAndForOtherIngestions) {
   Level0Room room;
-  uint64_t level0 = 13;
+  uint64_t level0 = 21;
   room.reserve(
       10, [&] { return --level0; }, [] { return false; });
-  EXPECT_EQ(level0 + 10, WritePressure::kFilesLow);
+  EXPECT_EQ(level0 + 10, WritePressure::kFilesHigh - 1);
 
   int checks = 0;
   room.reserve(

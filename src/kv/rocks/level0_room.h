@@ -27,7 +27,7 @@ class Level0Room {
     const MutexLock lock(mutex_);
     for (int check = 0; check < kChecksMax && !is_cancelled(); ++check) {
       const uint64_t taken = count_level0() + reserved_;
-      if (taken < kCompactedFilesMin || taken + files <= WritePressure::kFilesLow) break;
+      if (taken < kCompactedFilesMin || taken + files < WritePressure::kFilesHigh) break;
       Progress::note();
       pause_.wait_for(mutex_, std::chrono::milliseconds(50), [] { return false; });
     }

@@ -81,6 +81,9 @@ def long_keys_to_delete(bed: Testbed) -> None:
     grant(bed, [REVOKED_LEASE])
     count = 2 * LONG_KEYS * bed.form.scale ** 2
     fill(bed, (long_name(f"e/{n}") for n in range(count)), REVOKED_LEASE)
+    # Behind the compactions of these writes, a deletion would wait until all of its calls time out.
+    eventually(lambda: all(node.metric("multiraft_engine_level0_files") < 8 for node in bed.nodes),
+               "level 0 is compacted", 180)
 
 
 def many_leases(bed: Testbed) -> None:
