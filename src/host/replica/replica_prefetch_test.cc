@@ -73,6 +73,25 @@ TEST(WatchedRead, Queued_AdvancesOnlyWhileAnotherReadDoes) {
   EXPECT_TRUE(running.has_advanced()) << "it has ended, and only waits for the worker";
 }
 
+TEST(WatchedRead, WaitingForAFlush_AdvancesOnlyWhileTheFlushDoes) {
+  std::atomic<uint64_t> steps = 0;
+  std::atomic<uint64_t> flush_steps = 0;
+  WatchedRead watched(steps);
+  Task read = [&] {
+    {
+      const Progress::WaitingFor flush(flush_steps);
+      EXPECT_FALSE(watched.has_advanced());
+      ++flush_steps;
+      EXPECT_TRUE(watched.has_advanced());
+      EXPECT_FALSE(watched.has_advanced());
+    }
+    EXPECT_TRUE(watched.has_advanced());
+    ++flush_steps;
+    EXPECT_FALSE(watched.has_advanced());
+  };
+  watched.run(read);
+}
+
 TEST_F(GroupPrefetchTest, ColdKeys_AreReadBeforeTheirCommandsAreApplied) {
   create({1});
   run();

@@ -33,6 +33,7 @@ class BackgroundPace {
 
   /// Flushes and compactions count their steps, which shows that the disk works.
   void count_step() const { steps_.fetch_add(1, std::memory_order_relaxed); }
+  const std::atomic<uint64_t>& steps() const { return steps_; }
   /// Tells a worker whose commit was refused that the cause is a backlog, if it is. A compaction
   /// that only drops rows makes no steps.
   void note_progress() const {

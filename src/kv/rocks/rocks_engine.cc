@@ -10,6 +10,7 @@
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "base/field_codec.h"
+#include "base/progress.h"
 #include "kv/range_merge.h"
 #include "kv/rocks/rocks_get.h"
 #include "kv/rocks/rocks_open.h"
@@ -456,6 +457,7 @@ void RocksEngine::reclaim(bool urgent, std::atomic<bool>& cancelled) {
 }
 
 Status RocksEngine::flush() {
+  const Progress::WaitingFor background_jobs(listener_->pace().steps());
   listener_->pace().expedite_flushes();
   const uint64_t epoch = tracker().open_epoch();
   rocksdb::FlushOptions options;
@@ -488,6 +490,7 @@ std::string RocksEngine::staging_path() {
 
 Status RocksEngine::ingest(const std::vector<std::string>& paths) {
   MR_RETURN_IF_ERROR(can_flush());  // An ingestion flushes a memtable that overlaps with it.
+  const Progress::WaitingFor background_jobs(listener_->pace().steps());
   listener_->pace().expedite_flushes();
   rocksdb::IngestExternalFileOptions options;
   options.move_files = true;            // A link instead of a copy, on one file system.
