@@ -488,6 +488,13 @@ std::string RocksEngine::staging_path() {
          ".sst";
 }
 
+rocksdb::EnvOptions RocksEngine::staging_options() const {
+  // Syncing a whole file at its end could take so long that the disk counts as stalled.
+  rocksdb::EnvOptions options;
+  options.bytes_per_sync = rocks_options_.bytes_per_sync;
+  return options;
+}
+
 Status RocksEngine::ingest(const std::vector<std::string>& paths) {
   MR_RETURN_IF_ERROR(can_flush());  // An ingestion flushes a memtable that overlaps with it.
   const Progress::WaitingFor background_jobs(listener_->pace().steps());

@@ -271,6 +271,8 @@ class RocksEngine final : public KvEngine {
   TableBorders::Keys table_borders() { return table_borders_.current(*db_); }
   /// A name for a new file that is not part of the database yet.
   std::string staging_path();
+  /// For writing such a file.
+  rocksdb::EnvOptions staging_options() const;
   /// Adds table files to the database, all or none. They replace existing rows.
   Status ingest(const std::vector<std::string>& paths);
   void remove_files(const std::vector<std::string>& paths);

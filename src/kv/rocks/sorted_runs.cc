@@ -50,7 +50,7 @@ class SortedRuns::Run {
   Run& operator=(const Run&) = delete;
 
   Status begin() {
-    writer_.emplace(rocksdb::EnvOptions(), options_, nullptr, /*invalidate_page_cache=*/false);
+    writer_.emplace(engine_.staging_options(), options_, nullptr, /*invalidate_page_cache=*/false);
     return written(writer_->Open(path_));
   }
   Status put(std::string_view key, std::string_view row) {

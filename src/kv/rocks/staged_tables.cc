@@ -50,10 +50,8 @@ Status StagedTables::begin_row() {
     MR_RETURN_IF_ERROR(end_file());
   }
   paths_.push_back(engine_.staging_path());
-  // Syncing a whole file at its end could take so long that the disk counts as stalled.
-  rocksdb::EnvOptions file_options;
-  file_options.bytes_per_sync = engine_.rocks_options().bytes_per_sync;
-  writer_ = std::make_unique<rocksdb::SstFileWriter>(file_options, engine_.rocks_options());
+  writer_ =
+      std::make_unique<rocksdb::SstFileWriter>(engine_.staging_options(), engine_.rocks_options());
   return from_rocks(writer_->Open(paths_.back()), "create " + paths_.back());
 }
 
