@@ -21,6 +21,8 @@ namespace multiraft::kv {
 
 /// Key -> new row; empty if the row is removed.
 using RowChanges = absl::btree_map<std::string, std::string>;
+/// The memory of one such change besides its bytes: two strings, their allocations and the tree.
+inline constexpr size_t kChangeOverheadBytes = 128;
 
 /// The rows of a store in one state. No row is empty. For one thread.
 /// kUnavailable: the replica is being removed; or, with ReadTier::kCached, the disk would be needed

@@ -12,8 +12,6 @@ namespace {
 
 /// Beyond this, watchers read the events from the history.
 constexpr size_t kEventBytesMax = size_t{16} << 20;
-/// The memory of a buffered row besides its bytes: two strings, their allocations and the tree.
-constexpr size_t kRowOverheadBytes = 128;
 
 }  // namespace
 
@@ -125,7 +123,7 @@ void Writer::set_row(std::string key, std::string row, size_t old_bytes) {
   if (!row.empty()) used += key.size() + row.size();
   if (row.empty()) out_.removed_bytes += old_bytes;
   changed_bytes_ += key.size() + row.size();
-  buffered_bytes_ += key.size() + row.size() + kRowOverheadBytes;
+  buffered_bytes_ += key.size() + row.size() + kv::kChangeOverheadBytes;
   out_.rows.insert_or_assign(std::move(key), std::move(row));
   if (buffered_bytes_ <= below_.buffer_bytes_max() || !state_.ok()) return;
   state_.fail(below_.spill(out_.rows));

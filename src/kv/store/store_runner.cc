@@ -21,8 +21,6 @@ namespace {
 /// For one task of the pool, which gets a copy of the commands.
 constexpr size_t kColdCommandsMax = 256;
 constexpr size_t kColdCommandBytesMax = 1 * limits::kMiB;
-/// The memory of a changed row besides its bytes.
-constexpr size_t kRowOverheadBytes = 128;
 
 bool is_too_late(const Command& entry, const CommandView& command) {
   return command.last_term && entry.term > command.last_term;
@@ -82,7 +80,7 @@ struct StoreRunner::Prepared {
     bool is_installed = false;
     for (const Item& item : items) {
       if (item.effect == nullptr) continue;
-      bytes += memory_of(*item.effect) + item.effect->rows.size() * kRowOverheadBytes;
+      bytes += memory_of(*item.effect) + item.effect->rows.size() * kChangeOverheadBytes;
       is_installed = is_installed || item.effect->has_spilled_rows;
     }
     needs_memory = !is_installed && !budget.allows(bytes);

@@ -17,8 +17,8 @@ namespace {
 
 constexpr size_t kPortProblemsShownMax = 16;
 
-/// For nodes that send no report. The size of their log segments is unknown, but it can only raise
-/// the threshold.
+/// This also covers nodes that send no report. The size of a node's log segments is unknown here,
+/// but it could only raise the threshold.
 bool lacks_disk_space(const NodeInfo& node) {
   return node.disk_free_bytes < host::DiskThresholds::of(node.disk_total_bytes, 0).low_bytes;
 }
