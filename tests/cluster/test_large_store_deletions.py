@@ -32,7 +32,10 @@ def count(store):
 
 
 def has_count(store, node_id, keys):
-    status, response = store.post("kv/range", {**EVERYTHING, "count_only": True}, node_id)
+    try:
+        status, response = store.post("kv/range", {**EVERYTHING, "count_only": True}, node_id)
+    except TimeoutError:  # The replica is still waiting for its snapshot.
+        return False
     return status == 200 and int(response.get("count", 0)) == keys
 
 
@@ -66,6 +69,8 @@ def test_ModerateDeletionsInManyStores_NeedLittleMemoryTogether(new_cluster):
     stores = [Store.create(cluster) for _ in range(80)]
     for store in stores:
         fill(store, key_count=625)  # Each deletion changes 7.5 MB of rows, which is not spilled.
+    # This also fills the cache, whose growth must not count as that of the deletions.
+    assert all(count(store) == 625 for store in stores)
     before = peak_mib(cluster[1])
     with concurrent.futures.ThreadPoolExecutor(len(stores)) as pool:
         list(pool.map(lambda store: store.call("kv/deleterange", EVERYTHING), stores))
