@@ -9,7 +9,7 @@ from typing import Any
 import openapi
 from clock import SANITIZED, SLOWDOWN
 from harness import PROGRESS_DEADLINE_S, eventually
-from stores import Store, b64
+from stores import b64
 
 from .connection import CLOSED, Tally, cancel
 from .grpc_calls import OK, Grpc
@@ -188,20 +188,12 @@ class Flood:
         return wrong
 
 
-def accepts_a_write(store: Store) -> bool:
-    """A store closes new connections until it has noticed that the burst's clients have gone."""
-    try:
-        return store.post("kv/put", {"key": b64("c")})[0] == 200
-    except ConnectionError:
-        return False
-
-
 def wait_until_recovered(bed: Testbed, bursts: list[Burst]) -> None:
     """The writes queue behind those of the burst, so the peak includes applying those."""
     bed.ask("PUT", "/v1/kv/c", b"")
     bed.ask("PUT", f"/v1/groups/{GROUP}/kv/c", b"")
     for store in bed.stores:
-        eventually(lambda: accepts_a_write(store), f"store {store.group} accepts writes again")
+        bed.ask_store(store, "kv/put", {"key": b64("c")})
     # Requests behind the lock stay until they time out. The short form waits for that only once.
     if bed.form.is_thorough or len(bursts) > 1 or Mode.LOCKED not in bursts[0].mode:
         # A transaction keeps its memory until its ranges have worked off the burst's writes.

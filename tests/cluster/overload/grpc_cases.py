@@ -55,11 +55,7 @@ def fill(bed: Testbed, keys: Iterable[bytes], lease: int = 0) -> None:
 def grant(bed: Testbed, leases: Iterable[int]) -> None:
     for lease, store in itertools.product(leases, bed.stores):
         # A retry, or a lease that a burst has left, finds that the lease exists.
-        def is_granted() -> bool:
-            status, response = store.post("lease/grant", {"ID": lease, "TTL": 36_000})
-            return status == 200 or "already exists" in response["message"]
-
-        eventually(is_granted, f"lease {lease} is granted")
+        bed.ask_store(store, "lease/grant", {"ID": lease, "TTL": 36_000}, "already exists")
 
 
 def large_values(bed: Testbed, prefix: bytes = b"f") -> None:
@@ -138,7 +134,9 @@ def whole_store(method: str, modes: Mode) -> dict[str, Case]:
 
 
 def compaction(client: Client) -> Grpc:
-    revision = min(store.put("c", "") for store in client.bed.stores)
+    bed = client.bed
+    responses = (bed.ask_store(store, "kv/put", {"key": b64("c")}) for store in bed.stores)
+    revision = min(int(response["header"]["revision"]) for response in responses)
     return Grpc(KV + "Compact", field(1, revision) + field(2, True))
 
 

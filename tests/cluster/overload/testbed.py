@@ -14,7 +14,7 @@ from typing import Any
 
 from clock import SANITIZED
 from harness import eventually
-from stores import Store, etcd_host
+from stores import Json, Store, etcd_host
 
 from .connection import Address, Tally
 from .grpc_calls import OK, Grpc
@@ -160,6 +160,29 @@ class Testbed:
         answer = self.leader.ask(method, path, body, timeout=60, again=(429, 503, 504))
         assert answer.status < 300, answer
         return answer.json() if answer.body.startswith((b"{", b"[")) else None
+
+    def ask_store(self, store: Store, path: str, body: Json, tolerated: str = "") -> Json:
+        """A call of the JSON gateway that must succeed, or fail with the `tolerated` message.
+
+        A store closes new connections until it has worked off those of a burst, which may still
+        wait in the queue of its port after their clients have gone.
+        """
+        response: Json = {}
+
+        def succeeds() -> bool:
+            nonlocal response
+            try:
+                status, response = store.post(path, body)
+            except ConnectionError as error:
+                response = {"message": repr(error)}
+                return False
+            return status == 200 or bool(tolerated and tolerated in response["message"])
+
+        try:
+            eventually(succeeds, f"{path} succeeds in store {store.group}")
+        except AssertionError as error:
+            raise AssertionError(f"{error}: {response}") from None
+        return response
 
     def address(self, node: Any, request: Request, client: int) -> Address:
         """Clients alternate between the stores, because each store gets only half of the memory."""
