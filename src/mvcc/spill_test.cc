@@ -273,6 +273,18 @@ TEST_F(SpillTest, OtherStoresHoldTheMemoryForEffects_OnlyLargeEffectsWait) {
   }
 }
 
+TEST_F(SpillTest, MalformedCommandAtTheEndOfABatch_LeavesNoEffectCharged) {
+  const kv::EffectBudget::Charge others(rocks_.effect_budget(), kv::EffectBudget::kBytesMax - 1);
+  const SharedBytes valid = put("key", "v");
+  const LogIndex first = rocks_.machine->applied_index() + 1;
+  const Command entries[] = {{first, rocks_.term, valid.view()},
+                             {first + 1, rocks_.term, valid.view().substr(0, 2)}};
+  EXPECT_EQ(rocks_.machine->prefetch(entries).commands, 1U);
+  EXPECT_FALSE(rocks_.effect_budget().has_room());
+  rocks_.one(valid);
+  EXPECT_TRUE(rocks_.effect_budget().has_room());
+}
+
 TEST(LongCommands, StoresThatNeverUseTheirTurn_LoseIt) {
   kv::LongCommands commands;
   ASSERT_TRUE(commands.poll(GroupId(1)) && commands.poll(GroupId(2)));

@@ -14,7 +14,7 @@ namespace multiraft::kv {
 class EffectBudget {
  public:
   static constexpr size_t kBytesMax = 32 * limits::kMiB;
-  /// A store may always hold this much, so that its small writes never wait for other stores.
+  /// A store may always hold this much, so that a few small writes never wait for other stores.
   static constexpr size_t kBytesAlwaysAllowed = 256 * limits::kKiB;
 
   /// The memory of one store's effects. The budget must outlive it.

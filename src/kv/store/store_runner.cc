@@ -130,8 +130,10 @@ struct StoreRunner::Prepared {
         if (bytes > AnswerBudget::kBytesMax || rows >= AnswerBudget::kRowsMax) break;
         for (const auto& change : previous.rows) changes[change.first] = change.second;
       }
-      if (decode_command(command.data, view) != ResultCode::kApplied ||
-          is_too_late(command, view)) {
+      const bool is_valid = decode_command(command.data, view) == ResultCode::kApplied;
+      // apply() is not called for such a command, so it would not release the earlier effects.
+      if (!is_valid && !items.empty()) break;
+      if (!is_valid || is_too_late(command, view)) {
         items.push_back({command.index, nullptr});
         continue;
       }
