@@ -60,7 +60,8 @@ struct ReplicaStatus {
   /// It leads, and a change of the configuration or a split may be in its log without being
   /// applied.
   bool change_pending = false;
-  std::string stopped;  ///< Why the replica serves nobody any more; empty if it does.
+  bool is_blocked = false;  ///< Its next command cannot be applied without an operator's help.
+  std::string stopped;      ///< Why the replica serves nobody any more; empty if it does.
 };
 
 /// How far a replica has come and, if it leads, how far its members have.

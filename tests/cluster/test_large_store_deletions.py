@@ -1,15 +1,11 @@
 """One command that deletes many keys of an etcd store needs little memory, also when replayed."""
 
 import concurrent.futures
-import os
-import random
-import shutil
 
 import pytest
 from clock import SANITIZED
-from harness import STEADY, eventually
-from scratch import small_disk
-from stores import Store, add_node, b64, start_with_stores
+from harness import STEADY
+from stores import Store, b64, start_with_stores
 from test_budgets import MEMORY_MIB, peak_mib
 
 pytestmark = pytest.mark.skipif(SANITIZED, reason="sanitizers need memory of their own")
@@ -29,14 +25,6 @@ def fill(store, padding=lambda size: "x" * size, key_count=KEYS):
 
 def count(store):
     return int(store.call("kv/range", {**EVERYTHING, "count_only": True}).get("count", 0))
-
-
-def has_count(store, node_id, keys):
-    try:
-        status, response = store.post("kv/range", {**EVERYTHING, "count_only": True}, node_id)
-    except TimeoutError:  # The replica is still waiting for its snapshot.
-        return False
-    return status == 200 and int(response.get("count", 0)) == keys
 
 
 def test_DeletionAndRevocationAtOnce_NeedLittleMemory_AndSurviveACrash(new_cluster):
@@ -76,44 +64,3 @@ def test_ModerateDeletionsInManyStores_NeedLittleMemoryTogether(new_cluster):
         list(pool.map(lambda store: store.call("kv/deleterange", EVERYTHING), stores))
     assert not any(map(count, stores))
     assert peak_mib(cluster[1]) - before < 200
-
-
-def leave_free(node, mib):
-    """Fills the node's disk with a file, and returns its path."""
-    ballast = node.state_dir / "ballast"
-    with ballast.open("wb") as file:
-        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(ballast).free - (mib << 20))
-    return ballast
-
-
-def problems(node):
-    return [problem["code"] for problem in node.request("GET", "/v1/health").json()["problems"]]
-
-
-@pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk needs root")
-def test_DeletionOnAFullDisk_WaitsForSpace_AndHarmsNoOtherGroup(new_cluster):
-    cluster = new_cluster(flags=[f"-memory_mb={MEMORY_MIB}"])
-    first = add_node(cluster, 1)
-    add_node(cluster, 2, first)
-    full = add_node(cluster, 3, first)
-    with small_disk(full.state_dir, mib=1_000):
-        cluster.start_added()
-        store, neighbour = Store.create(cluster), Store.create(cluster, [3])
-        noise = random.Random(1)
-        fill(store, lambda size: noise.randbytes(size).hex()[:size])
-        eventually(lambda: has_count(store, 3, KEYS), "node 3 has the keys")
-        before = peak_mib(full)
-        ballast = leave_free(full, 20)
-
-        eventually(lambda: store.post("kv/deleterange", EVERYTHING)[0] == 200, "the deletion", 90)
-        eventually(lambda: "cannot be applied" in full.log_path.read_text(), "node 3 waits")
-        eventually(lambda: "replicas_behind" in problems(first), "health reports the replica")
-        # This is more than node 3 has space for in its log.
-        for _ in range(200):
-            store.put("z", "v" * 1_000_000)
-        neighbour.call("kv/deleterange", EVERYTHING)
-
-        ballast.unlink()
-        eventually(lambda: has_count(store, 3, 0), "node 3 continues", 120)
-        assert peak_mib(full) - before < 200
-        full.kill()

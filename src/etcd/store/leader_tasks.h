@@ -23,6 +23,7 @@ struct StoreStatus {
   LeaseTable leases;
   bool is_loaded = false;  ///< `meta` and `leases` have been read from the state.
   bool leads = false;
+  bool is_stalled = false;  ///< The replica can apply no commands, and so no renewals of leases.
 
   /// False while the state is empty, or was restored or taken over and has not jumped yet.
   bool is_current() const {

@@ -126,11 +126,16 @@ void Store::on_leadership(ReplicaId leader, Term term) {
 }
 
 void Store::set_stalled(bool is_stalled) {
-  if (std::exchange(is_stalled_, is_stalled) != is_stalled) look_at_contact();
+  if (std::exchange(status_.is_stalled, is_stalled) == is_stalled) return;
+  // An only voter leads throughout a stall, so no change of the leader extends the leases that
+  // clients could not renew.
+  if (!is_stalled) status_.leases.give_grace(context_.now());
+  look_at_contact();
+  leader_tasks_.look();
 }
 
 void Store::look_at_contact() {
-  if (leader_ && !is_stalled_) {
+  if (leader_ && !status_.is_stalled) {
     is_cut_off_ = false;
     gauges_->is_serving.set(is_serving() ? 1 : 0);
     contact_timer_.stop();

@@ -56,7 +56,7 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   void on_replaced();
   void set_record(const registry::StoreRecord& record);
   void on_leadership(ReplicaId leader, Term term);
-  /// A replica whose disk is stalled applies nothing, so it is treated as having no leader.
+  /// A replica that is stalled applies nothing, so it is treated as having no leader.
   void set_stalled(bool is_stalled);
   void set_leaving(bool is_leaving) { is_leaving_ = is_leaving; }
   kv::StoreInterest interest() const;
@@ -132,7 +132,6 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   StoreStatus status_;
   ReplicaId leader_;
   Term term_;
-  bool is_stalled_ = false;
   bool is_cut_off_ = false;  ///< Without a leader for an election timeout.
   bool has_caught_up_ = false;
   bool is_leaving_ = false;

@@ -128,14 +128,21 @@ void WorkerStores::close(Store& store) {
   if (context_.options.on_service) context_.options.on_service(store.group(), nullptr);
 }
 
-// Polls for two things that no event reports: a stalled disk, and a new replica that has not heard
-// from a leader yet.
+// Polls for two things that no event reports: a replica that cannot apply commands, and a new
+// replica that has not heard from a leader yet.
 void WorkerStores::look() {
   is_stalled_ = context_.host.disk_stalled_ns() || context_.host.engine_stalled_ns();
   for (auto& [group, slot] : slots_) {
-    slot.store ? slot.store->set_stalled(is_stalled_) : open(group, slot);
+    slot.store ? update_stalled(*slot.store) : open(group, slot);
   }
   if (!slots_.empty()) look_timer_.run_by(context_.now() + 2 * context_.node.election_ns);
+}
+
+void WorkerStores::update_stalled(Store& store) {
+  auto update = [this, &store](const Result<host::ReplicaStatus>& status) {
+    store.set_stalled(is_stalled_ || (status && (status->is_blocked || !status->stopped.empty())));
+  };
+  context_.host.status(store.group(), context_.executor, if_alive(store.lifetime(), update));
 }
 
 void WorkerStores::on_leadership(GroupId group, ReplicaId leader, Term term) {

@@ -48,6 +48,7 @@ class WorkerStores {
   void finish_opening(GroupId group, uint64_t attempt, ReplicaId replica,
                       const host::ReadPermit& permit);
   void update_leaving(Store& store);
+  void update_stalled(Store& store);
   void close(Store& store);
   void look();
 
@@ -55,7 +56,7 @@ class WorkerStores {
   Context& context_;
   absl::btree_map<GroupId, Slot> slots_;
   uint64_t attempts_ = 0;
-  bool is_stalled_ = false;
+  bool is_stalled_ = false;  ///< A disk or an engine of the node is stalled.
   /// Their replicas are gone, and they are closed in the next task.
   std::vector<std::shared_ptr<Store>> closing_;
   Timer look_timer_;

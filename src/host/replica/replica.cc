@@ -38,6 +38,7 @@ ReplicaStatus Replica::status() const {
   if (const auto term = log_.term(log_.last_index())) status.last_term = *term;
   status.log_bytes = log_.bytes();
   status.change_pending = core_->pending_conf_change();
+  status.is_blocked = is_blocked();
   status.stopped = stop_.why.message();
   return status;
 }

@@ -118,6 +118,9 @@ void Replica::propose_gathered() {
       if (write.forwarded) {
         write.done(
             WriteResult::failure(Status(StatusCode::kNotLeader, "this replica does not lead")));
+      } else if (is_blocked()) {
+        // The leader would apply it, but a caller that awaits the local result would time out.
+        write.done(WriteResult::failure(stall_status(), leader));
       } else {
         services_.forward(id(), leader.node(), std::move(write));
       }

@@ -1,0 +1,139 @@
+"""A replica of an etcd store waits if its disk has no space for a large deletion."""
+
+import contextlib
+import json
+import os
+import random
+import shutil
+import time
+
+import pytest
+from clock import SANITIZED, SLOWDOWN
+from harness import eventually
+from scratch import small_disk
+from stores import Store, add_node, b64
+from test_budgets import MEMORY_MIB, peak_mib
+from test_large_store_deletions import EVERYTHING, KEYS, fill
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk needs root")
+
+DISK_MIB = 1_000
+
+
+def has_count(store, node_id, keys):
+    try:
+        status, response = store.post("kv/range", {**EVERYTHING, "count_only": True}, node_id)
+    except TimeoutError:  # The replica is still waiting for its snapshot.
+        return False
+    return status == 200 and int(response.get("count", 0)) == keys
+
+
+def leave_free(node, mib):
+    """Fills the node's disk with a file, and returns its path."""
+    ballast = node.state_dir / "ballast"
+    with ballast.open("wb") as file:
+        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(ballast).free - (mib << 20))
+    return ballast
+
+
+def fill_with_noise(store, node):
+    """Random keys keep their size in the files of a deletion."""
+    noise = random.Random(1)
+    fill(store, lambda size: noise.randbytes(size).hex()[:size])
+    eventually(lambda: has_count(store, node.id, KEYS), f"node {node.id} has the keys")
+
+
+def block(store, node):
+    """Makes the node's replica wait for space, until the returned file is removed."""
+    ballast = leave_free(node, 20)
+
+    def is_blocked():
+        store.post("kv/deleterange", EVERYTHING)  # It times out if this node leads the store.
+        return "cannot be applied" in node.log_path.read_text()
+
+    eventually(is_blocked, f"the replica on node {node.id} waits", 90)
+    return ballast
+
+
+def is_serving(store, node):
+    return node.metric(f'multiraft_etcd_store_serving{{group="{store.group}"}}') == 1
+
+
+def problems(node):
+    return [problem["code"] for problem in node.request("GET", "/v1/health").json()["problems"]]
+
+
+@pytest.mark.skipif(SANITIZED, reason="sanitizers need memory of their own")
+def test_DeletionOnAFullDisk_WaitsForSpace_AndHarmsNoOtherGroup(new_cluster):
+    cluster = new_cluster(flags=[f"-memory_mb={MEMORY_MIB}"])
+    first = add_node(cluster, 1)
+    add_node(cluster, 2, first)
+    full = add_node(cluster, 3, first)
+    with small_disk(full.state_dir, mib=DISK_MIB):
+        cluster.start_added()
+        store, neighbour = Store.create(cluster), Store.create(cluster, [3])
+        fill_with_noise(store, full)
+        before = peak_mib(full)
+        ballast = block(store, full)
+        eventually(lambda: "replicas_behind" in problems(first), "health reports the replica")
+        # This is more than node 3 has space for in its log.
+        for _ in range(200):
+            store.put("z", "v" * 1_000_000)
+        neighbour.call("kv/deleterange", EVERYTHING)
+
+        ballast.unlink()
+        eventually(lambda: has_count(store, 3, 0), "node 3 continues", 120)
+        assert peak_mib(full) - before < 200
+        full.kill()
+
+
+def test_FollowerThatWaits_EndsItsWatches_AndRefusesWrites(new_cluster):
+    cluster = new_cluster(flags=[f"-memory_mb={MEMORY_MIB}"])
+    first = add_node(cluster, 1)
+    add_node(cluster, 2, first)
+    full = add_node(cluster, 3, first)
+    with small_disk(full.state_dir, mib=DISK_MIB):
+        cluster.start_added()
+        store = Store.create(cluster)
+        fill_with_noise(store, full)
+        store.put("d", "kept")
+        with contextlib.closing(store.connect(3)) as connection:
+            request = json.dumps({"create_request": {"key": b64("w")}})
+            connection.request("POST", "/v3/watch", request, {"Grpc-Metadata-hasleader": "true"})
+            watch = connection.getresponse()
+            assert json.loads(watch.readline())["result"]["created"]
+            ballast = block(store, full)
+            assert b"no leader" in watch.readline()
+        assert not is_serving(store, full)
+
+        status, response = store.post("kv/deleterange", {"key": b64("d")}, 3)
+        assert (status, response["message"]) == (503, "etcdserver: no leader")
+        assert store.get("d") == b"kept"
+
+        ballast.unlink()
+        eventually(lambda: is_serving(store, full), "node 3 continues", 120)
+        store.put("w", "v", 3)
+        full.kill()
+
+
+def test_OnlyVoterThatWaits_KeepsTheLeasesThatCouldNotBeRenewed(new_cluster):
+    cluster = new_cluster(flags=[f"-memory_mb={MEMORY_MIB}"])
+    node = add_node(cluster, 1)
+    ttl_s = 30 * SLOWDOWN  # The replica must begin to wait within this time.
+    with small_disk(node.state_dir, mib=DISK_MIB):
+        cluster.start_added()
+        store = Store.create(cluster)
+        fill_with_noise(store, node)
+        store.call("lease/grant", {"ID": 1, "TTL": ttl_s})
+        store.call("kv/put", {"key": b64("owner"), "value": b64("me"), "lease": 1})
+        deadline = time.monotonic() + ttl_s
+        ballast = block(store, node)
+        time.sleep(max(deadline - time.monotonic(), 0))
+
+        ballast.unlink()
+        eventually(lambda: has_count(store, 1, 0), "the store continues", 120)
+        store.call("lease/grant", {"ID": 2, "TTL": 3})
+        store.call("kv/put", {"key": b64("brief"), "lease": 2})
+        eventually(lambda: store.get("brief") is None, "leases expire again")
+        assert store.get("owner") == b"me"
+        node.kill()
