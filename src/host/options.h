@@ -74,6 +74,9 @@ struct HostOptions {
   /// Whether a client's command makes the state grow; such commands are refused while the disk is
   /// nearly full. Null: none does. Any thread.
   std::function<bool(GroupId, std::string_view command)> increases_state_size;
+  /// Whether a command is accepted even while the group's writes or the engine fall behind, because
+  /// it is small and refusing it for long would lose data. Null: none is. Not called for group 0.
+  std::function<bool(std::string_view command)> is_vital;
   /// Frees disk space; see DiskGuard::Hooks::reclaim. May be null.
   std::function<void(bool low, std::atomic<bool>& cancelled)> reclaim_space;
   /// The time for commands that take it (StateMachine::takes_time()). Null: that of the machine.

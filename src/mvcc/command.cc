@@ -75,6 +75,16 @@ SharedBytes encode_sweep(Origin origin) {
   return SharedBytes::copy_of(begin_command(Kind::kSweep, origin));
 }
 
+bool is_renewal(std::string_view payload) {
+  kv::CommandView outer;
+  if (!kv::is_store_command(payload) ||
+      kv::decode_command(payload, outer) != kv::ResultCode::kApplied) {
+    return false;
+  }
+  const std::optional<CommandView> command = decode_command(outer.value);
+  return command && command->kind == Kind::kRenew;
+}
+
 std::optional<CommandView> decode_command(std::string_view command) {
   ByteReader in(command);
   const CommandView view{

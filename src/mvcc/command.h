@@ -63,6 +63,8 @@ SharedBytes encode_configure(Origin origin, const Settings& settings, int64_t fi
                              int64_t by_clock = 0);
 /// Applied::leases gets one item for each id, in this order.
 SharedBytes encode_renew(Origin origin, std::span<const int64_t> ids);
+/// True for the payloads of encode_renew().
+bool is_renewal(std::string_view payload);
 /// Ends those leases whose `renewals` are still the same, each in a revision of its own. Stops
 /// early if they have very many keys: propose again what is left.
 SharedBytes encode_expire(Origin origin, std::span<const Lease> leases);

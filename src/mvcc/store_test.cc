@@ -389,6 +389,15 @@ INSTANTIATE_TEST_SUITE_P(, StoreTest,
                                            kv::testing::EngineKind::kMemory),
                          [](const auto& each) { return each.index == 0 ? "Rocks" : "Memory"; });
 
+TEST(Commands, OnlyRenewals_AreRecognisedAsSuch) {
+  const int64_t ids[] = {7};
+  const SharedBytes renewal = encode_renew(kAsker, ids);
+  EXPECT_TRUE(is_renewal(renewal.view()));
+  EXPECT_FALSE(is_renewal(renewal.view().substr(0, 15)));
+  EXPECT_FALSE(is_renewal(encode_expire(kAsker, {}).view()));
+  EXPECT_FALSE(is_renewal(put("key", std::string(renewal.view())).view()));
+}
+
 TEST(StoreRows, NeverReachTheChangeFeed) {
   struct Feed final : kv::ChangeFeed {
     bool wants(GroupId) override { return true; }

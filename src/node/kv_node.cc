@@ -79,6 +79,7 @@ void KvNode::connect_engine(NodeOptions& options) {
   host.engine = [this](GroupId) -> StateMachineEngine& { return *engine_; };
   host.engines = {engine_.get()};
   host.increases_state_size = [](GroupId, std::string_view command) { return kv::grows(command); };
+  host.is_vital = &etcd::is_vital;
   host.is_awaited = [this](GroupId group, StateMachine&) {
     return watch_feed_.is_watched(group) || stores_->service_of(group) != nullptr;
   };

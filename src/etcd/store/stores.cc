@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "etcd/store/context.h"
 #include "etcd/store/worker_stores.h"
+#include "mvcc/command.h"
 #include "mvcc/machine.h"
 #include "registry/view.h"
 
@@ -193,5 +194,7 @@ StoresStats NodeStores::stats() const {
 std::unique_ptr<Stores> Stores::create(env::Environment& env, StoresOptions options) {
   return std::make_unique<NodeStores>(env, std::move(options));
 }
+
+bool is_vital(std::string_view command) { return mvcc::is_renewal(command); }
 
 }  // namespace multiraft::etcd

@@ -122,4 +122,8 @@ class Stores {
   virtual std::vector<GroupId> full() const = 0;
 };
 
+/// For HostOptions::is_vital. A lease whose renewals are refused for its whole time to live ends
+/// although its holder is alive.
+bool is_vital(std::string_view command);
+
 }  // namespace multiraft::etcd

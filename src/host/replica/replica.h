@@ -202,6 +202,7 @@ class Replica {
   bool silent() const { return stopped() && !stop_.handing_over; }
   bool refuse_if_stopped(PendingWrite& write);
   Status admit_backlog();
+  bool is_vital(const PendingWrite& write) const;
   /// Fails all requests except writes that are applied but not committed to the engine.
   void fail_waiting(const Status& not_applied);
   /// True if each member of this group shares its node with a member of `offspring` in its role.

@@ -13,7 +13,7 @@ namespace multiraft::host {
 
 void Replica::write(PendingWrite write) {
   if (refuse_if_stopped(write)) return;
-  if (const Status admitted = admit_backlog(); !admitted) {
+  if (const Status admitted = admit_backlog(); !admitted && !is_vital(write)) {
     return write.done(WriteResult::failure(admitted));
   }
   auto ticket = services_.admission().admit_write(account_, write.command.size());
@@ -36,6 +36,11 @@ Status Replica::admit_backlog() {
   return {StatusCode::kOverloaded,
           "the writes that are already waiting in this group will take seconds: the write was not "
           "accepted; try again after a moment"};
+}
+
+bool Replica::is_vital(const PendingWrite& write) const {
+  const auto& is_vital = services_.options().is_vital;
+  return is_vital && id() != GroupId() && is_vital(write.command.view());
 }
 
 void Replica::write_again(PendingWrite write) {
@@ -238,15 +243,16 @@ void Replica::refuse_stalled(std::vector<PendingWrite> writes) {
 std::vector<PendingWrite> Replica::refuse_overload(std::vector<PendingWrite> writes,
                                                    const Status& why) {
   MR_COVERAGE("writes refused over an engine that falls behind");
-  std::vector<PendingWrite> barriers;
+  std::vector<PendingWrite> kept;
   for (PendingWrite& write : writes) {
-    if (write.command.empty()) {
-      barriers.push_back(std::move(write));  // An empty entry stores nothing.
+    // An empty entry stores nothing.
+    if (write.command.empty() || is_vital(write)) {
+      kept.push_back(std::move(write));
       continue;
     }
     write.done(WriteResult::failure(why, core_->leader()));
   }
-  return barriers;
+  return kept;
 }
 
 }  // namespace multiraft::host

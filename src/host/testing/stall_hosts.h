@@ -91,6 +91,7 @@ class StallHosts : public ::testing::Test {
     options.election_ns = kElectionNs;
     options.log_writer = log::WriterKind::kPwrite;  // Tests can stop its thread.
     options.log_segment_bytes = limits::kLogSegmentBytesMin;
+    options.is_vital = [](std::string_view command) { return command.ends_with("vital"); };
     options.engines = {n.engine.get()};
     if (n.wrapper) options.engines.push_back(n.wrapper.get());
     options.engine = [&n](GroupId group) -> StateMachineEngine& {

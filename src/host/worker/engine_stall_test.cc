@@ -277,6 +277,15 @@ TEST_F(StalledEngineTest, Engine_ThatFallsBehind_RefusesWritesAtTheLeaderAtOnce)
   EXPECT_EQ(put(1, kGroup, "after", "x").code(), StatusCode::kOk);
 }
 
+TEST_F(StalledEngineTest, Engine_ThatFallsBehind_StillTakesVitalCommands) {
+  valve_[0].keeps_up = false;
+  for (size_t i = 0; i < 3; ++i) {
+    EXPECT_EQ(put(i, kGroup, name(i), "vital").code(), StatusCode::kOk);
+    EXPECT_EQ(put(i, kGroup, name(i), "other").code(), StatusCode::kOverloaded);
+    EXPECT_EQ(get(1, kGroup, name(i)), "vital");
+  }
+}
+
 TEST_F(StalledEngineTest, Leader_ThatRefusesAllWrites_StillNoticesTheStall) {
   valve_[0].keeps_up = false;
   shut(0);
