@@ -49,6 +49,9 @@ struct ReadPermit {
   env::MonotonicTime current_at{INT64_MIN};
   Term term;
   ReplicaId leader;
+  /// The state does not advance: the replica cannot apply its next command, or has long received
+  /// none of the entries that it lacks, for example because it has no space for a snapshot.
+  bool is_stuck = false;
 };
 
 struct ReplicaStatus {
@@ -60,8 +63,8 @@ struct ReplicaStatus {
   /// It leads, and a change of the configuration or a split may be in its log without being
   /// applied.
   bool change_pending = false;
-  bool is_blocked = false;  ///< Its next command cannot be applied without an operator's help.
-  std::string stopped;      ///< Why the replica serves nobody any more; empty if it does.
+  bool is_stuck = false;  ///< As in ReadPermit.
+  std::string stopped;    ///< Why the replica serves nobody any more; empty if it does.
 };
 
 /// How far a replica has come and, if it leads, how far its members have.

@@ -1,14 +1,17 @@
-"""A replica of an etcd store waits if its disk has no space for a large deletion."""
+"""A replica of an etcd store waits if it has no space for a large deletion or a snapshot."""
 
 import contextlib
+import itertools
 import json
 import os
 import random
 import shutil
+import signal
 import time
 
 import pytest
 from clock import SANITIZED, SLOWDOWN
+from events import Events
 from harness import eventually
 from scratch import small_disk
 from stores import Store, add_node, b64
@@ -28,9 +31,9 @@ def has_count(store, node_id, keys):
     return status == 200 and int(response.get("count", 0)) == keys
 
 
-def leave_free(node, mib):
+def leave_free(node, mib, name="ballast"):
     """Fills the node's disk with a file, and returns its path."""
-    ballast = node.state_dir / "ballast"
+    ballast = node.state_dir / name
     with ballast.open("wb") as file:
         os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(ballast).free - (mib << 20))
     return ballast
@@ -57,6 +60,16 @@ def block(store, node):
 
 def is_serving(store, node):
     return node.metric(f'multiraft_etcd_store_serving{{group="{store.group}"}}') == 1
+
+
+@contextlib.contextmanager
+def watch_that_needs_a_leader(store, node):
+    with contextlib.closing(store.connect(node.id, timeout=90)) as connection:
+        request = json.dumps({"create_request": {"key": b64("w")}})
+        connection.request("POST", "/v3/watch", request, {"Grpc-Metadata-hasleader": "true"})
+        watch = connection.getresponse()
+        assert json.loads(watch.readline())["result"]["created"]
+        yield watch
 
 
 def problems(node):
@@ -97,11 +110,7 @@ def test_FollowerThatWaits_EndsItsWatches_AndRefusesWrites(new_cluster):
         store = Store.create(cluster)
         fill_with_noise(store, full)
         store.put("d", "kept")
-        with contextlib.closing(store.connect(3)) as connection:
-            request = json.dumps({"create_request": {"key": b64("w")}})
-            connection.request("POST", "/v3/watch", request, {"Grpc-Metadata-hasleader": "true"})
-            watch = connection.getresponse()
-            assert json.loads(watch.readline())["result"]["created"]
+        with watch_that_needs_a_leader(store, full) as watch:
             ballast = block(store, full)
             assert b"no leader" in watch.readline()
         assert not is_serving(store, full)
@@ -113,6 +122,43 @@ def test_FollowerThatWaits_EndsItsWatches_AndRefusesWrites(new_cluster):
         ballast.unlink()
         eventually(lambda: is_serving(store, full), "node 3 continues", 120)
         store.put("w", "v", 3)
+        full.kill()
+
+
+def test_FollowerWithoutSpaceForASnapshot_StopsServing(new_cluster):
+    cluster = new_cluster(flags=["-log_keep_mb=1", "-log_segment_mb=13", "-workers=1"])
+    first = add_node(cluster, 1)
+    add_node(cluster, 2, first)
+    full = add_node(cluster, 3, first)
+    with small_disk(full.state_dir, mib=400):
+        cluster.start_added()
+        store = Store.create(cluster)
+        cluster.wait_voters(1, [1, 2, 3])
+        ballasts = [leave_free(full, 2)]
+        eventually(lambda: shutil.disk_usage(full.state_dir).free > 22 << 20,
+                   "node 3 deletes its reserve")
+        ballasts.append(leave_free(full, 20, "second ballast"))
+        for group in (1, store.group):
+            eventually(lambda: cluster.leader(group) is not full, "node 3 leads nothing")
+
+        full.signal(signal.SIGSTOP)
+        for _ in range(30):
+            store.put("z", os.urandom(1_000_000))
+            first.put(1, "z", "v" * 1_000_000)
+        time.sleep(4)  # Leaders keep their logs for a member that has responded recently.
+        for group, node_id in itertools.product((1, store.group), (1, 2)):
+            assert cluster[node_id].ask("POST", f"/v1/groups/{group}/snapshot").status == 200
+        full.signal(signal.SIGCONT)
+
+        time.sleep(10)  # Node 3 knows the leaders again, and has been offered their snapshots.
+        eventually(lambda: not is_serving(store, full), "node 3 stops serving")
+        with Events(full, "?key=w") as events:
+            first.put(1, "w", "new")
+            assert events.status == 503 or events.take()[0].kind == "put"
+
+        for ballast in ballasts:
+            ballast.unlink()
+        eventually(lambda: is_serving(store, full), "node 3 continues", 120)
         full.kill()
 
 

@@ -140,7 +140,7 @@ void WorkerStores::look() {
 
 void WorkerStores::update_stalled(Store& store) {
   auto update = [this, &store](const Result<host::ReplicaStatus>& status) {
-    store.set_stalled(is_stalled_ || (status && (status->is_blocked || !status->stopped.empty())));
+    store.set_stalled(is_stalled_ || (status && status->is_stuck));
   };
   context_.host.status(store.group(), context_.executor, if_alive(store.lifetime(), update));
 }

@@ -9,6 +9,7 @@
 // that was cut off and has not noticed may not know the newest writes.
 
 #include <cstdint>
+#include <optional>
 
 #include "env/clock.h"
 #include "multiraft/types.h"
@@ -32,11 +33,22 @@ class LeaderContact {
       settle(applied);
     }
   }
+  /// A heartbeat has announced `committed`, and this member has the entries up to `received`.
+  void note_received(env::MonotonicTime when, LogIndex committed, LogIndex received) {
+    if (committed <= received || when <= ignored_until_) return gap_.reset();
+    if (!gap_ || gap_->received != received) gap_ = {received, when, when};
+    gap_->until = when;
+  }
+  /// For how long the leader has announced entries without this member receiving any of them.
+  int64_t starved_ns(LogIndex received) const {
+    return gap_ && gap_->received == received ? gap_->until - gap_->since : 0;
+  }
   /// The process was paused: messages processed until `until` may have waited that long.
   void stood_still(env::MonotonicTime until) {
     ignored_until_ = until;
     current_at_ = kNever;
     waiting_for_ = LogIndex();
+    gap_.reset();
   }
   /// Everything that was committed at the returned time is part of the state at `applied`.
   env::MonotonicTime current_at(LogIndex applied) {
@@ -45,6 +57,11 @@ class LeaderContact {
   }
 
  private:
+  struct Gap {
+    LogIndex received;
+    env::MonotonicTime since, until;
+  };
+
   void settle(LogIndex applied) {
     if (!waiting_for_ || waiting_for_ > applied) return;
     current_at_ = waits_since_;
@@ -55,6 +72,7 @@ class LeaderContact {
   env::MonotonicTime ignored_until_ = kNever;
   LogIndex waiting_for_;  ///< 0: none.
   env::MonotonicTime waits_since_;
+  std::optional<Gap> gap_;
 };
 
 }  // namespace multiraft::host

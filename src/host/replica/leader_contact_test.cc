@@ -9,6 +9,23 @@ namespace {
 
 constexpr env::MonotonicTime at(int64_t ns) { return {ns}; }
 
+TEST(LeaderContact, Member_StarvesOnlyWhileItLacksEntriesAndReceivesNone) {
+  LeaderContact contact;
+  contact.note_received(at(10), LogIndex(5), LogIndex(5));
+  contact.note_received(at(20), LogIndex(5), LogIndex(5));
+  EXPECT_EQ(contact.starved_ns(LogIndex(5)), 0) << "the group is idle";
+  contact.note_received(at(30), LogIndex(9), LogIndex(5));
+  contact.note_received(at(70), LogIndex(9), LogIndex(5));
+  EXPECT_EQ(contact.starved_ns(LogIndex(5)), 40);
+  EXPECT_EQ(contact.starved_ns(LogIndex(6)), 0) << "it lags, but advances";
+  contact.note_received(at(80), LogIndex(9), LogIndex(6));
+  EXPECT_EQ(contact.starved_ns(LogIndex(6)), 0);
+  contact.stood_still(at(500));
+  contact.note_received(at(490), LogIndex(9), LogIndex(6));
+  contact.note_received(at(510), LogIndex(9), LogIndex(6));
+  EXPECT_EQ(contact.starved_ns(LogIndex(6)), 0) << "its own pause does not count";
+}
+
 TEST(LeaderContact, StateIsAsNewAsTheNewestCommitIndexThatItHasReached) {
   LeaderContact contact;
   EXPECT_EQ(contact.current_at(LogIndex(5)), LeaderContact::kNever);

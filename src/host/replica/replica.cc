@@ -38,7 +38,7 @@ ReplicaStatus Replica::status() const {
   if (const auto term = log_.term(log_.last_index())) status.last_term = *term;
   status.log_bytes = log_.bytes();
   status.change_pending = core_->pending_conf_change();
-  status.is_blocked = is_blocked();
+  status.is_stuck = is_stuck();
   status.stopped = stop_.why.message();
   return status;
 }
@@ -123,6 +123,7 @@ void Replica::step(raft::Message message) {
   if (type == raft::MessageType::kHeartbeat && committed && from == core_->leader() &&
       term == core_->term()) {
     contact_.heard(services_.now(), committed, readable_index());
+    contact_.note_received(services_.now(), committed, core_->commit_index());
   }
   // Other errors are messages that do not concern this replica, for example from a member that it
   // does not know yet or any more. Raft repeats what matters.
@@ -184,6 +185,14 @@ void Replica::handle_disk_stall() {
   fail_reads(reads_.take_waiting(), Status(StatusCode::kUnavailable, why));
   writes_.give_up_proposed(why);
   writes_.give_up_applied(why);
+}
+
+bool Replica::is_stuck() const {
+  // An ordinary lag, or a short transfer of a snapshot, must not drive clients away.
+  constexpr int64_t kPatienceInElections = 5;
+  return stopped() || is_blocked() ||
+         contact_.starved_ns(core_->commit_index()) >=
+             kPatienceInElections * services_.options().election_ns;
 }
 
 bool Replica::stalled() const {

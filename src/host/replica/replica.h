@@ -242,6 +242,8 @@ class Replica {
   size_t apply_entries(std::span<const raft::Entry> entries);
   /// True while its next command cannot be applied without an operator's help.
   bool is_blocked() const { return !to_apply_.obstacle().is_ok(); }
+  /// True while its state does not follow the group's, although it may know a leader.
+  bool is_stuck() const;
   bool stalled() const;
   bool stall_lasts() const;
   /// The error for clients while the replica is blocked, or its disk or engine is stalled.

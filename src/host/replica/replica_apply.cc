@@ -282,6 +282,7 @@ void Replica::serve(PendingRead read) {
   permit.current_at = contact_.current_at(permit.applied_index);
   permit.term = core_->term();
   permit.leader = core_->leader();
+  permit.is_stuck = is_stuck();
   read.done(permit);
 }
 

@@ -13,13 +13,15 @@ constexpr int64_t kDoubtfulLookNs = 500 * env::kMillisecond;
 }  // namespace
 
 bool is_in_contact(const host::NodeHost& host, const host::ReadPermit& permit) {
-  return permit.status && permit.leader && !host.disk_stalled_ns() && !host.engine_stalled_ns();
+  return permit.status && permit.leader && !permit.is_stuck && !host.disk_stalled_ns() &&
+         !host.engine_stalled_ns();
 }
 
 Error out_of_contact(GroupId group) {
   return {StatusCode::kUnavailable,
           "this node gets no changes of group " + to_string(group) +
-              " now: it knows no leader, or its disk hangs. Watch on another node, or try again"};
+              " now: it knows no leader, its disk hangs, or its replica waits for a snapshot. "
+              "Watch on another node, or try again"};
 }
 
 ContactProbe::ContactProbe(host::NodeHost& host, GroupId group, env::Executor& executor,
