@@ -3,6 +3,7 @@
 import contextlib
 import os
 import pathlib
+import re
 import socket
 import subprocess
 import threading
@@ -80,7 +81,9 @@ def test_Import_OfAnEndlessPipe_LeavesHalfOfTheDisk(tmp_path):
             subprocess.Popen(["yes", row], stdout=subprocess.PIPE) as source:
         status, said = run("multiraftctl", "import", "-", directory=tmp_path, stdin=source.stdout,
                            env={**os.environ, "TMPDIR": str(tmp_path / "disk")})
-    assert status == USAGE and f"half of the free space, {4 << 20} bytes" in said, said
+    limit = re.search(r"half of the free space, (\d+) bytes", said)
+    assert status == USAGE and limit, said
+    assert 7 << 19 <= int(limit[1]) <= 4 << 20  # ThreadSanitizer keeps a small file in TMPDIR.
 
 
 def test_Import_WithAnEmptyTmpdir_CopiesToTheDefault():
