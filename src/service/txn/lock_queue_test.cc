@@ -47,6 +47,7 @@ class LockQueueTest : public ::testing::Test {
     });
   }
 
+  std::map<StatusCode, size_t> ended_;  ///< The executor's last tasks still count in it.
   env::SimEnvironment env_;
   std::unique_ptr<env::Executor> executor_ = env_.start_executor("worker");
   kv::TxnTables tables_;
@@ -58,7 +59,6 @@ class LockQueueTest : public ::testing::Test {
                           const LockQueue::Written&) { ++proposed_; },
                    [](NodeId, env::MonotonicTime) { return false; }};
   const admission::Account account_ = admission::testing::new_account();
-  std::map<StatusCode, size_t> ended_;
 };
 
 TEST_F(LockQueueTest, StuckKeyWithAFullQueue_AffectsNoOtherKey) {
