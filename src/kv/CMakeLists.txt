@@ -35,7 +35,7 @@ mr_test(kv_test
           rocks/flush_tracker_test.cc rocks/flush_gate_test.cc rocks/pending_rows_test.cc rocks/rocks_engine_test.cc
           rocks/rocks_keys_test.cc rocks/rocks_memtable_test.cc rocks/rocks_prefetch_test.cc
           rocks/rocks_space_test.cc rocks/rocks_verify_test.cc rocks/write_pressure_test.cc
-          rocks/background_pace_test.cc
+          rocks/background_pace_test.cc rocks/recovery_fence_test.cc
   DEPS mr_kv_testing rapidcheck rapidcheck_gtest)
 
 mr_test(kv_idempotency_test SOURCES idempotency_test.cc stamp_test.cc DEPS mr_kv_testing)

@@ -81,18 +81,22 @@ RocksEngine::RocksEngine(const RocksOptions& options)
       listener_(std::make_shared<RocksListener>(options.write_buffer_bytes)),
       env_(with_passing_errors(options.env ? *options.env : *rocksdb::Env::Default())),
       rocks_options_(make_rocks_options(options, listener_)),
-      room_(std::make_shared<CompactionRoom>(env_->GetFileSystem())) {
+      room_(std::make_shared<CompactionRoom>(env_->GetFileSystem())),
+      recovery_fence_(std::make_shared<RecoveryFence>(room_)) {
   rocks_options_.env = env_.get();
   rocks_options_.table_properties_collector_factories.push_back(make_tombstone_collector());
   use_yielding_jobs(listener_->pace(), rocks_options_);
   // Monitors the disk space: continues by itself after the disk was full, and does not start
   // compactions that might not fit.
   rocks_options_.sst_file_manager.reset(
-      rocksdb::NewSstFileManager(rocks_options_.env, room_, rocks_options_.info_log));
+      rocksdb::NewSstFileManager(rocks_options_.env, recovery_fence_, rocks_options_.info_log));
   rocks_options_.sst_file_manager->SetCompactionBufferSize(2 * options.table_bytes_target);
 }
 
-RocksEngine::~RocksEngine() { MR_ASSERT_MSG(open_groups_.empty(), "state machines outlive it"); }
+RocksEngine::~RocksEngine() {
+  MR_ASSERT_MSG(open_groups_.empty(), "state machines outlive it");
+  recovery_fence_->close();
+}
 
 Status RocksEngine::start() {
   rocksdb::Env& env = *rocks_options_.env;

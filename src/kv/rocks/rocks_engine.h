@@ -31,6 +31,7 @@
 #include "kv/rocks/level0_room.h"
 #include "kv/rocks/passing_errors.h"
 #include "kv/rocks/pending_rows.h"
+#include "kv/rocks/recovery_fence.h"
 #include "kv/rocks/rocks_extent.h"
 #include "kv/rocks/rocks_keys.h"
 #include "kv/rocks/rocks_listener.h"
@@ -298,6 +299,7 @@ class RocksEngine final : public KvEngine {
   const std::unique_ptr<rocksdb::Env> env_;
   rocksdb::Options rocks_options_;
   std::shared_ptr<CompactionRoom> room_;
+  const std::shared_ptr<RecoveryFence> recovery_fence_;
   std::unique_ptr<rocksdb::DB> db_;
   std::optional<ExpiryIndex> expiry_;
   std::optional<GarbageCollector> garbage_;
