@@ -5,6 +5,9 @@
 #include <rocksdb/env.h>
 
 #include <memory>
+#include <string_view>
+
+#include "multiraft/status.h"
 
 namespace multiraft::kv {
 
@@ -16,5 +19,8 @@ std::unique_ptr<rocksdb::Env> with_passing_errors(rocksdb::Env& base);
 
 /// True for an error after which RocksDB tries again by itself.
 bool passes(const rocksdb::Status& status);
+
+/// Converts an error; `what` describes the attempted operation.
+Status from_rocks(const rocksdb::Status& status, std::string_view what);
 
 }  // namespace multiraft::kv

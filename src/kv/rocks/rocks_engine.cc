@@ -47,23 +47,6 @@ Status uncommitted(GroupId group) {
 
 }  // namespace
 
-Status from_rocks(const rocksdb::Status& status, std::string_view what) {
-  if (status.ok()) return Status::ok();
-  StatusCode code = StatusCode::kInternal;
-  if (status.IsNoSpace()) {
-    code = StatusCode::kNoSpace;
-  } else if (status.IsCorruption()) {
-    code = StatusCode::kCorruption;
-  } else if (status.IsIncomplete() || status.IsBusy() || status.IsTryAgain()) {
-    code = StatusCode::kOverloaded;
-  } else if (status.IsIOError()) {
-    code = passes(status) ? StatusCode::kOverloaded : StatusCode::kIoError;
-  } else if (status.IsShutdownInProgress() || status.IsAborted()) {
-    code = StatusCode::kCancelled;
-  }
-  return {code, std::string(what) + ": " + status.ToString()};
-}
-
 rocksdb::WriteOptions unlogged(bool no_slowdown) {
   rocksdb::WriteOptions options;
   options.disableWAL = true;

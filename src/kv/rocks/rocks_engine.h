@@ -43,8 +43,6 @@ namespace multiraft::kv {
 
 class RocksEngine;
 
-/// Converts an error; `what` describes the attempted operation.
-Status from_rocks(const rocksdb::Status& status, std::string_view what);
 /// For every write: the Raft log takes the place of RocksDB's own.
 rocksdb::WriteOptions unlogged(bool no_slowdown);
 /// 0 if it is not known.
