@@ -16,11 +16,20 @@ from harness import eventually
 from scratch import small_disk
 from stores import Store, add_node, b64
 from test_budgets import MEMORY_MIB, peak_mib
+from test_disk import needs_root
 from test_large_store_deletions import EVERYTHING, KEYS, fill
+from test_snapshots_room import said
 
-pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="mounting a small disk needs root")
+pytestmark = needs_root
 
 DISK_MIB = 1_000
+
+
+def add_three_nodes(cluster):
+    """Returns the first and the last of them. None is started yet."""
+    first = add_node(cluster, 1)
+    add_node(cluster, 2, first)
+    return first, add_node(cluster, 3, first)
 
 
 def has_count(store, node_id, keys):
@@ -34,8 +43,15 @@ def has_count(store, node_id, keys):
 def leave_free(node, mib, name="ballast"):
     """Fills the node's disk with a file, and returns its path."""
     ballast = node.state_dir / name
-    with ballast.open("wb") as file:
-        os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(ballast).free - (mib << 20))
+
+    def is_filled():
+        # The node may take some of the space between the two calls.
+        with contextlib.suppress(OSError), ballast.open("wb") as file:
+            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(ballast).free - (mib << 20))
+            return True
+        return False
+
+    eventually(is_filled, f"the disk has {mib} MiB left")
     return ballast
 
 
@@ -44,6 +60,8 @@ def fill_with_noise(store, node):
     noise = random.Random(1)
     fill(store, lambda size: noise.randbytes(size).hex()[:size])
     eventually(lambda: has_count(store, node.id, KEYS), f"node {node.id} has the keys")
+    # A flush that met the full disk would stall the whole engine instead of this replica.
+    assert node.ask("POST", f"/v1/groups/{store.group}/snapshot").status == 200
 
 
 def block(store, node):
@@ -52,7 +70,7 @@ def block(store, node):
 
     def is_blocked():
         store.post("kv/deleterange", EVERYTHING)  # It times out if this node leads the store.
-        return "cannot be applied" in node.log_path.read_text()
+        return said(node, "cannot be applied")
 
     eventually(is_blocked, f"the replica on node {node.id} waits", 90)
     return ballast
@@ -72,6 +90,25 @@ def watch_that_needs_a_leader(store, node):
         yield watch
 
 
+def log_bounds(node, group):
+    status = node.ask("GET", f"/v1/groups/{group}").json()
+    return int(status["first_index"]), int(status["last_index"])
+
+
+def cut_log(node, group, beyond):
+    """A leader keeps its log for a while for a member that has responded recently."""
+
+    def is_cut():
+        assert node.ask("POST", f"/v1/groups/{group}/snapshot").status == 200
+        return log_bounds(node, group)[0] > beyond
+
+    eventually(is_cut, f"node {node.id} cuts the log of group {group}", 60)
+
+
+def has_refused_a_snapshot(cluster, group):
+    return any(said(node, f"snapshot of group {group} to node 3 failed") for node in cluster)
+
+
 def problems(node):
     return [problem["code"] for problem in node.request("GET", "/v1/health").json()["problems"]]
 
@@ -79,9 +116,7 @@ def problems(node):
 @pytest.mark.skipif(SANITIZED, reason="sanitizers need memory of their own")
 def test_DeletionOnAFullDisk_WaitsForSpace_AndHarmsNoOtherGroup(new_cluster):
     cluster = new_cluster(flags=[f"-memory_mb={MEMORY_MIB}"])
-    first = add_node(cluster, 1)
-    add_node(cluster, 2, first)
-    full = add_node(cluster, 3, first)
+    first, full = add_three_nodes(cluster)
     with small_disk(full.state_dir, mib=DISK_MIB):
         cluster.start_added()
         store, neighbour = Store.create(cluster), Store.create(cluster, [3])
@@ -102,9 +137,7 @@ def test_DeletionOnAFullDisk_WaitsForSpace_AndHarmsNoOtherGroup(new_cluster):
 
 def test_FollowerThatWaits_EndsItsWatches_AndRefusesWrites(new_cluster):
     cluster = new_cluster(flags=[f"-memory_mb={MEMORY_MIB}"])
-    first = add_node(cluster, 1)
-    add_node(cluster, 2, first)
-    full = add_node(cluster, 3, first)
+    _, full = add_three_nodes(cluster)
     with small_disk(full.state_dir, mib=DISK_MIB):
         cluster.start_added()
         store = Store.create(cluster)
@@ -127,9 +160,7 @@ def test_FollowerThatWaits_EndsItsWatches_AndRefusesWrites(new_cluster):
 
 def test_FollowerWithoutSpaceForASnapshot_StopsServing(new_cluster):
     cluster = new_cluster(flags=["-log_keep_mb=1", "-log_segment_mb=13", "-workers=1"])
-    first = add_node(cluster, 1)
-    add_node(cluster, 2, first)
-    full = add_node(cluster, 3, first)
+    first, full = add_three_nodes(cluster)
     with small_disk(full.state_dir, mib=400):
         cluster.start_added()
         store = Store.create(cluster)
@@ -138,19 +169,23 @@ def test_FollowerWithoutSpaceForASnapshot_StopsServing(new_cluster):
         eventually(lambda: shutil.disk_usage(full.state_dir).free > 22 << 20,
                    "node 3 deletes its reserve")
         ballasts.append(leave_free(full, 20, "second ballast"))
-        for group in (1, store.group):
+        groups = (1, store.group)
+        for group in groups:
             eventually(lambda: cluster.leader(group) is not full, "node 3 leads nothing")
 
+        received = {group: log_bounds(full, group)[1] for group in groups}
         full.signal(signal.SIGSTOP)
         for _ in range(30):
             store.put("z", os.urandom(1_000_000))
             first.put(1, "z", "v" * 1_000_000)
-        time.sleep(4)  # Leaders keep their logs for a member that has responded recently.
-        for group, node_id in itertools.product((1, store.group), (1, 2)):
-            assert cluster[node_id].ask("POST", f"/v1/groups/{group}/snapshot").status == 200
+        for group, node_id in itertools.product(groups, (1, 2)):
+            # The socket buffers of the frozen node hold some further entries.
+            cut_log(cluster[node_id], group, received[group] + 20)
         full.signal(signal.SIGCONT)
 
-        time.sleep(10)  # Node 3 knows the leaders again, and has been offered their snapshots.
+        for group in groups:
+            eventually(lambda: has_refused_a_snapshot(cluster, group), "a snapshot is refused", 60)
+            eventually(lambda: full.leader_of(group), "node 3 knows the leader again")
         eventually(lambda: not is_serving(store, full), "node 3 stops serving")
         with Events(full, "?key=w") as events:
             first.put(1, "w", "new")
@@ -174,6 +209,7 @@ def test_OnlyVoterThatWaits_KeepsTheLeasesThatCouldNotBeRenewed(new_cluster):
         store.call("kv/put", {"key": b64("owner"), "value": b64("me"), "lease": 1})
         deadline = time.monotonic() + ttl_s
         ballast = block(store, node)
+        # A replica that waits reports nothing about its leases, so only the clock shows this.
         time.sleep(max(deadline - time.monotonic(), 0))
 
         ballast.unlink()
