@@ -116,7 +116,8 @@ void Core::step_in_higher_term(const Message& message) {
 }
 
 void Core::step_in_lower_term(const Message& message) {
-  const bool answers_stale_leaders = config_.check_quorum || config_.pre_vote;
+  // Otherwise, this replica's own vote requests bring its term to the leader.
+  const bool answers_stale_leaders = config_.check_quorum || config_.pre_vote || !promotable();
   if (answers_stale_leaders &&
       (message.type == MessageType::kApp || message.type == MessageType::kHeartbeat)) {
     // Replica 3 was cut off, campaigned up to term 9, and is back. Leader 1 is at term 5: 3 takes

@@ -453,6 +453,18 @@ TEST(Election62, Leader_InAJointConfiguration_NeedsAQuorumOfBothHalves) {
 
 // -- Who may vote, and who may campaign.
 
+// trap 7: a learner cannot announce its term by campaigning, even without pre-vote.
+TEST(ElectionMembers, Learner_AtAHigherTermThanTheLeader_RejoinsTheGroup) {
+  Group group(conf_of({1}, {2}));
+  group.elect(1);
+  (void)group[2].receive(vote_request(MessageType::kVote, 3, 2, 8, 0, 0));
+  ASSERT_EQ(group[2]->term(), Term(8));
+  group[2].take_sent();
+  for (int i = 0; i < 60; ++i) group.tick();
+  EXPECT_EQ(group[2]->leader(), ReplicaId(1));
+  EXPECT_EQ(group[2]->last_index(), group[1]->last_index());
+}
+
 // trap 22. No scenario file covers this: a learner never campaigns.
 TEST(ElectionMembers, Learner_NeverCampaignsButVotesWhenAsked) {
   Group group(conf_of({1, 2}, {3}));
