@@ -167,11 +167,18 @@ absl::CommandLineFlag& flag(std::string_view name) {
   return *absl::FindCommandLineFlag(absl::string_view(name.data(), name.size()));
 }
 
+/// Only flags of these types can fail to parse.
+std::string expected_form(const absl::CommandLineFlag& flag) {
+  if (flag.IsOfType<bool>()) return "true or false";
+  const uint64_t max = flag.IsOfType<uint32_t>() ? UINT32_MAX : UINT64_MAX;
+  return "a whole number from 0 to " + std::to_string(max) + ", without a unit";
+}
+
 Status assign(const std::string& name, const std::string& value, const std::string& origin) {
   std::string error;
   if (flag(name).ParseFrom(value, &error)) return Status::ok();
   return usage(origin + ": \"" + value + "\" is not a valid value for " + name + " (" +
-               std::string(flag(name).Help()) + ")");
+               std::string(flag(name).Help()) + "); write " + expected_form(flag(name)));
 }
 
 /// Accepts one or two dashes, and `=` or a space; boolean flags take a value only after `=`.

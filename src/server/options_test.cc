@@ -81,6 +81,12 @@ TEST_F(Options, FileThatIsWrong_IsRefusedWithItsLine) {
   EXPECT_NE(refusal({"-config=missing"}).find("missing"), std::string::npos);
 }
 
+TEST_F(Options, ValueOfTheWrongType_IsRefusedWithTheExpectedForm) {
+  EXPECT_TRUE(refusal({"-memory_mb=512MiB"}).ends_with("from 0 to 4294967295, without a unit"));
+  SetUp();
+  EXPECT_TRUE(refusal({"-merge=on"}).ends_with("write true or false"));
+}
+
 TEST_F(Options, ValuesBeyondTheirLimits_AreRefused) {
   const std::vector<const char*> bad[] = {{"-id=0"},
                                           {"-id=4294967295"},
