@@ -53,7 +53,9 @@ class KeepAliveStream final : public Handler {
   }
 
   size_t waiting_ = 0;
-  size_t places_ = 0;  ///< The most that have waited at once.
+  /// The most that have waited at once. The first place is part of the stream, so that a store
+  /// without free memory does not let a lease expire whose holder has to reconnect.
+  size_t places_ = 1;
   bool is_half_closed_ = false;
 };
 

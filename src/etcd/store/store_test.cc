@@ -109,6 +109,17 @@ class Leases : public testing::SimStoreTest {
   }
 };
 
+TEST_F(Leases, InAStoreWithoutMemory_AreRenewedThroughANewStream) {
+  const int64_t lease = grant(1, 30);
+  size_t taken = 0;
+  for (size_t bytes = options_.bytes_max; bytes > 0; bytes /= 2) {
+    while (at(1).memory()->take(bytes)) taken += bytes;
+  }
+  EXPECT_EQ(outcome(start_put(1, "k")), etcd_api::kTooManyRequests.text);
+  EXPECT_EQ(renew(1, lease), 30);
+  at(1).memory()->give_back(taken);
+}
+
 TEST_F(Leases, EndAfterTheirLastRenewal_InAGroupThatHibernates) {
   const int64_t lease = grant(1, 30);
   put(1, "k", "", lease);
