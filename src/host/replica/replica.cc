@@ -190,7 +190,7 @@ void Replica::handle_disk_stall() {
 bool Replica::is_stuck() const {
   // An ordinary lag, or a short transfer of a snapshot, must not drive clients away.
   constexpr int64_t kPatienceInElections = 5;
-  return stopped() || is_blocked() ||
+  return stopped() || is_blocked() || readable_index() < install_.failed_index() ||
          contact_.starved_ns(core_->commit_index()) >=
              kPatienceInElections * services_.options().election_ns;
 }

@@ -114,6 +114,18 @@ TEST_F(GroupSnapshotTest, Install_WithoutRoom_IsUndone_AndTheReplicaGoesOn) {
   EXPECT_EQ(services_->sent.back().index, LogIndex(600));
 }
 
+TEST_F(GroupSnapshotTest, Install_WithoutRoom_LeavesTheReplicaStuckUntilOneSucceeds) {
+  receive_snapshot();
+  EXPECT_FALSE(group().status().is_stuck);
+  finish_install(0, no_space_);
+  EXPECT_TRUE(group().status().is_stuck);
+  pass(2 * env::kSecond);
+  receive_another(600);
+  EXPECT_TRUE(group().status().is_stuck);
+  finish_install(1, Status::ok());
+  EXPECT_FALSE(group().status().is_stuck);
+}
+
 TEST_F(GroupSnapshotTest, Install_WithoutRoomAgainAndAgain_IsTriedLessAndLess) {
   receive_snapshot();
   size_t tried = 0;

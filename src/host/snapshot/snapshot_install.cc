@@ -45,12 +45,14 @@ int64_t SnapshotInstall::no_space(env::MonotonicTime now) {
   const int64_t pause_ns =
       Backoff(kNoSpacePauseMinNs, kNoSpacePauseMaxNs).after_ns(without_space_++);
   none_before_ = now + pause_ns;
+  failed_index_ = position_.index;
   return pause_ns;
 }
 
 void SnapshotInstall::wait_as(const SnapshotInstall& former) {
   without_space_ = former.without_space_;
   none_before_ = former.none_before_;
+  failed_index_ = former.failed_index_;
 }
 
 std::vector<raft::Message> SnapshotInstall::hold(raft::StorageAppend append, ReplicaId self) {

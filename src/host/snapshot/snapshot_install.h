@@ -43,6 +43,8 @@ class SnapshotInstall {
 
   /// It ran out of disk space. Returns how long no snapshot is accepted; longer each time.
   int64_t no_space(env::MonotonicTime now);
+  /// The index of the last snapshot that ran out of space, or 0.
+  LogIndex failed_index() const { return failed_index_; }
   /// A replica that starts over keeps the pause after failed installations.
   void wait_as(const SnapshotInstall& former);
 
@@ -62,6 +64,7 @@ class SnapshotInstall {
   std::vector<raft::StorageAppend> held_;
   uint32_t without_space_ = 0;  ///< Consecutive installations without enough space.
   env::MonotonicTime none_before_;
+  LogIndex failed_index_;
 };
 
 }  // namespace multiraft::host
