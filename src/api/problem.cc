@@ -6,6 +6,7 @@
 
 #include "api/group_id.h"
 #include "base/limits.h"
+#include "http/uri.h"
 
 namespace multiraft::api {
 namespace {

@@ -20,15 +20,16 @@ void FormerPorts::add(uint32_t port) {
 }
 
 void FormerPorts::encode(ByteWriter& out) const {
-  out.u32(static_cast<uint32_t>(ports_->size()));
-  for (const uint32_t port : *ports_) out.u32(port);
+  FieldEncoder io(out);
+  io(*ports_);
 }
 
 bool FormerPorts::decode(ByteReader& in) {
-  Ports ports(decode_count(in, sizeof(uint32_t)));
+  Ports ports;
+  FieldDecoder io(in);
+  io(ports);
   uint32_t last = 0;
-  for (uint32_t& port : ports) {
-    port = in.u32();
+  for (const uint32_t port : ports) {
     if (port <= last || port > StoreSettings::kPortMax) return false;
     last = port;
   }
