@@ -7,7 +7,6 @@ import signal
 import time
 
 import pytest
-from clock import SLOWDOWN
 from harness import STEADY, eventually
 from stores import Store, b64, start_with_stores
 
@@ -26,9 +25,10 @@ def paused(nodes, seconds):
 
 @pytest.mark.parametrize("role", ["leader", "followers"])
 def test_KeepAlivesThatWaitAtAPausedNode_RenewTheirLeases(new_cluster, role):
-    ttl_s = 4 * SLOWDOWN
     # The pause must not cause an election, after which every lease would be extended anyway.
-    flags = ["-heartbeat_ms=100", f"-election_ms={(ttl_s + 3) * 1000}"]
+    # Followers give up a leader whose node is silent for 3 seconds, whatever the election timeout.
+    ttl_s, pause_s = 2, 2.7
+    flags = ["-heartbeat_ms=100", "-election_ms=7000"]
     cluster = start_with_stores(new_cluster(flags=flags))
     store = Store.create(cluster)
     leader = cluster.leader(store.group)
@@ -38,7 +38,7 @@ def test_KeepAlivesThatWaitAtAPausedNode_RenewTheirLeases(new_cluster, role):
         connections = [
             stack.enter_context(contextlib.closing(store.connect(nodes[0].id))) for _ in leases
         ]
-        with paused(nodes, ttl_s + 1.5):
+        with paused(nodes, pause_s):
             for lease, connection in zip(leases, connections, strict=True):
                 connection.request("POST", "/v3/lease/keepalive", json.dumps({"ID": lease}))
         results = [json.loads(each.getresponse().readline())["result"] for each in connections]
