@@ -15,6 +15,7 @@ REQUIRED = ("rule", "file", "original", "broken")
 HEADING = re.compile(r"## (.+)")
 NAME = re.compile(r"\[(\w+)\]")
 FIELD = re.compile(r"(" + "|".join(FIELDS) + r"):(?: (.*))?")
+TEST = re.compile(r"^(?:TEST(?:_[FP])?|RC_GTEST_\w+)\(\s*(\w+),\s*(\w+)", re.MULTILINE)
 # A statement ends with a semicolon, or is a block or what governs one; all else is an expression.
 STATEMENT = re.compile(r".*;|(?:\{|(?:if|for|while|switch)\b).*\}", re.DOTALL)
 
@@ -158,6 +159,20 @@ def find_places(mutants, root):
                 findings.append(f"{where}: its place and that of {other.name} overlap in part")
         places.setdefault(mutant.file, []).append((span, mutant))
     return places, findings
+
+
+def find_missing_tests(mutants: list[Mutant], root: pathlib.Path) -> list[str]:
+    """Returns a finding for each GoogleTest test that the table names and no source defines."""
+    sources = [path for folder in ("src", "tests") for path in (root / folder).rglob("*.cc")]
+    defined = {".".join(names) for path in sources for names in TEST.findall(path.read_text())}
+    return [
+        f"tests/mutation/{mutant.module}.mutants: {mutant.name}: there is no test {name}"
+        for mutant in mutants
+        if mutant.killed_by and mutant.program.endswith("_test")
+        for name in mutant.tests
+        # A parameterised test is named PREFIX/SUITE.TEST/PARAMETER.
+        if defined.isdisjoint(name.split("/"))
+    ]
 
 
 def overlaps_partly(one, other):

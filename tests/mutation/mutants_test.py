@@ -47,6 +47,15 @@ class Table(unittest.TestCase):
         self.assertEqual(one.killed_by, "some_test A.B")
         self.assertEqual(two.equivalent, "why")
 
+    def test_reports_a_test_that_no_source_defines(self):
+        (self.root / "src").mkdir()
+        (self.root / "src" / "a_test.cc").write_text("TEST(A, B) {}\nTEST_P(C,\n       D) {}\n")
+        table = self.read("[one]\nkilled by: a_test A.B All/C.D/0 A.Renamed\n")
+        self.assertEqual(
+            mutants.find_missing_tests(table, self.root),
+            ["tests/mutation/module.mutants: one: there is no test A.Renamed"],
+        )
+
     def test_refuses_a_line_that_is_no_field_and_a_field_given_twice(self):
         for text in ("[one]\nrul: x\n", "rule: x\n", "[one]\nrule: x\nrule: y\n"):
             with self.assertRaises(mutants.TableError):
