@@ -115,6 +115,7 @@ TEST_F(AudienceTest, SnapshotAndRemoval_EndSleepersAtOnce) {
   EXPECT_EQ(first.reported, 1U);
   const Client& second = watch("idle");
   write("busy", 1'000);
+  commit("busy");
   feed_.closed(kWatched);
   env_.run_until_idle();
   EXPECT_EQ(second.state, Watch::State::kGone);
