@@ -231,8 +231,8 @@ void Chaos::fail_one_node() {
   if (fault == 3) machines_.cut_off(id, limit_ns);
   if (fault == 4) machines_.crash(id, env::CrashMode::kKeepNone, limit_ns);
   const env::MonotonicTime end = machines_.now() + limit_ns;
-  // An engine's stall shows only when there is something to apply.
-  if (fault != 1 && random_.chance(0.5) &&
+  // An idle worker notices no stalled disk or engine, so only the writes below check those.
+  if (fault > 1 && random_.chance(0.5) &&
       !machines_.wait([&] { return !leads_a_group(id); }, limit_ns / 2)) {
     return machines_.violate("INVARIANT 23: nobody takes over from node " + std::to_string(id));
   }
