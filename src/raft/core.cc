@@ -116,7 +116,7 @@ void Core::step_in_higher_term(const Message& message) {
 }
 
 void Core::step_in_lower_term(const Message& message) {
-  // Otherwise, this replica's own vote requests bring its term to the leader.
+  // A voter without these two options need not respond: its vote requests depose a stale leader.
   const bool answers_stale_leaders = config_.check_quorum || config_.pre_vote || !promotable();
   if (answers_stale_leaders &&
       (message.type == MessageType::kApp || message.type == MessageType::kHeartbeat)) {

@@ -24,9 +24,9 @@ void LogDisk::watch(const log::Log& log, env::MonotonicTime now) {
       return;
     case DiskStallDetector::Change::kBegan:
       hangs_on_read_ = reads;
-      listener_.log(
-          raft::LogLevel::kWarn,
-          message(log, now) + ". Until it does, the node leads no groups and confirms no writes");
+      listener_.log(raft::LogLevel::kWarn, message(log, now) +
+                                               ". Until it does, the node neither leads the "
+                                               "affected groups nor confirms their writes");
       return;
     case DiskStallDetector::Change::kEnded:
       listener_.log(raft::LogLevel::kWarn,

@@ -45,7 +45,7 @@ class SnapshotInstall {
   int64_t no_space(env::MonotonicTime now);
   /// The index of the last snapshot that ran out of space, or 0.
   LogIndex failed_index() const { return failed_index_; }
-  /// A replica that starts over keeps the pause after failed installations.
+  /// A replica that starts over keeps the pause and the index of a failed installation.
   void wait_as(const SnapshotInstall& former);
 
   // -- Appends that belong after the snapshot in the log.
