@@ -23,11 +23,10 @@ def paused(nodes, seconds):
             node.signal(signal.SIGCONT)
 
 
-@pytest.mark.parametrize("role", ["leader", "followers"])
-def test_KeepAlivesThatWaitAtAPausedNode_RenewTheirLeases(new_cluster, role):
+@pytest.mark.parametrize(("role", "ttl_s", "pause_s"), [("leader", 2, 2.7), ("followers", 4, 5.5)])
+def test_KeepAlivesThatWaitAtAPausedNode_RenewTheirLeases(new_cluster, role, ttl_s, pause_s):
     # The pause must not cause an election, after which every lease would be extended anyway.
     # Followers give up a leader whose node is silent for 3 seconds, whatever the election timeout.
-    ttl_s, pause_s = 2, 2.7
     flags = ["-heartbeat_ms=100", "-election_ms=7000"]
     cluster = start_with_stores(new_cluster(flags=flags))
     store = Store.create(cluster)
