@@ -19,12 +19,8 @@ class KeepAliveStream final : public Handler {
   void on_message(std::string_view message) override {
     etcdserverpb::LeaseKeepAliveRequest request;
     if (has_ended() || !parse(message, request)) return;
-    if (waiting_ == places_) {
-      if (!hold(kPlaceBytes)) return;
-      ++places_;
-    }
-    MR_ASSERT(waiting_ < places_);
-    if (++waiting_ == kWaitingMax) call().set_reading(false);
+    if (++waiting_ == places_ && places_ < kWaitingMax && try_hold(kPlaceBytes)) ++places_;
+    if (waiting_ == places_) call().set_reading(false);
     store().renewals().renew(
         request.id(), [self = shared<KeepAliveStream>(), id = request.id()](
                           Error error, int64_t ttl_s) { self->on_renewed(id, error, ttl_s); });
@@ -48,13 +44,13 @@ class KeepAliveStream final : public Handler {
     response.set_id(id);
     response.set_ttl(ttl_s);
     call().send(response.SerializeAsString());
-    if (waiting_-- == kWaitingMax) call().set_reading(true);
+    if (waiting_-- == places_) call().set_reading(true);
     if (is_half_closed_) on_half_close();
   }
 
   size_t waiting_ = 0;
-  /// The most that have waited at once. The first place is part of the stream, so that a store
-  /// without free memory does not let a lease expire whose holder has to reconnect.
+  /// How many renewals may wait at once. The first place is part of the stream, so a store without
+  /// free memory renews leases one at a time instead of letting them expire.
   size_t places_ = 1;
   bool is_half_closed_ = false;
 };

@@ -117,6 +117,17 @@ TEST_F(Leases, InAStoreWithoutMemory_AreRenewedThroughANewStream) {
   }
   EXPECT_EQ(outcome(start_put(1, "k")), etcd_api::kTooManyRequests.text);
   EXPECT_EQ(renew(1, lease), 30);
+
+  // A client that reconnects sends the renewals of all its leases at once.
+  etcdserverpb::LeaseKeepAliveRequest request;
+  request.set_id(lease);
+  const Client client(at(1), "/etcdserverpb.Lease/LeaseKeepAlive");
+  for (int round = 0; round < 3; ++round) {
+    client.send(request);
+    EXPECT_FALSE(client.call->is_reading) << "the next renewal waits in the transport";
+    EXPECT_EQ(next<etcdserverpb::LeaseKeepAliveResponse>(client).ttl(), 30);
+    EXPECT_TRUE(client.call->is_reading);
+  }
   at(1).memory()->give_back(taken);
 }
 

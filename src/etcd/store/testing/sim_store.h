@@ -37,11 +37,12 @@ class TestCall final : public grpc::Call {
   void finish(grpc::Code, std::string_view text) override {
     if (!has_ended()) outcome = text;
   }
-  void set_reading(bool) override {}
+  void set_reading(bool value) override { is_reading = value; }
 
   std::deque<std::string> received;
   std::optional<grpc::PiecePlan> piece_plan;  ///< If set, `received` has pieces of one message.
   size_t window = SIZE_MAX;
+  bool is_reading = true;
   std::optional<std::string> outcome;  ///< The text of the error; empty after a success.
 
  private:
