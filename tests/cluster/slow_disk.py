@@ -2,19 +2,18 @@
 
 import pathlib
 import struct
-import subprocess
+
+from preload import preload
 
 
 class SlowDisk:
     """Nodes use it if they start with `env`. At first it adds no latency."""
 
     def __init__(self, directory: pathlib.Path) -> None:
-        library = directory / "slow_disk.so"
-        source = pathlib.Path(__file__).with_suffix(".c")
-        subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source], check=True)
+        source = pathlib.Path(__file__).with_suffix(".c").read_text()
         self._state = directory / "slow_disk.state"
         self._state.write_bytes(struct.pack("3i", 0, 0, 0))
-        self.env = {"LD_PRELOAD": str(library), "SLOW_DISK": str(self._state)}
+        self.env = {**preload(directory / "slow_disk.so", source), "SLOW_DISK": str(self._state)}
 
     def set_latency(self, milliseconds: int, *, stalled: bool = False) -> None:
         """The latency must be below a second. While the disk is stalled, no delayed read ends."""

@@ -1,11 +1,11 @@
 """Health and leaders follow from facts: without gossip, without a majority, with a wrong clock."""
 
 import struct
-import subprocess
 import time
 
 import pytest
 from harness import STEADY, eventually
+from preload import preload
 
 QUICK = ["-engine=memory", "-workers=1", "-suspect_s=1", "-gone_s=2"]
 
@@ -102,9 +102,7 @@ def test_GroupThatLosesItsMajority_IsLeaderlessOnNodesWithoutIt(new_cluster):
 
 @pytest.mark.parametrize("skew_s", [7200, -7200])
 def test_WrongClock_IsReported_AndNothingExpiresEarlyOrLate(new_cluster, tmp_path, skew_s):
-    library, skew_file = tmp_path / "skew.so", tmp_path / "skew"
-    compiler = ["cc", "-shared", "-fPIC", "-xc", "-o", library, "-"]
-    subprocess.run(compiler, input=SKEW_LIBRARY, text=True, check=True)
+    skew_file = tmp_path / "skew"
     skew_file.write_bytes(struct.pack("q", skew_s))
 
     def set_skew(seconds):
@@ -115,7 +113,7 @@ def test_WrongClock_IsReported_AndNothingExpiresEarlyOrLate(new_cluster, tmp_pat
     right = cluster.add(1)
     cluster.add(2, join=right)
     wrong = cluster.add(3, join=right)
-    wrong.env = {"LD_PRELOAD": str(library), "SKEW_FILE": str(skew_file)}
+    wrong.env = {**preload(tmp_path / "skew.so", SKEW_LIBRARY), "SKEW_FILE": str(skew_file)}
     start(cluster, 3)
     keys = "/v1/groups/1/kv"
     lead(cluster, 1, right)

@@ -81,7 +81,7 @@ class GuardProcess {
     }
   }
 
-  /// Returns 0, or the errno that has kept the command from starting.
+  /// Returns 0, or the errno that has kept the command's process from being created.
   int start(const std::vector<std::string>& command) {
     std::vector<char*> words;
     words.reserve(command.size() + 1);
@@ -106,21 +106,20 @@ class GuardProcess {
     // orphaned, which changes what Ctrl-Z does. The name keeps `killall multiraftctl` from us.
     setsid();
     prctl(PR_SET_NAME, "lock-guard");
-    int error = 0;
-    send(ends[0], &error, sizeof error, MSG_NOSIGNAL);
-    if (recv(ends[0], &error, sizeof error, 0) > 0) {
-      waitpid(parent_, nullptr, 0);
-      waitpid(command_, nullptr, 0);
-    }
-    is_running_ = error == 0;
-    close_descriptors_except(socket_);
+    // From here on we must not block, not even for the result of exec. The command or its parent
+    // may be stopped at any moment, and we would then miss the deadline.
+    const int go_ahead = 0;
+    exec_socket_ = ends[0];
+    send(exec_socket_, &go_ahead, sizeof go_ahead, MSG_NOSIGNAL);
+    is_running_ = true;
+    close_descriptors_except({socket_, exec_socket_});
 
     sigset_t wanted;
     sigemptyset(&wanted);
     sigaddset(&wanted, SIGCHLD);
     for (const int signal : kForwardedSignals) sigaddset(&wanted, signal);
     signals_ = signalfd(-1, &wanted, SFD_NONBLOCK);
-    return error;
+    return 0;
   }
 
   /// Exits when the command does, but does not reap it, so that the guard inherits its status.
@@ -132,7 +131,7 @@ class GuardProcess {
     send(socket, &pid_or_error, sizeof pid_or_error, MSG_NOSIGNAL);
     if (command < 0) _exit(1);
     prctl(PR_SET_NAME, "lock-parent");
-    close_descriptors_except(-1);
+    close_descriptors_except({});
     siginfo_t ended{};
     while (waitid(P_PID, static_cast<id_t>(command), &ended, WEXITED | WNOWAIT) != 0 &&
            errno == EINTR) {
@@ -140,7 +139,7 @@ class GuardProcess {
     _exit(0);
   }
 
-  /// Waits until the guard is in its own session. A successful exec closes `socket`.
+  /// Waits until the guard is in its own session. If exec fails, sends its errno.
   [[noreturn]] static void execute(char* const* words, int socket) {
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     int error = 0;
@@ -169,6 +168,7 @@ class GuardProcess {
       if (child != command_ || !is_running_) continue;
       is_running_ = false;
       report_.wait_status = status;
+      recv(exec_socket_, &report_.start_error, sizeof report_.start_error, MSG_DONTWAIT);
       pass_on_request_to_end(status);
     }
   }
@@ -282,6 +282,7 @@ class GuardProcess {
   const pid_t callers_group_ = getpgrp();
   const pid_t callers_session_ = getsid(0);
   int signals_ = -1;
+  int exec_socket_ = -1;
   pid_t parent_ = 0;  ///< Of the command.
   pid_t command_ = 0;
   bool is_running_ = false;  ///< The command's own process has not been reaped.

@@ -74,13 +74,13 @@ std::vector<ProcessEntry> descendants(const std::vector<pid_t>& spared) {
   return found;
 }
 
-void close_descriptors_except(int kept) {
+void close_descriptors_except(std::initializer_list<int> kept) {
   std::vector<int> descriptors = numbers_in_directory("/proc/self/fd");
   // Without /proc, this range covers the descriptors that shells and multiraftctl open.
   constexpr int kUsualDescriptors = 256;
   for (int fd = 0; fd < kUsualDescriptors; ++fd) descriptors.push_back(fd);
   for (const int fd : descriptors) {
-    if (fd != kept) close(fd);
+    if (std::ranges::count(kept, fd) == 0) close(fd);
   }
 }
 

@@ -3,6 +3,7 @@
 
 #include <sys/types.h>
 
+#include <initializer_list>
 #include <optional>
 #include <string_view>
 #include <vector>
@@ -27,6 +28,6 @@ std::vector<ProcessEntry> descendants(const std::vector<pid_t>& spared = {});
 
 /// For the child of a fork: closes every file descriptor except `kept`, so that the reader of a
 /// pipe does not wait for this process.
-void close_descriptors_except(int kept);
+void close_descriptors_except(std::initializer_list<int> kept);
 
 }  // namespace multiraft::cli

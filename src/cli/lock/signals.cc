@@ -29,7 +29,7 @@ void write_caught_signal(int signal) {
 /// All signals are blocked here, so they stay pending until multiraftctl asks about them.
 [[noreturn]] void run_witness(int socket) {
   prctl(PR_SET_NAME, "lock-witness");
-  close_descriptors_except(socket);
+  close_descriptors_except({socket});
   for (int signal = 0; recv(socket, &signal, sizeof signal, 0) == sizeof signal;) {
     sigset_t wanted;
     sigemptyset(&wanted);
