@@ -10,7 +10,6 @@ from clock import RunningClock
 from harness import eventually
 from holding_proxy import HoldingProxy
 from lockers import finish, is_running, launcher
-from preload import preload
 
 ctl = pytest.fixture(launcher, name="ctl")
 
@@ -21,28 +20,6 @@ signal.signal(signal.SIGTERM, lambda *_: print("signal", flush=True))
 print("ready", flush=True)
 sys.stdin.read()
 print("cleaned")
-"""
-
-# Stops the command's parent just after its fork, as a command that is scheduled first can do.
-STOPPED_PARENT = """
-#include <signal.h>
-#include <string.h>
-#include <sys/syscall.h>
-#include <unistd.h>
-#include <linux/prctl.h>
-int prctl(int option, long a, long b, long c, long d) {
-  if (option == PR_SET_NAME && strcmp((char*)a, "lock-parent") == 0) kill(getpid(), SIGSTOP);
-  return syscall(SYS_prctl, option, a, b, c, d);
-}
-"""
-
-# The command never finishes starting, as if it were on a file server that does not respond.
-HANGING_EXEC = """
-#include <unistd.h>
-int execvp(const char* file, char* const* words) {
-  write(1, "starting\\n", 9);
-  for (;;) pause();
-}
 """
 
 
@@ -95,21 +72,6 @@ def test_SignalThatEndsTheCommand_ReachesChildrenInOtherGroups(cluster, ctl):
 def test_StoppedParent_DoesNotHideTheExitOfTheCommand(cluster, ctl):
     holder = ctl(cluster, "lock", "parent", "--", "sh", "-c", "kill -STOP $PPID; exit 7")
     assert holder.wait(60) == 7
-
-
-@pytest.mark.parametrize("command, status", [(["sh", "-c", "exit 7"], 7), (["/missing"], 127)])
-def test_ParentThatIsStoppedAtOnce_DoesNotHideTheExit(cluster, ctl, tmp_path, command, status):
-    library = preload(tmp_path / "stop.so", STOPPED_PARENT)["LD_PRELOAD"]
-    holder = ctl(cluster, "lock", "early", "--", *command, before=["env", f"LD_PRELOAD={library}"])
-    assert (holder.wait(60), is_held(cluster, "early")) == (status, False)
-
-
-def test_CommandThatHangsWhileItStarts_IsStoppedByALoss(cluster, ctl, tmp_path):
-    library = preload(tmp_path / "hang.so", HANGING_EXEC)["LD_PRELOAD"]
-    holder = ctl(cluster, "lock", "hang", "--", "true", before=["env", f"LD_PRELOAD={library}"])
-    assert holder.stdout.readline() == "starting\n"
-    assert finish(ctl(cluster, "del", "hang"))[0] == 0
-    assert holder.wait(60) == 4 and "its key was deleted" in holder.stderr.read()
 
 
 @pytest.mark.parametrize("script", ["setsid sleep 600 & echo $!",

@@ -100,6 +100,8 @@ Guard::Report Guard::wait(const std::function<void(int)>& on_waiting) {
     waitid(P_PID, static_cast<id_t>(process_), &stopped, WSTOPPED | WNOHANG);
     if (stopped.si_pid != 0) kill(process_, SIGCONT);
   }
+  // The guard has sent its report or has died, but it may have been stopped before its exit.
+  kill(process_, SIGKILL);
   waitpid(process_, nullptr, 0);
   Report report;
   ssize_t size = recv(socket_, &report, sizeof report, MSG_DONTWAIT);

@@ -48,6 +48,8 @@ class GuardProcess {
   }
 
  private:
+  static constexpr int kPollMs = 50;  // The timeout of poll() stands still during a suspension.
+
   struct RequestToEnd {
     int signal = 0;
     int64_t at_ms = 0;
@@ -99,6 +101,11 @@ class GuardProcess {
       run_parent(words.data(), ends[1]);
     }
     close(ends[1]);
+    // The parent may be stopped or killed before it has sent the command's process ID.
+    for (pollfd source{ends[0], POLLIN, 0}; poll(&source, 1, kPollMs) <= 0;) {
+      reap();
+      if (parent_ == 0) return ECHILD;
+    }
     if (recv(ends[0], &command_, sizeof command_, 0) != sizeof command_) return ECHILD;
     if (command_ < 0) return -command_;
     // The command stays in the caller's process group, and we leave it, so that we still run after
@@ -110,7 +117,8 @@ class GuardProcess {
     // may be stopped at any moment, and we would then miss the deadline.
     const int go_ahead = 0;
     exec_socket_ = ends[0];
-    send(exec_socket_, &go_ahead, sizeof go_ahead, MSG_NOSIGNAL);
+    // If we were stopped until after the deadline, the command waits until run() kills it.
+    if (boot_time_ms() < deadline_ms_) send(exec_socket_, &go_ahead, sizeof go_ahead, MSG_NOSIGNAL);
     is_running_ = true;
     close_descriptors_except({socket_, exec_socket_});
 
@@ -197,9 +205,8 @@ class GuardProcess {
   }
 
   void wait_for_news() {
-    constexpr int kLookMs = 50;  // The timeout of poll() stands still during a suspension.
     pollfd sources[] = {{is_connected_ ? socket_ : -1, POLLIN, 0}, {signals_, POLLIN, 0}};
-    if (poll(sources, std::size(sources), kLookMs) <= 0) return;
+    if (poll(sources, std::size(sources), kPollMs) <= 0) return;
     if (sources[0].revents != 0) take_request();
     for (signalfd_siginfo info{}; read(signals_, &info, sizeof info) > 0;) {
       if (info.ssi_signo != SIGCHLD) forward(static_cast<int>(info.ssi_signo), false);
@@ -300,6 +307,8 @@ class GuardProcess {
 }  // namespace
 
 void run_guard_process(int socket, const std::vector<std::string>& command, int64_t grace_ms) {
+  // multiraftctl continues a stopped guard while it lives. Afterwards the kernel has to.
+  prctl(PR_SET_PDEATHSIG, SIGCONT);
   const Guard::Report report = GuardProcess(socket, grace_ms).run(command);
   send(socket, &report, sizeof report, MSG_NOSIGNAL);
   _exit(0);

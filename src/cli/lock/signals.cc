@@ -1,6 +1,7 @@
 #include "cli/lock/signals.h"
 
 #include <fcntl.h>
+#include <poll.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
@@ -118,11 +119,14 @@ std::optional<SignalCatcher::Caught> SignalCatcher::take() {
 
 bool SignalCatcher::take_from_witness(int signal) const {
   if (witness_ < 0) return false;
+  if (send(witness_socket_, &signal, sizeof signal, MSG_NOSIGNAL) <= 0) return false;
+  constexpr int kLookMs = 100;
+  pollfd source{witness_socket_, POLLIN, 0};
+  do {
+    kill(witness_, SIGCONT);  // It may have been stopped with the group, and not continued with us.
+  } while (poll(&source, 1, kLookMs) <= 0);
   bool has_received = false;
-  kill(witness_, SIGCONT);  // It may have been stopped with the group, and not continued with us.
-  if (send(witness_socket_, &signal, sizeof signal, MSG_NOSIGNAL) > 0) {
-    recv(witness_socket_, &has_received, sizeof has_received, 0);
-  }
+  recv(witness_socket_, &has_received, sizeof has_received, 0);
   return has_received;
 }
 
