@@ -55,6 +55,7 @@ class Call {
   /// "/package.Service/Method".
   virtual std::string_view method() const = 0;
   /// The value that the client has sent for `name`, which is in lower case; or empty.
+  /// The metadata are freed when the call has ended.
   virtual std::string_view metadata(std::string_view name) const = 0;
   /// At this time the transport ends the call with kDeadlineExceeded. Handlers need no timer.
   virtual std::optional<env::MonotonicTime> deadline() const = 0;

@@ -266,13 +266,15 @@ TEST_F(GrpcTest, MessagesOfAnySize_ComeBackInOrder) {
   const std::string bytes = framed("") + framed("a") + framed(std::string(2 * kMiB, 'b')) +
                             framed(std::string(16'379, 'c')) + framed("d");
   const int32_t id = ask("/echo", bytes, {{"hasleader", "true"}, {"has", "x:y"}});
+  service_.on_message = [this] {
+    EXPECT_EQ(service_.last->metadata("hasleader"), "true");
+    EXPECT_EQ(service_.last->metadata("has"), "x:y");
+    EXPECT_EQ(service_.last->metadata("leader"), "");
+  };
   pass();
   EXPECT_TRUE(asked_[id].received == bytes);
   EXPECT_EQ(status_of(id), "0");
   EXPECT_TRUE(asked_[id].is_closed);
-  EXPECT_EQ(service_.last->metadata("hasleader"), "true");
-  EXPECT_EQ(service_.last->metadata("has"), "x:y");
-  EXPECT_EQ(service_.last->metadata("leader"), "");
 }
 
 TEST_F(GrpcTest, MalformedCalls_GetTheirErrors_AndHarmNoOther) {
@@ -381,6 +383,15 @@ TEST_F(GrpcTest, TenThousandStreams_AreServed_AndMayAllBeCancelled) {
   pass();
   EXPECT_EQ(service_.open, 0);
   expect_echo();
+}
+
+TEST_F(GrpcTest, CancelledCall_ThatItsHandlerKeeps_HoldsNoMetadata) {
+  const int32_t id = ask("/wait", "", {{"padding", std::string(12'000, 'p')}}, false);
+  pass();
+  EXPECT_EQ(service_.last->metadata("padding").size(), 12'000);
+  nghttp2_submit_rst_stream(session_, 0, id, NGHTTP2_CANCEL);
+  pass();
+  EXPECT_EQ(service_.last->metadata("padding").size(), 0);
 }
 
 TEST_F(GrpcTest, Pings_AreAllAnswered) {

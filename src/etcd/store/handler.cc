@@ -86,14 +86,11 @@ bool Handler::parse(std::string_view message, google::protobuf::Message& request
   return false;
 }
 
-bool Handler::try_hold(size_t bytes) {
-  if (!account_.memory()->take(bytes)) return false;
-  held_bytes_ += bytes;
-  return true;
-}
-
 bool Handler::hold(size_t bytes) {
-  if (try_hold(bytes)) return true;
+  if (account_.memory()->take(bytes)) {
+    held_bytes_ += bytes;
+    return true;
+  }
   store_->context().counters.calls_refused.add();
   fail(etcd_api::kTooManyRequests);
   return false;

@@ -54,8 +54,6 @@ class Handler : public grpc::CallHandler, public std::enable_shared_from_this<Ha
   [[nodiscard]] bool parse(std::string_view message, google::protobuf::Message& request);
   /// Counts memory until this object goes. Fails the call if the store has no more.
   [[nodiscard]] bool hold(size_t bytes);
-  /// Like hold(), but the call continues if the store has no more.
-  [[nodiscard]] bool try_hold(size_t bytes);
 
   /// Proposes a valid request without admission, which is only right for one that undoes an
   /// admitted write of this call. `done` is also called after the end of the call.

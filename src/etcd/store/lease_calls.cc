@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/lifetime.h"
 #include "etcd/store/methods.h"
 #include "etcd_api/validation.h"
 #include "mvcc/reads.h"
@@ -19,11 +20,14 @@ class KeepAliveStream final : public Handler {
   void on_message(std::string_view message) override {
     etcdserverpb::LeaseKeepAliveRequest request;
     if (has_ended() || !parse(message, request)) return;
-    if (++waiting_ == places_ && places_ < kWaitingMax && try_hold(kPlaceBytes)) ++places_;
-    if (waiting_ == places_) call().set_reading(false);
-    store().renewals().renew(
-        request.id(), [self = shared<KeepAliveStream>(), id = request.id()](
-                          Error error, int64_t ttl_s) { self->on_renewed(id, error, ttl_s); });
+    const Renewals::Admission admission = store().renewals().renew(
+        request.id(), if_alive(lifetime_, [this, id = request.id()](Error error, int64_t ttl_s) {
+          on_renewed(id, error, ttl_s);
+        }));
+    if (admission == Renewals::Admission::kRefused) return fail(etcd_api::kTooManyRequests);
+    if (++waiting_ == kWaitingMax || admission == Renewals::Admission::kFromReserve) {
+      call().set_reading(false);
+    }
   }
   void on_half_close() override {
     is_half_closed_ = true;
@@ -32,7 +36,6 @@ class KeepAliveStream final : public Handler {
 
  private:
   static constexpr size_t kWaitingMax = mvcc::kLeasesAtOnce;
-  static constexpr size_t kPlaceBytes = 128;
 
   void on_renewed(int64_t id, Error error, int64_t ttl_s) {
     MR_ASSERT(waiting_ > 0);
@@ -44,15 +47,14 @@ class KeepAliveStream final : public Handler {
     response.set_id(id);
     response.set_ttl(ttl_s);
     call().send(response.SerializeAsString());
-    if (waiting_-- == places_) call().set_reading(true);
+    --waiting_;
+    call().set_reading(true);
     if (is_half_closed_) on_half_close();
   }
 
   size_t waiting_ = 0;
-  /// How many renewals may wait at once. The first place is part of the stream, so a store without
-  /// free memory renews leases one at a time instead of letting them expire.
-  size_t places_ = 1;
   bool is_half_closed_ = false;
+  Lifetime lifetime_;  ///< A waiting renewal does not keep a stream whose client has gone.
 };
 
 }  // namespace

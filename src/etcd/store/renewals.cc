@@ -4,14 +4,43 @@
 #include "base/assert.h"
 
 namespace multiraft::etcd {
+namespace {
 
-void Renewals::renew(int64_t id, Done done) {
-  if (lifetime_.ended()) return;
+constexpr size_t kRenewalBytes = 128;
+constexpr size_t kReserveBytes = 16'384 * kRenewalBytes;
+
+}  // namespace
+
+Renewals::Renewals(Context& context, Proposals& proposals, std::shared_ptr<MemoryBudget> memory)
+    : context_(context),
+      proposals_(proposals),
+      memory_(std::move(memory)),
+      reserve_(std::make_shared<MemoryBudget>(kReserveBytes)) {}
+
+Renewals::Admission Renewals::renew(int64_t id, Done done) {
+  if (lifetime_.ended()) return Admission::kRefused;
+  const Admission admission = claim_memory();
+  if (admission == Admission::kRefused) {
+    context_.counters.calls_refused.add();
+    return admission;
+  }
   if (ids_.empty()) context_.executor.defer(if_alive(lifetime_, [this] { propose(); }));
   MR_ASSERT(ids_.size() < mvcc::kLeasesAtOnce);
   ids_.push_back(id);
-  waiting_.push_back(std::move(done));
+  batch_->waiting.push_back(std::move(done));
   if (ids_.size() == mvcc::kLeasesAtOnce) propose();
+  return admission;
+}
+
+Renewals::Admission Renewals::claim_memory() {
+  if (!batch_) batch_.reset(new Batch{admission::Claim(memory_), admission::Claim(reserve_)});
+  const size_t reserved = batch_->reserved_renewals;
+  if (batch_->memory.resize((ids_.size() - reserved + 1) * kRenewalBytes)) {
+    return Admission::kFromStore;
+  }
+  if (!batch_->reserve.resize((reserved + 1) * kRenewalBytes)) return Admission::kRefused;
+  ++batch_->reserved_renewals;
+  return Admission::kFromReserve;
 }
 
 // Renewals go through the log, so the log orders each of them against the expiry of its lease, and
@@ -19,21 +48,21 @@ void Renewals::renew(int64_t id, Done done) {
 // each id, in the same order.
 void Renewals::propose() {
   if (ids_.empty()) return;
-  MR_ASSERT(waiting_.size() == ids_.size());
+  MR_ASSERT(batch_->waiting.size() == ids_.size());
   proposals_.propose([ids = std::exchange(ids_, {})](
                          mvcc::Origin origin) { return mvcc::encode_renew(origin, ids); },
                      Proposals::Terms::kAny,
-                     [waiting = std::exchange(waiting_, {})](mvcc::Applied& applied) mutable {
+                     [batch = std::move(batch_)](mvcc::Applied& applied) {
                        const Error error = applied.answer.error;
-                       for (size_t i = 0; i < waiting.size(); ++i) {
-                         waiting[i](error, error ? 0 : applied.leases.at(i).ttl_s);
+                       for (size_t i = 0; i < batch->waiting.size(); ++i) {
+                         batch->waiting[i](error, error ? 0 : applied.leases.at(i).ttl_s);
                        }
                      });
 }
 
 void Renewals::close() {
   lifetime_.end();
-  waiting_.clear();
+  batch_.reset();
 }
 
 }  // namespace multiraft::etcd

@@ -2,8 +2,10 @@
 // Collects the keep-alives that reach one store during a turn into one command.
 
 #include <cstdint>
+#include <memory>
 #include <vector>
 
+#include "admission/share.h"
 #include "base/lifetime.h"
 #include "base/task.h"
 #include "etcd/store/context.h"
@@ -16,19 +18,37 @@ class Renewals {
   /// The time to live is 0 if there is no such lease.
   using Done = Callback<void(Error, int64_t ttl_s)>;
 
-  Renewals(Context& context, Proposals& proposals) : context_(context), proposals_(proposals) {}
+  /// A renewal takes memory until it is done, even if its client has gone. If the store has none,
+  /// a small reserve keeps the leases from expiring.
+  enum class Admission : uint8_t {
+    kFromStore,
+    kFromReserve,  ///< The stream must wait for a response before it renews another lease.
+    kRefused,      ///< `done` is not called.
+  };
 
-  void renew(int64_t id, Done done);
+  Renewals(Context& context, Proposals& proposals, std::shared_ptr<MemoryBudget> memory);
+
+  [[nodiscard]] Admission renew(int64_t id, Done done);
   /// Drops those that wait.
   void close();
 
  private:
+  struct Batch {
+    admission::Claim memory;
+    admission::Claim reserve;
+    size_t reserved_renewals = 0;
+    std::vector<Done> waiting{};
+  };
+
+  Admission claim_memory();
   void propose();
 
   Context& context_;
   Proposals& proposals_;
+  const std::shared_ptr<MemoryBudget> memory_;
+  const std::shared_ptr<MemoryBudget> reserve_;
   std::vector<int64_t> ids_;
-  std::vector<Done> waiting_;
+  std::unique_ptr<Batch> batch_;  ///< For `ids_`.
   Lifetime lifetime_;
 };
 

@@ -131,6 +131,28 @@ TEST_F(Leases, InAStoreWithoutMemory_AreRenewedThroughANewStream) {
   at(1).memory()->give_back(taken);
 }
 
+TEST_F(Leases, RenewalsOfCancelledStreams_AreLimitedWhileNothingCommits) {
+  etcdserverpb::LeaseKeepAliveRequest request;
+  request.set_id(grant(1, 60));
+  const size_t used_before = at(1).memory()->used();
+  isolate(1, true);
+  std::optional<std::string> refusal;
+  for (size_t i = 0; i < options_.bytes_max / 64 && !refusal; ++i) {
+    Client client = start(1, "/etcdserverpb.Lease/LeaseKeepAlive", request);
+    refusal = client.call->outcome;
+    client.cancel();
+    ASSERT_EQ(client.call.use_count(), 1) << "a waiting renewal must not keep its stream";
+  }
+  EXPECT_EQ(refusal, etcd_api::kTooManyRequests.text);
+
+  pass_s(15);
+  isolate(1, false);
+  pass_s(5);
+  EXPECT_EQ(renew(1, request.id()), 60);
+  pass_s(1);
+  EXPECT_EQ(at(1).memory()->used(), used_before);
+}
+
 TEST_F(Leases, EndAfterTheirLastRenewal_InAGroupThatHibernates) {
   const int64_t lease = grant(1, 30);
   put(1, "k", "", lease);
