@@ -25,7 +25,7 @@ class KeepAliveStream final : public Handler {
           on_renewed(id, error, ttl_s);
         }));
     if (admission == Renewals::Admission::kRefused) return fail(etcd_api::kTooManyRequests);
-    if (++waiting_ == kWaitingMax || admission == Renewals::Admission::kFromReserve) {
+    if (++waiting_ == kWaitingMax || admission == Renewals::Admission::kAdmittedAsLast) {
       call().set_reading(false);
     }
   }

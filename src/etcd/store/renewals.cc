@@ -7,7 +7,6 @@ namespace multiraft::etcd {
 namespace {
 
 constexpr size_t kRenewalBytes = 128;
-constexpr size_t kReserveBytes = 16'384 * kRenewalBytes;
 
 }  // namespace
 
@@ -15,7 +14,7 @@ Renewals::Renewals(Context& context, Proposals& proposals, std::shared_ptr<Memor
     : context_(context),
       proposals_(proposals),
       memory_(std::move(memory)),
-      reserve_(std::make_shared<MemoryBudget>(kReserveBytes)) {}
+      reserve_(std::make_shared<MemoryBudget>(kReservedRenewals * kRenewalBytes)) {}
 
 Renewals::Admission Renewals::renew(int64_t id, Done done) {
   if (lifetime_.ended()) return Admission::kRefused;
@@ -36,11 +35,12 @@ Renewals::Admission Renewals::claim_memory() {
   if (!batch_) batch_.reset(new Batch{admission::Claim(memory_), admission::Claim(reserve_)});
   const size_t reserved = batch_->reserved_renewals;
   if (batch_->memory.resize((ids_.size() - reserved + 1) * kRenewalBytes)) {
-    return Admission::kFromStore;
+    return Admission::kAdmitted;
   }
   if (!batch_->reserve.resize((reserved + 1) * kRenewalBytes)) return Admission::kRefused;
   ++batch_->reserved_renewals;
-  return Admission::kFromReserve;
+  return reserve_->used() > reserve_->total() / 2 ? Admission::kAdmittedAsLast
+                                                  : Admission::kAdmitted;
 }
 
 // Renewals go through the log, so the log orders each of them against the expiry of its lease, and

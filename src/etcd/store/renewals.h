@@ -21,10 +21,13 @@ class Renewals {
   /// A renewal takes memory until it is done, even if its client has gone. If the store has none,
   /// a small reserve keeps the leases from expiring.
   enum class Admission : uint8_t {
-    kFromStore,
-    kFromReserve,  ///< The stream must wait for a response before it renews another lease.
-    kRefused,      ///< `done` is not called.
+    kAdmitted,
+    /// Half of the reserve is in use. The stream must wait for a response before it renews another
+    /// lease, so that the other streams get their turn.
+    kAdmittedAsLast,
+    kRefused,  ///< `done` is not called.
   };
+  static constexpr size_t kReservedRenewals = 16'384;
 
   Renewals(Context& context, Proposals& proposals, std::shared_ptr<MemoryBudget> memory);
 

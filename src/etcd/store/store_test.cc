@@ -121,9 +121,17 @@ TEST_F(Leases, InAStoreWithoutMemory_AreRenewedThroughANewStream) {
   // A client that reconnects sends the renewals of all its leases at once.
   etcdserverpb::LeaseKeepAliveRequest request;
   request.set_id(lease);
-  const Client client(at(1), "/etcdserverpb.Lease/LeaseKeepAlive");
+  const Client hasty(at(1), "/etcdserverpb.Lease/LeaseKeepAlive");
+  for (int sent = 0; sent < 500; ++sent) hasty.send(request);
+  EXPECT_TRUE(hasty.call->is_reading);
+  EXPECT_TRUE(hosts_.until([&] { return hasty.call->received.size() == 500; }));
+
+  // The second half of the reserve is shared fairly.
   for (int round = 0; round < 3; ++round) {
-    client.send(request);
+    for (size_t i = 0; i < Renewals::kReservedRenewals / 2; ++i) {
+      start(1, "/etcdserverpb.Lease/LeaseKeepAlive", request).cancel();
+    }
+    const Client client = start(1, "/etcdserverpb.Lease/LeaseKeepAlive", request);
     EXPECT_FALSE(client.call->is_reading) << "the next renewal waits in the transport";
     EXPECT_EQ(next<etcdserverpb::LeaseKeepAliveResponse>(client).ttl(), 30);
     EXPECT_TRUE(client.call->is_reading);

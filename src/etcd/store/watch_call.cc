@@ -19,6 +19,7 @@ using etcdserverpb::WatchResponse;
 constexpr int64_t kNoWatcher = -1;
 /// Below 2 MiB, with space for the other fields.
 constexpr size_t kFragmentBytesMax = (size_t{2} << 20) - 1024;
+constexpr size_t kStreamBytes = 1024;
 
 WatchTerms terms_of(const WatchCreateRequest& request) {
   WatchTerms terms;
@@ -44,7 +45,14 @@ class WatchStream final : public Handler, private WatchSink {
   void on_message(std::string_view message) override {
     etcdserverpb::WatchRequest request;
     if (has_ended() || !parse(message, request)) return;
-    if (request.has_create_request()) return begin(terms_of(request.create_request()));
+    if (request.has_create_request()) {
+      // The terms of a single key contain it twice, as the start and in the end of their range.
+      if (creation_memory_.resize(kStreamBytes + 2 * message.size())) {
+        return begin(terms_of(request.create_request()));
+      }
+      store().context().counters.calls_refused.add();
+      return refuse_for_overload();
+    }
     if (request.has_cancel_request()) return cancel(request.cancel_request().watch_id());
     if (!request.has_progress_request()) return;
     // A progress response promises that every watcher of the stream has received all events up to
@@ -101,6 +109,7 @@ class WatchStream final : public Handler, private WatchSink {
       parked_ = std::move(terms);
       return store().park(*this);
     }
+    creation_memory_.shrink_to(0);
     if (!terms.filter.span().ends_after(terms.filter.start)) {
       return refuse("mvcc: watcher range is empty");
     }
@@ -111,10 +120,7 @@ class WatchStream final : public Handler, private WatchSink {
       return refuse("mvcc: duplicate watch ID provided on the WatchStream");
     }
     WatcherPtr watcher = store().watchers().add(*this, std::move(terms));
-    if (!watcher) {
-      store().count(Refusal::kOverload);
-      return refuse("etcdserver: too many watchers: cancel some, or use another node");
-    }
+    if (!watcher) return refuse_for_overload();
     // add() delivers nothing before it returns, so this response precedes the watcher's first
     // event.
     MR_ASSERT(!watchers_.contains(watcher->terms.id));
@@ -123,6 +129,11 @@ class WatchStream final : public Handler, private WatchSink {
     send(response);
     start_revision_max_ = std::max(start_revision_max_, watcher->terms.start_revision);
     watchers_.emplace(response.watch_id(), std::move(watcher));
+  }
+
+  void refuse_for_overload() {
+    store().count(Refusal::kOverload);
+    refuse("etcdserver: too many watchers: cancel some, or use another node");
   }
 
   void refuse(const char* reason) {
@@ -200,6 +211,8 @@ class WatchStream final : public Handler, private WatchSink {
 
   std::map<int64_t, WatcherPtr> watchers_;
   std::optional<WatchTerms> parked_;  ///< A watcher to create when the store is ready.
+  /// For a watcher that waits to be created. Its read keeps the stream even if the client has gone.
+  admission::Claim creation_memory_{store().memory()};
   int64_t next_id_ = 0;
   int64_t start_revision_max_ = 0;  ///< Of those that exist, or higher.
   bool owes_progress_ = false;

@@ -54,6 +54,21 @@ class Watches : public testing::SimStoreTest {
   }
 };
 
+TEST_F(Watches, ThatWaitForTheLeader_TakeMemory_EvenIfTheirClientsHaveGone) {
+  etcdserverpb::WatchRequest request = creation(0);
+  request.mutable_create_request()->set_key(std::string(1 << 20, 'k'));
+  const size_t used_before = at(1).memory()->used();
+  isolate(1, true);
+  bool is_refused = false;
+  for (size_t i = 0; i < options_.bytes_max >> 20 && !is_refused; ++i) {
+    const testing::Client client = start(1, "/etcdserverpb.Watch/Watch", request);
+    is_refused = !client.call->received.empty() && client.take<WatchResponse>().canceled();
+  }
+  EXPECT_TRUE(is_refused);
+  pass_s(15);
+  EXPECT_EQ(at(1).memory()->used(), used_before);
+}
+
 TEST_F(Watches, AClientThatDoesNotRead_HasNothingQueued_AndMissesNothing) {
   const testing::Client client = watch(0);
   client.call->window = 2;
