@@ -2,6 +2,7 @@
 // uses latches and no clock: a worker that waited for the engine would hang forever.
 
 #include <atomic>
+#include <chrono>
 #include <future>
 
 #include "host/testing/node_hosts.h"
@@ -20,7 +21,9 @@ class Gate {
     open_.get_future().wait();
   }
   void shut() { shut_ = true; }
-  void wait_until_someone_waits() { entered_.get_future().wait(); }
+  [[nodiscard]] bool someone_arrives() {
+    return entered_.get_future().wait_for(std::chrono::seconds(60)) == std::future_status::ready;
+  }
   void open() { open_.set_value(); }
 
  private:
@@ -143,7 +146,9 @@ class SlowEngineTest : public NodeHostFixture {
     lagging_ = (leader() + 1) % 3;
     other_ = (lagging_ + 1) % 3;
     stop(*nodes_[lagging_]);
-    for (int i = 0; i < 2'000 && status(leader()).first_index < LogIndex(100); ++i) {
+    // The node may still receive a message that was queued before the log was first compacted, at
+    // about entry 100. That must not bring it near enough to catch up without a snapshot.
+    for (int i = 0; i < 2'000 && status(leader()).first_index < LogIndex(300); ++i) {
       ASSERT_TRUE(put(other_, "k" + std::to_string(i % 100), "v").status.is_ok());
       if (i % 50 != 0) continue;
       for (auto& node : nodes_) {
@@ -172,7 +177,7 @@ TEST_F(SlowEngineTest, Installation_ThatHangs_HoldsUpNoOtherGroup) {
   leave_one_behind();
   gates_.install.shut();
   start(lagging_);
-  gates_.install.wait_until_someone_waits();
+  ASSERT_TRUE(gates_.install.someone_arrives());
   expect_the_other_group_serves("meanwhile");
   // The group itself continues with its majority.
   ASSERT_TRUE(put(other_, "last", "newer").status.is_ok());
@@ -184,7 +189,7 @@ TEST_F(SlowEngineTest, Reading_ThatHangs_HoldsUpNobodyAtTheLeader) {
   leave_one_behind();
   gates_.read.shut();
   start(lagging_);
-  gates_.read.wait_until_someone_waits();
+  ASSERT_TRUE(gates_.read.someone_arrives());
   expect_the_other_group_serves("meanwhile");
   ASSERT_TRUE(put(other_, "last", "newer").status.is_ok());
   gates_.read.open();
