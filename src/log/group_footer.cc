@@ -66,7 +66,7 @@ bool GroupState::recover_footer(const FooterGroup& footer, uint64_t segment, uin
     for (const FooterExtent::Item& item : extent.items) {
       meta.type = static_cast<raft::EntryType>(item.size_and_type >> 28);
       meta.data_bytes = item.size_and_type & kEntrySizeMask;
-      if (!recover_entry(meta, {segment, item.offset}, holes_max)) return false;
+      recover_entry(meta, {segment, item.offset}, holes_max);
       ++meta.index;
     }
   }

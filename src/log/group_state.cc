@@ -158,22 +158,25 @@ void GroupState::relocate(uint64_t from, uint64_t to, LogIndex low,
   count_memory();
 }
 
-bool GroupState::recover_entry(const EntryMeta& entry, Location location, uint64_t holes_max,
+void GroupState::recover_entry(const EntryMeta& entry, Location location, uint64_t holes_max,
                                const EntryView* scanned) {
   const uint64_t index = entry.index.value;
-  if (log_start_ && index <= log_start_->index.value) return true;  // Compacted since.
+  if (log_start_ && index <= log_start_->index.value) return;  // Compacted since.
+  // A gap that the segments are too small to fill means that a later record compacts the entries
+  // below it. They are forgotten now, so that the gap takes no memory.
+  if (!refs_.empty()) {
+    if (index < first_ && first_ - index > holes_max) return;
+    if (index > end() && index - end() > holes_max) clear_entries();
+  }
   // Entries between the start of the log and the first one seen come later; if not,
   // finish_recovery() fails.
   if (refs_.empty()) first_ = index;
   if (index < first_) {
-    const uint64_t missing = first_ - index;
-    if (missing > holes_max) return false;
-    refs_.push_front(missing, Ref{});
+    refs_.push_front(first_ - index, Ref{});
     terms_.extend_down(index, 0);
     segments_.extend_down(index, 0);
     first_ = index;
   } else if (index > end()) {
-    if (index - end() > holes_max) return false;
     drop_cached_front(cache_.size());
     while (end() < index) {
       terms_.append(end(), 0);
@@ -183,8 +186,7 @@ bool GroupState::recover_entry(const EntryMeta& entry, Location location, uint64
   }
   if (index == end()) {
     place(entry, location);
-    cache_scanned(scanned);
-    return true;
+    return cache_scanned(scanned);
   }
   if (index >= cache_begin()) drop_cached_front(index + 1 - cache_begin());
   drop_live(index, index + 1);
@@ -194,7 +196,6 @@ bool GroupState::recover_entry(const EntryMeta& entry, Location location, uint64
   note_type(index, entry.type);
   count_entry(entry.data_bytes);
   context_.segments.add_live(location.segment, live_size(entry.data_bytes));
-  return true;
 }
 
 /// After a restart every replica applies the end of its log again. Thousands of them would wait for

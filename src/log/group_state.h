@@ -137,10 +137,10 @@ class GroupState final : public GroupLog {
 
   // -- Recovery. Records may contain entries whose predecessors come in later records, so the index
   // may have gaps until finish_recovery() (docs/formats/log.md, "Rewriting").
-  /// Like append() and relocate(), but gaps are allowed. False: the index is impossible.
-  /// With `scanned`, the whole entry, it stays in the cache if GroupContext::scan_cache_bytes
-  /// allows.
-  bool recover_entry(const EntryMeta& entry, Location location, uint64_t holes_max,
+  /// Like append() and relocate(), but gaps are allowed. The segments hold at most `holes_max`
+  /// entries. With `scanned`, the whole entry, it stays in the cache if
+  /// GroupContext::scan_cache_bytes allows.
+  void recover_entry(const EntryMeta& entry, Location location, uint64_t holes_max,
                      const EntryView* scanned = nullptr);
   /// For a group whose creation lies before the recovered records.
   void set_replica(ReplicaId replica) { replica_ = replica; }

@@ -86,6 +86,41 @@ TEST(Log_Collect, TruncationBetweenAnEntryAndItsRewrittenPredecessors_IsRecovere
   }
 }
 
+TEST(Log_Collect, LongLog_ThatIsCompactedJustAfterARewrite_IsRecovered) {
+  // The oldest remaining segment has both the group's oldest and its newest entries. More entries
+  // lay between them than the remaining segments could hold.
+  for (const int variant : {0, 1, 2, 3}) {
+    SCOPED_TRACE(variant);
+    const bool appends_first = variant % 2 == 0;
+    LogHarness h;
+    h.options.full_scan_bytes = variant < 2 ? 0 : UINT64_MAX;
+    h.options.cache_bytes = 16 << 20;  // Cached entries are rewritten without waiting for a read.
+    ASSERT_TRUE(h.open());
+    h.create(1);
+    h.create(2);
+    h.append(2, 1, 10, 1, 8);
+    const auto last = [&] { return h.group(2).last_index().value; };
+    // The log can be collected only once group 1 has been compacted.
+    for (uint64_t next = 1; last() < 40'000; next += 10) {
+      h.append(1, next, 10, 1, 2'000);
+      h.append(2, last() + 1, 200, 1, 8);
+      h.flush_and_run();
+    }
+    if (appends_first) h.append(2, last() + 1, 10, 1, 8);
+    h.compact(1, h.group(1).last_index().value);
+    h.append(2, last() + 1, 10, 1, 8);
+    ASSERT_GT(h.log().stats().entries_rewritten, 0u);
+    h.compact(2, last() - 5);
+    // This fills the segment, so that it gets its footer.
+    if (variant < 2) h.append(1, h.group(1).last_index().value + 1, 35, 1, 2'000);
+    h.settle();
+    ASSERT_LE(h.segment_files().size(), 5u);
+    const Status opened = h.crash_and_open(env::CrashMode::kKeepNone);
+    ASSERT_TRUE(opened) << opened.to_string();
+    EXPECT_EQ(h.check(), "");
+  }
+}
+
 TEST(Log_Fault, FailedSync_IsFatalAndNeverRetried) {
   // trap 30
   LogHarness h;

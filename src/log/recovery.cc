@@ -241,7 +241,8 @@ bool Recovery::replay_record(uint64_t id, uint64_t batch_offset, const RecordVie
     case RecordType::kAppend:
       if (record.log_start) group.reset(shared_copy(*record.log_start), id);
       if (!record.entries.empty()) group.truncate_from(record.entries.front().index);
-      return replay_entries(group, id, batch_offset, record);
+      replay_entries(group, id, batch_offset, record);
+      return true;
     case RecordType::kAnnounce:
       group.set_announced(shared_copy(*record.announced), id);
       return true;
@@ -254,22 +255,22 @@ bool Recovery::replay_record(uint64_t id, uint64_t batch_offset, const RecordVie
       group.set_log_start(shared_copy(*record.log_start), id);
       group.set_announced(record.announced ? shared_copy(*record.announced) : nullptr,
                           record.announced ? id : 0);
-      return replay_entries(group, id, batch_offset, record);
+      replay_entries(group, id, batch_offset, record);
+      return true;
     case RecordType::kRemove:
       break;
   }
   return false;
 }
 
-bool Recovery::replay_entries(GroupState& group, uint64_t id, uint64_t batch_offset,
+void Recovery::replay_entries(GroupState& group, uint64_t id, uint64_t batch_offset,
                               const RecordView& record) {
   for (const EntryView& entry : record.entries) {
     const EntryMeta meta{entry.index, entry.term, entry.type,
                          static_cast<uint32_t>(entry.data.size())};
     const Location location{id, static_cast<uint32_t>(batch_offset + entry.offset)};
-    if (!group.recover_entry(meta, location, holes_max_, &entry)) return false;
+    group.recover_entry(meta, location, holes_max_, &entry);
   }
-  return true;
 }
 
 Status Recovery::judge_tail(const End& end) {

@@ -75,7 +75,7 @@ class Recovery {
   void advance(uint64_t id, uint64_t& offset, const BatchHeader& header);
   Status replay_batch(uint64_t id, uint64_t offset, const ScannedBatch& batch);
   bool replay_record(uint64_t id, uint64_t batch_offset, const RecordView& record);
-  bool replay_entries(GroupState& group, uint64_t id, uint64_t batch_offset,
+  void replay_entries(GroupState& group, uint64_t id, uint64_t batch_offset,
                       const RecordView& record);
   /// True if the first batch of the next segment continues this log.
   Result<bool> continues_in(uint64_t id);
