@@ -163,7 +163,8 @@ void GroupState::recover_entry(const EntryMeta& entry, Location location, uint64
   const uint64_t index = entry.index.value;
   if (log_start_ && index <= log_start_->index.value) return;  // Compacted since.
   // A gap that the segments are too small to fill means that a later record compacts the entries
-  // below it. They are forgotten now, so that the gap takes no memory.
+  // below it. They are forgotten now, so that the gap takes no memory. If a later record truncates
+  // the whole gap instead, which takes millions of uncommitted entries, finish_recovery() fails.
   if (!refs_.empty()) {
     if (index < first_ && first_ - index > holes_max) return;
     if (index > end() && index - end() > holes_max) clear_entries();

@@ -6,6 +6,9 @@
 #include <string_view>
 
 #include "base/coverage.h"
+#include "base/crc32c.h"
+#include "log/footer.h"
+#include "log/format.h"
 #include "log/testing/simulated_log.h"
 
 namespace multiraft::log {
@@ -119,6 +122,39 @@ TEST(Log_Collect, LongLog_ThatIsCompactedJustAfterARewrite_IsRecovered) {
     ASSERT_TRUE(opened) << opened.to_string();
     EXPECT_EQ(h.check(), "");
   }
+}
+
+TEST(Log_Footer, ThatIsLeftFromATornTail_IsIgnored) {
+  LogHarness h;
+  ASSERT_TRUE(h.open());
+  h.create(1);
+  // The segment gets no footer of its own, because the last record has too many entries for one.
+  for (const uint64_t count : {1U, 1U, 1U, 1U, 1U, 1'750U, 1'750U}) {
+    h.append(1, h.group(1).last_index().value + 1, count, 1, 0);
+    h.flush_and_run();
+  }
+  h.close();
+
+  env::FileSystem& files = h.env().file_system();
+  const std::string path = h.options.directory + "/" + segment_file_name(1);
+  std::string bytes = *files.read_file(path);
+  SegmentHeader segment;
+  ASSERT_TRUE(decode(bytes, segment));
+  const size_t footer_at = bytes.size() - 2 * kBlockBytes;
+  ASSERT_EQ(bytes.substr(footer_at), std::string(2 * kBlockBytes, '\0'));
+  BatchHeader footer;
+  footer.kind = BatchKind::kFooter;
+  footer.sequence = 2;
+  footer.needed_segment = 1;
+  footer.body_checksum = crc32c({}, segment.seed());
+  encode(footer, segment.seed(), &bytes[footer_at]);
+  encode_trailer(footer_at, segment.seed(), &bytes[footer_at + kBlockBytes]);
+  ASSERT_TRUE(files.write_file_atomically(path, bytes));
+
+  h.options.full_scan_bytes = 0;
+  const Status opened = h.open();
+  ASSERT_TRUE(opened) << opened.to_string();
+  EXPECT_EQ(h.check(), "");
 }
 
 TEST(Log_Fault, FailedSync_IsFatalAndNeverRetried) {

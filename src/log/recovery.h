@@ -68,7 +68,7 @@ class Recovery {
   /// False, without effect, if the segment has no valid footer.
   Result<bool> replay_footer(uint64_t id, uint64_t& offset);
   Result<bool> find_footer(uint64_t id, uint64_t& offset, ScannedBatch& batch);
-  Result<bool> was_synced(uint64_t id, uint64_t sequence) const;
+  Result<bool> was_synced(uint64_t id, const BatchHeader& footer) const;
   Status apply_footer(uint64_t id, uint64_t offset, const ScannedBatch& batch);
   bool apply_footer_group(uint64_t id, const FooterGroup& footer);
   /// Moves the current position behind this batch.

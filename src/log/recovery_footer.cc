@@ -34,18 +34,20 @@ Result<bool> Recovery::find_footer(uint64_t id, uint64_t& offset, ScannedBatch& 
       batch.header.sequence <= log_.chain.sequence) {
     return false;
   }
-  return was_synced(id, batch.header.sequence);
+  return was_synced(id, batch.header);
 }
 
 /// True if the batches before the footer are durable. They may be missing even if the footer is on
-/// disk, unless the next segment has a batch, which says that they were synced.
-Result<bool> Recovery::was_synced(uint64_t id, uint64_t sequence) const {
+/// disk, unless the next segment has a batch, which says that they were synced. That batch must
+/// follow this very footer, because a torn tail can leave an earlier one behind.
+Result<bool> Recovery::was_synced(uint64_t id, const BatchHeader& footer) const {
   const SegmentFile& next = *context_.segments.at(id + 1).file;
   SegmentScanner scanner(*next.file, next.header, next.header.bytes);
   BatchHeader header;
   Result<BatchState> state = scanner.read_header(kBlockBytes, header);
   if (!state) return state.status();
-  return *state == BatchState::kValid && header.synced >= sequence;
+  return *state == BatchState::kValid && header.synced >= footer.sequence &&
+         header.sequence == footer.sequence + 1 && header.previous == footer.checksum;
 }
 
 Status Recovery::apply_footer(uint64_t id, uint64_t offset, const ScannedBatch& batch) {
