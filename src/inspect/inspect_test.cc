@@ -105,6 +105,14 @@ TEST_F(Inspect, AFlippedBitInAnOldSegment_IsNamedWithFileOffsetAndGroup) {
   EXPECT_NE(to_text(report.value).find("repair"), std::string::npos);
 }
 
+TEST_F(Inspect, AMissingTrailer_IsANote_BecauseACrashCanLeaveThat) {
+  flip(file(0), 15 * 4096);
+  const Report report = verify();
+  EXPECT_EQ(report.damages, 0u) << to_text(report.value);
+  EXPECT_TRUE(report.value.at("logs").at(0).at("served").as_bool());
+  EXPECT_NE(to_text(report.value).find("trailer"), std::string::npos);
+}
+
 TEST_F(Inspect, SeveralDamages_AreAllNamed) {
   flip(file(0), 3 * 4096 + 200);
   flip(file(1), 5 * 4096 + 200);

@@ -187,10 +187,14 @@ void Walk::check_footer(size_t at, uint64_t offset, const ScannedBatch& batch) {
   const log::SegmentHeader& header = segments_[at].file->header;
   const uint64_t trailer = header.bytes - kBlockBytes;
   auto bytes = segments_[at].scanner->bytes(trailer, log::kTrailerBytes);
-  // Without a trailer the next start reads the whole segment, which is slower but correct.
+  // The trailer is a separate write, so a crash can lose it. Reading the whole segment at the next
+  // start is slower but correct.
   if (!bytes || log::decode_trailer(*bytes, header.seed()) != offset) {
-    damage(at, trailer,
-           "the trailer does not point to a footer; the whole segment is read instead");
+    report_.notes.push_back(
+        {report_.segments[at].file,
+         trailer,
+         "the trailer does not point to a footer; the whole segment is read instead",
+         {}});
   }
 }
 

@@ -46,6 +46,7 @@ struct LogReport {
   uint64_t unfinished = 0;
   uint64_t last_sequence = 0;
   std::vector<Damage> damages;
+  std::vector<Damage> notes;  ///< Defects that a crash can leave, and that lose nothing.
   /// A write that the end of the process interrupted. Never acknowledged; removed at start.
   std::optional<Damage> torn_tail;
 };

@@ -260,6 +260,7 @@ Status Reporter::add_log(Result<LogReport> log, bool whole) {
   out["unfinished"] = log->unfinished;
   out["last_sequence"] = log->last_sequence;
   for (Damage& damage : log->damages) damages_.push_back(std::move(damage));
+  for (const Damage& note : log->notes) notes_.push_back(to_json(note));
   if (log->torn_tail) {
     out["torn_tail"] = to_json(*log->torn_tail);
     notes_.push_back(to_json(*log->torn_tail));
