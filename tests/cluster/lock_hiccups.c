@@ -6,13 +6,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 static int is_chosen(const char* moment) { return strcmp(getenv("HICCUP"), moment) == 0; }
 
 static void stop_at(const char* moment) {
-  if (is_chosen(moment)) syscall(SYS_kill, getpid(), SIGSTOP);
+  if (is_chosen(moment)) kill(getpid(), SIGSTOP);
 }
 
 static int is_guard;
@@ -53,8 +54,13 @@ int clock_gettime(clockid_t clock, struct timespec* now) {
   return result;
 }
 
-// After the suspension, the guard is also too slow to kill a command that it has let start.
-int kill(pid_t process, int signal) {
-  if (is_guard && is_chosen("suspension")) usleep(300000);
-  return syscall(SYS_kill, process, signal);
+// The guard lets the command start by sending it an int. If it does so after the suspension, it
+// then waits until the command has ended, so that it cannot hide the start by killing the command.
+ssize_t send(int socket, const void* message, size_t size, int flags) {
+  const ssize_t result = syscall(SYS_sendto, socket, message, size, flags, NULL, 0);
+  if (is_guard && is_chosen("suspension") && size == sizeof(int)) {
+    siginfo_t ended;
+    waitid(P_ALL, 0, &ended, WEXITED | WNOWAIT);
+  }
+  return result;
 }

@@ -16,6 +16,10 @@ def ctl_words(cluster):
     return [BIN / "multiraftctl", "--endpoints", ",".join(node.url for node in cluster)]
 
 
+def is_held(cluster, key):
+    return cluster[1].ask("GET", f"/v1/kv/{key}").status == 200
+
+
 def launcher():
     """The body of a fixture that starts multiraftctl, and kills it after the test."""
     started = []

@@ -9,7 +9,7 @@ import pytest
 from clock import RunningClock
 from harness import eventually
 from holding_proxy import HoldingProxy
-from lockers import finish, is_running, launcher
+from lockers import finish, is_held, is_running, launcher
 
 ctl = pytest.fixture(launcher, name="ctl")
 
@@ -21,10 +21,6 @@ print("ready", flush=True)
 sys.stdin.read()
 print("cleaned")
 """
-
-
-def is_held(cluster, key):
-    return cluster[1].ask("GET", f"/v1/kv/{key}").status == 200
 
 
 def with_leftover(cluster, ctl, key):

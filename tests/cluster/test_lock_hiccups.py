@@ -6,7 +6,7 @@ import signal
 
 import pytest
 from harness import eventually
-from lockers import finish, is_running, launcher, stat_of
+from lockers import finish, is_held, is_running, launcher, stat_of
 from preload import preload
 
 ctl = pytest.fixture(launcher, name="ctl")
@@ -22,10 +22,6 @@ def lock(cluster, ctl, tmp_path):
         return ctl(cluster, "lock", moment, "--", *command, before=variables)
 
     return start
-
-
-def is_held(cluster, key):
-    return cluster[1].ask("GET", f"/v1/kv/{key}").status == 200
 
 
 @pytest.mark.parametrize("moment", ["parent-before-fork", "parent-after-fork", "guard-exit"])

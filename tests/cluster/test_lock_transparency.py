@@ -7,7 +7,7 @@ import sys
 
 import pytest
 from harness import eventually
-from lockers import DEFAULT_SIGNALS, Terminal, ctl_words, finish, launcher
+from lockers import DEFAULT_SIGNALS, Terminal, ctl_words, finish, is_held, launcher
 
 ctl = pytest.fixture(launcher, name="ctl")
 
@@ -29,10 +29,6 @@ def terminal(cluster, tmp_path):
     made = Terminal(cluster, tmp_path)
     yield made
     made.close()
-
-
-def is_held(cluster, key):
-    return cluster[1].ask("GET", f"/v1/kv/{key}").status == 200
 
 
 @pytest.mark.parametrize("line", [
