@@ -216,7 +216,8 @@ void ServedCall::release() {
   drop_output();
   // The handler may be reading a message now.
   if (delivered_bytes_ == 0) std::string().swap(input_);
-  // Work that is under way may keep this object for seconds, and no budget counts it any longer.
+  // A pending read or write can keep this call alive for seconds after its memory claim has been
+  // returned, so the metadata must be freed now.
   std::string().swap(metadata_);
   memory_.shrink_to(0);
   end_handler();
