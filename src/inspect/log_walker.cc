@@ -209,12 +209,19 @@ Result<bool> Walk::continues_in(size_t at) {
 Status Walk::judge(size_t at, uint64_t offset, bool& stop) {
   auto synced_mark = highest_mark_from(at, offset);
   if (!synced_mark) return synced_mark.status();
+  SegmentScanner& scanner = *segments_[at].scanner;
+  const Result<bool> is_cut = scanner.is_cut_at(offset, sequence_ + 1);
+  if (!is_cut) return is_cut.status();
+  if (*is_cut) {
+    damage(at, offset, log::cut_description(scanner.file_bytes(), segments_[at].file->header));
+    return Status::ok();
+  }
   if (*synced_mark > sequence_ || !any_) {
     if (*synced_mark == 0) {
       stop = true;
       return Status::ok();  // The log is empty.
     }
-    std::string group = log::damaged_group(*segments_[at].scanner, offset);
+    std::string group = log::damaged_group(scanner, offset);
     damage(at, offset,
            "batch " + std::to_string(sequence_ + 1) +
                " fails its checksum, and it was durable (synced " + "up to batch " +
@@ -223,11 +230,11 @@ Status Walk::judge(size_t at, uint64_t offset, bool& stop) {
   }
   stop = true;
   BatchHeader header;
-  auto state = segments_[at].scanner->read_header(offset, header);
+  auto state = scanner.read_header(offset, header);
   if (!state) return state.status();
   const bool has_header = *state == BatchState::kValid && header.sequence > sequence_;
   if (!has_header) {
-    auto head = segments_[at].scanner->bytes(offset, log::kBatchHeaderBytes);
+    auto head = scanner.bytes(offset, log::kBatchHeaderBytes);
     if (!head) return head.status();
     if (!log::looks_like_batch(*head, sequence_ + 1)) return Status::ok();
   }

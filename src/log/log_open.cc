@@ -115,6 +115,9 @@ Status LogImpl::adopt(RecoveredLog& found, SegmentMaker& maker) {
     MR_RETURN_IF_ERROR(files.remove(last.file->file->path()));
     segments.pop_back();
   }
+  for (uint64_t id = found.active_segment; id <= segments.last_id(); ++id) {
+    MR_RETURN_IF_ERROR(SegmentMaker::restore_size(*segments.at(id).file));
+  }
   segments.set_positions(found.active_segment, found.needed_segment);
   opened_.torn_bytes_cut = found.torn_bytes;
   if (found.torn_bytes > 0) {

@@ -157,6 +157,56 @@ TEST(Log_Footer, ThatIsLeftFromATornTail_IsIgnored) {
   EXPECT_EQ(h.check(), "");
 }
 
+TEST(Log_Recovery, SegmentThatIsCutShort_IsRefusedOrLosesNothing) {
+  // Depending on the number of batches, the log ends in the first segment or in a later one.
+  for (const uint64_t batches : {3U, 13U, 14U, 20U}) {
+    size_t refused = 0;
+    size_t accepted = 0;
+    for (uint64_t block = 1; block < 16; ++block) {
+      for (const uint64_t within : {0U, 63U, 64U, 2'000U}) {
+        SCOPED_TRACE(testing::Message() << batches << " " << block << " " << within);
+        LogHarness h;
+        ASSERT_EQ(h.options.segment_bytes, 16 * kBlockBytes);
+        const auto append = [&](uint64_t count) {
+          for (uint64_t i = 0; i < count; ++i) {
+            h.append(1, h.group(1).last_index().value + 1, 1, 1, 1'000);
+            h.flush_and_run();
+          }
+        };
+        ASSERT_TRUE(h.open());
+        h.create(1);
+        append(batches);
+        h.close();
+        // The segment before the last one is the active one, and the last one is prepared.
+        const std::vector<std::string> names = h.segment_files();
+        for (size_t i = names.size() - std::min<size_t>(2, names.size()); i < names.size(); ++i) {
+          env::FileSystem& files = h.env().file_system();
+          auto file = files.open(h.options.directory + "/" + names[i], env::OpenMode::kReadWrite);
+          ASSERT_TRUE((*file)->truncate(block * kBlockBytes + within));
+        }
+
+        const Status opened = h.open();
+        if (!opened) {
+          EXPECT_EQ(opened.code(), StatusCode::kCorruption);
+          ++refused;
+          continue;
+        }
+        ++accepted;
+        ASSERT_EQ(h.check(), "");
+        // New batches pass the place of the cut, which must not look like another cut later.
+        for (int round = 0; round < 6; ++round) {
+          append(2);
+          const Status again = h.crash_and_open(env::CrashMode::kKeepNone);
+          ASSERT_TRUE(again) << again.to_string();
+          ASSERT_EQ(h.check(), "");
+        }
+      }
+    }
+    EXPECT_GT(refused, 0u);
+    EXPECT_GT(accepted, 0u);
+  }
+}
+
 TEST(Log_Fault, FailedSync_IsFatalAndNeverRetried) {
   // trap 30
   LogHarness h;

@@ -308,7 +308,19 @@ Status Recovery::judge_batches(uint64_t id, uint64_t from, const End& end) {
       log_.torn_bytes = std::max(log_.torn_bytes, at + header.total_bytes() - end.offset);
     }
   }
-  return Status::ok();
+  return judge_size(id, from);
+}
+
+Status Recovery::judge_size(uint64_t id, uint64_t from) {
+  Result<SegmentScanner*> scan = scanner(id);
+  if (!scan) return scan.status();
+  Result<bool> is_cut = (*scan)->is_cut_at(from, log_.chain.sequence + 1);
+  if (!is_cut) return is_cut.status();
+  if (!*is_cut) return Status::ok();
+  return {StatusCode::kCorruption,
+          segment_path(directory_, id) + ": " +
+              cut_description((*scan)->file_bytes(), context_.segments.at(id).file->header) +
+              ". If it is a copy, copy it again. Otherwise " + std::string(kHowToHeal)};
 }
 
 Status Recovery::damage(const End& end, uint64_t synced_mark) {

@@ -82,6 +82,8 @@ class Recovery {
   /// Decides what the data after the last valid batch is: leftovers, a torn write, or damage.
   Status judge_tail(const End& end);
   Status judge_batches(uint64_t id, uint64_t from, const End& end);
+  /// A crash never shortens a segment. A cut also removes the marks that would prove the damage.
+  Status judge_size(uint64_t id, uint64_t from);
   Status damage(const End& end, uint64_t synced_mark);
   /// An error for a batch whose checksums are correct but whose contents are impossible.
   Status contradiction(uint64_t id, uint64_t offset, const std::string& what,

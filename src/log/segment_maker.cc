@@ -133,6 +133,14 @@ Result<std::shared_ptr<SegmentFile>> SegmentMaker::open(env::FileSystem& files,
   return segment;
 }
 
+Status SegmentMaker::restore_size(SegmentFile& segment) {
+  Result<uint64_t> size = segment.file->size();
+  if (!size) return size.status();
+  if (*size >= segment.header.bytes) return Status::ok();
+  MR_RETURN_IF_ERROR(segment.file->truncate(segment.header.bytes));
+  return segment.file->sync_all();
+}
+
 Status SegmentMaker::open_directly(env::FileSystem& files, SegmentFile& segment) {
   auto file = files.open(segment.file->path(), env::OpenMode::kReadWrite, true);
   if (!file) return file.status();

@@ -48,6 +48,9 @@ class SegmentMaker {
   Status retire(uint64_t id, bool wanted = false);
   /// Opens a segment that prepare() has made, perhaps in an earlier process.
   static Result<std::shared_ptr<SegmentFile>> open(env::FileSystem& files, const std::string& path);
+  /// Extends a file that has lost its unused end. Otherwise the log could grow up to the end of the
+  /// file, which recovery takes for a cut in the written part.
+  static Status restore_size(SegmentFile& segment);
   static Status open_directly(env::FileSystem& files, SegmentFile& segment);
 
  private:

@@ -43,4 +43,14 @@ Result<BatchState> SegmentScanner::read(uint64_t offset, ScannedBatch& batch) {
   return valid ? BatchState::kValid : BatchState::kBodyDamaged;
 }
 
+Result<bool> SegmentScanner::is_cut_at(uint64_t offset, uint64_t sequence) {
+  // The last block holds only the trailer.
+  if (file_bytes_ + kBlockBytes >= header_.bytes) return false;
+  BatchHeader header;
+  Result<BatchState> state = read_header(offset, header);
+  if (!state) return state.status();
+  const bool begins = *state == BatchState::kValid && header.sequence == sequence;
+  return offset + (begins ? header.total_bytes() : kBatchHeaderBytes) > file_bytes_;
+}
+
 }  // namespace multiraft::log

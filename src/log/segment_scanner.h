@@ -32,6 +32,9 @@ class SegmentScanner {
   Result<BatchState> read(uint64_t offset, ScannedBatch& batch);
   /// Reads only the header at `offset`.
   Result<BatchState> read_header(uint64_t offset, BatchHeader& header);
+  /// True if the file is shorter than it was made, and ends too early to tell whether the batch
+  /// with this sequence number is at `offset`. That batch and later ones may then be lost.
+  Result<bool> is_cut_at(uint64_t offset, uint64_t sequence);
   /// Reads raw bytes; fewer at the end of the file.
   Result<std::string_view> bytes(uint64_t offset, uint64_t size);
   uint64_t file_bytes() const { return file_bytes_; }

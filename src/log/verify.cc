@@ -31,6 +31,11 @@ Status damage_status(const std::string& path, uint64_t offset, uint64_t sequence
                                        group + "; " + std::string(kHowToHeal)};
 }
 
+std::string cut_description(uint64_t file_bytes, const SegmentHeader& header) {
+  return "the file has only " + std::to_string(file_bytes) + " of its " +
+         std::to_string(header.bytes) + " bytes, so confirmed writes may be missing";
+}
+
 Status verify_segment(const SegmentFile& segment) {
   Result<uint64_t> size = segment.file->size();
   if (!size) return size.status();

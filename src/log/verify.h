@@ -19,5 +19,7 @@ std::string damaged_group(SegmentScanner& scanner, uint64_t offset);
 /// `why` explains how we know that the batch was once durable.
 Status damage_status(const std::string& path, uint64_t offset, uint64_t sequence,
                      const std::string& why, const std::string& group);
+/// Describes a segment for which SegmentScanner::is_cut_at() is true.
+std::string cut_description(uint64_t file_bytes, const SegmentHeader& header);
 
 }  // namespace multiraft::log

@@ -1,6 +1,7 @@
 """Damaged and cut logs: refused or cut as they must be, and healed from the other members."""
 
 import json
+import pathlib
 import shutil
 import subprocess
 
@@ -79,6 +80,26 @@ def test_NewestSegment_CutAtItsEnd_NodeRejoinsAndLosesNothing(new_cluster, cuts)
         values[f"while-{round_number}"] = "down"
         victim.start().wait_ready()
         check_all(cluster, values)
+
+
+@pytest.mark.parametrize("kept", [0, 100])
+def test_NewestSegment_CutInItsWrittenPart_IsRefused(new_cluster, kept):
+    """An interrupted copy leaves this. No other node could tell that writes are missing."""
+    node = new_cluster(flags=FLAGS).add(1).start().wait_ready()
+    for i in range(20):
+        node.write(1, f"key-{i}", "v" * 1000)
+    node.kill()
+    path = pathlib.Path(written_segments(node)[-1]["file"])
+    whole = path.read_bytes()
+    path.write_bytes(whole[: whole.index(b"key-10") // 4096 * 4096 + kept])
+
+    status, out, _ = tool("verify", f"-state_dir={node.state_dir}")
+    assert status == 1 and f"of its {len(whole)} bytes" in out and "never confirmed" not in out
+    assert node.start().wait_exit() == 3
+    assert str(path) in node.tail() and "copy it again" in node.tail()
+
+    path.write_bytes(whole)
+    assert node.start().wait_ready().read(1, "key-19").status == 200
 
 
 @pytest.mark.parametrize("cut", [1, 513, 4096 - 64, 4096])
