@@ -8,6 +8,7 @@
 
 #include "api/group_id.h"
 #include "host/snapshot/snapshot_file.h"
+#include "host/worker/worker_count.h"
 #include "inspect/to_json.h"
 #include "kv/rocks/rocks_verify.h"
 #include "kv/snapshot_format.h"
@@ -72,6 +73,7 @@ class Reporter {
 
   env::FileSystem& files_;
   const Depth depth_;
+  bool is_member_ = false;
   object out_;
   array logs_;
   array snapshots_;
@@ -100,6 +102,7 @@ Status Reporter::node_file(const std::string& path) {
   auto facts = state_dir::decode_facts(*bytes);
   if (!facts) return damaged_or(facts.status(), path);
   out_["node"] = to_json(*facts);
+  is_member_ = facts->phase == state_dir::NodePhase::kMember;
   return Status::ok();
 }
 
@@ -278,6 +281,10 @@ Status Reporter::state_directory(const std::string& path) {
   out_["state_dir"] = path;
   MR_RETURN_IF_ERROR(node_file(path + "/node"));
   MR_RETURN_IF_ERROR(peers_file(path + "/peers"));
+  if (const Status whole = is_member_ ? host::check_logs_exist(files_, path) : Status::ok();
+      !whole) {
+    MR_RETURN_IF_ERROR(damaged_or(whole, path + "/log"));
+  }
   auto logs = files_.exists(path + "/log");
   if (!logs) return logs.status();
   if (*logs) {

@@ -5,6 +5,7 @@
 
 #include "cluster/common/node_files.h"
 #include "cluster/members/leader_fitness.h"
+#include "host/worker/worker_count.h"
 #include "node/report_exchange.h"
 
 namespace multiraft::node {
@@ -112,6 +113,9 @@ Status Node::open(NodeId id, const std::string& state_dir, bool founds_cluster) 
 Status Node::start(NodeOptions options) {
   // Read it now: from attach() on the identity belongs to the controller.
   const ClusterId cluster = identity_->facts().cluster;
+  if (identity_->facts().phase == state_dir::NodePhase::kMember) {
+    MR_RETURN_IF_ERROR(host::check_logs_exist(env_.file_system(), options.state_dir));
+  }
   if (identity_->rearm_separation()) {
     listener_.log(raft::LogLevel::kWarn,
                   "-force_new_cluster is ignored: it already took effect at an earlier start. "

@@ -11,10 +11,6 @@ namespace {
 /// With this many groups or more, they tick in slices.
 constexpr size_t kGroupsToSpread = 64;
 
-std::string log_directory(const HostOptions& options, uint32_t worker) {
-  return options.state_dir + "/log/" + std::to_string(worker);
-}
-
 AdmissionLimits admission_limits(const HostOptions& options) {
   const uint64_t bytes = options.worker_buffer_bytes();
   AdmissionLimits limits;
@@ -33,7 +29,7 @@ Worker::Worker(uint32_t index, env::Executor& executor, SharedParts& node)
       random_(node.env.random_u64()),
       admission_(admission_limits(node.options)),
       lanes_(index, node.options, node.env.clock(), node.listener),
-      disk_(node.options.identity.node, log_directory(node.options, index),
+      disk_(node.options.identity.node, log_directory_of(node.options.state_dir, index),
             node.options.election_ns, node.listener),
       log_trimmer_(node.options),
       liveness_(static_cast<uint32_t>(node.options.election_ns / node.options.heartbeat_ns)),
@@ -65,7 +61,7 @@ Worker::~Worker() { lifetime_.end(); }
 
 Status Worker::open() {
   log::LogOptions log_options;
-  log_options.directory = log_directory(options(), index_);
+  log_options.directory = log_directory_of(options().state_dir, index_);
   log_options.writer = options().log_writer;
   log_options.segment_bytes = options().log_segment_bytes;
   log_options.segments_kept = options().log_segments_kept;
@@ -91,7 +87,7 @@ Status Worker::open() {
 }
 
 void Worker::warn_of(const log::LogStats& stats) {
-  const std::string where = log_directory(options(), index_);
+  const std::string where = log_directory_of(options().state_dir, index_);
   if (stats.torn_bytes_cut > 0) {
     warn(where + ": removed an incomplete write of " + std::to_string(stats.torn_bytes_cut) +
          " bytes at offset " + std::to_string(stats.torn_offset) + " of " + stats.torn_file +

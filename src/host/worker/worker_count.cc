@@ -2,37 +2,80 @@
 
 #include <algorithm>
 
+#include "log/entry_read.h"
+#include "log/format.h"
+
 namespace multiraft::host {
 namespace {
 
 constexpr uint32_t kWorkersMax = 64;
 
+std::string count_path(const std::string& state_dir) { return state_dir + "/log/workers"; }
+
+Status missing(const std::string& path, const std::string& what) {
+  return {StatusCode::kCorruption, path + ": " + what +
+                                       " is missing. If the state directory is a copy, copy it "
+                                       "again. Otherwise " +
+                                       std::string(log::kHowToHeal)};
+}
+
+Result<uint32_t> stored_worker_count(env::FileSystem& fs, const std::string& state_dir) {
+  const std::string path = count_path(state_dir);
+  auto text = fs.read_file(path);
+  if (text.status().code() == StatusCode::kNotFound) return missing(path, "the number of workers");
+  if (!text) return text.status();
+  uint32_t count = 0;
+  for (char c : *text) {
+    if (c >= '0' && c <= '9' && count <= kWorkersMax)
+      count = count * 10 + static_cast<uint32_t>(c - '0');
+  }
+  if (count == 0 || count > kWorkersMax) {
+    return Status(StatusCode::kCorruption, path + ": offset 0: not a number of workers");
+  }
+  return count;
+}
+
+Result<bool> has_segment(env::FileSystem& fs, const std::string& directory) {
+  auto names = fs.list(directory);
+  if (names.status().code() == StatusCode::kNotFound) return false;
+  if (!names) return names.status();
+  return std::ranges::any_of(*names, [](const std::string& name) {
+    return log::parse_segment_file_name(name).has_value();
+  });
+}
+
 }  // namespace
 
 Result<uint32_t> fixed_worker_count(env::FileSystem& fs, const std::string& state_dir,
                                     uint32_t wanted) {
-  const std::string path = state_dir + "/log/workers";
   MR_RETURN_IF_ERROR(fs.create_directories(state_dir + "/log"));
   // Sync the parent first: files synced in a directory are lost if the directory's own name is.
   MR_RETURN_IF_ERROR(fs.sync_directory(state_dir));
-  auto exists = fs.exists(path);
-  if (!exists) return exists.status();
-  if (*exists) {
-    auto text = fs.read_file(path);
-    if (!text) return text.status();
-    uint32_t count = 0;
-    for (char c : *text) {
-      if (c >= '0' && c <= '9' && count <= kWorkersMax)
-        count = count * 10 + static_cast<uint32_t>(c - '0');
-    }
-    if (count == 0 || count > kWorkersMax) {
-      return Status(StatusCode::kCorruption, path + ": offset 0: not a number of workers");
-    }
-    return count;
+  // The number is written before the first log. A guessed one would hide groups in existing logs.
+  for (const std::string& path : {count_path(state_dir), log_directory_of(state_dir, 0)}) {
+    auto exists = fs.exists(path);
+    if (!exists) return exists.status();
+    if (*exists) return stored_worker_count(fs, state_dir);
   }
   const uint32_t count = std::clamp<uint32_t>(wanted, 1, kWorkersMax);
-  MR_RETURN_IF_ERROR(fs.write_file_atomically(path, std::to_string(count) + "\n"));
+  MR_RETURN_IF_ERROR(fs.write_file_atomically(count_path(state_dir), std::to_string(count) + "\n"));
   return count;
+}
+
+std::string log_directory_of(const std::string& state_dir, uint32_t worker) {
+  return state_dir + "/log/" + std::to_string(worker);
+}
+
+Status check_logs_exist(env::FileSystem& fs, const std::string& state_dir) {
+  const Result<uint32_t> count = stored_worker_count(fs, state_dir);
+  if (!count) return count.status();
+  for (uint32_t worker = 0; worker < *count; ++worker) {
+    const std::string directory = log_directory_of(state_dir, worker);
+    const Result<bool> exists = has_segment(fs, directory);
+    if (!exists) return exists.status();
+    if (!*exists) return missing(directory, "the log of worker " + std::to_string(worker));
+  }
+  return Status::ok();
 }
 
 uint32_t worker_of_group(GroupId group, uint32_t workers) {

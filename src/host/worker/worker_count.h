@@ -1,5 +1,5 @@
 #pragma once
-// Assigns groups to workers.
+// Assigns groups to workers, each of which has a log in the state directory.
 
 #include <cstdint>
 #include <string>
@@ -14,6 +14,12 @@ namespace multiraft::host {
 /// in the log of its worker. `wanted` only applies to a new directory. Blocks.
 Result<uint32_t> fixed_worker_count(env::FileSystem& fs, const std::string& state_dir,
                                     uint32_t wanted);
+
+std::string log_directory_of(const std::string& state_dir, uint32_t worker);
+
+/// For a node that has run as a member: kCorruption unless every worker still has a log. A worker
+/// would otherwise create an empty one, and its replicas would forget votes and writes. Blocks.
+Status check_logs_exist(env::FileSystem& fs, const std::string& state_dir);
 
 /// Spreads groups evenly, whatever pattern their numbers follow. The result never changes.
 uint32_t worker_of_group(GroupId group, uint32_t workers);

@@ -28,5 +28,12 @@ TEST(WorkerCount, StateDirectory_KeepsTheNumberThatItWasMadeWith) {
   EXPECT_EQ(fixed_worker_count(disk, "state", 8).status().code(), StatusCode::kCorruption);
 }
 
+TEST(WorkerCount, ThatIsMissingBesideALog_IsNotGuessed) {
+  env::SimFileSystem disk;
+  ASSERT_TRUE(disk.create_directories(log_directory_of("state", 0)));
+  EXPECT_EQ(fixed_worker_count(disk, "state", 1).status().code(), StatusCode::kCorruption);
+  EXPECT_FALSE(*disk.exists("state/log/workers"));
+}
+
 }  // namespace
 }  // namespace multiraft::host
