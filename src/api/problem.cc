@@ -57,8 +57,8 @@ Problem problem_by_code(const service::Error& error, bool retry_is_safe) {
     case StatusCode::kCancelled:
       return make(503, "unavailable", "The group cannot serve requests now", error.detail, true);
     case StatusCode::kUnsupported:
-      return make(503, "upgrade_needed", "The node's version is too old for the group",
-                  error.detail, true);
+      return make(503, "upgrade_needed", "A node or the cluster needs an upgrade", error.detail,
+                  true);
     case StatusCode::kUnknownOutcome:
       return make(504, "outcome_unknown", "The request was not confirmed in time", error.detail,
                   retry_is_safe);

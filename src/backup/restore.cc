@@ -280,7 +280,7 @@ Status Restorer::choose_files() {
     const bool is_named = std::find(named.begin(), named.end(), file.group) != named.end();
     const bool is_range = is_range_group(file.group);
     if (!is_named && !(is_range && options_.only_keys)) continue;
-    options_.progress("checks " + file.name);
+    options_.progress("checking " + file.name);
     StateReader reader;
     MR_RETURN_IF_ERROR(read_file(env_.file_system(), options_.directory, file, reader));
     Span keys{reader.summary().descriptor.start, reader.summary().descriptor.end};
@@ -338,9 +338,9 @@ Status Restorer::check() {
   if (is_part()) {
     MR_RETURN_IF_ERROR(choose_files());
   } else if (!options_.is_checked || archive_.files.empty()) {
-    MR_RETURN_IF_ERROR(
-        check_archive(env_.file_system(), options_.directory, archive_,
-                      [&](const ArchiveFile& file) { options_.progress("checks " + file.name); }));
+    MR_RETURN_IF_ERROR(check_archive(
+        env_.file_system(), options_.directory, archive_,
+        [&](const ArchiveFile& file) { options_.progress("checking " + file.name); }));
   }
   kv::Revision highest;
   for (const ArchiveFile& file : archive_.files) highest = std::max(highest, file.revision);
@@ -392,9 +392,9 @@ Status Restorer::check_empty(const std::string& keyspace, const Span& keys) {
   if (!count) return count.status().code() == StatusCode::kNotFound ? Status::ok() : count.status();
   if (*count == 0) return Status::ok();
   return {StatusCode::kConflict,
-          keyspace + "/kv has " + std::to_string(*count) +
-              " keys already where the backup would go. To keep them and add those of the backup, "
-              "also keys that were deleted since, add " +
+          keyspace + "/kv already has keys where the backup would go (" + std::to_string(*count) +
+              "). To keep them and add those of the backup, including keys that were deleted "
+              "since, add " +
               (journal_.latest_of(source_) != nullptr ? "--again" : "--continue")};
 }
 

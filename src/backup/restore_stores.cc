@@ -199,7 +199,7 @@ Status Restorer::open_store(GroupId store) {
 }
 
 Status Restorer::run(const StoreFile& file) {
-  options_.progress("checks " + file.path);
+  options_.progress("checking " + file.path);
   const Result<StoreSnapshot> snapshot = open_store_snapshot(env_, file.path, file.reading);
   if (!snapshot) return snapshot.status();
   floor_ = kv::revision_floor(snapshot->revision, now_ms());

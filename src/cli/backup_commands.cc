@@ -184,7 +184,7 @@ Exit run_restore(Session& session, const Arguments& arguments) {
   const std::string what = is_part
                                ? "the chosen part"
                                : std::to_string(archive->files.size() - 1) + " groups and ranges";
-  const std::string plan = "brings " + what + " of cluster " + to_string(archive->cluster) +
+  const std::string plan = "This restores " + what + " of cluster " + to_string(archive->cluster) +
                            " into the cluster at " + session.options().client.endpoints.front();
   if (!session.is_confirmed(arguments, plan)) return Exit::kUsage;
   options.directory = directory;

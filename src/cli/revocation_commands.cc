@@ -66,7 +66,8 @@ void explain_certificate_of_removed_node(Session& session, const std::string& no
     const json::value* id = find_field(keys, "id");
     if (id == nullptr || json::serialize(*id) != node || is_revoked == nullptr) continue;
     if (*is_revoked == json::value(true)) {
-      return session.complain("the certificate of node " + node + " is revoked once it has left");
+      return session.complain("the certificate of node " + node +
+                              " will be revoked once it has left");
     }
     return session.complain(
         "node " + node +

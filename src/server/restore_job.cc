@@ -48,7 +48,9 @@ Status RestoreJob::check(env::FileSystem& fs, const std::string& state_dir,
   if (!has_state) return has_state.status();
   if (*has_state) return Status::ok();  // begin() decides.
   const auto archive = backup::read_archive(fs, directory);
-  const auto on_file = [&](const backup::ArchiveFile& file) { on_progress("checks " + file.name); };
+  const auto on_file = [&](const backup::ArchiveFile& file) {
+    on_progress("checking " + file.name);
+  };
   const Status status =
       archive ? backup::check_archive(fs, directory, *archive, on_file) : archive.status();
   if (!status) return {StatusCode::kConflict, "-restore: " + status.message()};

@@ -13,7 +13,9 @@ inline Error is_a_store(GroupId group) {
   return {StatusCode::kConflict,
           "group " + to_string(group) +
               " is an etcd store: use an etcd client at the endpoints that GET /v1/groups/" +
-              to_string(group) + " shows. If it shows none, create the store again"};
+              to_string(group) +
+              " shows. If it shows none, start its members with -etcd, or create the store again "
+              "if the registry was rebuilt"};
 }
 
 /// True if the registry here says that the group is a store. A piece of a backup (`is_load`) may
