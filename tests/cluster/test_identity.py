@@ -263,7 +263,7 @@ def test_NodeRemove_RevokesOnlyTheNodesOwnCertificates(company):
     assert fourth.start().wait_exit() == 4
     fourth.wait_logged("has revoked this node's certificate")
 
-    assert "is revoked" in company.ctl("node", "remove", 3, "--yes")
+    assert "will be revoked" in company.ctl("node", "remove", 3, "--yes")
     assert third.wait_exit() == 0
     assert "keeps its access" in company.ctl("node", "remove", 2, "--yes")
     assert twin.wait_exit() == 0
