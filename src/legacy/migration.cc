@@ -2,6 +2,7 @@
 
 #include <optional>
 
+#include "host/worker/worker_count.h"
 #include "legacy/old_node_files.h"
 #include "legacy/old_tables.h"
 #include "legacy/preparation.h"
@@ -137,6 +138,11 @@ Status migrate(env::Environment& env, const MigrationOptions& options) {
   env.event_log().warn("converting the state directory of an earlier release",
                        {{"state_dir", directory}});
   if (!old->is_committed) {
+    if (old->facts.needs_its_logs()) {
+      if (Status status = host::check_logs_exist_without_advice(fs, directory); !status) {
+        return not_begun(directory, status);
+      }
+    }
     // The replicas of a node that was removed are never opened again.
     if (old->facts.phase != state_dir::NodePhase::kRemoved) {
       if (Status status = prepare(env, options); !status) return not_begun(directory, status);

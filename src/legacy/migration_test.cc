@@ -49,10 +49,10 @@ class OldDirectory {
       std::string bytes(entry.file_size(), '\0');
       std::ifstream(entry.path(), std::ios::binary)
           .read(bytes.data(), static_cast<std::streamsize>(bytes.size()));
-      // Megabytes of zeros would only slow the tests down, and a short segment is valid.
-      const std::string zeros(4096, '\0');
+      // Megabytes of zeros would only slow the tests down. One block shows where the log ends.
+      const std::string zeros(8192, '\0');
       while (name.starts_with("1/log/") && bytes.ends_with(zeros)) {
-        bytes.resize(bytes.size() - zeros.size());
+        bytes.resize(bytes.size() - zeros.size() / 2);
       }
       files[name] = std::move(bytes);
     }
@@ -270,6 +270,35 @@ TEST(MigrationTest, DamagedFile_IsRefusedAndLeftAsItIs) {
     }
   }
   EXPECT_GE(refused, 8);
+}
+
+/// An interrupted copy leaves these states. The groups have no stored state that could reveal them.
+TEST(MigrationTest, IncompleteLog_IsRefusedAndLeftAsItIs) {
+  OldDirectory old("logs-only");
+  const Files whole = old.files;
+  const auto expect_refusal = [&](const std::string& what) {
+    SCOPED_TRACE(what);
+    const auto env = old.machine();
+    const Status status = migrate(*env, old.options);
+    EXPECT_EQ(status.code(), StatusCode::kCorruption);
+    EXPECT_THAT(status.message(), HasSubstr("was not converted"));
+    EXPECT_THAT(status.message(), ::testing::Not(HasSubstr("multiraft-log repair")));
+    old.expect_unchanged(env->disk());
+    old.files = whole;
+  };
+  const std::string segment = "1/log/1/0000000000000001.seg";
+  const std::vector<std::string> losses{segment, "1/log/1/0", "1/log/1/", "1/log/workers"};
+  for (const std::string& lost : losses) {
+    ASSERT_GT(std::erase_if(old.files, [&](auto& file) { return file.first.starts_with(lost); }),
+              0U);
+    expect_refusal(lost);
+  }
+  const size_t half = whole.at(segment).size() / 4096 / 2 * 4096;
+  for (const size_t size : {size_t{4096}, half, half + 30, half + 70}) {
+    old.files.at(segment).resize(size);
+    expect_refusal("cut at " + std::to_string(size));
+  }
+  EXPECT_EQ(migrate(*old.machine(), old.options), Status::ok());
 }
 
 TEST(MigrationTest, WrongNodeOrEngine_IsRefused) {

@@ -238,7 +238,7 @@ Status OldLog::open_segments(env::FileSystem& fs, const std::string& directory) 
     }
     log_id = own_log;
     segments_.push_back(
-        {id, crc32c(header.substr(16, 24)), std::min(*size, bytes), std::move(*file)});
+        {id, crc32c(header.substr(16, 24)), std::min(*size, bytes), bytes, std::move(*file)});
   }
   return Status::ok();
 }
@@ -254,7 +254,9 @@ Status OldLog::replay(const std::string& directory) {
     if (chain.last.sequence == before) break;
   }
   MR_RETURN_IF_ERROR(judge_tail(chain));
-  if (chain.last.sequence != 0 && chain.last.needed_segment < segments_.front().id) {
+  // Only the first segment can begin a log that has no batch.
+  const uint64_t needed_segment = chain.last.sequence != 0 ? chain.last.needed_segment : 1;
+  if (needed_segment < segments_.front().id) {
     return damage_at(*segments_.front().file, 0, "the segment before this one is missing");
   }
   auto groups = records.finish();
@@ -310,6 +312,9 @@ Status OldLog::follow(size_t segment, Chain& chain, RecordReplay& records) const
 Status OldLog::judge_tail(const Chain& chain) const {
   for (size_t segment = chain.segment; segment < segments_.size(); ++segment) {
     uint64_t offset = segment == chain.segment ? chain.offset : kBlockBytes;
+    if (segment > chain.segment || !chain.last.is_footer) {
+      MR_RETURN_IF_ERROR(judge_size(segment, offset, chain.last.sequence + 1));
+    }
     for (; offset < segments_[segment].bytes; offset += kBlockBytes) {
       const Result<std::optional<Batch>> header = header_at(segment, offset);
       if (!header) return header.status();
@@ -322,6 +327,21 @@ Status OldLog::judge_tail(const Chain& chain) const {
     }
   }
   return Status::ok();
+}
+
+/// A file that was cut must still show that the batch with this number is not at `offset`.
+Status OldLog::judge_size(size_t segment, uint64_t offset, uint64_t sequence) const {
+  const Segment& in_file = segments_[segment];
+  // The last block holds only the trailer.
+  if (in_file.bytes + kBlockBytes >= in_file.full_bytes) return Status::ok();
+  const Result<std::optional<Batch>> header = header_at(segment, offset);
+  if (!header) return header.status();
+  const uint64_t body_bytes =
+      *header && (*header)->sequence == sequence ? (*header)->body_bytes : 0;
+  if (offset + kHeaderBytes + body_bytes <= in_file.bytes) return Status::ok();
+  return damage_at(*in_file.file, in_file.bytes,
+                   "the file ends here instead of at " + std::to_string(in_file.full_bytes) +
+                       ", so confirmed writes may be missing. If it is a copy, copy it again");
 }
 
 Result<raft::Entry> OldLog::entry(GroupId group, LogIndex index) const {

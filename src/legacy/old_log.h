@@ -78,7 +78,8 @@ class OldLog {
   struct Segment {
     uint64_t id = 0;
     uint32_t seed = 0;
-    uint64_t bytes = 0;  ///< As far as the file goes.
+    uint64_t bytes = 0;       ///< As far as the file goes.
+    uint64_t full_bytes = 0;  ///< The size with which it was created.
     std::unique_ptr<env::File> file;
   };
   struct Batch;
@@ -88,6 +89,7 @@ class OldLog {
   Status replay(const std::string& directory);
   Status follow(size_t segment, Chain& chain, RecordReplay& records) const;
   Status judge_tail(const Chain& chain) const;
+  Status judge_size(size_t segment, uint64_t offset, uint64_t sequence) const;
   Result<std::optional<Batch>> header_at(size_t segment, uint64_t offset) const;
 
   std::vector<Segment> segments_;

@@ -41,6 +41,11 @@ struct SavedIdentity {
   uint32_t registry_floor = 0;
   /// The one that it was separated from; 0: none. Nodes of that may still take it for theirs.
   ClusterId former_cluster = {};
+
+  /// True if the node has created its logs and continues with them, so that none may be missing.
+  bool needs_its_logs() const {
+    return phase == NodePhase::kMember || phase == NodePhase::kSeparating;
+  }
   friend bool operator==(const SavedIdentity&, const SavedIdentity&) = default;
 };
 

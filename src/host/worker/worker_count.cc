@@ -13,10 +13,13 @@ constexpr uint32_t kWorkersMax = 64;
 std::string count_path(const std::string& state_dir) { return state_dir + "/log/workers"; }
 
 Status missing(const std::string& path, const std::string& what) {
-  return {StatusCode::kCorruption, path + ": " + what +
-                                       " is missing. If the state directory is a copy, copy it "
-                                       "again. Otherwise " +
-                                       std::string(log::kHowToHeal)};
+  return {StatusCode::kCorruption,
+          path + ": " + what + " is missing. If the state directory is a copy, copy it again"};
+}
+
+Status with_repair_advice(const Status& status) {
+  if (status.code() != StatusCode::kCorruption) return status;
+  return {status.code(), status.message() + ". Otherwise " + std::string(log::kHowToHeal)};
 }
 
 Result<uint32_t> stored_worker_count(env::FileSystem& fs, const std::string& state_dir) {
@@ -30,7 +33,10 @@ Result<uint32_t> stored_worker_count(env::FileSystem& fs, const std::string& sta
       count = count * 10 + static_cast<uint32_t>(c - '0');
   }
   if (count == 0 || count > kWorkersMax) {
-    return Status(StatusCode::kCorruption, path + ": offset 0: not a number of workers");
+    return Status(
+        StatusCode::kCorruption,
+        path +
+            ": offset 0: not a number of workers. If the state directory is a copy, copy it again");
   }
   return count;
 }
@@ -55,7 +61,10 @@ Result<uint32_t> fixed_worker_count(env::FileSystem& fs, const std::string& stat
   for (const std::string& path : {count_path(state_dir), log_directory_of(state_dir, 0)}) {
     auto exists = fs.exists(path);
     if (!exists) return exists.status();
-    if (*exists) return stored_worker_count(fs, state_dir);
+    if (!*exists) continue;
+    Result<uint32_t> stored = stored_worker_count(fs, state_dir);
+    if (!stored) return with_repair_advice(stored.status());
+    return stored;
   }
   const uint32_t count = std::clamp<uint32_t>(wanted, 1, kWorkersMax);
   MR_RETURN_IF_ERROR(fs.write_file_atomically(count_path(state_dir), std::to_string(count) + "\n"));
@@ -67,6 +76,10 @@ std::string log_directory_of(const std::string& state_dir, uint32_t worker) {
 }
 
 Status check_logs_exist(env::FileSystem& fs, const std::string& state_dir) {
+  return with_repair_advice(check_logs_exist_without_advice(fs, state_dir));
+}
+
+Status check_logs_exist_without_advice(env::FileSystem& fs, const std::string& state_dir) {
   const Result<uint32_t> count = stored_worker_count(fs, state_dir);
   if (!count) return count.status();
   for (uint32_t worker = 0; worker < *count; ++worker) {

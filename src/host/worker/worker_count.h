@@ -20,6 +20,8 @@ std::string log_directory_of(const std::string& state_dir, uint32_t worker);
 /// For a node that has run as a member: kCorruption unless every worker still has a log. A worker
 /// would otherwise create an empty one, and its replicas would forget votes and writes. Blocks.
 Status check_logs_exist(env::FileSystem& fs, const std::string& state_dir);
+/// The same for a directory of an old format, to which `multiraft-log repair` does not apply.
+Status check_logs_exist_without_advice(env::FileSystem& fs, const std::string& state_dir);
 
 /// Spreads groups evenly, whatever pattern their numbers follow. The result never changes.
 uint32_t worker_of_group(GroupId group, uint32_t workers);
