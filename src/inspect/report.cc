@@ -73,7 +73,7 @@ class Reporter {
 
   env::FileSystem& files_;
   const Depth depth_;
-  bool is_member_ = false;
+  bool needs_logs_ = false;
   object out_;
   array logs_;
   array snapshots_;
@@ -102,7 +102,7 @@ Status Reporter::node_file(const std::string& path) {
   auto facts = state_dir::decode_facts(*bytes);
   if (!facts) return damaged_or(facts.status(), path);
   out_["node"] = to_json(*facts);
-  is_member_ = facts->phase == state_dir::NodePhase::kMember;
+  needs_logs_ = facts->needs_its_logs();
   return Status::ok();
 }
 
@@ -281,7 +281,7 @@ Status Reporter::state_directory(const std::string& path) {
   out_["state_dir"] = path;
   MR_RETURN_IF_ERROR(node_file(path + "/node"));
   MR_RETURN_IF_ERROR(peers_file(path + "/peers"));
-  if (const Status whole = is_member_ ? host::check_logs_exist(files_, path) : Status::ok();
+  if (const Status whole = needs_logs_ ? host::check_logs_exist(files_, path) : Status::ok();
       !whole) {
     MR_RETURN_IF_ERROR(damaged_or(whole, path + "/log"));
   }

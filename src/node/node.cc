@@ -113,7 +113,7 @@ Status Node::open(NodeId id, const std::string& state_dir, bool founds_cluster) 
 Status Node::start(NodeOptions options) {
   // Read it now: from attach() on the identity belongs to the controller.
   const ClusterId cluster = identity_->facts().cluster;
-  if (identity_->facts().phase == state_dir::NodePhase::kMember) {
+  if (identity_->facts().needs_its_logs()) {
     MR_RETURN_IF_ERROR(host::check_logs_exist(env_.file_system(), options.state_dir));
   }
   if (identity_->rearm_separation()) {

@@ -209,8 +209,9 @@ def test_OldSegment_WithAFlippedBit_IsRefusedAndHealsBothWays(new_cluster):
         check_all(cluster, values)
 
 
+@pytest.mark.parametrize("flags", [[], ["-force_new_cluster"]], ids=["plain", "forced"])
 @pytest.mark.parametrize("lost", ["", "0", "1", "1/*.seg", "workers"])
-def test_Log_ThatIsMissing_IsRefusedAtEveryStart(new_cluster, lost):
+def test_Log_ThatIsMissing_IsRefusedAtEveryStart(new_cluster, lost, flags):
     node = new_cluster(flags=["-log_segment_mb=13", "-workers=2"]).add(1).start().wait_ready()
     assert node.ask("POST", "/v1/groups", {"id": 2, "members": [1]}).status == 201
     node.write(2, "key", "in the log of worker 1")
@@ -223,7 +224,7 @@ def test_Log_ThatIsMissing_IsRefusedAtEveryStart(new_cluster, lost):
     for _ in range(2):
         status, out, _ = tool("verify", f"-state_dir={node.state_dir}")
         assert status == 1 and "is missing" in out
-        assert node.start(["-workers=1"]).wait_exit() == 3
+        assert node.start(["-workers=1", *flags]).wait_exit() == 3
         assert "is missing" in node.tail() and "copy it again" in node.tail()
 
     for path, other in aside.items():
