@@ -9,6 +9,14 @@
 #include "node/report_exchange.h"
 
 namespace multiraft::node {
+namespace {
+
+Status check_logs(env::FileSystem& fs, const state_dir::NodeIdentity& identity) {
+  if (!identity.facts().needs_its_logs()) return Status::ok();
+  return host::check_logs_exist(fs, identity.state_dir());
+}
+
+}  // namespace
 
 /// Passes the events of the host to the controller, and those of interest to programs to the node's
 /// listener.
@@ -107,15 +115,15 @@ Status Node::open(NodeId id, const std::string& state_dir, bool founds_cluster) 
   auto identity = state_dir::NodeIdentity::open(env_, state_dir, id, founds_cluster);
   if (!identity) return identity.status();
   identity_ = std::move(*identity);
-  return Status::ok();
+  // This comes before separate(), which cannot be undone.
+  return check_logs(env_.file_system(), *identity_);
 }
 
 Status Node::start(NodeOptions options) {
   // Read it now: from attach() on the identity belongs to the controller.
   const ClusterId cluster = identity_->facts().cluster;
-  if (identity_->facts().needs_its_logs()) {
-    MR_RETURN_IF_ERROR(host::check_logs_exist(env_.file_system(), options.state_dir));
-  }
+  // A removed node needs its logs only now, if it has been separated.
+  MR_RETURN_IF_ERROR(check_logs(env_.file_system(), *identity_));
   if (identity_->rearm_separation()) {
     listener_.log(raft::LogLevel::kWarn,
                   "-force_new_cluster is ignored: it already took effect at an earlier start. "

@@ -215,6 +215,7 @@ def test_Log_ThatIsMissing_IsRefusedAtEveryStart(new_cluster, lost, flags):
     node = new_cluster(flags=["-log_segment_mb=13", "-workers=2"]).add(1).start().wait_ready()
     assert node.ask("POST", "/v1/groups", {"id": 2, "members": [1]}).status == 201
     node.write(2, "key", "in the log of worker 1")
+    cluster_id = node.ask("GET", "/v1/cluster").json()["id"]
     node.kill()
     aside = {path: node.state_dir.parent / f"aside-{path.name}"
              for path in node.state_dir.glob(f"log/{lost}".rstrip("/"))}
@@ -230,6 +231,7 @@ def test_Log_ThatIsMissing_IsRefusedAtEveryStart(new_cluster, lost, flags):
     for path, other in aside.items():
         other.rename(path)
     assert node.start().wait_ready().read(2, "key").status == 200
+    assert node.ask("GET", "/v1/cluster").json()["id"] == cluster_id
 
 
 def test_NodeFile_WithAFlippedBit_IsRefused(new_cluster):
