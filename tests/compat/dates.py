@@ -31,10 +31,10 @@ class Clock:
         shift_s = int(date.timestamp() - time.time())
         self.env = {"LD_PRELOAD": str(library), "CLOCK_SHIFT_S": str(shift_s)}
 
-    def ctl(self, *arguments: object) -> str:
-        """Runs multiraftctl, which must succeed, and returns its output."""
-        command = [str(BIN / "multiraftctl"), "--timeout=60", *map(str, arguments)]
+    def ctl(self, *arguments: object, status: int = 0, timeout_s: int = 60) -> str:
+        """Runs multiraftctl, which must exit with `status`, and returns its output."""
+        command = [str(BIN / "multiraftctl"), f"--timeout={timeout_s}", *map(str, arguments)]
         env = {**os.environ, **self.env}
         done = subprocess.run(command, env=env, capture_output=True, text=True, check=False)
-        assert done.returncode == 0, done
+        assert done.returncode == status, done
         return done.stdout

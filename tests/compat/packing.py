@@ -12,12 +12,21 @@ from harness import STEADY, Cluster
 
 TESTDATA = pathlib.Path(__file__).parent / "testdata"
 EXPECTED = "expected.json"
+BEFORE_0_3 = ("17b2f40", "b6a4667", "85f7587")
 
 
 def releases_with(name: str) -> list[pathlib.Path]:
     """The directories of the releases for which this file was recorded."""
     found = sorted(path.parent for path in TESTDATA.glob(f"*/{name}"))
     assert found, f"no release in {TESTDATA} has {name}"
+    return found
+
+
+def releases_since_0_3(name: str) -> list[pathlib.Path]:
+    """The directories of 0.3.0 and all later releases, each of which must have this file."""
+    found = sorted(path for path in TESTDATA.glob("*/") if path.name not in BEFORE_0_3)
+    for release in found:
+        assert (release / name).exists(), f"{release} lacks {name}; record all parts"
     return found
 
 

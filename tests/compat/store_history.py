@@ -10,6 +10,7 @@ from contents import Json, get_json
 from dates import YEAR_S
 from harness import Cluster, Node, eventually
 from recorded_tls import tls_context
+from security_layouts import own
 from stores import Store, b64
 
 GROUP = 20
@@ -31,16 +32,29 @@ def add_store_node(cluster: Cluster, flags: list[str]) -> Node:
     return node
 
 
+def empty_store(node: Node, group: int, **etcd: int | str) -> Json:
+    """The body that creates a store without clients. On a secure node it still needs a CA."""
+    if node.security:
+        etcd["client_ca"] = own(f"clients of store {group}").pem.decode()
+    return {"id": group, "members": [1], "etcd": etcd}
+
+
 class RecordedStore(Store):
     """The store on node 1. On a secure cluster, `client` is a certificate for tls_context()."""
 
-    def __init__(self, cluster: Cluster, client: pathlib.Path | None = None) -> None:
-        super().__init__(cluster, GROUP, PORT, [1])
+    def __init__(
+        self,
+        cluster: Cluster,
+        client: pathlib.Path | None = None,
+        group: int = GROUP,
+        port: int = PORT,
+    ) -> None:
+        super().__init__(cluster, group, port, [1])
         self.node: Node = cluster[1]
         self.tls = tls_context(cluster[1].security.ca_file, client) if client else None
 
     def address(self, node_id: int) -> str:
-        return f"{store_host(self.node)}:{PORT}"
+        return f"{store_host(self.node)}:{self.port}"
 
     def connect(self, node_id: int, timeout: float = 20) -> http.client.HTTPConnection:
         if self.tls:
@@ -48,10 +62,11 @@ class RecordedStore(Store):
         return http.client.HTTPConnection(self.address(1), timeout=timeout)
 
     def add_group(self, client_ca: pathlib.Path | None) -> None:
-        etcd: Json = {"port": PORT, "first_revision": FIRST_REVISION, **SETTINGS}
+        etcd: Json = {"port": self.port, "first_revision": FIRST_REVISION, **SETTINGS}
         if client_ca:
             etcd["client_ca"] = client_ca.read_text()
-        answer = self.node.ask("POST", "/v1/groups", {"id": GROUP, "members": [1], "etcd": etcd})
+        group = {"id": self.group, "members": [1], "etcd": etcd}
+        answer = self.node.ask("POST", "/v1/groups", group)
         assert answer.status in (200, 201), answer
         self.wait()
 
@@ -101,7 +116,7 @@ class RecordedStore(Store):
         }
 
     def settings(self) -> Json:
-        etcd = get_json(self.node, f"/v1/groups/{GROUP}")["etcd"]
+        etcd = get_json(self.node, f"/v1/groups/{self.group}")["etcd"]
         return {name: etcd[name] for name in ("port", *SETTINGS)}
 
 

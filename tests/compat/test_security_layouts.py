@@ -1,17 +1,12 @@
 """Each security directory of a release still connects nodes, and admits exactly its clients."""
 
-import contextlib
-import http.client
-
-import http_client
 import pytest
 from dates import NEXT_DAY, Clock
 from harness import STEADY, eventually
 from packing import releases_with, unpack
-from recorded_tls import RecordedDirectory, tls_context
+from recorded_tls import RecordedDirectory, user_of
 from security_layouts import ARCHIVE, LAYOUTS, TENANTS
 from store_history import RecordedStore, add_store_node
-from users import bearer
 
 GOSSIP = "multiraft_gossip_packets"
 
@@ -31,19 +26,6 @@ def clock(directory):
 def start(node, clock, path):
     node.env = clock.env
     return node.secure(RecordedDirectory(path, path.parent / "clients/issued")).start().wait_ready()
-
-
-def user_of(node, certificate=None, token=None):
-    """The user that the node authenticates, or None if it rejects the credentials."""
-    tls = tls_context(node.security.ca_file, certificate)
-    connection = http.client.HTTPSConnection(node.address, node.api_port, timeout=30, context=tls)
-    with contextlib.closing(connection):
-        try:
-            headers = bearer(token) if token else {}
-            response = http_client.exchange(connection, "GET", "/v1/auth/whoami", None, headers)
-        except OSError:  # The TLS handshake has failed.
-            return None
-    return response.json().get("user")
 
 
 def tokens_in(path):

@@ -1,0 +1,25 @@
+"""Kills multiraftctl at a chosen request, so that it leaves its work unfinished."""
+
+import os
+import subprocess
+
+from dates import Clock
+from harness import BIN, Node, eventually
+from holding_proxy import HoldingProxy
+
+
+def interrupt(clock: Clock, node: Node, marker: bytes, *arguments: object) -> None:
+    """The first request that contains `marker` does not reach the node, nor does any later one."""
+    proxy = HoldingProxy(node.api_port, marker, freezes=True)
+    with proxy:
+        command = [f"{BIN}/multiraftctl", f"--endpoints={proxy.address}", "--timeout=60"]
+        env = {**os.environ, **clock.env}
+        with subprocess.Popen([*command, *map(str, arguments)], env=env) as client:
+            try:
+                eventually(
+                    lambda: proxy.is_holding.is_set() or client.poll() is not None,
+                    f"multiraftctl sends {marker!r}",
+                )
+            finally:
+                client.kill()
+        assert proxy.is_holding.is_set(), f"multiraftctl has exited without sending {marker!r}"
