@@ -6,6 +6,7 @@ import pathlib
 import subprocess
 
 from contents import SHARDED, get_json, group_space, read_groups, read_ranges
+from counters import write_counters, write_stamped
 from dates import FUTURE, PAST, Clock
 from expected import Expected
 from harness import BIN, Cluster, Node, eventually
@@ -65,6 +66,8 @@ def write_round(writer: Writer, round_: str) -> None:
     for space in SPACES:
         writer.write_keys(space, round_)
         writer.write_with_idempotency_keys(space, round_)
+        write_counters(writer, space, round_)
+        write_stamped(writer, space, round_)
     for group in GROUPS:
         writer.write_by_original_route(group, group_space(group), f"original/{round_}")
 

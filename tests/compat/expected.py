@@ -25,6 +25,8 @@ from harness import NOT_YET, Node, eventually
 def essence_of(answer: Any) -> list[Any]:
     """The parts of an answer that its replay must have too."""
     fields = [answer.headers.get(name) for name in ("ETag", "Multiraft-Deleted")]
+    if answer.status == 422:  # An add has failed.
+        return [answer.status, *fields, answer.json()["code"]]
     return [answer.status, *fields, answer.json() if answer.status == 200 else None]
 
 

@@ -13,6 +13,7 @@ from contents import (
     read_ranges,
     wait_compared,
 )
+from counters import write_counters, write_stamped
 from dates import YEAR_S
 from expected import Expected, layout_of
 from harness import BIN, eventually
@@ -55,6 +56,7 @@ def write_more(node, expected):
     """Conditions on old ETags, every kind of write, and changes of the old borders."""
     writer = Writer(node, expected, "after the upgrade")
     for space in SPACES:
+        write_counters(writer, space, "4")  # First, because the next loop overwrites some counters.
         for key, item in list(writer.items(space).items())[::9]:
             writer.send(412, "PUT", key_path(space, key), b"refused", If_None_Match="*")
             writer.put(space, key, b"upgraded", If_Match=f'"{item.etag}"')
@@ -63,6 +65,7 @@ def write_more(node, expected):
         writer.delete_prefix(space, b"h/2/")
         writer.write_keys(space, "4")
         writer.write_with_idempotency_keys(space, "4")
+        write_stamped(writer, space, "4")
     writer.split(b"h/2")
     writer.merge(b"m\xff")
     writer.put(SHARDED, b"n/merged", b"v")

@@ -24,6 +24,11 @@ from harness import Node, eventually
 ODD_KEYS = [b"\x00", b"\x00\x00", b"a/b c+%", "schlüssel".encode(), b"m\xff\x00", b"\xff" * 4096]
 
 
+def cluster_time(node: Node) -> str:
+    """The value for an Idempotency-Time, which nodes offer from cluster version 4 on."""
+    return str(eventually(lambda: node.ask("GET", "/livez").headers["Multiraft-Time"], "the time"))
+
+
 class Writer:
     """Every request must get its usual answer. Only those that were not applied are repeated."""
 
@@ -46,6 +51,10 @@ class Writer:
         request = {"method": method, "path": path, "body": body, "headers": headers}
         self.expected.replays.append({**request, "answer": essence_of(answer)})
         return answer
+
+    def send_stamped(self, status: int, method: str, path: str, body: str = "") -> Any:
+        """With an idempotency key and the time of the first attempt."""
+        return self.send_once(status, method, path, body, Idempotency_Time=cluster_time(self.node))
 
     def items(self, space: str) -> dict[bytes, Item]:
         return self.expected.spaces.setdefault(space, {})
