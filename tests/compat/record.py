@@ -8,6 +8,7 @@ from collections.abc import Callable
 
 import archives
 import exports
+import horizons
 import interface
 import isolation
 import security_layouts
@@ -27,6 +28,7 @@ PARTS: dict[str, Callable[[pathlib.Path], None]] = {
     "states": archives.record,
     "users-and-stores": users_and_stores.record,
     "transactions": transactions.record,
+    "horizons": horizons.record,
     "security": security_layouts.record,
     "exports": exports.record,
     "interface": interface.record,
