@@ -2,16 +2,10 @@
 
 import pytest
 from contents import SHARDED, read_items
-from packing import load_expected, releases_with, unpack
-from transactions import (
-    LOCKS,
-    RECIPES,
-    add_nodes,
-    request_of,
-    values_after,
-    values_before,
-    wait_rows,
-)
+from dates import NEXT_DAY, Clock
+from exports import start_node
+from packing import load_expected, releases_since_0_3, releases_with, unpack
+from transactions import PARTIAL_BACKUP, RECIPES, WORKLOAD, Workload, add_nodes, wait_rows
 
 RELEASES = releases_with(f"{RECIPES[0].name}.tar.xz")
 
@@ -26,7 +20,9 @@ def test_UnfinishedTransactions_EndAsTheirHomeDecides(cluster, is_isolated, rele
     if not is_isolated:
         pytest.skip("the nodes use their former ports, and a network namespace needs root")
     unpack(release / f"{recipe.name}.tar.xz", cluster.folder)
-    response = load_expected(cluster.folder)["response"]
+    expected = load_expected(cluster.folder)
+    response, workload = expected["response"], Workload(expected.get("has_counters", False))
+    values_before, values_after = workload.values_before, workload.values_after
     home, *others = add_nodes(cluster, recipe)
 
     # Without the home nobody can know the decisions, so the locks must stay.
@@ -34,7 +30,7 @@ def test_UnfinishedTransactions_EndAsTheirHomeDecides(cluster, is_isolated, rele
         node.start()
     for node in others:
         node.wait_ready()
-        wait_rows(node, LOCKS, 0)
+        wait_rows(node, workload.locks, 0)
 
     home.start().wait_ready()
     for node in cluster:
@@ -42,18 +38,41 @@ def test_UnfinishedTransactions_EndAsTheirHomeDecides(cluster, is_isolated, rele
     for node in cluster:
         assert values_at(node) == {**values_after("committed"), **values_before("pending")}
     items = read_items(home, SHARDED)
-    for operation, result in zip(request_of("committed")[2]["then"], response["results"]):
+    operations = workload.request_of("committed")[2]["then"]
+    for operation, result in zip(operations, response["results"]):
         if put := operation.get("put"):
             item = items[put["key"].encode()]
             assert (item.etag, bool(item.expires_at)) == (int(result["put"]["etag"]), "ttl" in put)
 
     # A retry learns the outcome of the committed transaction, and runs the aborted one again.
-    replayed = others[0].ask(*request_of("committed"))
+    replayed = others[0].ask(*workload.request_of("committed"))
     assert (replayed.headers["Idempotency-Replayed"], replayed.json()) == ("true", response)
-    assert others[0].ask(*request_of("pending")).json()["succeeded"]
+    assert others[0].ask(*workload.request_of("pending")).json()["succeeded"]
     assert values_at(home) == {**values_after("committed"), **values_after("pending")}
 
     keys = [*values_before("committed"), *values_after("committed")]
     for key in keys:
         assert home.ask("PUT", f"/v1/kv/{key}", b"writable").status == 204
     assert values_at(home) == {**dict.fromkeys(keys, "writable"), **values_after("pending")}
+
+
+@pytest.mark.parametrize("release", releases_since_0_3(PARTIAL_BACKUP), ids=lambda path: path.name)
+def test_PartialBackup_RestoresLockedKeysWithTheirEarlierValues(cluster, release):
+    unpack(release / PARTIAL_BACKUP, cluster.folder)
+    clock = Clock(cluster.folder, NEXT_DAY)
+    node = start_node(cluster, clock)
+    restore = ["--endpoints", node.url, "backup", "restore", cluster.folder / "backup", "--yes"]
+    manifest = (cluster.folder / "backup/MANIFEST").read_text().splitlines()
+    undecided = next(line.split()[1] for line in manifest if line.startswith("undecided "))
+    clock.ctl(*restore, "--only", undecided, status=4)
+    clock.ctl(*restore, "--partial")
+
+    def in_range(prefix, values):
+        return {key: value for key, value in values.items() if key.startswith(prefix)}
+
+    # Only the third range had learned of the commit.
+    assert values_at(node) == {
+        **in_range("k", WORKLOAD.values_before("committed")),
+        **in_range("s", WORKLOAD.values_after("committed")),
+        **in_range(("k", "s"), WORKLOAD.values_before("pending")),
+    }

@@ -19,7 +19,7 @@ from packing import EXPECTED, pack, recording_cluster, save_expected
 
 BOUNDARIES = ["h", "q"]
 PREFIXES = "aks"  # One in each range.
-LOCKS = 3  # Per transaction and range.
+PARTIAL_BACKUP = "transactions-partial-backup.tar.xz"
 
 
 @dataclasses.dataclass(frozen=True)
@@ -36,25 +36,44 @@ RECIPES = (
 )
 
 
-def values_before(name: str) -> dict[str, str]:
-    return {f"{p}/{name}/{key}": "old" for p in PREFIXES for key in ("replaced", "deleted")}
+@dataclasses.dataclass(frozen=True)
+class Workload:
+    """What each transaction does in each range. Those of 0.2.0 change no counter."""
+
+    has_counters: bool = True
+
+    @property
+    def locks(self) -> int:
+        """Per transaction and range."""
+        return 4 if self.has_counters else 3
+
+    def values(self, name: str, values: dict[str, str], counter: str) -> dict[str, str]:
+        values = {**values, "counter": counter} if self.has_counters else values
+        return {f"{p}/{name}/{key}": value for p in PREFIXES for key, value in values.items()}
+
+    def values_before(self, name: str) -> dict[str, str]:
+        return self.values(name, {"replaced": "old", "deleted": "old"}, "40")
+
+    def values_after(self, name: str) -> dict[str, str]:
+        return self.values(name, {"replaced": "new", "ttl": "new"}, "42")
+
+    def request_of(self, name: str) -> tuple[str, str, Json, dict[str, str]]:
+        body: Json = {"compare": [], "then": [], "else": []}
+        for base in (f"{prefix}/{name}" for prefix in PREFIXES):
+            body["compare"].append({"key": f"{base}/replaced", "value": "old"})
+            body["then"] += [
+                {"put": {"key": f"{base}/replaced", "value": "new"}},
+                {"delete": {"key": f"{base}/deleted"}},
+                {"put": {"key": f"{base}/ttl", "value": "new", "ttl": YEAR_S}},
+            ]
+            if self.has_counters:
+                body["then"].append({"add": {"key": f"{base}/counter", "by": "2"}})
+            wrong = {"key": f"{base}/replaced", "value": "of the wrong branch"}
+            body["else"].append({"put": wrong})
+        return "POST", "/v1/txn", body, {"Idempotency-Key": name}
 
 
-def values_after(name: str) -> dict[str, str]:
-    return {f"{p}/{name}/{key}": "new" for p in PREFIXES for key in ("replaced", "ttl")}
-
-
-def request_of(name: str) -> tuple[str, str, Json, dict[str, str]]:
-    body: Json = {"compare": [], "then": [], "else": []}
-    for base in (f"{prefix}/{name}" for prefix in PREFIXES):
-        body["compare"].append({"key": f"{base}/replaced", "value": "old"})
-        body["then"] += [
-            {"put": {"key": f"{base}/replaced", "value": "new"}},
-            {"delete": {"key": f"{base}/deleted"}},
-            {"put": {"key": f"{base}/ttl", "value": "new", "ttl": YEAR_S}},
-        ]
-        body["else"].append({"put": {"key": f"{base}/replaced", "value": "of the wrong branch"}})
-    return "POST", "/v1/txn", body, {"Idempotency-Key": name}
+WORKLOAD = Workload()
 
 
 def rows_of(node: Node) -> tuple[int, int]:
@@ -94,8 +113,9 @@ def start_with_one_range_each(cluster: Cluster, recipe: Recipe) -> list[Node]:
         answer = first.ask("POST", f"/v1/ranges/{shard.id}/move?force=true", move)
         assert answer.status == 200, answer
     eventually(lambda: [r.voters for r in read_ranges(first)] == [(1,), (2,), (3,)], "the moves")
-    for key, value in {**values_before("committed"), **values_before("pending")}.items():
-        assert first.ask("PUT", f"/v1/kv/{key}", value.encode()).status == 204
+    for name in ("committed", "pending"):
+        for key, value in WORKLOAD.values_before(name).items():
+            assert first.ask("PUT", f"/v1/kv/{key}", value.encode()).status == 204
     return nodes
 
 
@@ -114,6 +134,16 @@ def logged_steps(node: Node) -> list[str]:
     return steps
 
 
+def save_partial_backup(cluster: Cluster, out: pathlib.Path) -> None:
+    """Without node 1, its range is missing, and the other two have undecided transactions."""
+    others, backup = [cluster[2].start(), cluster[3].start()], cluster.folder / "backup"
+    endpoints = ",".join(node.wait_ready().url for node in others)
+    save = ["--endpoints", endpoints, "backup", "save", backup, "--partial"]
+    Clock(cluster.folder, FUTURE).ctl(*save, status=8, timeout_s=5)
+    assert (backup / "MANIFEST").read_text().count("\nundecided ") == 2
+    pack(cluster.folder, ["backup"], out / PARTIAL_BACKUP)
+
+
 def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:
     one, two, three = start_with_one_range_each(cluster, recipe)
     ranges = {shard.voters[0]: shard.id for shard in read_ranges(one)}
@@ -125,8 +155,8 @@ def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:
     with concurrent.futures.ThreadPoolExecutor() as pool:
         # Node 3 delays the commit until node 2 has taken its locks and is frozen.
         three.signal(signal.SIGSTOP)
-        committed = pool.submit(one.request, *request_of("committed"))
-        wait_rows(two, LOCKS, 0)
+        committed = pool.submit(one.request, *WORKLOAD.request_of("committed"))
+        wait_rows(two, WORKLOAD.locks, 0)
         save(two)
         two.signal(signal.SIGSTOP)
         three.signal(signal.SIGCONT)
@@ -136,9 +166,9 @@ def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:
         wait_rows(three, 0, 0)
 
         # This transaction cannot commit, because it waits for its locks on node 2.
-        pending = pool.submit(one.request, *request_of("pending"))
-        wait_rows(one, LOCKS, 2)
-        wait_rows(three, LOCKS, 0)
+        pending = pool.submit(one.request, *WORKLOAD.request_of("pending"))
+        wait_rows(one, WORKLOAD.locks, 2)
+        wait_rows(three, WORKLOAD.locks, 0)
         save(one)
         save(three)
         cluster.kill_all()
@@ -147,8 +177,10 @@ def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:
     # The logs prove that nothing was aborted, finished or forgotten in the last moment.
     steps = [logged_steps(node) for node in cluster]
     assert steps == [["begin", "commit", "begin"], ["lock"], ["lock", "finish", "lock"]], steps
-    save_expected(cluster.folder, {"response": response.json()})
+    save_expected(cluster.folder, {"response": response.json(), "has_counters": True})
     pack(cluster.folder, [EXPECTED, "1", "2", "3"], out / f"{recipe.name}.tar.xz")
+    if recipe == RECIPES[0]:
+        save_partial_backup(cluster, out)
 
 
 def record(out: pathlib.Path) -> None:
