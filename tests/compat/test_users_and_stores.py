@@ -4,6 +4,7 @@ import pytest
 from dates import FUTURE, NEXT_DAY, Clock
 from packing import load_expected, releases_with, unpack
 from recorded_tls import tls_context
+from snapshot_formats import format_of_store
 from store_history import GROUP, check_history, check_restored, check_store_writes
 from users import check_idempotency_keys, check_users, write_users
 from users_and_stores import BACKUP, RECIPES, SNAPSHOT, start_node
@@ -36,6 +37,9 @@ def test_StateDirectory_KeepsUsersAndStore(cluster, clock, release, recipe):
         check_users(node, users, is_next_day=False)
         check_only_the_tenant_is_admitted(store, clock)
     check_history(store, expected["store"])
+    # The stores of 0.2.0 have no such setting, and keep their only format.
+    formats = expected.get("formats", {GROUP: "multiraft"})
+    assert {group: format_of_store(node, group) for group in formats} == formats
 
     check_store_writes(store)
     keys = store.keys_at()
@@ -66,7 +70,11 @@ def test_Backup_RestoresUsersAndStore(cluster, clock, release):
 def test_SnapshotFile_BecomesAStore(cluster, clock, release):
     unpack(release / SNAPSHOT, cluster.folder)
     store = start_node(cluster, clock, [])
-    snapshot = cluster.folder / "store.db"
-    clock.ctl("--endpoints", store.node.url, "group", "restore", GROUP, 1, snapshot)
-    check_restored(store.wait(), load_expected(cluster.folder)["store"])
-    check_store_writes(store)
+    snapshots = sorted(cluster.folder.glob("store*.db"))  # One for each format of the release.
+    assert snapshots
+    for snapshot in snapshots:
+        clock.ctl("--endpoints", store.node.url, "group", "restore", store.group, 1, snapshot)
+        check_restored(store.wait(), load_expected(cluster.folder)["store"])
+        check_store_writes(store)
+        assert store.node.ask("DELETE", f"/v1/groups/{store.group}").status == 204
+        store.group += 1

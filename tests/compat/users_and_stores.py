@@ -1,4 +1,4 @@
-"""Records state directories with users and an etcd store, their backup, and a store's snapshot."""
+"""Records state directories with users and an etcd store, their backup, and its snapshot files."""
 
 import dataclasses
 import pathlib
@@ -9,6 +9,7 @@ from dates import FUTURE, Clock
 from harness import Cluster, eventually
 from packing import EXPECTED, pack, recording_cluster, save_expected
 from recorded_tls import RecordedDirectory
+from snapshot_formats import format_of_file, set_format, write_formats
 from store_history import (
     GROUP,
     RecordedStore,
@@ -52,6 +53,19 @@ def start_node(cluster: Cluster, clock: Clock, flags: list[str]) -> RecordedStor
     return RecordedStore(cluster, cluster.folder / "tenant/client" if is_secure else None)
 
 
+def save_snapshot(store: RecordedStore, name: str) -> str:
+    """Gives the store this snapshot format, and returns the name of the saved file."""
+    file: pathlib.Path = store.cluster.folder / f"store-{name}.db"
+
+    def is_saved() -> bool:
+        store.etcdctl("snapshot", "save", file)
+        return format_of_file(file.read_bytes()) == name
+
+    set_format(store.node, GROUP, name)
+    eventually(is_saved, f"a snapshot in the format {name}")
+    return file.name
+
+
 def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:
     directory, clock = cluster.folder, Clock(cluster.folder, FUTURE)
     secrets = ["security", "tenant"] if recipe.secure else []
@@ -64,6 +78,7 @@ def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:
 
     # The first round ends up in the saved states, and the second one only in the logs.
     users = new_record()
+    formats = {str(GROUP): "etcd"}  # The default for a new store.
     for round_ in (1, 2):
         if round_ == 2:
             save_states(node)
@@ -71,16 +86,17 @@ def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:
         if recipe.secure:
             write_users(node, users, str(round_))
         compacted = write_store(store, round_)
+        formats |= write_formats(node, round_)
     expected: Json = {"users": users, "store": describe_store(store, compacted)}
-    save_expected(directory, expected)
+    save_expected(directory, {**expected, "formats": formats})
 
     if recipe == RECIPES[0]:
         admin = ["--endpoints", node.url, "--security-dir", directory / "security"]
         clock.ctl(*admin, "backup", "save", directory / "backup")
         pack(directory, [EXPECTED, "backup", *secrets], out / BACKUP)
     if not recipe.secure:
-        store.etcdctl("snapshot", "save", directory / "store.db")
-        pack(directory, [EXPECTED, "store.db"], out / SNAPSHOT)
+        files = [save_snapshot(store, name) for name in ("multiraft", "etcd")]
+        pack(directory, [EXPECTED, *files], out / SNAPSHOT)
     add_short_lease(store)
     end([node], recipe.killed)
     pack(directory, [EXPECTED, "1", *secrets], out / f"{recipe.name}.tar.xz")
