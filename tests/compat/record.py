@@ -11,6 +11,7 @@ import exports
 import horizons
 import interface
 import isolation
+import restores
 import security_layouts
 import transactions
 import users_and_stores
@@ -29,6 +30,7 @@ PARTS: dict[str, Callable[[pathlib.Path], None]] = {
     "users-and-stores": users_and_stores.record,
     "transactions": transactions.record,
     "horizons": horizons.record,
+    "restores": restores.record,
     "security": security_layouts.record,
     "exports": exports.record,
     "interface": interface.record,
