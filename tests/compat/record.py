@@ -11,6 +11,8 @@ import exports
 import horizons
 import interface
 import isolation
+import recoveries
+import remnants
 import restores
 import security_layouts
 import transactions
@@ -31,6 +33,8 @@ PARTS: dict[str, Callable[[pathlib.Path], None]] = {
     "transactions": transactions.record,
     "horizons": horizons.record,
     "restores": restores.record,
+    "recoveries": recoveries.record,
+    "remnants": remnants.record,
     "security": security_layouts.record,
     "exports": exports.record,
     "interface": interface.record,
