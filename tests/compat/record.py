@@ -11,9 +11,11 @@ import exports
 import horizons
 import interface
 import isolation
+import node_directories
 import recoveries
 import remnants
 import restores
+import revocations
 import security_layouts
 import transactions
 import users_and_stores
@@ -35,7 +37,9 @@ PARTS: dict[str, Callable[[pathlib.Path], None]] = {
     "restores": restores.record,
     "recoveries": recoveries.record,
     "remnants": remnants.record,
+    "revocations": revocations.record,
     "security": security_layouts.record,
+    "node-directories": node_directories.record,
     "exports": exports.record,
     "interface": interface.record,
     "examples": record_examples,
