@@ -1,4 +1,4 @@
-"""Records the files of `multiraftctl export` in both formats."""
+"""Records the files of `multiraftctl export` in both formats, finished and interrupted."""
 
 import pathlib
 
@@ -6,10 +6,13 @@ from contents import SHARDED, read_ranges
 from dates import FUTURE, HOUR_S, YEAR_S, Clock
 from expected import Expected
 from harness import Cluster, Node, eventually
+from interruption import interrupt
 from packing import EXPECTED, pack, recording_cluster
 from writer import ODD_KEYS, Writer
 
 ARCHIVE = "exports.tar.xz"
+UNFINISHED = "exports-unfinished.tar.xz"
+MANY_KEYS = [f"many/{number:04}" for number in range(1100)]  # An export reads 1,000 per request.
 FILES = ("keys.jsonl", "keys.csv")
 # Text that CSV must quote, protect from spreadsheets, or encode in base64.
 ODD_TEXTS = (
@@ -24,6 +27,21 @@ def start_node(cluster: Cluster, clock: Clock) -> Node:
     node.start().wait_ready()
     eventually(lambda: read_ranges(node), "the first range")
     return node
+
+
+def write_many_keys(writer: Writer, value: bytes) -> None:
+    for first in range(0, len(MANY_KEYS), 100):
+        writer.put_together(SHARDED, {key.encode(): value for key in MANY_KEYS[first:][:100]})
+
+
+def record_unfinished(writer: Writer, clock: Clock, out: pathlib.Path) -> None:
+    directory = writer.node.state_dir.parent
+    write_many_keys(writer, b"recorded")
+    for name in FILES:
+        (directory / name).unlink()
+        interrupt(clock, writer.node, b"page_token", "export", "many/", "--file", directory / name)
+    files = [f"{name}.partial{suffix}" for name in FILES for suffix in ("", ".source")]
+    pack(directory, files, out / UNFINISHED)
 
 
 def record(out: pathlib.Path) -> None:
@@ -44,3 +62,4 @@ def record(out: pathlib.Path) -> None:
             clock.ctl("--endpoints", node.url, "export", "--file", cluster.folder / name)
         expected.save(cluster.folder / EXPECTED)
         pack(cluster.folder, [EXPECTED, *FILES], out / ARCHIVE)
+        record_unfinished(writer, clock, out)

@@ -7,8 +7,9 @@ import pytest
 from contents import SHARDED, read_items
 from dates import NEXT_DAY, Clock
 from expected import Expected
-from exports import ARCHIVE, FILES, start_node
-from packing import EXPECTED, releases_with, unpack
+from exports import ARCHIVE, FILES, MANY_KEYS, UNFINISHED, start_node, write_many_keys
+from packing import EXPECTED, releases_since_0_3, releases_with, unpack
+from writer import Writer
 
 # An import sends the remaining time, so a key expires later by the duration of its request.
 DELAY_S_MAX = 600
@@ -40,3 +41,19 @@ def test_Export_IsImportedWhole(cluster, release, name):
     recorded = [row for row in rows_of(cluster.folder / name) if row.get("key") != "expired"]
     for old, new in zip(recorded, rows_of(again), strict=True):
         assert old.items() <= new.items()
+
+
+@pytest.mark.parametrize("release", releases_since_0_3(UNFINISHED), ids=lambda path: path.name)
+def test_UnfinishedExport_IsNotImported_AndIsContinued(cluster, release):
+    unpack(release / UNFINISHED, cluster.folder)
+    clock = Clock(cluster.folder, NEXT_DAY)
+    node = start_node(cluster, clock)
+    write_many_keys(Writer(node, Expected(), "exports"), b"today")
+    for file in (cluster.folder / name for name in FILES):
+        clock.ctl("--endpoints", node.url, "import", f"{file}.partial", status=2)
+        export = ["--endpoints", node.url, "export", "--file", file, "--continue"]
+        clock.ctl(*export, "many", status=2)  # Only FILE.partial.source has the right prefix.
+        clock.ctl(*export, "many/")
+        rows = rows_of(file)
+        assert [row["key"] for row in rows] == MANY_KEYS
+        assert (rows[0]["value"], rows[-1]["value"]) == ("recorded", "today")
