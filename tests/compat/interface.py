@@ -46,6 +46,9 @@ LATER_REQUESTS: list[Request] = [
     ("POST", "/v1/txn", TXN),
     ("POST", "/v1/groups/1/txn", TXN),
     ("POST", "/v1/batch", {"ops": [{"get": {"key": "k"}}]}),
+    ("POST", "/v1/txn", {"then": [{"add": {"key": "n", "by": "1", "ttl": 9999}}]}),
+    ("POST", "/v1/txn", {"then": [{"add": {"key": "k", "by": 1}}]}),
+    ("POST", "/v1/batch", {"ops": [{"add": {"key": "n", "by": "1"}}]}),
     ("DELETE", "/v1/kv?prefix=none", None),
     ("DELETE", "/v1/groups/1/kv?prefix=none", None),
     ("POST", "/v1/ranges/split", {"keys": ["m"]}),
@@ -68,7 +71,8 @@ LATER_REQUESTS: list[Request] = [
             "/v1/kv/k /v1/kv /v1/kv?limit=1 /v1/kv?count_only=true /v1/groups/1/kv /v1/ranges "
             "/v1/ranges/4611686018427387904 /v1/placement /v1/placement/rules "
             "/v1/placement/rules/r /v1/groups/1/members /v1/cluster /v1/nodes/1 /v1/operations "
-            "/v1/health /v1/events?limit=1"
+            "/v1/health /v1/events?limit=1 /readyz?caught_up /v1/nodes/2/ok-to-stop /v1/restores "
+            "/v1/nodes/1/set-aside /v1/nodes/1/set-aside/1-1"
         ).split()
     ),
 ]
@@ -79,7 +83,10 @@ SECURE_REQUESTS: list[Request] = [
     ("POST", "/v1/auth/users/u/tokens", {"ttl": 9999}),
     ("DELETE", "/v1/auth/users/u/tokens/0123456789abcdef", None),
     ("DELETE", "/v1/auth/users/gone", None),
-    ("PATCH", "/v1/groups/20", {"etcd": {"progress_s": 9}}),
+    ("PATCH", "/v1/groups/20", {"etcd": {"progress_s": 9, "snapshot_format": "etcd"}}),
+    ("PUT", f"/v1/auth/revocations/{'a' * 64}", {"note": "stays"}),
+    ("PUT", f"/v1/auth/revocations/{'b' * 64}", {}),
+    *(("DELETE", f"/v1/auth/revocations/{digit * 64}", None) for digit in "bc"),
     ("POST", "/v1/ranges/split", {"keys": ["m"]}),
     ("POST", "/v1/txn", {"then": [{"put": {"key": key, "value": "v"}} for key in "az"]}),
     ("POST", "/v1/ranges/cut", None),
@@ -87,7 +94,8 @@ SECURE_REQUESTS: list[Request] = [
         ("GET", path, None)
         for path in (
             "/v1/auth/whoami /v1/auth/users /v1/auth/users/u /v1/auth/users/u/tokens "
-            "/v1/auth/users/gone /v1/groups/20 /v1/groups/20/kv /v1/cluster /v1/traffic?limit=1"
+            "/v1/auth/users/gone /v1/groups/20 /v1/groups/20/kv /v1/cluster /v1/traffic?limit=1 "
+            "/v1/auth/revocations"
         ).split()
     ),
 ]
@@ -210,6 +218,7 @@ def routes(document: Any) -> Iterator[str]:
             for status, response in operation["responses"].items():
                 if "$ref" not in response:
                     yield f"{name} {status}"
+                    yield from (f"{name} {status} header {h}" for h in response.get("headers", {}))
                     yield from (f"{name} {status} {f}" for f in body_fields(document, response))
 
 
@@ -239,6 +248,8 @@ def exit_statuses(node: Node) -> Iterator[str]:
         "unknown command": ["multiraftctl", "misspelt"],
         "no such key": [*admin, "get", "missing"],
         "failed comparison": [*admin, "txn", str(directory / "failing.json")],
+        "not a counter": [*admin, "add", "a", "1"],
+        "node is needed": [*admin, "node", "ok-to-stop", "1"],
         "no server": [*nowhere, "put", "a", "v"],
         "wrong token": [*stranger, "get", "a"],
         "wrong usage": ["multiraft-log", "misspelt"],
