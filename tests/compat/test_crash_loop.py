@@ -3,8 +3,9 @@
 import contextlib
 import resource
 
+import pytest
 from harness import BIN, STEADY, eventually
-from old_release import OLD, needs_old_release
+from old_release import OLD, needs_old_release, old_version
 
 pytestmark = needs_old_release
 
@@ -20,6 +21,8 @@ def limit_memory(node):
 
 
 def test_DeletionThatKillsTheOldVersionAtEveryStart_IsApplied(cluster):
+    if old_version() != (0, 2, 0):
+        pytest.skip("this test needs the fault of 0.2.0; run tests/compat/upgrade 85f7587")
     cluster.flags += [*STEADY, f"-memory_mb={MEMORY_MIB}", "-split_ops=0", "-range_max_mb=0"]
     node = cluster.add(1)
     node.bin = OLD

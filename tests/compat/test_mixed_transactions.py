@@ -5,6 +5,7 @@ import subprocess
 from contents import get_json, read_ranges
 from harness import BIN, STEADY, eventually
 from old_release import OLD, needs_old_release
+from writer import cluster_time
 
 TRANSACTIONS_VERSION = 3
 ADD_VERSION = 4
@@ -39,6 +40,17 @@ def check_add_is_refused(node):
         assert (refused.status, refused.json()["code"]) == (503, "upgrade_needed")
 
 
+def check_add_is_applied_once(nodes):
+    """Each node coordinates an add in both ranges, and the other one gets the retry."""
+    body = {"then": [{"add": {"key": key, "by": "1"}} for key in "by"]}
+    for total, (node, other) in enumerate((nodes, nodes[::-1]), 1):
+        once = {"Idempotency-Key": f"add-{total}", "Idempotency-Time": cluster_time(node)}
+        for each in (node, other):
+            results = each.ask("POST", "/v1/txn", body, once).json()["results"]
+            assert [result["add"]["value"] for result in results] == [str(total)] * 2
+    assert [nodes[0].ask("GET", f"/v1/kv/{key}").text() for key in "by"] == ["2"] * 2
+
+
 def check_applied(nodes, name, again=(503, 504)):
     """Each node coordinates a transaction, and the other one replays its response."""
     for node, other in (nodes, nodes[::-1]):
@@ -71,6 +83,8 @@ def test_TransactionAcrossRanges_WorksOnceTheClusterVersionAllowsIt(cluster):
         check_applied([old, new], "mixed")
         if get_json(old, "/v1/cluster")["cluster_version"] < ADD_VERSION:
             check_add_is_refused(new)
+        else:
+            check_add_is_applied_once([old, new])
     for node in (old, new):
         save(BIN, node, cluster.folder / f"mixed-{node.id}")
 

@@ -2,14 +2,18 @@
 
 import subprocess
 
+import pytest
 from harness import BIN, PORTS, eventually
-from old_release import OLD, needs_old_release
+from old_release import OLD, needs_old_release, old_has_flag, old_version
+from snapshot_formats import format_of_file
 from stores import Store, add_node
 
 pytestmark = needs_old_release
 
 
 def test_ExistingStore_KeepsItsFormat_AndTheOldClientSavesNewStores(cluster, tmp_path):
+    if not old_has_flag("-etcd"):
+        pytest.skip("the old release has no etcd stores")
     node = add_node(cluster, 1)
     node.bin = OLD
     node.start().wait_ready()
@@ -26,6 +30,8 @@ def test_ExistingStore_KeepsItsFormat_AndTheOldClientSavesNewStores(cluster, tmp
 
     copy = Store(cluster, 8, PORTS.take(), [1])
     store.wait().etcdctl("snapshot", "save", tmp_path / "store.db")
+    default_format = "multiraft" if old_version() < (0, 3, 0) else "etcd"
+    assert format_of_file((tmp_path / "store.db").read_bytes()) == default_format
     old_ctl("group", "restore", "8", "1", tmp_path / "store.db", "--etcd-port", str(copy.port))
     assert copy.wait().get("k") == b"v"
     old_ctl("backup", "save", tmp_path / "backup")
