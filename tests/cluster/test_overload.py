@@ -114,8 +114,14 @@ def test_ManyTransactionsWithManyLocks_CompleteOrAreRefused(node, home_bytes):
 def test_ValuesThatWaitingTransactionsHaveRead_AreCharged(node):
     for n in range(200):
         assert node.ask("PUT", f"/v1/kv/a{n}", b"v" * 4 * MIB, again=(429, 503)).status == 204
-    statuses = statuses_of(node, [[get(f"a{n}"), put("z")] for n in range(200)])
-    assert statuses[200] > 0 and set(statuses) <= {200, 429, 503, 504}
+
+    def burst_unless_refused():
+        """The node may refuse every write while the engine catches up with the values above."""
+        statuses = statuses_of(node, [[get(f"a{n}"), put("z")] for n in range(200)])
+        return None if set(statuses) <= {429, 503} else statuses
+
+    statuses = eventually(burst_unless_refused, "the node accepts a transaction")
+    assert statuses[200] > 0 and set(statuses) <= {200, 429, 503, 504}, statuses
     expect_all_is_released(node)
 
 
