@@ -98,6 +98,24 @@ def test_FirstRelease_WithoutOneNode_ServesAndTakesItLater(cluster):
     wait_upgraded(cluster)
 
 
+@pytest.mark.parametrize("damage", ["cut", "deleted"])
+def test_FirstRelease_IncompleteCopy_IsRefused_AndOpensOnceItIsWhole(cluster, damage):
+    expected = unpack(cluster, next(r for r in OLD_RECIPES if r.name == "logs-only"))
+    node = cluster[1]
+    segment = node.state_dir / "log/1/0000000000000001.seg"
+    whole = segment.read_bytes()
+    if damage == "cut":
+        segment.write_bytes(whole[: len(whole.rstrip(b"\0")) // 2])
+    else:
+        segment.unlink()
+    for _ in range(2):
+        assert node.start().wait_exit() == 3
+        assert "was not converted" in node.tail()
+    segment.write_bytes(whole)
+    node.start().wait_ready()
+    check(cluster, expected)
+
+
 def test_FirstRelease_WrongEngine_IsRefusedBeforeAnythingChanges(cluster):
     expected = unpack(cluster, next(r for r in OLD_RECIPES if r.name == "memory-killed"))
     node = cluster[1]
