@@ -1,6 +1,7 @@
 """Five real nodes, each in a network namespace of its own: what they know of each other, and where
 they send clients. How long it took is printed (pytest -s), and must keep what is promised."""
 
+import re
 import secrets
 import signal
 import socket
@@ -195,6 +196,12 @@ def test_NodeCutOffFromTheRegistry_HearsOfNewGroupsByGossip(five, net, clock):
     wait_states(five, {i: "live" for i in NODES})
 
 
+def age_s(answer):
+    """How long ago the node last heard from the registry, or 0 if the answer does not say."""
+    age = re.search(r"as of (\d+) s ago", answer.json()["detail"])
+    return int(age[1]) if age else 0
+
+
 @pytest.mark.serial
 def test_NodeThatReachesNobody_AnswersWhatItKnows_AndHowOldThatIs(five, net, clock):
     net.isolate(5)
@@ -206,7 +213,8 @@ def test_NodeThatReachesNobody_AnswersWhatItKnows_AndHowOldThatIs(five, net, clo
             clock.expect_within("answer about a group that it cannot know", since, bound_s)
             assert answer.status == 503, answer
             assert "registry" in answer.json()["detail"]
-            eventually(lambda: "as of" in five[5].get(24, "key").json()["detail"], "its age")
+            # Until then, each request waits for the rest of that time.
+            eventually(lambda: age_s(five[5].get(24, "key")) >= PATIENCE_S, "it waits no longer")
         assert five[5].request("GET", "/v1/nodes").status == 200
     finally:
         net.heal()
