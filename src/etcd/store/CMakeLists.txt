@@ -10,5 +10,5 @@ mr_module(etcd_store FOLDER etcd/store
                absl::flat_hash_map absl::flat_hash_set absl::strings mr_etcd_snapshot)
 
 mr_test(etcd_store_test
-  SOURCES piece_sender_test.cc store_test.cc watchers_test.cc
-  DEPS mr_etcd_store mr_mvcc mr_etcd_api mr_service mr_registry mr_host_testing)
+  SOURCES piece_sender_test.cc row_reader_test.cc store_test.cc watchers_test.cc
+  DEPS mr_etcd_store mr_mvcc mr_etcd_api mr_service mr_registry mr_host_testing mr_env_posix)

@@ -132,8 +132,10 @@ void RowReader::read(const admission::Account& account, Effort effort, Work work
             return true;
           },
           [slot, done = std::move(done)](const Status& status) mutable {
+            // After an error, the pool may still be filling the slot.
+            if (!status) return done(Value(status));
             slot->charge.reset();
-            done(status ? std::move(*slot->value) : Value(status));
+            done(std::move(*slot->value));
           }};
   job.is_piece = effort == Effort::kPiece;
   if (effort == Effort::kWhole) {
