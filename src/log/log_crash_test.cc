@@ -224,7 +224,7 @@ void live_on(LogHarness& h, uint64_t term) {
   h.flush_and_run();
 }
 
-/// MULTIRAFT_CRASH_FULL: test all combinations, which takes minutes (scripts/crash_test).
+/// MULTIRAFT_CRASH_FULL: test all combinations, which is slow (scripts/crash_test).
 bool full() { return std::getenv("MULTIRAFT_CRASH_FULL") != nullptr; }
 
 /// True if the result depends on the seed.

@@ -2,7 +2,7 @@
 // every way the disk model knows. What comes back has to be a cluster that lost nothing that it
 // acknowledged, invented nothing, and goes on by itself.
 //
-// MULTIRAFT_CRASH_FULL: all of it, which takes minutes (scripts/crash_test). Otherwise all points
+// MULTIRAFT_CRASH_FULL: all of it, which is slow (scripts/crash_test). Otherwise all points
 // of the shortest scenarios and every n-th of the others.
 // MULTIRAFT_CRASH_REPLAY="SCENARIO NODE AT MODE EVERYONE AGAIN SEED", as a failure prints it, runs
 // one point and tells what happens.
