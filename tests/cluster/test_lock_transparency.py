@@ -7,7 +7,7 @@ import sys
 
 import pytest
 from harness import eventually
-from lockers import DEFAULT_SIGNALS, Terminal, ctl_words, finish, is_held, launcher
+from lockers import DEFAULT_SIGNALS, Terminal, ctl_words, finish, is_held, launcher, stat_of
 
 ctl = pytest.fixture(launcher, name="ctl")
 
@@ -25,7 +25,8 @@ while (number := signal.sigwait(wanted)) != signal.SIGUSR2:
 
 @pytest.fixture
 def terminal(cluster, tmp_path):
-    (tmp_path / "ask.sh").write_text('echo asks; read answer <"${1:-/dev/stdin}"; echo "<$answer>"')
+    (tmp_path / "ask.sh").write_text(
+        'echo $$ >pid; echo asks; read answer <"${1:-/dev/stdin}"; echo "<$answer>"')
     made = Terminal(cluster, tmp_path)
     yield made
     made.close()
@@ -51,16 +52,20 @@ def test_CtrlC_EndsTheCommandAndItsScript_AndFreesTheLock(cluster, terminal):
     terminal.type("\x03")
     terminal.expect("prompt> ")
     terminal.type("echo status $? $(ls)\n")
-    terminal.expect("status 130 ask.sh\r")
+    terminal.expect("status 130 ask.sh pid\r")
     assert not is_held(cluster, "c")
 
 
-def test_CtrlZ_SuspendsTheJob_AndFgResumesIt(terminal):
+def test_CtrlZ_SuspendsTheJob_AndFgResumesIt(terminal, tmp_path):
     terminal.type("$CTL lock z --ttl 1h -- sh ask.sh\n")
     terminal.expect("asks")
+    command = int((tmp_path / "pid").read_text())
     terminal.type("\x1a")
     terminal.expect("Stopped")
     terminal.expect("prompt> ")
+    # The shell waits only for its own child. A command that has not been scheduled since Ctrl-Z is
+    # still in read(), and would take the next character.
+    eventually(lambda: stat_of(command)[0] == "T", "the command is suspended")
     terminal.type("fg; echo status $?\n")
     terminal.expect("sh ask.sh")
     terminal.type("yes\n")
