@@ -18,7 +18,7 @@ def cluster_factory(request):
     clusters = []
 
     def make(**options):
-        clusters.append(Cluster(**{"host": "127.0.0.1", "light": True, **options}))
+        clusters.append(Cluster(**{"light": True, **options}))
         return clusters[-1]
 
     yield make

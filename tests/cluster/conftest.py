@@ -9,6 +9,7 @@ import pytest
 pytest.register_assert_rewrite("harness", "load", "contents", "aging", "settings", "stores")
 
 import http_client  # noqa: E402
+import isolation  # noqa: E402
 import openapi  # noqa: E402
 import scratch  # noqa: E402
 import settings  # noqa: E402
@@ -21,6 +22,8 @@ from scratch import small_disk  # noqa: E402
 def pytest_configure(config):
     if not (BIN / "multiraft").exists():
         raise pytest.UsageError(f"no server in {BIN}: build it first, or set MULTIRAFT_BIN_DIR")
+    if not hasattr(config, "workerinput"):  # The workers of pytest-xdist inherit the network.
+        isolation.isolate()
 
 
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)
@@ -56,8 +59,9 @@ def tmp_path(request):
 def cluster_factory(request):
     clusters = []
 
-    def make(**options):
-        clusters.append(Cluster(light=not request.node.get_closest_marker("real_disk"), **options))
+    def make(host="", **options):
+        light = not request.node.get_closest_marker("real_disk")
+        clusters.append(Cluster(host=host, light=light, **options))
         return clusters[-1]
 
     yield make

@@ -46,7 +46,7 @@ def eventually(condition, what, deadline_s=PROGRESS_DEADLINE_S):
 
 
 def reserve(kind, numbers):
-    """Reserves one of `numbers` among all test processes on the machine: (number, reservation).
+    """Reserves one of `numbers` among the test processes in this network: (number, reservation).
 
     The reservation is a socket with an abstract name. It lasts until it is closed or the process
     ends, and leaves no file behind.
@@ -100,7 +100,7 @@ PORTS = Ports()
 class Node:
     """One server process and what outlives it: ports, state directory, log."""
 
-    def __init__(self, folder, node_id, flags=(), host="", network=None, light=False):
+    def __init__(self, folder, node_id, flags=(), host="127.0.0.1", network=None, light=False):
         self.id = node_id
         self.namespace = network.namespace(node_id) if network else None
         if network:
@@ -310,7 +310,7 @@ class Cluster:
     With `security`, "strict" or "permissive", they share a new security directory.
     """
 
-    def __init__(self, flags=(), host="", network=None, light=False, security=None):
+    def __init__(self, flags=(), host="127.0.0.1", network=None, light=False, security=None):
         self.folder = scratch.create(on_disk=not light)
         self.security_mode = security
         self.security = Directory(self.folder / "security", BIN) if security else None

@@ -63,7 +63,8 @@ class Network:
         subprocess.run(["ip", "link", "del", self.name], capture_output=True)
 
     def namespace(self, number):
-        return f"{self.name}-{number}"
+        """These names are shared by all runs on the machine, unlike links and reservations."""
+        return f"{self.name}-{os.getpid()}-{number}"
 
     def outside(self, number):
         """The end of the node's cable that is in the bridge."""

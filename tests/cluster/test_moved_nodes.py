@@ -80,7 +80,7 @@ def test_MistypedId_DoesNotTakeOverANodeThatIsAway(new_cluster):
     cluster = new_cluster(flags=FLAGS).start(3)
     cluster[1].write(1, "key", "value")
     cluster[3].stop()
-    stranger = Node(cluster.folder / "stranger", 3, FLAGS, light=True)
+    stranger = Node(cluster.folder / "stranger", 3, FLAGS, host="", light=True)
     stranger.join = cluster[1].raft_address
     stranger.start()
     assert stranger.wait_exit() == 4
@@ -92,7 +92,7 @@ def test_MistypedId_DoesNotTakeOverANodeThatIsAway(new_cluster):
 def test_NodeWhoseIdWasTakenOver_SaysSo_AndKeepsItsState(new_cluster):
     cluster = new_cluster(flags=FLAGS).start(3)
     cluster[3].stop()
-    heir = Node(cluster.folder / "heir", 3, FLAGS, light=True)
+    heir = Node(cluster.folder / "heir", 3, FLAGS, host="", light=True)
     heir.join = cluster[1].raft_address
     heir.start(["-replace_lost_disk"])
     try:

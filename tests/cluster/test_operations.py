@@ -194,7 +194,7 @@ def test_IdThatWasTakenOver_TheRightNodeComesBackEmpty(new_cluster):
     cluster[1].write(1, "k", "v")
     right = cluster[3]
     assert right.stop() == 0
-    wrong = Node(right.state_dir.parent / "wrong", 3, right.flags, light=True)
+    wrong = Node(right.state_dir.parent / "wrong", 3, right.flags, host="", light=True)
     wrong.state_dir.parent.mkdir()
     wrong.join = right.join
     try:

@@ -1,7 +1,8 @@
 """Gives this process and its children a network and a host name of their own.
 
-A state directory remembers the addresses of the other nodes, and a node tries them at its start.
-On the network of the machine they could belong to anybody by now.
+A node that is started with `:PORT` listens on every interface. A recorded state directory remembers
+the addresses of the other nodes, which could belong to anybody by now. Neither may involve the
+network of the machine.
 """
 
 import ctypes
