@@ -76,6 +76,11 @@ def block(store, node):
     return ballast
 
 
+def wait_for_deletion(store):
+    """Later calls wait for it. It takes each replica about ten seconds of processor time."""
+    eventually(lambda: has_count(store, 1, 0), "node 1 has applied the deletion", 180)
+
+
 def is_serving(store, node):
     return node.metric(f'multiraft_etcd_store_serving{{group="{store.group}"}}') == 1
 
@@ -124,6 +129,7 @@ def test_DeletionOnAFullDisk_WaitsForSpace_AndHarmsNoOtherGroup(new_cluster):
         before = peak_mib(full)
         ballast = block(store, full)
         eventually(lambda: "replicas_behind" in problems(first), "health reports the replica")
+        wait_for_deletion(store)
         # This is more than node 3 has space for in its log.
         for _ in range(200):
             store.put("z", "v" * 1_000_000)
@@ -150,6 +156,7 @@ def test_FollowerThatWaits_EndsItsWatches_AndRefusesWrites(new_cluster):
 
         status, response = store.post("kv/deleterange", {"key": b64("d")}, 3)
         assert (status, response["message"]) == (503, "etcdserver: no leader")
+        wait_for_deletion(store)
         assert store.get("d") == b"kept"
 
         ballast.unlink()
