@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import subprocess
 
 import harness
 import pytest
@@ -42,4 +43,6 @@ def test_Server_PassesTheClusterTests(binaries):
     checker = CHECKOUT / "build/release/bin/linearizability_check"
     assert checker.exists(), f"{checker} is missing: run scripts/check first"
     (binaries / checker.name).symlink_to(checker)
-    run("env", f"MULTIRAFT_BIN_DIR={binaries}", CHECKOUT / "scripts/cluster_tests")
+    # run() would keep only the end of the output, which does not say why a test has failed.
+    subprocess.run([CHECKOUT / "scripts/cluster_tests"], stdin=subprocess.DEVNULL, check=True,
+                   env={**os.environ, "MULTIRAFT_BIN_DIR": str(binaries)})
