@@ -63,7 +63,7 @@ class Network:
         subprocess.run(["ip", "link", "del", self.name], capture_output=True)
 
     def namespace(self, number):
-        """These names are shared by all runs on the machine, unlike links and reservations."""
+        """The name has our process ID, because a run in another network may use the same number."""
         return f"{self.name}-{os.getpid()}-{number}"
 
     def outside(self, number):

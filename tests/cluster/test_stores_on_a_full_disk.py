@@ -77,7 +77,7 @@ def block(store, node):
 
 
 def wait_for_deletion(store):
-    """Later calls wait for it. It takes each replica about ten seconds of processor time."""
+    """Other calls can time out behind the deletion, which takes about ten seconds of CPU time."""
     eventually(lambda: has_count(store, 1, 0), "node 1 has applied the deletion", 180)
 
 

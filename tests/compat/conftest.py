@@ -18,6 +18,6 @@ def is_isolated():
 def cluster(request):
     """A cluster without nodes."""
     failed_before = request.session.testsfailed
-    made = Cluster(host="127.0.0.1", light=True)
+    made = Cluster(light=True)
     yield made
     made.close(failed=request.session.testsfailed > failed_before)

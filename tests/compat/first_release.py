@@ -210,7 +210,7 @@ def main() -> None:
         parser.error("it needs root, for a network namespace and small disks")
     arguments.out.mkdir(parents=True, exist_ok=True)
     for recipe in OLD_RECIPES:
-        cluster = Cluster([*FLAGS, f"-engine={recipe.engine}"], host="127.0.0.1", light=True)
+        cluster = Cluster([*FLAGS, f"-engine={recipe.engine}"], light=True)
         history = History(cluster, arguments.programs.resolve())
         try:
             make(recipe, history, arguments.out)

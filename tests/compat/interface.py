@@ -288,7 +288,7 @@ class Tour:
 
     @staticmethod
     def new_cluster(stack: contextlib.ExitStack, security: str | None = None) -> Cluster:
-        cluster = Cluster([*STEADY, "-workers=1"], "127.0.0.1", light=True, security=security)
+        cluster = Cluster([*STEADY, "-workers=1"], light=True, security=security)
         stack.callback(cluster.close)
         return cluster
 

@@ -33,7 +33,7 @@ def releases_since_0_3(name: str) -> list[pathlib.Path]:
 @contextlib.contextmanager
 def recording_cluster(flags: Sequence[str] = ()) -> Iterator[Cluster]:
     """A cluster without nodes. If the recording fails, the logs of its nodes are printed."""
-    cluster = Cluster([*STEADY, "-workers=2", *flags], host="127.0.0.1", light=True)
+    cluster = Cluster([*STEADY, "-workers=2", *flags], light=True)
     try:
         yield cluster
     finally:

@@ -52,7 +52,7 @@ def save(servers: Servers, node: Node, paused: list[Client]) -> list[Model]:
 
 
 def restore_and_compare(servers: Servers, models: list[Model]) -> None:
-    cluster = Cluster(servers.flags, "127.0.0.1", light=True, security=servers.security_mode)
+    cluster = Cluster(servers.flags, light=True, security=servers.security_mode)
     failed = True
     try:
         node = cluster.add(1)

@@ -61,7 +61,7 @@ class Deployment:
         self.binaries = binaries
         self.chance = chance
         self.say = say
-        self.cluster = Cluster([*FLAGS, *flags], "127.0.0.1", light=True)
+        self.cluster = Cluster([*FLAGS, *flags], light=True)
         self.running: list[Node] = []  # It is replaced on each change, so any thread may read it.
         usage = subprocess.run([binaries / "multiraftctl", "--help"], capture_output=True)
         self.has_ok_to_stop = b"ok-to-stop" in usage.stdout
