@@ -25,9 +25,6 @@ MIXTURE_FACTOR = 4  # Bursts that run together get so much more time.
 LOCK_TIMEOUT_S = 5
 POLL_S = 0.05
 IDLE_CORES = 0.15
-# With ThreadSanitizer, writing one response of the largest size blocks a worker for seconds. The
-# timeouts of the server do not grow to match, so queued requests expire and leaders are replaced.
-MEETS_TIMEOUTS = not SANITIZED
 
 
 @dataclasses.dataclass(frozen=True)
@@ -104,7 +101,7 @@ class Result:
         faults = [*self.crashes, *self.wrong_responses]
         if self.exceeds_memory:
             faults.append(f"with -memory_mb={MEMORY_MIB}, the peaks are {self.peaks_mib} MiB")
-        if self.elections and MEETS_TIMEOUTS:
+        if self.elections:
             faults.append(f"{self.elections} elections in other groups\n{self.election_log}")
         return faults
 
@@ -177,8 +174,7 @@ class Flood:
             idle_polls = idle_polls + 1 if may_idle and is_idle else 0
 
     def wrong_responses(self) -> list[str]:
-        unserved = self._unserved() if MEETS_TIMEOUTS else []
-        wrong = [f"{burst}: no request was served: {tally}" for burst, tally in unserved]
+        wrong = [f"{burst}: no request was served: {tally}" for burst, tally in self._unserved()]
         for burst, tally in zip(self.bursts, self.tallies):
             for outcome, count in tally.outcomes.items():
                 # A secure port closes connections if too many of them wait for their handshake.
