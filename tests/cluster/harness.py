@@ -26,7 +26,8 @@ STOP_DEADLINE_S = 10  # This one is a promise of the command line interface.
 PROGRESS_DEADLINE_S = 30
 
 # For clusters in which no node fails: a busy machine does not make their leaders change.
-STEADY = ("-election_ms=4000",)
+STEADY_ELECTION_MS = 4000
+STEADY = (f"-election_ms={STEADY_ELECTION_MS}",)
 
 # Answers of a member during an election, or before it has its replica of a new group.
 NOT_YET = (307, 503, 504)

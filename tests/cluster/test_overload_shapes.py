@@ -4,7 +4,8 @@ The cases are in overload/. bench/overload/run sends the same shapes for longer 
 """
 
 import pytest
-from harness import STEADY
+from clock import SLOWDOWN
+from harness import STEADY_ELECTION_MS
 from overload import burst, catalog, testbed
 from overload.shape import Fixed
 
@@ -25,7 +26,8 @@ def test_EverythingThatIsServed_HasACase(served, cases):
 
 @pytest.fixture(scope="module")
 def bed(new_shared_cluster):
-    flags = [*STEADY, *testbed.FLAGS]
+    # With ThreadSanitizer, one response of the largest size blocks a worker for seconds.
+    flags = [f"-election_ms={STEADY_ELECTION_MS * SLOWDOWN}", *testbed.FLAGS]
     return testbed.Testbed(lambda: new_shared_cluster(flags=flags), testbed.SHORT)
 
 
