@@ -22,8 +22,15 @@ from scratch import small_disk  # noqa: E402
 def pytest_configure(config):
     if not (BIN / "multiraft").exists():
         raise pytest.UsageError(f"no server in {BIN}: build it first, or set MULTIRAFT_BIN_DIR")
-    if not hasattr(config, "workerinput"):  # The workers of pytest-xdist inherit the network.
-        isolation.isolate()
+    if hasattr(config, "workerinput"):  # The workers of pytest-xdist inherit the namespace.
+        return
+    # Certificates name both the host and localhost, and the TLS tests must tell the two apart.
+    if not isolation.isolate(keep_host_name=True):
+        warning = pytest.PytestWarning(
+            "the test nodes listen on all interfaces, without authentication, because a network "
+            "namespace could not be created; run the tests as root with CAP_SYS_ADMIN to avoid that"
+        )
+        config.issue_config_time_warning(warning, stacklevel=2)
 
 
 @pytest.hookimpl(hookwrapper=True, tryfirst=True)

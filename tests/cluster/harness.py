@@ -47,7 +47,7 @@ def eventually(condition, what, deadline_s=PROGRESS_DEADLINE_S):
 
 
 def reserve(kind, numbers):
-    """Reserves one of `numbers` among the test processes in this network: (number, reservation).
+    """Reserves one of `numbers` within this network namespace: (number, reservation).
 
     The reservation is a socket with an abstract name. It lasts until it is closed or the process
     ends, and leaves no file behind.

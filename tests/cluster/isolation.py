@@ -1,8 +1,8 @@
-"""Gives this process and its children a network and a host name of their own.
+"""Gives this process and its children a network namespace of their own.
 
-A node that is started with `:PORT` listens on every interface. A recorded state directory remembers
-the addresses of the other nodes, which could belong to anybody by now. Neither may involve the
-network of the machine.
+A node that is started with `:PORT` listens on every interface, and a node on a recorded state
+directory connects to its former peers, whose addresses could belong to anybody by now. The
+namespace keeps such nodes off the machine's network.
 """
 
 import ctypes
@@ -16,11 +16,16 @@ SIOCSIFFLAGS = 0x8914
 IFF_UP = 1
 
 
-def isolate() -> bool:
-    """False if the system does not allow it, as it does not without root."""
+def isolate(keep_host_name: bool = False) -> bool:
+    """Returns False if the system does not allow it, as it does not without root.
+
+    By default the host name becomes `localhost`, because RocksDB writes it into each table file and
+    a recording must not name the machine.
+    """
     if ctypes.CDLL(None).unshare(CLONE_NEWNET | CLONE_NEWUTS) != 0:
         return False
-    socket.sethostname("localhost")  # RocksDB writes it into each table file.
+    if not keep_host_name:
+        socket.sethostname("localhost")
     with socket.socket() as control:
         fcntl.ioctl(control, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
     return True
