@@ -6,7 +6,9 @@ silently, as on a broken path. It needs nothing but iproute2 and root.
 """
 
 import os
+import re
 import subprocess
+from pathlib import Path
 
 import pytest
 from harness import reserve
@@ -16,6 +18,14 @@ NOBODY = "02:00:00:00:ff:ff"
 
 def ip(*arguments):
     subprocess.run(["ip", *arguments], check=True, capture_output=True, text=True)
+
+
+def remove_abandoned_namespaces():
+    """Removes the namespaces of test processes that were killed before they could clean up."""
+    for path in Path("/run/netns").glob("mrt*"):
+        name = re.fullmatch(r"mrt\d+-(?P<pid>\d+)-\d+", path.name)
+        if name and not Path("/proc", name["pid"]).exists():
+            subprocess.run(["ip", "netns", "del", path.name], capture_output=True)
 
 
 class Network:
@@ -32,6 +42,7 @@ class Network:
         if os.geteuid() != 0:
             pytest.skip("network namespaces need root")
         self.remove()  # What a killed run may have left.
+        remove_abandoned_namespaces()
         try:
             ip("link", "add", self.name, "type", "bridge")
         except (OSError, subprocess.CalledProcessError) as error:
@@ -63,7 +74,7 @@ class Network:
         subprocess.run(["ip", "link", "del", self.name], capture_output=True)
 
     def namespace(self, number):
-        """The name has our process ID, because a run in another network may use the same number."""
+        """The name has our process ID, because an isolated run may reserve the same number."""
         return f"{self.name}-{os.getpid()}-{number}"
 
     def outside(self, number):
