@@ -13,9 +13,10 @@ from settings import LARGEST_KEY, LARGEST_VALUE, STORAGES, is_largest_value
 KEYS = "/v1/groups/1/kv"
 
 
-def put(node, key, value):
+def put(node, key, value, again=(503, 504)):
     """Exactly one change, also if an election makes it necessary to ask again."""
-    answer = node.ask("PUT", f"{KEYS}/{key}", value.encode(), {"Idempotency-Key": uuid.uuid4().hex})
+    once = {"Idempotency-Key": uuid.uuid4().hex}
+    answer = node.ask("PUT", f"{KEYS}/{key}", value.encode(), once, again=again)
     assert answer.status == 204, answer
     return int(answer.headers["ETag"].strip('"'))
 
@@ -88,15 +89,17 @@ def test_WatchOfTheUnknownPast_IsCompacted(stored_cluster):
 @pytest.mark.parametrize("storage", STORAGES)
 def test_DeletionOfTooManyKeys_EndsTheWatchWithoutAFurtherWrite(stored_cluster):
     node = stored_cluster(1)[1]
+    # These writes can outrun the compactions. Until those catch up, any write may get 429.
+    again = (429, 503, 504)
     for batch in range(101):
         puts = [{"put": {"key": f"m{batch}/{i}", "value": ""}} for i in range(1_000)]
-        response = node.ask("POST", "/v1/groups/1/txn", {"then": puts}, again=(429, 503, 504))
+        response = node.ask("POST", "/v1/groups/1/txn", {"then": puts}, again=again)
         assert response.status == 200, response
     with Events(node, "?key=m0/0") as events:
-        assert node.ask("DELETE", f"{KEYS}?prefix=m").status == 204
+        assert node.ask("DELETE", f"{KEYS}?prefix=m", again=again).status == 204
         assert events.take()[0].kind == "lagging"
     with Events(node, f"?key=m0/0&from_index={index_of(node)}") as events:
-        put(node, "m0/0", "again")
+        put(node, "m0/0", "again", again=again)
         assert values_of(events.take()) == ["again"]
 
 
