@@ -216,13 +216,21 @@ class Caller:
         connection = pool.take_idle(address) or await pool.connect(address, call.timeout())
         try:
             timeout = call.timeout(len(request.body or b""))
-            headers = request.headers if is_anonymous else request.headers | self._credentials
+            request_id = os.urandom(12).hex()
+            headers = request.headers | {"X-Request-Id": request_id}
+            if not is_anonymous:
+                headers |= self._credentials
             call.is_in_doubt |= request.writes
             status, fields = await connection.request(
                 request.method, request.target, headers, request.body, timeout
             )
             if "multiraft-served-by" not in fields:
                 raise foreign_response(status)
+            is_mismatch = fields.get("x-request-id", request_id) != request_id
+            if is_anonymous:
+                endpoint.replaces_ids = is_mismatch
+            elif is_mismatch and not endpoint.replaces_ids:
+                raise ConnectionError("the response belongs to another request")
             self._has_reached_node = True
             if (time_ms := fields.get("multiraft-time", "")).isdecimal():
                 self._time_offset = int(time_ms) / 1000 - now()

@@ -14,6 +14,7 @@ LEARNED_MAX = 8
 class Endpoint:
     address: Address
     is_learned: bool = False
+    replaces_ids: bool = False  # A proxy gives every request an id of its own.
     checked_at: float = -math.inf
     failed_at: float = -math.inf
 

@@ -6,7 +6,6 @@ There is no mutex that a fork, a signal handler or a finalizer could find locked
 
 import os
 import ssl
-import weakref
 
 from ._runtime import Connection, Runtime, now
 from ._settings import Address
@@ -15,7 +14,6 @@ IDLE_CONNECTIONS_MAX = 256
 # A firewall may have forgotten an older connection without telling either side.
 IDLE_SECONDS_MAX = 50
 
-_pools: "weakref.WeakSet[Pool]" = weakref.WeakSet()
 # A child process must neither use nor finalize these, because its parent still uses them.
 _inherited: set[Connection] = set()
 
@@ -27,9 +25,10 @@ class Pool:
         self._tls = tls
         self._open: set[Connection] = set()
         self._idle: dict[Address, list[tuple[Connection, float]]] = {}
-        _pools.add(self)
+        self._pid = os.getpid()
 
     def take_idle(self, address: Address) -> Connection | None:
+        self._notice_fork()
         while True:
             try:
                 connection, since = self._idle[address].pop()
@@ -40,6 +39,7 @@ class Pool:
             self.discard(connection)
 
     async def connect(self, address: Address, timeout: float) -> Connection:
+        self._notice_fork()
         try:
             connection = await self._runtime.connect(address, self._tls, timeout)
         except UnicodeError:
@@ -58,9 +58,11 @@ class Pool:
             idle.append((connection, now()))
 
     def owns(self, connection: Connection) -> bool:
+        self._notice_fork()
         return connection in self._open
 
     def discard(self, connection: Connection) -> None:
+        self._notice_fork()
         self._open.discard(connection)
         if connection not in _inherited:
             connection.close()
@@ -70,20 +72,14 @@ class Pool:
             self.discard(connection)
 
     def close(self) -> None:
+        self._notice_fork()
         self.is_closed = True
         self._idle = {}
         for connection in self._open.copy():
             self.discard(connection)
 
-    def leave_to_parent(self) -> None:
-        _inherited.update(self._open)
-        self._open, self._idle = set(), {}
-
-
-def _after_fork() -> None:
-    for pool in _pools:
-        pool.leave_to_parent()
-
-
-if hasattr(os, "register_at_fork"):
-    os.register_at_fork(after_in_child=_after_fork)
+    def _notice_fork(self) -> None:
+        """Fork hooks would not do, because uWSGI forks in C without running them."""
+        if self._pid != (pid := os.getpid()):
+            _inherited.update(self._open)
+            self._open, self._idle, self._pid = set(), {}, pid
