@@ -7,7 +7,8 @@ import pytest
 pytest.register_assert_rewrite("harness", "driver", "proxied_cluster")
 
 from driver import Driver, languages  # noqa: E402
-from harness import STEADY, Cluster  # noqa: E402
+from fault_proxy import FaultProxy, Plan  # noqa: E402
+from harness import PORTS, STEADY, Cluster  # noqa: E402
 from proxied_cluster import ProxiedCluster  # noqa: E402
 
 PREFIX_NUMBERS = itertools.count()
@@ -59,6 +60,27 @@ def secure_node(new_shared_cluster):
     return new_shared_cluster(security="strict").start(1)[1]
 
 
+@pytest.fixture(scope="session")
+def stranger(new_shared_cluster):
+    """The only node of another cluster."""
+    return new_shared_cluster(flags=STEADY).start(1)[1]
+
+
+@pytest.fixture
+def new_proxy():
+    """Makes further proxies. By default, their clients cannot learn a way around them."""
+    proxies = []
+
+    def make(node, host="127.0.0.1", port=None, **plan):
+        plan = Plan(**{"hides_nodes": True, **plan})
+        proxies.append(FaultProxy(port or PORTS.take(), node.api_port, plan, host))
+        return proxies[-1]
+
+    yield make
+    for proxy in proxies:
+        proxy.close()
+
+
 @pytest.fixture
 def prefix():
     """No other test has keys with this prefix."""
@@ -84,3 +106,8 @@ def drivers(running_drivers):
 @pytest.fixture(params=languages())
 def driver(request, running_drivers, drivers):
     return running_drivers[request.param]
+
+
+@pytest.fixture
+def db(driver, cluster):
+    return driver.open(cluster.endpoints)

@@ -8,18 +8,46 @@ import os
 import pathlib
 import subprocess
 import threading
-from collections.abc import Callable
-from concurrent.futures import Future
-from typing import Any
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from concurrent.futures import Future, ThreadPoolExecutor
+from typing import Any, TypeVar
 
 DRIVERS = pathlib.Path(__file__).parent / "drivers"
 # This only decides when a broken client is reported. The first reply may follow a build.
 REPLY_DEADLINE_S = 300
 
+Item = TypeVar("Item")
+
 
 def languages() -> list[str]:
     chosen = os.environ.get("MULTIRAFT_CLIENTS")
     return chosen.split(",") if chosen else sorted(run.parent.name for run in DRIVERS.glob("*/run"))
+
+
+def at_once(function: Callable[[Item], Any], items: Iterable[Item]) -> list[Any]:
+    listed = list(items)
+    with ThreadPoolExecutor(len(listed)) as pool:
+        return list(pool.map(function, listed))
+
+
+def step(op: str, *key_and_value: bytes, **arguments: Any) -> dict[str, Any]:
+    """One of the steps of `transact`."""
+    return {"op": op, **dict(zip(("key", "value"), key_and_value)), **arguments}
+
+
+def outcome(reply: Future[Any]) -> str:
+    """Waits for the reply, and returns "ok" or the kind of its error."""
+    try:
+        reply.result(REPLY_DEADLINE_S)
+    except ClientError as error:
+        return error.kind
+    return "ok"
+
+
+def environment_with(settings: Mapping[str, str]) -> dict[str, str]:
+    """The environment of this process, with exactly these MULTIRAFTCTL_ variables."""
+    kept = {name: text for name, text in os.environ.items() if not name.startswith("MULTIRAFTCTL_")}
+    return kept | {"MULTIRAFTCTL_" + name: text for name, text in settings.items()}
 
 
 class ClientError(Exception):
@@ -45,14 +73,18 @@ def decode_fields(fields: dict[str, Any]) -> dict[str, Any]:
 class Driver:
     """The process of one language. Threads can share it."""
 
-    def __init__(self, language: str) -> None:
+    def __init__(
+        self, language: str, settings: Mapping[str, str] = {}, wrapper: Sequence[str] = ()
+    ) -> None:
+        """Only the main thread may start a driver, because it ends with the thread that did."""
         self.language = language
         self.clients: list[Client] = []
         self.numbers = itertools.count(1)
         self.pending: dict[int, Future[Any]] = {}
         self.input_lock = threading.Lock()
         self.process = subprocess.Popen(
-            ["setpriv", "--pdeathsig", "KILL", "--", DRIVERS / language / "run"],
+            ["setpriv", "--pdeathsig", "KILL", "--", *wrapper, DRIVERS / language / "run"],
+            env=environment_with(settings),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
         )
@@ -80,7 +112,9 @@ class Driver:
             self.process.stdin.flush()
         return future
 
-    def open(self, endpoints: list[str] | None, timeout: float = 90, **options: Any) -> "Client":
+    def open(
+        self, endpoints: list[str] | None, timeout: float | None = 90, **options: Any
+    ) -> "Client":
         client = Client(self, client=f"client-{next(self.numbers)}")
         client.open(endpoints=endpoints, timeout=timeout, **options)
         self.clients.append(client)
@@ -92,6 +126,7 @@ class Driver:
 
     def stop(self) -> None:
         assert self.process.stdin
+        self.close_clients()
         self.process.stdin.close()
         assert self.process.wait(REPLY_DEADLINE_S) == 0
 
@@ -102,6 +137,14 @@ class Client:
     def __init__(self, driver: Driver, **fields: Any) -> None:
         self.driver = driver
         self.fields = fields
+
+    @property
+    def language(self) -> str:
+        return self.driver.language
+
+    def own(self, prefix: bytes) -> bytes:
+        """A key that no other client uses."""
+        return prefix + f"{self.language}/{self.fields['client']}".encode()
 
     def group(self, group: int) -> "Client":
         return Client(self.driver, **self.fields, group=group)
@@ -114,6 +157,16 @@ class Client:
         handle = self.handle()
         handle.call("watch", **arguments)
         return handle
+
+    def changes(self, count: int) -> list[tuple[str, bytes, bytes | None]]:
+        """The next events of a watch."""
+        events = [self.call("next") for _ in range(count)]
+        return [(event["type"], event["key"], event["value"]) for event in events]
+
+    def count_to(self, key: bytes, last: int) -> None:
+        """Increments a new key, and checks that each call is applied once."""
+        for count in range(1, last + 1):
+            assert self.call("add", key, by="1") == str(count), self.language
 
     def begin(self, op: str, *key_and_value: bytes, **arguments: Any) -> Future[Any]:
         arguments.update(zip(("key", "value"), key_and_value))

@@ -3,6 +3,8 @@
 import contextlib
 import dataclasses
 import enum
+import itertools
+import json
 import re
 import socket
 import threading
@@ -10,7 +12,10 @@ import time
 from collections.abc import Callable
 from typing import BinaryIO
 
+from harness import eventually
+
 DELAY_S = 0.2
+NEW_HEADERS = ["Multiraft-" + name for name in ("Cluster", "History", "Timeout", "Leader-Wait")]
 
 
 class Fault(enum.Enum):
@@ -19,6 +24,7 @@ class Fault(enum.Enum):
     CUT_RESPONSE = enum.auto()  # Its last bytes are missing.
     DELAY = enum.auto()
     REPEAT = enum.auto()  # The node gets the request twice, and the client the second response.
+    REPLAY = enum.auto()  # The client gets the response to the previous request for a key.
     HOLD = enum.auto()  # The connection breaks, and the node gets the request at release_held().
     SILENCE = enum.auto()
 
@@ -37,17 +43,42 @@ class Page:
         return f"{head}\r\n{self.body}".encode()
 
 
+def problem(status: int, code: str, outcome: str = "not_applied") -> Page:
+    """A refusal that looks like a node's."""
+    body = {"status": status, "code": code, "detail": code, "outcome": outcome, "request_id": "1"}
+    body["retryable"] = status in (429, 503)
+    headers = "Multiraft-Served-By: 1\r\nContent-Type: application/problem+json\r\n"
+    return Page(status, headers, json.dumps(body), forwards=False)
+
+
 @dataclasses.dataclass
 class Message:
     head: bytes
     body: bytes = b""
+    # Of a request: the address of the proxy that has received it, and the number of its connection.
+    via: str = ""
+    connection: int = 0
 
     def header(self, name: str) -> str | None:
         found = re.search(f"\r\n{name}: *(.*?)\r\n", self.head.decode("latin-1"), re.I)
         return found[1] if found else None
 
+    def with_header(self, name: str, value: str | None) -> "Message":
+        """Returns a copy in which the header is replaced, or removed if the value is None."""
+        head = re.sub(f"\r\n{name}:[^\r]*".encode(), b"", self.head, flags=re.I)
+        if value is not None:
+            head = head[:-2] + f"{name}: {value}\r\n\r\n".encode()
+        return dataclasses.replace(self, head=head)
+
     def is_for(self, routes: str) -> bool:
         return bool(re.match(rf"\w+ /v1/(groups/\d+/)?({routes})\b", self.head.decode("latin-1")))
+
+
+def as_in_0_3_0(message: Message) -> Message:
+    """Removes the headers that a node of 0.3.0 neither reads nor sends."""
+    for name in NEW_HEADERS:
+        message = message.with_header(name, None)
+    return message
 
 
 def read_message(stream: BinaryIO) -> Message:
@@ -71,8 +102,13 @@ class Plan:
     choose: Callable[[Message], Fault | Page | None] = lambda request: None
     # The number of bytes after which the next watch is cut off.
     stream_bytes: Callable[[], int] = lambda: 1 << 60
+    edit_request: Callable[[Message], Message] = lambda request: request
+    edit_response: Callable[[Message], Message] = lambda response: response
+    # Clients cannot learn other addresses, as if their user lacked the role monitor.
+    hides_nodes: bool = False
     requests: list[Message] = dataclasses.field(default_factory=list)
     connections: int = 0
+    last_key_response: Message = dataclasses.field(default_factory=lambda: Message(b""))
 
     def script(self, *faults: Fault | Page, then: Fault | Page | None = None) -> None:
         """Applies the faults to the next requests for keys, and `then` to all later ones."""
@@ -85,16 +121,24 @@ class Plan:
 
 
 class FaultProxy:
-    def __init__(self, port: int, node_port: int, plan: Plan) -> None:
-        self.address = f"127.0.0.1:{port}"
+    connection_numbers = itertools.count(1)
+
+    def __init__(self, port: int, node_port: int, plan: Plan, host: str = "127.0.0.1") -> None:
+        self.port = port
+        self.address = f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
         self.plan = plan
-        self.node = ("127.0.0.1", node_port)
+        self.lead_to(node_port)
         self.held: list[Message] = []
         self.sockets: set[socket.socket] = set()
         self.spoiled: dict[socket.socket, Fault | Page] = {}
         self.spoiled_requests = 0
-        self.listener = socket.create_server(("127.0.0.1", port))
+        family = socket.AF_INET6 if ":" in host else socket.AF_INET
+        self.listener = socket.create_server((host, port), family=family, backlog=4096)
         threading.Thread(target=self.accept, daemon=True).start()
+
+    def lead_to(self, *node_ports: int) -> None:
+        """New connections go to these nodes in turn."""
+        self.nodes = itertools.cycle([("127.0.0.1", port) for port in node_ports])
 
     def accept(self) -> None:
         with contextlib.suppress(OSError), self.listener:
@@ -105,18 +149,24 @@ class FaultProxy:
                 threading.Thread(target=self.serve, args=[client], daemon=True).start()
 
     def serve(self, client: socket.socket) -> None:
-        with contextlib.suppress(OSError), client, socket.create_connection(self.node) as node:
+        with contextlib.suppress(OSError), client:
             client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            self.relay(client, node)
+            with socket.create_connection(next(self.nodes)) as node:
+                self.relay(client, node)
         self.sockets.discard(client)
 
     def relay(self, client: socket.socket, node: socket.socket) -> None:
+        connection = next(self.connection_numbers)
         with client.makefile("rb") as requests, node.makefile("rb") as responses:
             while True:
                 request, plan = read_message(requests), self.plan
+                request.via, request.connection = self.address, connection
                 plan.requests.append(request)
                 self.spoiled_requests += client in self.spoiled
                 fault = self.spoiled.get(client) or plan.choose(request)
+                if plan.hides_nodes and request.is_for("cluster|nodes"):
+                    fault = problem(403, "forbidden")
+                request = plan.edit_request(request)
                 if fault is Fault.HOLD:
                     self.held.append(request)
                 if fault is Fault.SILENCE:
@@ -131,7 +181,11 @@ class FaultProxy:
                     client.sendall(bytes(fault))
                     continue
                 node.sendall(request.head + request.body)
-                response = read_message(responses)
+                response = plan.edit_response(read_message(responses))
+                if fault is Fault.REPLAY:
+                    response = plan.last_key_response
+                elif request.is_for("kv|txn"):
+                    plan.last_key_response = response
                 if fault is Fault.CUT_RESPONSE:
                     client.sendall((response.head + response.body)[:-3])
                 if fault in (Fault.DROP_RESPONSE, Fault.CUT_RESPONSE):
@@ -145,9 +199,20 @@ class FaultProxy:
                     return
 
     def deliver(self, request: Message) -> None:
-        with socket.create_connection(self.node, 60) as node, node.makefile("rb") as responses:
+        with socket.create_connection(next(self.nodes), 60) as node:
             node.sendall(request.head + request.body)
-            read_message(responses)
+            with node.makefile("rb") as responses:
+                read_message(responses)
+
+    def wait_for_discovery(self, call: Callable[[], object]) -> None:
+        """Repeats a client's call until the client has asked for the nodes."""
+
+        def has_asked() -> bool:
+            call()
+            return any(request.is_for("nodes") for request in self.plan.requests)
+
+        eventually(has_asked, "the client asks for the nodes")
+        call()  # The response is on its way by the end of this.
 
     def release_held(self) -> None:
         while self.held:
@@ -163,5 +228,6 @@ class FaultProxy:
                 client.shutdown(socket.SHUT_RDWR)
 
     def close(self) -> None:
-        self.listener.shutdown(socket.SHUT_RDWR)
+        with contextlib.suppress(OSError):  # A scenario may have closed it already.
+            self.listener.shutdown(socket.SHUT_RDWR)
         self.break_connections()

@@ -1,7 +1,9 @@
 """Three nodes that advertise their fault proxies, so that clients cannot go around them."""
 
+import os
 from typing import Any
 
+from driver import Client, Driver
 from fault_proxy import FaultProxy, Plan
 from harness import PORTS, Cluster, eventually
 
@@ -37,6 +39,21 @@ class ProxiedCluster:
         body = {"keys": [key.decode() for key in keys]}
         response = self.nodes[1].ask("POST", "/v1/ranges/split", body, again=(409, 503, 504))
         assert response.status == 200, response
+
+    def address_used_by(self, db: Client) -> str:
+        key = os.urandom(8).hex().encode()
+        db.put(key, key, ttl=60)
+        return [request.via for request in self.plan.requests if request.body == key][-1]
+
+    def open_at(self, proxy: FaultProxy, driver: Driver, **options: Any) -> Client:
+        """Returns a client that knows all endpoints, and has chosen this one."""
+
+        def attempt() -> Client | None:
+            db = driver.open(self.endpoints, **options)
+            return db if self.address_used_by(db) == proxy.address else None
+
+        db: Client = eventually(attempt, f"a client for {driver.language} uses {proxy.address}")
+        return db
 
     def heal(self) -> None:
         self.plan = Plan()

@@ -13,7 +13,8 @@ from proxied_cluster import ProxiedCluster
 
 COUNTERS = [b"counter/%d" % n for n in range(4)]
 ACCOUNTS = [b"account/%02d" % n for n in range(16)]
-FAULTS = [fault for fault in Fault if fault is not Fault.SILENCE] + [Page(502), Page(404)]
+FAULTS = [fault for fault in Fault if fault not in (Fault.SILENCE, Fault.REPLAY)]
+FAULTS += [Page(502), Page(404)]
 FAULT_RATE = 0.06
 PHASE_DEADLINE_S = 120
 
@@ -101,7 +102,7 @@ def test_Workload_WithKillsFreezesAndSplits_StaysExact(failing_cluster, drivers)
     print("seed", seed)
     rng = random.Random(seed)
     cluster.put_all(ACCOUNTS, "1000")
-    clients = [driver.open(cluster.endpoints, timeout=PHASE_DEADLINE_S) for driver in drivers]
+    clients = [cluster.open_at(cluster.proxies[0], d, timeout=PHASE_DEADLINE_S) for d in drivers]
     workload = Workload(clients, rng)
     try:
         # So far all clients use the first node, also for their watches.

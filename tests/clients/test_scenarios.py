@@ -1,40 +1,10 @@
 """What every client must do, with faults that the proxies inject at chosen requests."""
 
-import json
-import subprocess
-from concurrent.futures import ThreadPoolExecutor
-
 import pytest
-from driver import REPLY_DEADLINE_S, Driver
-from fault_proxy import Fault, FaultProxy, Page, Plan
-from harness import BIN, PORTS, eventually
+from driver import at_once, step
+from fault_proxy import Fault, Page, problem
+from harness import BIN, PORTS
 from security import Directory
-
-
-@pytest.fixture
-def db(driver, cluster):
-    return driver.open(cluster.endpoints)
-
-
-def problem(status, code, outcome="not_applied"):
-    """A refusal that looks like a node's."""
-    body = {"status": status, "code": code, "detail": code, "outcome": outcome, "request_id": "1"}
-    body["retryable"] = status in (429, 503)
-    headers = "Multiraft-Served-By: 1\r\nContent-Type: application/problem+json\r\n"
-    return Page(status, headers, json.dumps(body), forwards=False)
-
-
-def step(op, *key_and_value):
-    return {"op": op, **dict(zip(("key", "value"), key_and_value))}
-
-
-def changes(watch, count):
-    return [(e["type"], e["key"], e["value"]) for e in (watch.next() for _ in range(count))]
-
-
-def at_once(function, items):
-    with ThreadPoolExecutor(len(items)) as pool:
-        return list(pool.map(function, items))
 
 
 # -- Keys.
@@ -69,12 +39,6 @@ def test_Conditions_ThatDoNotHold_ChangeNothing(db, prefix):
         assert (error.kind, error.code) == ("ConditionFailed", "precondition_failed")
         assert error.request_id
     assert db.delete(prefix, if_match=new)
-
-
-def test_Put_WithATtl_GetsAnExpiryTime(db, cluster, prefix):
-    db.put(prefix, b"", ttl=1000)
-    response = cluster.ask("GET", "/v1/kv/" + prefix.decode())
-    assert 800 < int(response.headers["Multiraft-Expires-In"]) <= 1002
 
 
 def test_Add_KeepsAll64Bits_AndReportsFailures(db, prefix):
@@ -120,23 +84,12 @@ def test_Group_ThroughANodeWithoutAReplica_HasItsOwnKeys(db, prefix):
     watch = group.watch(prefix=prefix)
     assert group.add(prefix, by="2") == "2"
     assert group.transact(steps=[step("get", prefix), step("put", prefix, b"3")])["reads"] == [b"2"]
-    assert changes(watch, 2) == [("put", prefix, b"2"), ("put", prefix, b"3")]
+    assert watch.changes(2) == [("put", prefix, b"2"), ("put", prefix, b"3")]
     watch.unwatch()
     assert [item["value"] for item in group.scan(prefix=prefix)] == [b"3"]
     assert db.get(prefix) is None
     error = db.group(99).failure("get", prefix)
     assert (error.kind, error.code) == ("InvalidRequest", "no_such_group")
-
-
-def test_Environment_OfMultiraftctl_SelectsTheSameGroup(db, cluster, prefix, monkeypatch):
-    monkeypatch.setenv("MULTIRAFTCTL_ENDPOINTS", ",".join(cluster.endpoints))
-    monkeypatch.setenv("MULTIRAFTCTL_GROUP", "7")
-    driver = Driver(db.driver.language)
-    driver.open(None).put(prefix, b"in the group")
-    assert driver.open(cluster.endpoints).get(prefix) is None
-    driver.close_clients()
-    driver.stop()
-    assert db.group(7).get(prefix)["value"] == b"in the group"
 
 
 # -- Retries.
@@ -167,6 +120,17 @@ def test_Retries_OfAWriteInDoubt_KeepItsKeyAndTime_AndGetItsVerdict(db, cluster,
     assert len(requests) >= 3 and all(stamp)
 
 
+def test_Attempts_HaveIdsOfTheirOwn_AndTellTheNodeHowLongToWait(db, cluster, prefix):
+    cluster.plan.script(Fault.DROP_RESPONSE, problem(503, "unavailable"))
+    db.put(prefix, b"")
+    db.get(prefix)
+    ids = [request.header("X-Request-Id") for request in cluster.plan.requests]
+    assert all(ids) and len(set(ids)) == len(ids)
+    for request in cluster.plan.key_requests():
+        assert request.header("Multiraft-Leader-Wait") == "250"
+        assert 0 < int(request.header("Multiraft-Timeout")) <= 89_500
+
+
 def test_Write_InDoubt_IsNeverReportedAsNotApplied(db, cluster, prefix):
     full = problem(507, "no_space")
     cluster.plan.script(then=full)
@@ -185,6 +149,27 @@ def test_Write_InDoubtWithoutTheClustersTime_IsNotRetried(db, cluster, prefix):
     assert len([request for request in cluster.plan.requests if request.body == b"v"]) <= 1
 
 
+def test_Write_WithoutTheClustersTime_IsNotHedged(drivers, new_proxy, cluster, prefix):
+    def check(driver):
+        proxy = new_proxy(cluster.nodes[1])
+        proxy.plan.edit_response = lambda response: response.with_header("Multiraft-Time", None)
+        proxy.plan.script(Fault.SILENCE)
+        error = driver.open([proxy.address], timeout=4).failure("put", prefix, b"")
+        assert (error.kind, len(proxy.plan.key_requests())) == ("OutcomeUnknown", 1), error
+
+    at_once(check, drivers)
+
+
+def test_Write_WhoseHedgeIsRejected_StaysInDoubt(drivers, new_proxy, cluster, prefix):
+    def check(driver):
+        proxy = new_proxy(cluster.nodes[1])
+        proxy.plan.script(Fault.SILENCE, then=problem(503, "unavailable"))
+        error = driver.open([proxy.address], timeout=4).failure("put", prefix, b"")
+        assert error.kind == "OutcomeUnknown", error
+
+    at_once(check, drivers)
+
+
 def test_Calls_WithoutAResponse_EndAtTheirDeadline(drivers, cluster, prefix):
     cluster.plan.script(then=Fault.SILENCE)
 
@@ -198,67 +183,14 @@ def test_Calls_WithoutAResponse_EndAtTheirDeadline(drivers, cluster, prefix):
     at_once(check, drivers)
 
 
-def test_Read_NeverTakesThePageOfAProxy_NorFollowsItsRedirect(db, cluster, prefix):
+def test_Read_NeverTakesThePageOfAProxy_NorFollowsItsRedirect(db, cluster, new_proxy, prefix):
     db.put(prefix, b"the value")
-    elsewhere = FaultProxy(PORTS.take(), cluster.nodes[1].api_port, Plan())
+    elsewhere = new_proxy(cluster.nodes[1])
     redirect = Page(307, f"Location: http://{elsewhere.address}/livez\r\n")
     for fault in Page(200), Page(404), Page(502), redirect, Fault.CUT_RESPONSE:
         cluster.plan.script(fault)
         assert db.get(prefix)["value"] == b"the value"
-    elsewhere.close()
     assert elsewhere.plan.connections == 0
-
-
-def test_Endpoint_ThatFallsSilent_IsReplacedByALearnedNode(drivers, cluster, prefix):
-    clients = [driver.open(cluster.endpoints[:1]) for driver in drivers]
-    for db in clients:
-        # On a slow machine, the first discovery may time out.
-        cluster.heal()
-        eventually(
-            lambda: not db.get(prefix) and any(r.is_for("nodes") for r in cluster.plan.requests),
-            "the client asks for the nodes",
-        )
-    silent = cluster.proxies[0].plan = Plan(choose=lambda request: Fault.SILENCE)
-    at_once(lambda db: [db.add(prefix, by="1") for _ in range(20)], clients)
-    assert clients[0].get(prefix)["value"] == b"%d" % (20 * len(clients))
-    assert len(silent.requests) <= 4 * len(clients)
-
-
-@pytest.mark.parametrize("fault", [Fault.SILENCE, problem(503, "unavailable")])
-def test_Connections_ToAFailedNodeBehindABalancer_AreAllReplaced(drivers, cluster, prefix, fault):
-    def choose(request):
-        return problem(403, "forbidden") if request.is_for("cluster") else Fault.DELAY
-
-    def check(driver):
-        balancer = balancers[driver]
-        db = driver.open([balancer.address])
-        while len(balancer.sockets) < 6:
-            at_once(db.get, [prefix] * 8)
-        balancer.spoil_connections(fault)
-        assert db.get(prefix) is None
-        balancer.close()
-        return driver.language, balancer.spoiled_requests
-
-    node_port = cluster.nodes[1].api_port
-    balancers = {driver: FaultProxy(PORTS.take(), node_port, Plan(choose)) for driver in drivers}
-    failures = dict(at_once(check, drivers))
-    assert max(failures.values()) <= 4, failures
-
-
-def test_LearnedAddresses_OfAnotherCluster_AreNotUsed(drivers, cluster, new_cluster, prefix):
-    stranger = new_cluster().start(1)[1]
-    entrance = FaultProxy(PORTS.take(), cluster.nodes[1].api_port, Plan())
-    try:
-        for proxy in cluster.proxies:
-            proxy.node = ("127.0.0.1", stranger.api_port)
-        for count, driver in enumerate(drivers, 1):
-            entrance.plan.script(Fault.DROP_RESPONSE)
-            assert driver.open([entrance.address]).add(prefix, by="1") == str(count)
-        assert cluster.plan.key_requests() == []
-    finally:
-        entrance.close()
-        for proxy, node in zip(cluster.proxies, cluster.nodes):
-            proxy.node = ("127.0.0.1", node.api_port)
 
 
 def test_Address_CaOrToken_ThatIsWrong_IsNamed(driver, secure_node, tmp_path):
@@ -321,52 +253,8 @@ def test_Watch_CutWithinATransaction_DeliversEachChangeOnce(drivers, cluster, pr
     writer = drivers[0].open(cluster.endpoints)
     writer.transact(steps=[step("put", key, b"\xff") for key in keys])
     for watch in watches:
-        assert sorted(changes(watch, 40)) == [("put", key, b"\xff") for key in keys]
+        assert sorted(watch.changes(40)) == [("put", key, b"\xff") for key in keys]
     writer.delete(keys[0])
     for watch in watches:
-        assert changes(watch, 1) == [("delete", keys[0], None)]
+        assert watch.changes(1) == [("delete", keys[0], None)]
         watch.unwatch()
-
-
-# -- Locks.
-
-
-def test_Lock_AndMultiraftctl_ExcludeEachOther(db, cluster, prefix):
-    command = [BIN / "multiraftctl", "--endpoints", cluster.nodes[1].url, "lock", prefix]
-    lock = db.handle()
-    cluster.plan.script(Fault.DROP_RESPONSE, Fault.DROP_RESPONSE)
-    first = int(lock.lock(prefix, ttl=60))
-    assert subprocess.run([*command, "--wait=0", "--", "true"]).returncode == 4
-    lock.unlock()
-
-    command += ["--ttl=60", "--wait=0", "--", "sh", "-c", "echo $MULTIRAFT_LOCK_TOKEN; cat"]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
-        second = int(holder.stdout.readline())
-        cluster.heal()
-        waiting = lock.begin("lock", prefix, ttl=60)
-        eventually(lambda: any(r.is_for("watch") for r in cluster.plan.requests), "it waits")
-        assert not waiting.done()
-    assert first < second < int(waiting.result(REPLY_DEADLINE_S))
-    assert holder.returncode == 0 and not lock.lost()
-    lock.unlock()
-
-
-def test_Lock_IsRenewed_AndLostWhenOverwrittenOrPartitioned(drivers, cluster, prefix):
-    def overwrite(driver):
-        db, key = driver.open(cluster.endpoints), prefix + driver.language.encode()
-        lock = db.handle()
-        token = int(lock.lock(key, ttl=15))
-        eventually(lambda: int(db.get(key)["etag"]) > token, "a renewal")
-        assert not lock.lost()
-        db.put(key, b"another holder")
-        eventually(lock.lost, "the lock is lost")
-        lock.begin("unlock").exception(REPLY_DEADLINE_S)
-        assert db.get(key)["value"] == b"another holder"
-        lock.lock(key + b"/short", ttl=3)
-        return lock
-
-    locks = at_once(overwrite, drivers)
-    cluster.plan.choose = lambda request: Fault.SILENCE
-    for lock in locks:
-        eventually(lock.lost, "the lock is lost")
-    cluster.heal()

@@ -3,23 +3,17 @@
 import contextlib
 import json
 import os
-import pathlib
-import re
 import shutil
 import socket
 import subprocess
 
 import pytest
-from harness import BIN, PORTS, ROOT, STEADY, eventually, launch
+from harness import BIN, PORTS, STEADY
+from nginx import BLOCK, MISSING, NGINX, SECURE_LINES, running, with_servers
 from tcp_proxy import TcpProxy
 
-# scripts/deps only unpacks nginx, because its package would start a service on port 80.
-CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
-NGINX = shutil.which("nginx") or shutil.which(CACHE / "multiraft/nginx")
-pytestmark = pytest.mark.skipif(not NGINX, reason="needs nginx: run scripts/deps")
+pytestmark = pytest.mark.skipif(not NGINX, reason=MISSING)
 
-BLOCK, SECURE_LINES = re.findall(
-    r"```nginx\n(.*?)```", (ROOT / "docs/operate/proxy.md").read_text(), re.S)
 KEYS = ["plain/key", "/services/mail", "cache/https://shop.example/", "a/../b", "..", ".", "a//b",
         "a%2Fb", "a b+c?d#e;f", "a\\b", "a\nb", "Århus", os.fsdecode(b"\xff" * 4096)]
 
@@ -46,23 +40,8 @@ class Proxy:
 @pytest.fixture
 def nginx(tmp_path):
     """Starts nginx with these contents of its http block, once per test."""
-    started = []
-
-    def start(contents):
-        kinds = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
-        temporary = "".join(f"{kind}_temp_path {tmp_path}/{kind};" for kind in kinds)
-        (tmp_path / "nginx.conf").write_text(
-            f"daemon off; master_process off; pid {tmp_path}/pid; events {{}}\n"
-            f"http {{ access_log off; {temporary}\n{contents}\n}}")
-        log = tmp_path / "nginx.log"
-        started.append(launch([NGINX, "-e", log, "-c", tmp_path / "nginx.conf"], log))
-        eventually(lambda: (tmp_path / "pid").exists() or started[0].poll(), "nginx listens")
-        assert started[0].poll() is None, log.read_text()
-
-    yield start
-    for process in started:
-        process.kill()
-        process.wait()
+    with contextlib.ExitStack() as stack:
+        yield lambda contents: stack.enter_context(running(tmp_path, contents))
 
 
 @pytest.fixture
@@ -75,9 +54,7 @@ def of_manual(nginx, tmp_path):
                         "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=kv.example.com",
                         "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", tmp_path / "kv.key",
                         "-out", tmp_path / "kv.crt"], check=True, capture_output=True)
-        servers = "".join(f"server {address};" for address in addresses)
-        block = re.sub(r"(server 10\.0\.0\.\d:9090;\s*)+", servers, block)
-        block = block.replace("listen 443", f"listen 127.0.0.1:{port}")
+        block = with_servers(block, addresses).replace("listen 443", f"listen 127.0.0.1:{port}")
         nginx(block.replace("/etc/nginx", str(tmp_path)))
         return Proxy("--endpoints", f"https://127.0.0.1:{port}", "--cacert", tmp_path / "kv.crt",
                      *options)
