@@ -5,10 +5,7 @@
 // [ErrOutcomeUnknown].
 package multiraft
 
-import (
-	"strconv"
-	"time"
-)
+import "strconv"
 
 // Client is a connection pool for one cluster. Its embedded [Keyspace] is the sharded keyspace.
 // It is safe for concurrent use.
@@ -17,10 +14,10 @@ type Client struct {
 }
 
 // New returns a client for the nodes at the given endpoints, each HOST:PORT or a URL. Without
-// endpoints, it takes them, the credentials and the group from the environment of multiraftctl.
+// endpoints, it takes them and all other settings from the environment of multiraftctl.
 // The client connects when it is first used.
 func New(endpoints []string, options ...Option) (*Client, error) {
-	s := settings{endpoints: endpoints, timeout: 30 * time.Second}
+	s := settings{endpoints: endpoints, timeout: defaultTimeout}
 	for _, apply := range options {
 		apply(&s)
 	}
@@ -32,18 +29,21 @@ func New(endpoints []string, options ...Option) (*Client, error) {
 	if s.timeout <= 0 {
 		return nil, invalid("the timeout must be greater than 0")
 	}
-	if !tokenPattern.MatchString(s.token) {
-		return nil, invalid("a token has only letters, digits and -._~+/=")
+	if !tokenPattern.MatchString(s.cluster) {
+		return nil, invalid("the cluster id is malformed; use the id that /v1/cluster returns")
 	}
-	scheme, addresses, err := s.addresses()
+	given, isSecure, err := s.parseEndpoints()
 	if err != nil {
 		return nil, err
 	}
-	config, err := s.tlsConfig()
+	files, err := newCredentialFiles(&s, isSecure)
 	if err != nil {
 		return nil, err
 	}
-	c := newCaller(newTransport(scheme, s.token, config), newCluster(addresses), s.timeout)
+	c := &caller{lifetime: newLifetime(), admission: newAdmission(), timeout: s.timeout}
+	c.pool = newPool(c.lifetime, files)
+	c.cluster = newCluster(c.pool, given, s.cluster)
+	c.cluster.discover = c.discover
 	client := &Client{Keyspace{caller: c, locks: &closerSet{}, path: "/v1"}}
 	if s.group != 0 {
 		client.Keyspace = *client.Group(s.group)
@@ -62,6 +62,6 @@ func (c *Client) Group(id uint64) *Keyspace {
 // Close releases the client's locks, ends its calls and watches, and closes its connections.
 // It returns an error if a lock could not be released; that lock expires with its time to live.
 func (c *Client) Close() error {
-	defer c.caller.transport.close()
+	defer c.caller.pool.close()
 	return c.locks.closeAll()
 }

@@ -1,14 +1,10 @@
 package multiraft
 
-// These tests cover what is specific to Go. The scenarios in tests/clients use real nodes.
-
 import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"net/http/httptest"
 	"runtime"
 	"strings"
 	"sync/atomic"
@@ -16,43 +12,9 @@ import (
 	"time"
 )
 
-var background = context.Background()
-
-// startNode serves the routes of discovery, and passes requests for keys to handle.
-func startNode(t *testing.T, clusterID, peer string, handle http.HandlerFunc) string {
-	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Multiraft-Served-By", "1")
-		w.Header().Set("Multiraft-Time", "1000")
-		io.Copy(io.Discard, r.Body)
-		switch r.URL.Path {
-		case "/livez", "/v1/cluster", "/v1/nodes":
-			fmt.Fprintf(w, `{"id":%q,"nodes":[{"api_address":%q}]}`, clusterID, peer)
-		default:
-			handle(w, r)
-		}
-	}))
-	t.Cleanup(node.Close)
-	return node.Listener.Addr().String()
-}
-
-func connect(t *testing.T, peer string, handle http.HandlerFunc) *Client {
-	db, err := New([]string{startNode(t, "ours", peer, handle)})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { db.Close() })
-	return db
-}
-
-func refuse(w http.ResponseWriter, status int, code string) {
-	w.Header().Set("Content-Type", "application/problem+json")
-	w.WriteHeader(status)
-	fmt.Fprintf(w, `{"code":%q,"outcome":"not_applied"}`, code)
-}
-
 func TestCancelledWriteIsUnknownOnlyIfItWasSent(t *testing.T) {
 	ctx, cancel := context.WithCancel(background)
-	db := connect(t, "", func(_ http.ResponseWriter, r *http.Request) {
+	db := connect(t, func(_ http.ResponseWriter, r *http.Request) {
 		cancel()
 		<-r.Context().Done()
 	})
@@ -65,7 +27,7 @@ func TestCancelledWriteIsUnknownOnlyIfItWasSent(t *testing.T) {
 
 func TestRefusalAfterABrokenConnectionIsUnknown(t *testing.T) {
 	var attempts atomic.Int32
-	db := connect(t, "", func(w http.ResponseWriter, _ *http.Request) {
+	db := connect(t, func(w http.ResponseWriter, _ *http.Request) {
 		if attempts.Add(1) == 1 {
 			panic(http.ErrAbortHandler)
 		}
@@ -76,26 +38,9 @@ func TestRefusalAfterABrokenConnectionIsUnknown(t *testing.T) {
 	}
 }
 
-func TestLearnedAddressIsUsedOnlyInTheSameCluster(t *testing.T) {
-	for clusterID, want := range map[string]string{"ours": "learned", "other": "given"} {
-		peer := startNode(t, clusterID, "", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "learned") })
-		var attempts atomic.Int32
-		db := connect(t, peer, func(w http.ResponseWriter, _ *http.Request) {
-			if attempts.Add(1) == 1 {
-				refuse(w, http.StatusServiceUnavailable, "unavailable")
-				return
-			}
-			fmt.Fprint(w, "given")
-		})
-		if item, err := db.Get(background, "a"); err != nil || item.Text() != want {
-			t.Errorf("got %v, %v, want %s", item, err, want)
-		}
-	}
-}
-
 func TestPanicInTransactionSurfacesOnlyAfterConsistentReads(t *testing.T) {
 	var runs atomic.Int32
-	db := connect(t, "", func(w http.ResponseWriter, r *http.Request) {
+	db := connect(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Idempotency-Key") != "" {
 			t.Error("a write was sent")
 		}
@@ -114,7 +59,7 @@ func TestPanicInTransactionSurfacesOnlyAfterConsistentReads(t *testing.T) {
 }
 
 func TestIgnoredErrorInTransactionPreventsTheCommit(t *testing.T) {
-	db := connect(t, "", func(http.ResponseWriter, *http.Request) { t.Error("a request was sent") })
+	db := connect(t, func(http.ResponseWriter, *http.Request) { t.Error("a request was sent") })
 	for _, misuse := range []func(*Txn){
 		func(txn *Txn) { txn.Put("", nil) },
 		func(txn *Txn) { txn.Scan(ScanOptions{}) },
@@ -130,44 +75,78 @@ func TestIgnoredErrorInTransactionPreventsTheCommit(t *testing.T) {
 	}
 }
 
-func TestWriteThatNeverGetsASlotIsNotApplied(t *testing.T) {
-	db := connect(t, "", func(http.ResponseWriter, *http.Request) { t.Error("a request was sent") })
-	db.caller.timeout = time.Millisecond
-	for i := 0; i < attemptsAtOnceMax; i++ {
-		db.caller.slots <- struct{}{}
-	}
-	if _, err := db.Put(background, "a", nil); !errors.Is(err, ErrUnavailable) || !hasCode(err, "queued") {
+func TestConflictsUntilTheDeadlineAreNotInDoubt(t *testing.T) {
+	db := connect(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost && time.Duration(number(r, "Multiraft-Timeout"))*time.Millisecond < commitReserveMin/4 {
+			t.Error("a commit was sent just before the deadline")
+		}
+		fmt.Fprint(w, `{"succeeded":false}`)
+	})
+	read(t, db)
+	ctx, cancel := context.WithTimeout(background, 2*time.Second)
+	defer cancel()
+	runs := 0
+	err := db.Transact(ctx, func(txn *Txn) error {
+		if deadline, _ := ctx.Deadline(); runs > 0 {
+			time.Sleep(time.Until(deadline) - 20*time.Millisecond)
+		}
+		runs++
+		return txn.Put("a", nil)
+	})
+	if !errors.Is(err, ErrUnavailable) || !hasCode(err, "conflict") {
 		t.Fatal(err)
 	}
 }
 
-func TestCloseEndsWatchesAndLocksAndTheirGoroutines(t *testing.T) {
-	db := connect(t, "", func(w http.ResponseWriter, r *http.Request) {
+func TestTimeToLiveOfAnItemIsValidForAPut(t *testing.T) {
+	for header, want := range map[string]time.Duration{"": 0, "0": time.Second, "60": time.Minute, "31536002": ttlMax} {
+		db := connect(t, func(w http.ResponseWriter, _ *http.Request) { w.Header().Set("Multiraft-Expires-In", header) })
+		if item, err := db.Get(background, "a"); err != nil || item.TTL != want {
+			t.Errorf("%q: got %v, %v, want %v", header, item, err, want)
+		}
+	}
+}
+
+func TestCloseEndsCallsWatchesAndLocksAndTheirGoroutines(t *testing.T) {
+	n := startNode(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Method == http.MethodPost {
 			fmt.Fprint(w, `{"succeeded":true}`)
-			return
+		} else if r.URL.Path == "/v1/watch" {
+			streamOf("", "id: 1\n\n")(w, r)
+		} else {
+			hang(w, r)
 		}
-		fmt.Fprint(w, "id: 1\n\n")
-		w.(http.Flusher).Flush()
-		<-r.Context().Done()
 	})
-	watcher, watchErr := db.Watch(background, WatchOptions{})
-	lock, lockErr := db.Lock(background, "a", time.Hour)
-	if watchErr != nil || lockErr != nil {
-		t.Fatal(watchErr, lockErr)
+	frozen := startNode(t, nil)
+	frozen.isFrozen.Store(true)
+	db := open(t, []string{n.address, frozen.address})
+	watcher, err := db.Watch(background, WatchOptions{})
+	check(t, err)
+	ready := watcher.Ready()
+	lock, err := db.Lock(background, "a", time.Hour)
+	check(t, err)
+	results := make(chan error)
+	for i := 0; i < 2*slotsMax; i++ {
+		go func() {
+			_, err := db.Get(background, "a")
+			results <- err
+		}()
 	}
-	go db.Close()
-	if watcher.Next() || !hasCode(watcher.Err(), "closed") || lock.Context().Err() == nil {
+	eventually(t, "all slots are in use", func() bool { return n.requests.Load() >= slotsMax })
+
+	check(t, db.Close())
+	for i := 0; i < 2*slotsMax; i++ {
+		if err := <-results; !hasCode(err, "closed") {
+			t.Fatal(err)
+		}
+	}
+	if <-ready; watcher.Next() || !hasCode(watcher.Err(), "closed") || lock.Context().Err() == nil {
 		t.Error(watcher.Err(), lock.Context().Err())
 	}
-	buffer := make([]byte, 1<<20)
-	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+	// The mock nodes have a goroutine for each open connection.
+	buffer := make([]byte, 4<<20)
+	eventually(t, "no goroutine or connection is left", func() bool {
 		stacks := string(buffer[:runtime.Stack(buffer, true)])
-		if !strings.Contains(stacks, "persistConn") && !strings.Contains(stacks, "multiraft.(") {
-			return
-		}
-		if time.Since(began) > 30*time.Second {
-			t.Fatal(stacks)
-		}
-	}
+		return !strings.Contains(stacks, "multiraft.(") && !strings.Contains(stacks, "http.(*conn).serve")
+	})
 }

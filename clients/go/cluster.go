@@ -2,158 +2,228 @@ package multiraft
 
 import (
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 const (
-	// The current endpoint is checked, and the list of nodes is read, again after this time.
+	// Names, the list of nodes and the cluster's time are read again after this time.
 	refreshInterval = time.Minute
-	// Suspect endpoints are tried again after this many failures in a row.
-	failuresBeforeSuspects = 3
-	learnedEndpointsMax    = 8
+	// A call changes to an address without a probe only if a node has responded there this recently.
+	// Otherwise a write could be sent to a frozen node, and its outcome would be unknown.
+	freshness = time.Second
+	// A call waits this long for the probe of another address before it uses the same one again.
+	alternativeWait = 250 * time.Millisecond
 )
 
-type endpoint struct {
-	address   string
-	clusterID string // Of the cluster that has named this endpoint. Empty if the user gave it.
-
-	// The mutex of the cluster guards these fields.
-	checkedAt, failedAt time.Time
-	isSuspect           bool // It has timed out or failed its check, so trying it may be slow.
-}
-
-// cluster is what a client knows about its cluster: the endpoints and the time. All calls use the
-// same endpoint until it fails, so that only the calls in progress wait for a frozen node.
+// cluster is what a client knows about its cluster, and chooses the address of each attempt. All
+// calls use the same address until it fails, so that only those in progress wait for a frozen node.
+//
+// Its methods are spread over health.go, hedge.go, identity.go, names.go and discovery.go. Those
+// that do not lock the mutex expect their caller to hold it.
 type cluster struct {
-	given []*endpoint
+	pool     *pool
+	given    []endpoint
+	discover func() // Reads the list of nodes.
+	epoch    atomic.Uint64
 
-	mutex         sync.Mutex
-	all           []*endpoint // The given endpoints, followed by the learned ones.
-	current       *endpoint
-	failures      int
-	wasReached    bool
-	nextDiscovery time.Time
-	timeMillis    int64
-	timeLearnedAt time.Time
+	mutex     sync.Mutex
+	changed   chan struct{} // Closed when waiting calls should look again. Nil if none waits.
+	learned   []endpoint
+	names     map[string]*name
+	addresses []*address // Those of the given endpoints come first, in their order.
+	current   *address
+	identity
+	time                      clusterTime
+	wasReached                bool
+	nextUpkeep, nextDiscovery instant
 }
 
-func newCluster(addresses []string) *cluster {
-	c := &cluster{}
-	for _, address := range addresses {
-		if find(c.given, address) == nil {
-			c.given = append(c.given, &endpoint{address: address})
-		}
-	}
-	c.all, c.current = c.given, c.given[0]
+// needs is what a call asks of its next address.
+type needs struct {
+	since     instant // The start of the call.
+	needsTime bool
+	avoid     [attemptsPerCallMax + 1]*address
+}
+
+// route is where and how an attempt is sent.
+type route struct {
+	to                 *address
+	needsNewConnection bool
+	acceptsOtherID     bool
+	clusterID          string
+	epoch              epoch
+	clusterTime        int64
+	hedgeDelay         time.Duration // The call needs no hedge before this time.
+}
+
+// waiting says why there is no route yet, and when to ask again.
+type waiting struct {
+	reason     *Error
+	isHopeless bool // The settings are probably wrong, so the call should fail now.
+	until      instant
+	changed    <-chan struct{}
+}
+
+func newCluster(p *pool, given []endpoint, id string) *cluster {
+	c := &cluster{pool: p, given: given, identity: identity{id: id, isNamed: id != "", isChosen: id != ""}}
+	c.epoch.Store(1)
+	c.listAddresses()
 	return c
 }
 
-func find(endpoints []*endpoint, address string) *endpoint {
-	for _, e := range endpoints {
-		if e.address == address {
-			return e
+func (n *needs) avoids(a *address) bool {
+	for _, avoided := range n.avoid {
+		if avoided == a {
+			return true
 		}
 	}
-	return nil
+	return false
 }
 
-func (c *cluster) pick() (e *endpoint, needsCheck bool) {
+// choose returns a route, or else starts the lookups and probes that can lead to one.
+func (c *cluster) choose(n needs, now instant) (route, *waiting) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
-	return c.current, time.Since(c.current.checkedAt).Abs() > refreshInterval
+	if c.current == nil {
+		if c.holdVote(now); c.isChosen && c.current == nil {
+			c.current = c.pick(func(a *address) bool { return a.isFresh(now) })
+		}
+	}
+	if c.current == nil {
+		return route{}, c.search(n.since, now)
+	}
+	if now >= c.nextUpkeep {
+		c.nextUpkeep = now + time.Second
+		c.resolveNames(now - refreshInterval)
+		c.startDiscovery(now)
+	}
+	to := c.current
+	if n.avoids(to) {
+		if other := c.pick(func(a *address) bool { return a.isFresh(now) && !n.avoids(a) }); other != nil {
+			to = other
+		} else if until := c.probeAlternatives(&n, now); now < until {
+			return route{}, c.wait(noResponse(to), until)
+		}
+	}
+	way := route{to: to, needsNewConnection: n.avoids(to), acceptsOtherID: to.replacesIDs, clusterID: c.id,
+		epoch: epoch(c.epoch.Load()), hedgeDelay: to.hedgeDelay(0, now)}
+	if n.needsTime {
+		if c.time.isStale() {
+			return route{}, c.wait(noResponse(to), c.probeIfDue(to, now))
+		}
+		way.clusterTime = c.time.nowMillis()
+	}
+	c.expectResponse(to)
+	return way, nil
 }
 
-// noteCheck records that a node of the cluster has responded, and the time that it named, or 0.
-func (c *cluster) noteCheck(e *endpoint, timeMillis int64) {
-	c.mutex.Lock()
-	defer c.mutex.Unlock()
-	// The check ages by the wall clock, because the monotonic clock stops during a suspend.
-	e.checkedAt, e.isSuspect, c.wasReached = time.Now().Round(0), false, true
-	c.setTime(timeMillis)
+// pick returns a random one of the matching addresses, or nil.
+func (c *cluster) pick(matches func(*address) bool) (picked *address) {
+	count := 0
+	for _, a := range c.addresses {
+		if matches(a) {
+			if count++; randomBelow(count) == 0 {
+				picked = a
+			}
+		}
+	}
+	return picked
 }
 
-func (c *cluster) noteResponse(timeMillis int64) {
-	c.mutex.Lock()
-	defer c.mutex.Unlock()
-	c.failures = 0
-	c.setTime(timeMillis)
+// probeAlternatives returns the instant until which their probes are worth waiting for.
+func (c *cluster) probeAlternatives(n *needs, now instant) (until instant) {
+	c.probeSome(now, func(a *address) bool { return !n.avoids(a) && a.probes == 0 && now >= a.probeDueAt })
+	for _, a := range c.addresses {
+		if !n.avoids(a) && a.failure == nil && a.probes > 0 {
+			until = longer(until, a.probedAt+alternativeWait)
+		}
+	}
+	return until
 }
 
-func (c *cluster) setTime(timeMillis int64) {
-	if timeMillis > 0 {
-		c.timeMillis, c.timeLearnedAt = timeMillis, time.Now()
+// search looks for a current address on behalf of a call that has started at the instant since.
+func (c *cluster) search(since, now instant) *waiting {
+	// A client that has never reached its cluster fails a call at once, but only on new evidence.
+	oldest := now - lookupPause
+	if !c.wasReached {
+		oldest = longer(oldest, since)
+	}
+	c.resolveNames(oldest)
+	c.probeSome(now, func(a *address) bool {
+		if !c.isChosen && a.hasVote() {
+			return false
+		}
+		return now >= a.probeDueAt || (!c.wasReached && a.probes == 0 && a.failedAt < since)
+	})
+
+	w := c.wait(nil, now+reviewInterval)
+	w.isHopeless = !c.wasReached
+	consider := func(failure *Error, failedAt instant) {
+		w.isHopeless = w.isHopeless && isMisconfiguration(failure) && failedAt >= since
+		if w.reason == nil || helpfulness(failure) > helpfulness(w.reason) {
+			w.reason = failure
+		}
+	}
+	for _, a := range c.addresses {
+		if a.probeDueAt > now {
+			w.until = shorter(w.until, a.probeDueAt)
+		}
+		if a.isGiven && a.failure != nil {
+			consider(a.failure, a.failedAt)
+		} else if a.isGiven {
+			consider(noResponse(a), 0)
+		}
+	}
+	for _, e := range c.given {
+		if n := c.names[e.host]; len(n.ips) == 0 {
+			consider(n.explain(e), n.endedAt)
+		}
+	}
+	return w
+}
+
+func isMisconfiguration(err *Error) bool {
+	return err.Code == "unreachable" || err.Code == "tls" || err.Code == "unknown_host" || err.Code == "wrong_cluster"
+}
+
+func (c *cluster) wait(reason *Error, until instant) *waiting {
+	if c.changed == nil {
+		c.changed = make(chan struct{})
+	}
+	return &waiting{reason: reason, until: until, changed: c.changed}
+}
+
+func (c *cluster) wakeCalls() {
+	if c.changed != nil {
+		close(c.changed)
+		c.changed = nil
 	}
 }
 
-// now returns the cluster's time in milliseconds, or 0 below cluster version 4.
-func (c *cluster) now() int64 {
-	c.mutex.Lock()
-	defer c.mutex.Unlock()
-	if c.timeMillis == 0 {
+// clusterTime follows the time of the cluster between two responses that name it.
+type clusterTime struct {
+	millis    int64 // 0 below cluster version 4.
+	learnedAt time.Time
+	checkedAt time.Time
+}
+
+// update takes 0 from a probe whose response has no time.
+func (t *clusterTime) update(millis int64, at time.Time) {
+	if t.checkedAt = at; millis > 0 {
+		t.millis, t.learnedAt = millis, at
+	}
+}
+
+// isStale is also true after a suspend, which the monotonic clock has not counted.
+func (t *clusterTime) isStale() bool {
+	age := time.Since(t.checkedAt)
+	return age > refreshInterval || (wallSince(t.checkedAt)-age).Abs() > time.Second
+}
+
+func (t *clusterTime) nowMillis() int64 {
+	if t.millis == 0 {
 		return 0
 	}
-	return c.timeMillis + time.Since(c.timeLearnedAt).Milliseconds()
-}
-
-func (c *cluster) isUnreached() bool {
-	c.mutex.Lock()
-	defer c.mutex.Unlock()
-	return !c.wasReached
-}
-
-// noteFailure moves on to the endpoint whose last failure is the oldest.
-func (c *cluster) noteFailure(e *endpoint, hasTimedOut bool) {
-	c.mutex.Lock()
-	defer c.mutex.Unlock()
-	if e != c.current {
-		return // Another call has already moved on.
-	}
-	hasFailedCheck := e.checkedAt.IsZero()
-	e.checkedAt, e.failedAt, e.isSuspect = time.Time{}, time.Now(), hasTimedOut || hasFailedCheck
-	c.failures++
-	var candidates []*endpoint
-	for _, other := range c.all {
-		if !other.isSuspect || c.failures >= failuresBeforeSuspects {
-			candidates = append(candidates, other)
-		}
-	}
-	// If one learned endpoint is out of reach, as behind NAT, the others probably are too.
-	if candidates == nil || (e.clusterID != "" && hasFailedCheck) {
-		candidates = c.given
-	}
-	c.current = candidates[0]
-	for _, other := range candidates {
-		if other.failedAt.Before(c.current.failedAt) {
-			c.current = other
-		}
-	}
-}
-
-// claimDiscovery returns true for one caller when the list of nodes is due.
-func (c *cluster) claimDiscovery() bool {
-	c.mutex.Lock()
-	defer c.mutex.Unlock()
-	if time.Until(c.nextDiscovery) > 0 {
-		return false
-	}
-	c.nextDiscovery = time.Now().Add(5 * time.Second) // This holds if the discovery fails.
-	return true
-}
-
-// learn replaces the learned endpoints.
-func (c *cluster) learn(clusterID string, addresses []string, validity time.Duration) {
-	c.mutex.Lock()
-	defer c.mutex.Unlock()
-	all := append([]*endpoint(nil), c.given...)
-	for _, address := range addresses {
-		if find(all, address) != nil || len(all) == len(c.given)+learnedEndpointsMax {
-			continue
-		}
-		e := find(c.all, address)
-		if e == nil || e.clusterID != clusterID {
-			e = &endpoint{address: address, clusterID: clusterID}
-		}
-		all = append(all, e)
-	}
-	c.all, c.nextDiscovery = all, time.Now().Add(validity)
+	return t.millis + time.Since(t.learnedAt).Milliseconds()
 }

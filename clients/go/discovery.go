@@ -1,36 +1,30 @@
 package multiraft
 
 import (
+	"context"
+	"errors"
 	"net"
 	"net/http"
 	"sort"
 	"time"
 )
 
-// A sender sends one attempt to an endpoint that is already chosen.
-type sender func(*request) attempt
+const (
+	learnedEndpointsMax = 8
+	discoveryTimeout    = 5 * time.Second
+)
 
-// check makes sure that a node of our cluster responds at e, and learns the cluster's time.
-// A write that was sent to a frozen node instead would have an unknown outcome.
-func (c *cluster) check(e *endpoint, send sender) attempt {
-	a := send(&request{method: http.MethodGet, target: "/livez", isAnonymous: true})
-	timeMillis := a.clusterTime()
-	if a.err == nil && e.clusterID != "" {
-		// From where the client runs, a private address may lead to another cluster.
-		var info struct{ ID string }
-		a = send(&request{method: http.MethodGet, target: "/v1/cluster", result: &info})
-		if a.status != 0 && info.ID != e.clusterID {
-			a.err = unavailable("unreachable", e.address+" has not confirmed that it is in this cluster")
-		}
+func (c *cluster) startDiscovery(now instant) {
+	if now >= c.nextDiscovery {
+		c.nextDiscovery = now + discoveryTimeout + time.Second // This holds if the discovery fails.
+		c.pool.life.spawn(c.discover)
 	}
-	if a.err == nil {
-		c.noteCheck(e, timeMillis)
-	}
-	return a
 }
 
-// discover learns the other nodes from the one at e.
-func (c *cluster) discover(e *endpoint, send sender) attempt {
+// discover learns the other nodes. It runs in the background, so that no call waits for it.
+func (c *caller) discover() {
+	ctx, cancel := context.WithTimeout(c.Context, discoveryTimeout)
+	defer cancel()
 	var info struct{ ID string }
 	var list struct {
 		Nodes []struct {
@@ -38,30 +32,65 @@ func (c *cluster) discover(e *endpoint, send sender) attempt {
 			Self    bool
 		}
 	}
-	a := send(&request{method: http.MethodGet, target: "/v1/cluster", result: &info})
-	if a.err == nil {
-		a = send(&request{method: http.MethodGet, target: "/v1/nodes", result: &list})
+	began := epoch(c.cluster.epoch.Load())
+	get := func(target string, result any) (*attempt, error) {
+		return c.call(ctx, &request{method: http.MethodGet, target: target, result: result, epoch: began, needsNoSlot: true})
 	}
-	if a.status == http.StatusForbidden {
+	a, err := get("/v1/cluster", &info)
+	if err == nil {
+		a, err = get("/v1/nodes", &list)
+	}
+	if errors.Is(err, ErrForbidden) {
 		// The user lacks the role monitor, and each refusal adds a line to the audit log.
-		c.learn("", nil, 24*time.Hour)
+		c.cluster.learn(began, "", nil, 24*time.Hour)
 	}
-	if a.err != nil || info.ID == "" {
-		return a
+	if err != nil || info.ID == "" {
+		return
 	}
-	// The responding node comes last, because it is probably e under another name.
+	// The responding node comes last, because the client probably knows it under another name.
 	sort.SliceStable(list.Nodes, func(i, j int) bool { return !list.Nodes[i].Self && list.Nodes[j].Self })
-	var addresses []string
+	var endpoints []endpoint
 	for _, node := range list.Nodes {
 		host, port, err := net.SplitHostPort(node.Address)
 		if err != nil {
 			continue
 		}
 		if host == "" || net.ParseIP(host).IsUnspecified() {
-			host, _, _ = net.SplitHostPort(e.address)
+			host = a.to.host
 		}
-		addresses = append(addresses, net.JoinHostPort(host, port))
+		endpoints = append(endpoints, endpoint{host, port})
 	}
-	c.learn(info.ID, addresses, refreshInterval)
-	return a
+	c.cluster.learn(began, info.ID, endpoints, refreshInterval)
+}
+
+// learn replaces the learned endpoints with those of the cluster with this id.
+func (c *cluster) learn(began epoch, id string, endpoints []endpoint, validity time.Duration) {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	// Nodes of 0.3.0 name their cluster only here.
+	if id != "" && !c.isNamed && c.confirmedAt == 0 {
+		c.id = id
+	}
+	if c.hasLeft(began) || (id != "" && id != c.id) {
+		return
+	}
+	now := clock()
+	c.learned, c.nextDiscovery = nil, now+validity
+	for _, e := range endpoints {
+		if !contains(c.given, e) && !contains(c.learned, e) && len(c.learned) < learnedEndpointsMax {
+			c.learned = append(c.learned, e)
+		}
+	}
+	c.listAddresses()
+	c.resolveNames(now - refreshInterval)
+	c.wakeCalls()
+}
+
+func contains(endpoints []endpoint, e endpoint) bool {
+	for _, other := range endpoints {
+		if other == e {
+			return true
+		}
+	}
+	return false
 }

@@ -9,6 +9,8 @@ import (
 var (
 	// ErrConditionFailed means that the condition of a write was not met, so nothing was written.
 	ErrConditionFailed = errors.New("condition failed")
+	// ErrLockTaken means that another client holds a lock. Such an error is also an ErrConditionFailed.
+	ErrLockTaken = errors.New("the lock is taken")
 	// ErrUnavailable means that the request was not served in time. A write was not applied.
 	ErrUnavailable = errors.New("unavailable")
 	// ErrOutcomeUnknown means that a write may have been applied, or may still be, at most once.
@@ -39,7 +41,9 @@ func (e *Error) Error() string {
 }
 
 // Is reports whether target is the kind of the error.
-func (e *Error) Is(target error) bool { return target == e.Kind }
+func (e *Error) Is(target error) bool {
+	return target == e.Kind || (target == ErrLockTaken && e.Code == "lock_taken")
+}
 
 // Unwrap returns the error of the context or the network, if that is the cause.
 func (e *Error) Unwrap() error { return e.cause }

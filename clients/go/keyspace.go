@@ -24,6 +24,16 @@ type Keyspace struct {
 	caller      *caller
 	locks       *closerSet
 	path, query string
+	epoch       epoch // If not 0, calls fail once the cluster has been replaced.
+}
+
+// pinned returns a copy whose calls all go to the cluster that the client uses now.
+func (k *Keyspace) pinned() *Keyspace {
+	pinned := *k
+	if k.epoch == 0 {
+		pinned.epoch = epoch(k.caller.cluster.epoch.Load())
+	}
+	return &pinned
 }
 
 // ETag is the revision of a key. It grows with every write of that key.
@@ -34,6 +44,9 @@ type Item struct {
 	Key   string
 	Value []byte
 	ETag  ETag
+	// TTL is the time until the key expires, in whole seconds, or 0 if it does not. Only Get sets it.
+	// A put removes the time to live unless it has the option [TTL].
+	TTL time.Duration
 }
 
 // Text returns the value as a string.
@@ -87,7 +100,7 @@ func (k *Keyspace) get(ctx context.Context, key, query string) (*Item, error) {
 	}
 	a, err := k.caller.call(ctx, k.request(http.MethodGet, "/kv", parameter("key", key)+query))
 	if err == nil {
-		return &Item{key, a.body, a.etag()}, nil
+		return &Item{key, a.body, a.etag(), a.timeToLive()}, nil
 	}
 	if hasCode(err, "no_such_key") {
 		return nil, nil
@@ -118,7 +131,7 @@ func (k *Keyspace) Delete(ctx context.Context, key string, options ...WriteOptio
 		return false, invalid("Delete accepts only the option IfMatch")
 	}
 	a, err := k.write(ctx, http.MethodDelete, key, nil, o)
-	return err == nil && a.header.Get("Multiraft-Deleted") == "1", err
+	return err == nil && a.field("Multiraft-Deleted") == "1", err
 }
 
 // Add atomically adds to the decimal number in a key, and returns the sum. A missing key counts
@@ -137,19 +150,19 @@ func (k *Keyspace) Add(ctx context.Context, key string, by int64, options ...Wri
 	return outcome.Results[0].Add.Value, err
 }
 
-func (k *Keyspace) write(ctx context.Context, method, key string, value []byte, o writeOptions) (attempt, error) {
+func (k *Keyspace) write(ctx context.Context, method, key string, value []byte, o writeOptions) (*attempt, error) {
 	query := parameter("key", key)
 	if o.ttlSeconds != 0 {
 		query += "&ttl=" + strconv.FormatInt(o.ttlSeconds, 10)
 	}
 	r := k.request(method, "/kv", query)
-	// The value is copied, because net/http may still read the body after an attempt has ended.
+	// The value is copied, because an aborted attempt may still read it after the call has returned.
 	r.isWrite, r.body = true, clone(value)
 	if o.ifMatch != 0 {
-		r.header.Set("If-Match", `"`+strconv.FormatUint(uint64(o.ifMatch), 10)+`"`)
+		r.header = `If-Match: "` + strconv.FormatUint(uint64(o.ifMatch), 10) + "\"\r\n"
 	}
 	if o.ifAbsent {
-		r.header.Set("If-None-Match", "*")
+		r.header = "If-None-Match: *\r\n"
 	}
 	return k.caller.call(ctx, r)
 }
@@ -157,7 +170,7 @@ func (k *Keyspace) write(ctx context.Context, method, key string, value []byte, 
 // request takes a query in which each parameter begins with "&".
 func (k *Keyspace) request(method, route, query string) *request {
 	target := k.path + route + strings.Replace(query+k.query, "&", "?", 1)
-	return &request{method: method, target: target, header: http.Header{}}
+	return &request{method: method, target: target, epoch: k.epoch}
 }
 
 // parameter encodes a key for the query, because proxies rewrite "..", "//" and "%2F" in a path.
@@ -170,8 +183,16 @@ func parameter(name, key string) string {
 
 func (a *attempt) etag() ETag {
 	// A proxy that compresses the response marks the tag as weak.
-	number, _ := strconv.ParseUint(strings.Trim(a.header.Get("Etag"), `W/"`), 10, 64)
+	number, _ := strconv.ParseUint(strings.Trim(a.field("Etag"), `W/"`), 10, 64)
 	return ETag(number)
+}
+
+// timeToLive returns 0, or a time that the option TTL accepts.
+func (a *attempt) timeToLive() time.Duration {
+	if a.field("Multiraft-Expires-In") == "" {
+		return 0
+	}
+	return longer(time.Second, shorter(ttlMax, time.Duration(a.number("Multiraft-Expires-In"))*time.Second))
 }
 
 func checkKey(key string) error {

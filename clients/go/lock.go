@@ -22,26 +22,25 @@ const (
 // Lock is a held lock: a key with a time to live, which is renewed in the background. It excludes
 // the locks of all other clients and of "multiraftctl lock". It is safe for concurrent use.
 type Lock struct {
-	keyspace *Keyspace
+	keyspace *Keyspace // It is pinned to the cluster in which the lock was claimed.
 	key      string
 	value    []byte // Unique to this holder.
 	ttl      time.Duration
 	token    uint64
 
-	held    context.Context
-	end     context.CancelFunc
+	lease   *lease
 	keepers sync.WaitGroup
 }
 
 // Lock waits until it holds the lock with this key, or until ctx ends. The context limits only the
 // wait. If the holder dies, the lock becomes free after ttl, which must be 3 seconds to 24 hours.
 func (k *Keyspace) Lock(ctx context.Context, key string, ttl time.Duration) (*Lock, error) {
-	return k.lock(ctx, key, ttl, true)
+	return k.LockWithin(ctx, key, ttl, timeoutMax)
 }
 
-// TryLock is like [Keyspace.Lock], but returns [ErrConditionFailed] if the lock is taken.
+// TryLock is like [Keyspace.Lock], but returns [ErrLockTaken] at once if the lock is taken.
 func (k *Keyspace) TryLock(ctx context.Context, key string, ttl time.Duration) (*Lock, error) {
-	return k.lock(ctx, key, ttl, false)
+	return k.LockWithin(ctx, key, ttl, 0)
 }
 
 // Token returns the fencing token, which is higher for each new holder of the lock.
@@ -49,14 +48,14 @@ func (l *Lock) Token() uint64 { return l.token }
 
 // Lost returns a channel that is closed once the lock is lost or released. If renewals fail, that
 // happens while two fifths of the time to live remain.
-func (l *Lock) Lost() <-chan struct{} { return l.held.Done() }
+func (l *Lock) Lost() <-chan struct{} { return l.lease.Done() }
 
 // Context returns a context that is cancelled once the lock is lost or released.
-func (l *Lock) Context() context.Context { return l.held }
+func (l *Lock) Context() context.Context { return l.lease }
 
 // Unlock releases the lock. It may be called again, and after a loss. If it fails, the lock expires.
 func (l *Lock) Unlock(ctx context.Context) error {
-	l.end()
+	l.lease.end()
 	l.keepers.Wait()
 	defer l.keyspace.locks.remove(l)
 	ctx, cancel := context.WithTimeout(ctx, l.ttl)
@@ -65,6 +64,9 @@ func (l *Lock) Unlock(ctx context.Context) error {
 		Compare: []operand{l.isOurs()},
 		Then:    []operation{{Delete: &operand{Key: []byte(l.key)}}},
 	})
+	if errors.Is(err, errReplaced) {
+		return nil // The lock has ended with its cluster.
+	}
 	return err
 }
 
@@ -74,7 +76,9 @@ func (l *Lock) cleanUp() error {
 	return l.Unlock(ctx)
 }
 
-func (k *Keyspace) lock(ctx context.Context, key string, ttl time.Duration, waits bool) (*Lock, error) {
+// LockWithin is like [Keyspace.Lock], but returns [ErrLockTaken] if the lock is still taken after
+// the time in wait. Unlike a deadline of ctx, that limit does not interrupt a request.
+func (k *Keyspace) LockWithin(ctx context.Context, key string, ttl, wait time.Duration) (*Lock, error) {
 	if err := checkKey(key); err != nil {
 		return nil, err
 	}
@@ -83,12 +87,19 @@ func (k *Keyspace) lock(ctx context.Context, key string, ttl time.Duration, wait
 	}
 	host, _ := os.Hostname() // The name only informs operators.
 	value, _ := json.Marshal(map[string]any{"value": "", "host": host, "pid": os.Getpid(), "id": randomID()})
-	l := &Lock{keyspace: k, key: key, value: value, ttl: ttl}
-	l.held, l.end = context.WithCancel(context.Background())
-	sentAt, mayHold, err := l.acquire(ctx, waits)
+	l := &Lock{keyspace: k.pinned(), key: key, value: value, ttl: ttl, lease: newLease(3 * ttl / 5)}
+	waitCtx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	sentAt, mayHold, err := l.acquire(ctx, waitCtx)
+	for errors.Is(err, errReplaced) {
+		l.keyspace = k.pinned()
+		sentAt, mayHold, err = l.acquire(ctx, waitCtx)
+	}
 	if err == nil {
+		l.lease.start(sentAt)
+		l.keep(l.lease.awaitEnd)
 		l.keep(func() { l.renew(sentAt) })
-		l.keep(func() { l.awaitChange(l.held, l.value) })
+		l.keep(func() { l.awaitChange(l.lease, l.value) })
 		if k.locks.add(l, l.cleanUp) {
 			return l, nil
 		}
@@ -101,7 +112,7 @@ func (k *Keyspace) lock(ctx context.Context, key string, ttl time.Duration, wait
 }
 
 // acquire returns a time before the write that has started the current time to live.
-func (l *Lock) acquire(ctx context.Context, waits bool) (sentAt time.Time, mayHold bool, err error) {
+func (l *Lock) acquire(ctx, waitCtx context.Context) (sentAt time.Time, mayHold bool, err error) {
 	isClaimed, isWaiting := false, false
 	for {
 		condition, ttl := absent(l.key), shorter(l.ttl, claimTTLMax)
@@ -113,13 +124,13 @@ func (l *Lock) acquire(ctx context.Context, waits bool) (sentAt time.Time, mayHo
 		if err != nil {
 			mayHold = mayHold || errors.Is(err, ErrOutcomeUnknown)
 			isOutage := errors.Is(err, ErrUnavailable) || errors.Is(err, ErrOutcomeUnknown)
-			if !isWaiting || !isOutage || l.keyspace.caller.sleep(ctx, pauseMax) != nil {
+			if !isWaiting || !isOutage || errors.Is(err, errReplaced) || l.keyspace.caller.sleep(waitCtx, pauseMax) != nil {
 				return sentAt, mayHold, err
 			}
 			continue
 		}
 		// A slow response may describe a key that is about to expire, so a renewal follows it.
-		if outcome.Succeeded && ttl == l.ttl && time.Since(sentAt) < 2*l.ttl/5 {
+		if outcome.Succeeded && ttl == l.ttl && age(sentAt) < 2*l.ttl/5 {
 			l.token = outcome.Index
 			return sentAt, true, nil
 		}
@@ -128,13 +139,13 @@ func (l *Lock) acquire(ctx context.Context, waits bool) (sentAt time.Time, mayHo
 		if mayHold = isClaimed; isClaimed || holder.ETag == 0 {
 			continue
 		}
-		if waits {
+		if waitCtx.Err() == nil {
 			isWaiting = true
-			l.awaitChange(ctx, holder.Value)
+			l.awaitChange(waitCtx, holder.Value)
 		}
-		if !waits || ctx.Err() != nil {
+		if waitCtx.Err() != nil {
 			return sentAt, false, &Error{Kind: ErrConditionFailed, Code: "lock_taken",
-				Detail: "another client holds the lock", cause: ctx.Err()}
+				Detail: "another client holds the lock; wait longer, or try again later", cause: ctx.Err()}
 		}
 	}
 }
@@ -144,23 +155,24 @@ func (l *Lock) keep(task func()) {
 	l.keepers.Add(1)
 	go func() {
 		defer l.keepers.Done()
-		defer l.end()
+		defer l.lease.end()
 		task()
 	}()
 }
 
-// renew writes the key after one fifth of its time to live, and gives up after three fifths.
+// renew writes the key after each fifth of its time to live, until the lease ends.
 func (l *Lock) renew(renewedAt time.Time) {
-	for l.keyspace.caller.sleep(l.held, longer(pauseMin, l.ttl/5-time.Since(renewedAt))) == nil {
-		sentAt, deadline := time.Now(), renewedAt.Add(3*l.ttl/5)
-		ctx, cancel := context.WithDeadline(l.held, deadline)
+	for l.keyspace.caller.sleep(l.lease, longer(pauseMin, l.ttl/5-age(renewedAt))) == nil {
+		sentAt := time.Now()
+		ctx, cancel := context.WithTimeout(l.lease, l.lease.left())
 		outcome, err := l.putIf(ctx, l.isOurs(), l.ttl)
 		cancel()
-		if time.Until(deadline) <= 0 || (err == nil && !outcome.Succeeded) {
+		if errors.Is(err, errReplaced) || (err == nil && !outcome.Succeeded) {
 			return
 		}
 		if err == nil {
 			renewedAt = sentAt
+			l.lease.extend(sentAt)
 		}
 	}
 }
@@ -171,7 +183,8 @@ func (l *Lock) awaitChange(ctx context.Context, value []byte) {
 	ctx, cancel := context.WithCancel(ctx)
 	check := func() {
 		item, err := l.keyspace.get(ctx, l.key, linearizable)
-		if !errors.Is(err, ErrUnavailable) && (item == nil || !bytes.Equal(item.Value, value)) {
+		isOutage := errors.Is(err, ErrUnavailable) && !errors.Is(err, errReplaced)
+		if !isOutage && (item == nil || !bytes.Equal(item.Value, value)) {
 			cancel()
 		}
 	}

@@ -2,15 +2,17 @@ package multiraft
 
 import (
 	"context"
+	"hash/maphash"
 	"sort"
 )
 
 // mirror knows which keys a watcher has reported, so that it can join a scan with the changes.
 type mirror struct {
-	keyspace *Keyspace
-	options  WatchOptions
-	keys     map[string]mirroredKey
+	options WatchOptions
+	keys    map[string]mirroredKey
+	seed    maphash.Seed
 
+	keyspace   *Keyspace // It is pinned to the cluster of the watch's position.
 	scans      int
 	isScanning bool
 	scanner    *Scanner
@@ -19,12 +21,17 @@ type mirror struct {
 
 type mirroredKey struct {
 	etag ETag
-	scan int // The number of the scan that has seen this ETag, or 0 if a change has brought it.
+	hash uint64 // Of the value, because another history can use the same ETag for another value.
+	scan int    // The number of the scan that has seen this ETag, or 0 if a change has brought it.
 }
 
-func (m *mirror) startReading() {
+func newMirror(options WatchOptions) *mirror {
+	return &mirror{options: options, keys: map[string]mirroredKey{}, seed: maphash.MakeSeed()}
+}
+
+func (m *mirror) startReading(k *Keyspace) {
 	m.scans++
-	m.isScanning, m.scanner = true, nil
+	m.keyspace, m.isScanning, m.scanner = k, true, nil
 }
 
 func (m *mirror) isReading() bool { return m.isScanning || len(m.missing) > 0 }
@@ -37,8 +44,9 @@ func (m *mirror) nextDifference(ctx context.Context) (event Event, isDifferent b
 	}
 	item, err := m.nextItem(ctx)
 	if item != nil {
-		event, isDifferent = Event{EventPut, *item}, m.keys[item.Key].etag != item.ETag
-		m.keys[item.Key] = mirroredKey{item.ETag, m.scans}
+		known, found := m.keys[item.Key], mirroredKey{item.ETag, maphash.Bytes(m.seed, item.Value), m.scans}
+		event, isDifferent = Event{EventPut, *item}, known.etag != found.etag || known.hash != found.hash
+		event.TTL, m.keys[item.Key] = 0, found
 	}
 	if err == nil && (item == nil || m.options.Key != "") {
 		m.finishScan()
@@ -51,7 +59,7 @@ func (m *mirror) nextItem(ctx context.Context) (*Item, error) {
 		return m.keyspace.get(ctx, m.options.Key, linearizable)
 	}
 	if m.scanner == nil {
-		m.scanner = m.keyspace.Scan(ctx, ScanOptions{Prefix: m.options.Prefix})
+		m.scanner = m.keyspace.Scan(ctx, ScanOptions{Prefix: m.options.Prefix, Start: m.options.Start, End: m.options.End})
 		m.scanner.query = linearizable
 	}
 	if m.scanner.err = nil; m.scanner.Next() {
@@ -81,6 +89,6 @@ func (m *mirror) apply(change Event) bool {
 		delete(m.keys, change.Key)
 		return exists
 	}
-	m.keys[change.Key] = mirroredKey{etag: change.ETag}
+	m.keys[change.Key] = mirroredKey{etag: change.ETag, hash: maphash.Bytes(m.seed, change.Value)}
 	return true
 }

@@ -3,6 +3,7 @@ package multiraft
 import (
 	"context"
 	"net/http"
+	"net/url"
 	"strconv"
 )
 
@@ -25,6 +26,7 @@ type Scanner struct {
 	query      string
 	page       []jsonItem
 	pageToken  string
+	epoch      epoch // That of the first page.
 	isLastPage bool
 	count      int
 	item       Item
@@ -34,18 +36,23 @@ type Scanner struct {
 // Scan lists keys. Each page is a consistent state, but different pages may show different states.
 // The client's timeout applies to each page, and ctx to the whole scan.
 func (k *Keyspace) Scan(ctx context.Context, options ScanOptions) *Scanner {
-	s := &Scanner{ctx: ctx, keyspace: k, options: options}
-	switch {
-	case options.Prefix != "" && options.Start+options.End != "":
-		s.err = invalid("a prefix cannot be combined with start or end")
-	case len(options.Prefix+options.Start) > keyBytesMax || len(options.End) > keyBytesMax:
-		s.err = invalid("prefix, start and end may have at most %d bytes", keyBytesMax)
-	case options.End != "" && options.End <= options.Start:
-		s.err = invalid("end must be greater than start, also in a reverse scan")
-	case options.Limit < 0:
+	s := &Scanner{ctx: ctx, keyspace: k, options: options, err: checkSpan(options.Prefix, options.Start, options.End)}
+	if options.Limit < 0 {
 		s.err = invalid("the limit must be at least 0")
 	}
 	return s
+}
+
+func checkSpan(prefix, start, end string) error {
+	switch {
+	case prefix != "" && start+end != "":
+		return invalid("a prefix cannot be combined with start or end")
+	case len(prefix+start) > keyBytesMax || len(end) > keyBytesMax:
+		return invalid("prefix, start and end may have at most %d bytes", keyBytesMax)
+	case end != "" && end <= start:
+		return invalid("end must be greater than start, also in a reverse scan")
+	}
+	return nil
 }
 
 // Next advances to the next item. After it has returned false, check [Scanner.Err].
@@ -77,17 +84,21 @@ func (s *Scanner) fetch() error {
 		query, from, to = query+"&order=desc", to, from
 	}
 	if s.pageToken != "" {
-		from = "&page_token=" + s.pageToken // Three long keys would not fit into a request.
+		from = "&page_token=" + url.QueryEscape(s.pageToken) // Three long keys would not fit into a request.
 	}
 	var page struct {
 		Items []jsonItem
 		Token string `json:"next_page_token"`
 	}
 	r := s.keyspace.request(http.MethodGet, "/kv", query+from+to)
-	r.result = &page
-	if _, err := s.keyspace.caller.call(s.ctx, r); err != nil {
+	if r.result = &page; s.epoch != 0 {
+		r.epoch = s.epoch
+	}
+	a, err := s.keyspace.caller.call(s.ctx, r)
+	if err != nil {
 		return err
 	}
+	s.epoch = a.epoch
 	s.page, s.pageToken, s.count = page.Items, page.Token, s.count+len(page.Items)
 	s.isLastPage = page.Token == "" || (o.Limit != 0 && s.count >= o.Limit)
 	return nil

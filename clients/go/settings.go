@@ -1,65 +1,106 @@
 package multiraft
 
 import (
-	"crypto/tls"
-	"crypto/x509"
-	"io"
-	"net"
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
 )
 
-const credentialsBytesMax = 1 << 20
-
-var tokenPattern = regexp.MustCompile(`^[A-Za-z0-9._~+/=-]*$`)
+const (
+	defaultTimeout = 30 * time.Second
+	// A longer timeout is as good as none, and could overflow a deadline.
+	timeoutMax = 100 * 365 * 24 * time.Hour
+	// These are the characters that multiraftctl ignores around a value.
+	blanks = " \t\r\n\u00a0\u2009\u200b\u202f\u3000\ufeff"
+)
 
 // An Option configures a [Client].
 type Option func(*settings)
 
 // WithToken authenticates with a token, and selects TLS.
 func WithToken(token string) Option {
-	return func(s *settings) { s.token = strings.TrimSpace(token) }
+	return func(s *settings) { s.token = strings.Trim(strings.TrimSpace(token), blanks) }
 }
 
+// WithTokenFile authenticates with the first token in a file, and selects TLS. It takes precedence
+// over [WithToken]. The file is read again when it changes.
+func WithTokenFile(file string) Option { return func(s *settings) { s.tokenFile = file } }
+
 // WithCA trusts the certificate authorities in a PEM file instead of those of the system, and
-// selects TLS.
+// selects TLS. The file is read again when it changes.
 func WithCA(file string) Option { return func(s *settings) { s.caFile = file } }
 
-// WithCertificate authenticates with a client certificate, and selects TLS.
+// WithCertificate authenticates with a client certificate, and selects TLS. The files are read
+// again when they change.
 func WithCertificate(certFile, keyFile string) Option {
 	return func(s *settings) { s.certFile, s.keyFile = certFile, keyFile }
 }
 
+// WithCluster lets the client use only the cluster with this id. Without it, the client uses the
+// cluster that most endpoints report, and follows when that cluster is replaced at all of them.
+func WithCluster(id string) Option { return func(s *settings) { s.cluster = strings.Trim(id, blanks) } }
+
 // WithTimeout limits each call, including its retries. The default is 30 seconds. A context with
 // an earlier deadline ends the call sooner.
-func WithTimeout(timeout time.Duration) Option { return func(s *settings) { s.timeout = timeout } }
-
-type settings struct {
-	endpoints                        []string
-	token, caFile, certFile, keyFile string
-	timeout                          time.Duration
-	group                            uint64 // 0 for the sharded keyspace.
+func WithTimeout(timeout time.Duration) Option {
+	return func(s *settings) { s.timeout, s.hasTimeout = shorter(timeout, timeoutMax), true }
 }
 
+type settings struct {
+	endpoints                                   []string
+	token, tokenFile, caFile, certFile, keyFile string
+	cluster                                     string
+	timeout                                     time.Duration
+	hasTimeout                                  bool
+	group                                       uint64 // 0 for the sharded keyspace.
+}
+
+func variable(name string) string { return strings.Trim(os.Getenv("MULTIRAFTCTL_"+name), blanks) }
+
 // readEnvironment takes from the variables of multiraftctl what the options have left open.
-func (s *settings) readEnvironment() error {
-	variable := func(name string) string { return strings.TrimSpace(os.Getenv("MULTIRAFTCTL_" + name)) }
-	s.endpoints = []string{"localhost:9090"}
-	if list := variable("ENDPOINTS"); list != "" {
-		s.endpoints = strings.Split(list, ",")
+func (s *settings) readEnvironment() (err error) {
+	s.endpoints = nil
+	for _, text := range strings.Split(variable("ENDPOINTS"), ",") {
+		if text = strings.Trim(text, blanks); text != "" {
+			s.endpoints = append(s.endpoints, text)
+		}
+	}
+	if s.endpoints == nil {
+		s.endpoints = []string{"localhost:9090"}
 	}
 	if text := variable("GROUP"); text != "" {
-		group, err := strconv.ParseUint(text, 10, 64)
-		if err != nil || group == 0 {
+		if s.group, err = strconv.ParseUint(text, 10, 64); err != nil || s.group == 0 {
 			return invalid("MULTIRAFTCTL_GROUP must be a whole number from 1 up, not %q", text)
 		}
-		s.group = group
 	}
+	if text := variable("TIMEOUT"); text != "" && !s.hasTimeout {
+		if s.timeout, err = parseTimeout(text); err != nil {
+			return err
+		}
+	}
+	if s.cluster == "" {
+		s.cluster = variable("CLUSTER_ID")
+	}
+	s.readCredentialVariables()
+	return nil
+}
+
+func parseTimeout(text string) (time.Duration, error) {
+	withUnit := text
+	if strings.Trim(text, "0123456789") == "" {
+		withUnit += "s"
+	}
+	timeout, err := time.ParseDuration(withUnit)
+	if err != nil || timeout%time.Second != 0 || timeout < time.Second || timeout > 24*time.Hour {
+		return 0, invalid("MULTIRAFTCTL_TIMEOUT must be 1 to 86400 whole seconds, as in 90 or 1m30s, not %q", text)
+	}
+	return timeout, nil
+}
+
+func (s *settings) readCredentialVariables() {
 	directory := variable("SECURITY_DIR")
 	if s.caFile == "" {
 		s.caFile = variable("CACERT")
@@ -67,46 +108,25 @@ func (s *settings) readEnvironment() error {
 	if s.caFile == "" && directory != "" {
 		s.caFile = filepath.Join(directory, "ca.crt")
 	}
-	if s.token != "" || s.certFile != "" {
-		return nil
+	if s.token+s.tokenFile+s.certFile != "" {
+		return
 	}
-	s.token, s.certFile, s.keyFile = variable("TOKEN"), variable("CERT"), variable("KEY")
-	tokenFile := variable("TOKEN_FILE")
-	if tokenFile == "" && s.token == "" && s.certFile == "" && directory != "" {
-		tokenFile = filepath.Join(directory, "admin.token")
+	s.token, s.tokenFile = variable("TOKEN"), variable("TOKEN_FILE")
+	s.certFile, s.keyFile = variable("CERT"), variable("KEY")
+	if s.token+s.tokenFile+s.certFile+s.keyFile != "" || directory == "" {
+		return
 	}
-	if tokenFile == "" {
-		return nil
+	// The directory of a node has only the hash of the admin's token, so the client acts as that node.
+	if _, err := os.Stat(filepath.Join(directory, "admin.token.sha256")); err == nil {
+		s.certFile, s.keyFile = filepath.Join(directory, "tls.crt"), filepath.Join(directory, "tls.key")
+	} else {
+		s.tokenFile = filepath.Join(directory, "admin.token")
 	}
-	content, err := readCredentials("token", tokenFile)
-	firstLine, _, _ := strings.Cut(string(content), "\n")
-	s.token = strings.TrimSpace(firstLine)
-	return err
 }
 
-func readCredentials(what, path string) ([]byte, error) {
-	var content []byte
-	file, err := os.Open(path)
-	if err == nil {
-		defer file.Close()
-		content, err = io.ReadAll(io.LimitReader(file, credentialsBytesMax+1))
-	}
-	if failure, ok := err.(*os.PathError); ok {
-		// The path is left out, because it may be a secret that was given in place of its file.
-		err = failure.Err
-	}
-	if err != nil {
-		return nil, invalid("cannot read the %s file: %v", what, err)
-	}
-	if len(content) > credentialsBytesMax {
-		return nil, invalid("the %s file may have at most 1 MiB", what)
-	}
-	return content, nil
-}
-
-// addresses returns the scheme that all endpoints share, and HOST:PORT for each of them.
-func (s *settings) addresses() (scheme string, addresses []string, err error) {
-	isSecure, isPlain := s.token+s.caFile+s.certFile+s.keyFile != "", false
+// parseEndpoints returns the distinct endpoints, and whether they use TLS.
+func (s *settings) parseEndpoints() (endpoints []endpoint, isSecure bool, err error) {
+	isSecure, isPlain := s.token+s.tokenFile+s.caFile+s.certFile+s.keyFile != "", false
 	for i, text := range s.endpoints {
 		if text = strings.TrimSpace(text); !strings.Contains(text, "://") {
 			text = "//" + text
@@ -115,59 +135,27 @@ func (s *settings) addresses() (scheme string, addresses []string, err error) {
 		malformed := invalid("endpoint %d must be HOST:PORT, or an http(s) URL without a path", i+1)
 		parts, err := url.Parse(strings.TrimSuffix(text, "/"))
 		if err != nil || parts.Host == "" || parts.User != nil || parts.Path+parts.RawQuery != "" {
-			return "", nil, malformed
+			return nil, false, malformed
 		}
 		port, isKnown := map[string]string{"": "", "http": "80", "https": "443"}[parts.Scheme]
 		if parts.Port() != "" {
 			port = parts.Port()
 		}
 		if number, err := strconv.ParseUint(port, 10, 16); err != nil || number == 0 || !isKnown {
-			return "", nil, malformed
+			return nil, false, malformed
 		}
-		host := parts.Hostname()
-		if host == "" {
-			host = "localhost"
+		e := endpoint{parts.Hostname(), port}
+		if e.host == "" {
+			e.host = "localhost"
 		}
 		isSecure = isSecure || parts.Scheme == "https"
 		isPlain = isPlain || parts.Scheme == "http"
-		addresses = append(addresses, net.JoinHostPort(host, port))
-	}
-	if !isSecure {
-		return "http", addresses, nil
-	}
-	if isPlain {
-		return "", nil, invalid("http:// cannot be combined with a token, a certificate or https://")
-	}
-	return "https", addresses, nil
-}
-
-func (s *settings) tlsConfig() (*tls.Config, error) {
-	config := &tls.Config{MinVersion: tls.VersionTLS12}
-	if s.caFile != "" {
-		pem, err := readCredentials("CA", s.caFile)
-		if err != nil {
-			return nil, err
-		}
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, invalid("the CA file %s contains no PEM certificate", s.caFile)
+		if !contains(endpoints, e) {
+			endpoints = append(endpoints, e)
 		}
 	}
-	if s.certFile+s.keyFile == "" {
-		return config, nil
+	if isSecure && isPlain {
+		return nil, false, invalid("http:// cannot be combined with a token, a certificate or https://")
 	}
-	cert, err := readCredentials("client certificate", s.certFile)
-	if err != nil {
-		return nil, err
-	}
-	key, err := readCredentials("client key", s.keyFile)
-	if err != nil {
-		return nil, err
-	}
-	pair, err := tls.X509KeyPair(cert, key)
-	if err != nil {
-		return nil, invalid("cannot load the client certificate: %v", err)
-	}
-	config.Certificates = []tls.Certificate{pair}
-	return config, nil
+	return endpoints, isSecure, nil
 }

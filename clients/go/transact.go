@@ -1,8 +1,17 @@
 package multiraft
 
-import "context"
+import (
+	"context"
+	"errors"
+	"time"
+)
 
-const transactionStepsMax = 1024
+const (
+	transactionStepsMax = 1024
+	// After a conflict, a commit is sent only if a reserve of time between these two is left.
+	commitReserveMin = 250 * time.Millisecond
+	commitReserveMax = 2 * time.Second
+)
 
 // Txn is one run of the function of [Keyspace.Transact]. It keeps the writes until the commit.
 // It is not safe for concurrent use.
@@ -13,6 +22,9 @@ type Txn struct {
 	writes   map[string]int   // The position of each written key in body.Then.
 	body     transaction
 	err      error // The first failure of a method, which prevents the commit.
+
+	lastCommitAt instant // The commit is not sent after this instant.
+	commitTime   time.Duration
 }
 
 // Transact runs fn as a serializable transaction. If another client changes a key that fn has
@@ -24,15 +36,29 @@ type Txn struct {
 func (k *Keyspace) Transact(ctx context.Context, fn func(txn *Txn) error) error {
 	ctx, cancel := context.WithTimeout(ctx, k.caller.timeout)
 	defer cancel()
+	deadline, _ := ctx.Deadline()
+	timeout := time.Until(deadline)
+	endsAt, reserve := clock()+timeout, time.Duration(0)
 	for conflicts := 0; ; conflicts++ {
-		txn := &Txn{ctx: ctx, keyspace: k, items: map[string]*Item{}, writes: map[string]int{}}
-		if hasConflict, err := txn.run(fn); !hasConflict {
+		txn := &Txn{ctx: ctx, keyspace: k.pinned(), items: map[string]*Item{}, writes: map[string]int{}}
+		if conflicts > 0 {
+			txn.lastCommitAt = endsAt - reserve
+		}
+		began := clock()
+		hasConflict, err := txn.run(fn)
+		// If conflicts have used up most of the time, they are the reason why the last run lacks it.
+		isCutOff := errors.Is(err, ErrUnavailable) && errors.Is(err, context.DeadlineExceeded) && endsAt-began < timeout/2
+		if !hasConflict && !isCutOff {
 			return err
 		}
-		if err := k.caller.sleep(ctx, backoff(conflicts)/4); err != nil {
-			if err.cause == context.DeadlineExceeded {
-				err.Code, err.Detail = "conflict", "other clients kept changing the keys of the transaction"
-			}
+		// If the deadline cut off the next commit, a plain conflict would have an unknown outcome.
+		reserve = longer(reserve, longer(shorter(commitReserveMin, timeout/3), shorter(commitReserveMax, 3*txn.commitTime)))
+		pause := backoff(conflicts) / 4
+		if clock()+pause >= endsAt-reserve {
+			return &Error{Kind: ErrUnavailable, Code: "conflict", cause: context.DeadlineExceeded,
+				Detail: "other clients kept changing the keys of the transaction; try again, raise the timeout, or use Add for a counter"}
+		}
+		if err := k.caller.sleep(ctx, pause); err != nil && err.cause != context.DeadlineExceeded {
 			return err
 		}
 	}
@@ -45,21 +71,40 @@ func (t *Txn) run(fn func(*Txn) error) (hasConflict bool, err error) {
 		if err == nil {
 			err = t.err
 		}
-		t.err = invalid("the transaction has ended; use it only inside its function")
 		if err != nil || !hasReturned {
 			t.body.Then = nil
 		}
-		if len(t.body.Compare)+len(t.body.Then) == 0 {
-			return
+		// The reads of a cluster that has been replaced count as changed.
+		hasConflict = errors.Is(t.err, errReplaced)
+		t.err = invalid("the transaction has ended; use it only inside its function")
+		var failure error
+		if !hasConflict {
+			hasConflict, failure = t.commit()
 		}
-		if outcome, failure := t.keyspace.execute(t.ctx, t.body); failure != nil || !outcome.Succeeded {
+		if hasConflict || failure != nil {
 			_ = recover()
-			hasConflict, err = failure == nil, failure
+			err = failure
 		}
 	}()
 	err = fn(t)
 	hasReturned = true
 	return false, err
+}
+
+func (t *Txn) commit() (hasConflict bool, err error) {
+	if len(t.body.Compare)+len(t.body.Then) == 0 {
+		return false, nil
+	}
+	began := clock()
+	if t.lastCommitAt != 0 && began > t.lastCommitAt && len(t.body.Then) > 0 {
+		return true, nil
+	}
+	outcome, err := t.keyspace.execute(t.ctx, t.body)
+	t.commitTime = clock() - began
+	if errors.Is(err, errReplaced) && !errors.Is(err, ErrOutcomeUnknown) {
+		return true, nil
+	}
+	return err == nil && !outcome.Succeeded, err
 }
 
 // Get returns the item with this key, or nil if there is none. It sees the transaction's own
@@ -78,7 +123,7 @@ func (t *Txn) Get(key string) (*Item, error) {
 	if t.err != nil || item == nil {
 		return nil, t.err
 	}
-	return &Item{key, clone(item.Value), item.ETag}, nil
+	return &Item{key, clone(item.Value), item.ETag, item.TTL}, nil
 }
 
 // Put writes a key at the commit. It accepts the option [TTL]. If it returns an error, the
@@ -93,7 +138,7 @@ func (t *Txn) Put(key string, value []byte, options ...WriteOption) error {
 	}
 	value = clone(value)
 	put := &operand{Key: []byte(key), Value: &value, TTL: o.ttlSeconds}
-	return t.write(key, &Item{Key: key, Value: value}, operation{Put: put})
+	return t.write(key, &Item{Key: key, Value: value, TTL: time.Duration(o.ttlSeconds) * time.Second}, operation{Put: put})
 }
 
 // Delete removes a key at the commit. If it returns an error, the transaction fails too.
@@ -106,8 +151,8 @@ func (t *Txn) Delete(key string) error {
 
 // Scan always fails the transaction, because a commit cannot detect keys that were inserted.
 func (t *Txn) Scan(ScanOptions) *Scanner {
-	return &Scanner{err: t.fail(invalid(
-		"a transaction cannot scan, because it would miss inserted keys; scan first, then get each key"))}
+	return &Scanner{err: t.fail(invalid("a transaction cannot scan, because its commit would miss inserted keys; " +
+		"let every insert also write one guard key, and get that key in the transaction"))}
 }
 
 func (t *Txn) write(key string, item *Item, op operation) error {

@@ -30,12 +30,13 @@ type Event struct {
 
 // WatchOptions selects the keys of a watch. The zero value selects all keys.
 type WatchOptions struct {
-	Key    string // One key. It cannot be combined with Prefix.
+	Key    string // One key. It cannot be combined with Prefix, Start or End.
 	Prefix string
 	// Initial begins with a put for each existing key. If the cluster later lacks the history that
 	// the watch needs, the watcher reads the keys again and reports the differences. For this it
 	// keeps all watched keys in memory, without their values.
-	Initial bool
+	Initial    bool
+	Start, End string // End is exclusive. Neither can be combined with Prefix.
 }
 
 // Watcher iterates over changes. Only its Close method is safe for concurrent use.
@@ -46,32 +47,46 @@ type Watcher struct {
 	keyspace *Keyspace
 	options  WatchOptions
 
-	connection attempt
+	connection *attempt
 	reader     *eventReader // Nil between two connections.
+	hasBroken  bool         // The last connection has failed, so the next one goes elsewhere.
 	position   string
+	history    string
+	pinned     *Keyspace // Its epoch is that of the position.
 	changes    []Event
 	mirror     *mirror // Nil without the option Initial.
 
-	event Event
-	err   error
+	// While pending is not nil, a goroutine owns the fields above and upcoming. It then closes pending.
+	pending  chan struct{}
+	upcoming watchResult
+	watchResult
+}
+
+type watchResult struct {
+	event    Event
+	err      error
+	hasEnded bool
 }
 
 // Watch returns a watcher that reports every change from now on, once and in order for each key.
 // It reconnects through any outage, until ctx ends or it is closed. The caller must close it.
 func (k *Keyspace) Watch(ctx context.Context, options WatchOptions) (*Watcher, error) {
-	if options.Key != "" && options.Prefix != "" {
-		return nil, invalid("watch a key or a prefix, not both")
+	if options.Key != "" && options.Prefix+options.Start+options.End != "" {
+		return nil, invalid("watch a key, a prefix, or the keys from start to end, but only one of them")
 	}
-	if len(options.Key+options.Prefix) > keyBytesMax {
-		return nil, invalid("a key or prefix may have at most %d bytes", keyBytesMax)
+	if len(options.Key) > keyBytesMax {
+		return nil, checkKey(options.Key)
+	}
+	if err := checkSpan(options.Prefix, options.Start, options.End); err != nil {
+		return nil, err
 	}
 	w := &Watcher{keyspace: k, options: options}
 	w.ctx, w.cancel = context.WithCancel(ctx)
 	if options.Initial {
-		w.mirror = &mirror{keyspace: k, options: options, keys: map[string]mirroredKey{}}
+		w.mirror = newMirror(options)
 	}
 	// The margin lets a request that times out report its own, more precise error.
-	timer := time.AfterFunc(k.caller.timeout+pauseMin, w.cancel)
+	timer := time.AfterFunc(k.caller.timeout+reviewInterval, w.cancel)
 	var err error
 	for err == nil && w.position == "" {
 		err = w.receive()
@@ -88,27 +103,64 @@ func (k *Keyspace) Watch(ctx context.Context, options WatchOptions) (*Watcher, e
 
 // Next waits for the next change. After it has returned false, check [Watcher.Err].
 func (w *Watcher) Next() bool {
-	for w.err == nil {
-		if err := w.keyspace.caller.interruption(w.ctx); err != nil {
-			if !w.isClosed.Load() {
-				w.err = err
+	if w.pending != nil {
+		<-w.pending
+		w.watchResult, w.pending = w.upcoming, nil
+	} else if !w.hasEnded {
+		w.watchResult = w.advance()
+	}
+	return !w.hasEnded
+}
+
+// Ready returns a channel that is closed once [Watcher.Next] will not block. Use it in a select
+// statement to limit the wait for a change. If the wait is given up, no change is lost.
+func (w *Watcher) Ready() <-chan struct{} {
+	if w.pending == nil {
+		pending := make(chan struct{})
+		w.pending, w.upcoming = pending, w.watchResult
+		fetch := func() {
+			defer close(pending)
+			if !w.upcoming.hasEnded {
+				w.upcoming = w.advance()
 			}
-			break
 		}
-		hasEvent, err := w.step()
-		switch {
-		case hasEvent:
-			return true
-		case errors.Is(err, ErrCompacted) && w.mirror != nil:
-			w.position = ""
-		case errors.Is(err, ErrUnavailable):
-			w.keyspace.caller.sleep(w.ctx, pauseMin)
-		default:
-			w.err = err
+		if !w.keyspace.caller.spawn(fetch) {
+			fetch() // The client is closed, so this does not block.
 		}
 	}
-	w.cancel()
-	return false
+	return w.pending
+}
+
+// advance waits for the next change or for the end of the watch.
+func (w *Watcher) advance() watchResult {
+	for {
+		if err := w.keyspace.caller.interruption(w.ctx); err != nil {
+			return w.end(err)
+		}
+		event, hasEvent, err := w.step()
+		if errors.Is(err, errReplaced) {
+			err = &Error{Kind: ErrCompacted, Code: "compacted",
+				Detail: "another cluster has replaced the one in which this watch began; read the keys again"}
+		}
+		switch {
+		case hasEvent:
+			return watchResult{event: event}
+		case errors.Is(err, ErrCompacted) && w.mirror != nil:
+			w.disconnect()
+			w.position, w.history, w.changes, w.mirror.isScanning = "", "", nil, false
+		case errors.Is(err, ErrUnavailable):
+			w.keyspace.caller.sleep(w.ctx, pauseMin)
+		case err != nil:
+			return w.end(err)
+		}
+	}
+}
+
+func (w *Watcher) end(err error) watchResult {
+	if w.cancel(); w.isClosed.Load() {
+		err = nil
+	}
+	return watchResult{err: err, hasEnded: true}
 }
 
 // Event returns the current change.
@@ -123,16 +175,15 @@ func (w *Watcher) Close() {
 	w.cancel()
 }
 
-func (w *Watcher) step() (hasEvent bool, err error) {
+func (w *Watcher) step() (event Event, hasEvent bool, err error) {
 	switch {
 	case w.mirror != nil && w.mirror.isReading():
-		w.event, hasEvent, err = w.mirror.nextDifference(w.ctx)
-		return hasEvent, err
+		return w.mirror.nextDifference(w.ctx)
 	case len(w.changes) > 0:
-		w.event, w.changes = w.changes[0], w.changes[1:]
-		return w.mirror == nil || w.mirror.apply(w.event), nil
+		event, w.changes = w.changes[0], w.changes[1:]
+		return event, w.mirror == nil || w.mirror.apply(event), nil
 	}
-	return false, w.receive()
+	return event, false, w.receive()
 }
 
 // receive waits for the next position, or for the end of the connection.
@@ -142,41 +193,59 @@ func (w *Watcher) receive() error {
 			return err
 		}
 	}
-	began := time.Now()
 	id, changes, err := w.reader.next()
-	if err == nil {
-		if w.position == "" && w.mirror != nil {
-			w.mirror.startReading() // The watch is open by now, so no change falls in between.
+	if err != nil {
+		w.disconnect()
+		if errors.Is(err, ErrCompacted) {
+			return err
 		}
-		w.position, w.changes = id, changes
+		w.hasBroken = err != io.EOF
+		w.keyspace.caller.sleep(w.ctx, backoff(2))
 		return nil
 	}
-	w.connection.stream.close()
-	w.reader = nil
-	if errors.Is(err, ErrCompacted) {
-		return err
+	if w.position == "" {
+		pinned := *w.keyspace
+		if pinned.epoch, w.pinned = w.connection.epoch, &pinned; w.mirror != nil {
+			w.mirror.startReading(w.pinned) // The watch is open by now, so no change falls in between.
+		}
 	}
-	if err != io.EOF && w.ctx.Err() == nil {
-		w.keyspace.caller.cluster.noteFailure(w.connection.endpoint, time.Since(began) >= watchSilence)
+	// A node of 0.3.0 names no history, but it continues the one of the position that it was given.
+	if history := w.connection.field("Multiraft-History"); history != "" {
+		w.history = history
 	}
-	w.keyspace.caller.sleep(w.ctx, backoff(2))
+	w.position, w.changes = id, changes
 	return nil
 }
 
-func (w *Watcher) connect() (err error) {
-	query := parameter("key", w.options.Key) + parameter("prefix", w.options.Prefix)
+func (w *Watcher) connect() error {
+	o := w.options
+	query := parameter("key", o.Key) + parameter("prefix", o.Prefix) + parameter("start", o.Start) + parameter("end", o.End)
 	r := w.keyspace.request(http.MethodGet, "/watch", query)
-	r.isStream = true
-	if w.position != "" {
-		r.header.Set("Last-Event-ID", w.position)
+	if r.isStream = true; w.hasBroken {
+		r.avoid = w.connection.to
 	}
-	if w.connection, err = w.keyspace.caller.call(w.ctx, r); err != nil {
+	if w.position != "" {
+		r.epoch, r.header = w.pinned.epoch, "Last-Event-ID: "+w.position+"\r\n"
+	}
+	if w.history != "" {
+		r.header += "Multiraft-History: " + w.history + "\r\n"
+	}
+	a, err := w.keyspace.caller.call(w.ctx, r)
+	if err != nil {
 		return err
 	}
-	if w.connection.stream == nil {
+	if a.stream == nil {
 		return unavailable("not_a_node", "the response to a watch is not a stream; check any proxy")
 	}
-	w.connection.stream.silence = watchSilence
-	w.reader = newEventReader(w.connection.stream)
+	a.stream.silence = watchSilence
+	a.stream.bind(w.ctx)
+	w.connection, w.reader, w.hasBroken = a, newEventReader(a.stream), false
 	return nil
+}
+
+func (w *Watcher) disconnect() {
+	if w.reader != nil {
+		w.connection.stream.close()
+		w.reader = nil
+	}
 }

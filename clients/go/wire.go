@@ -17,7 +17,7 @@ type jsonItem struct {
 }
 
 func (j *jsonItem) item() Item {
-	return Item{j.Key + string(j.BinaryKey), append(j.BinaryValue, j.Value...), j.ETag}
+	return Item{Key: j.Key + string(j.BinaryKey), Value: append(j.BinaryValue, j.Value...), ETag: j.ETag}
 }
 
 // operand is a comparison, or the arguments of an operation.
@@ -61,8 +61,8 @@ type outcome struct {
 
 func (k *Keyspace) execute(ctx context.Context, t transaction) (result outcome, err error) {
 	r := k.request(http.MethodPost, "/txn", "")
-	r.isWrite, r.isRenewal, r.result = len(t.Then) > 0, t.isRenewal, &result
-	r.header.Set("Content-Type", "application/json")
+	r.isWrite, r.needsNoSlot, r.result = len(t.Then) > 0, t.isRenewal, &result
+	r.header = "Content-Type: application/json\r\n"
 	if r.body, err = json.Marshal(t); err == nil {
 		_, err = k.caller.call(ctx, r)
 	}

@@ -61,7 +61,8 @@ def test_Page_WithTheInstalledPackage_PrintsWhatItSays(secure_cluster, tmp_path,
     built = shutil.ignore_patterns("node_modules", "dist", "*.tgz")
     shutil.copytree(ROOT / "clients" / client, package, ignore=built)
     project.mkdir()
-    run("".join(blocks(client, "sh")), project, CHECKOUT=str(checkout))
+    installation = blocks(client, "sh")[:1] if client == "go" else blocks(client, "sh")
+    run("".join(installation), project, CHECKOUT=str(checkout))
     program, command = build(project, package)
     shutil.rmtree(checkout)
 
@@ -77,3 +78,24 @@ def test_Page_WithTheInstalledPackage_PrintsWhatItSays(secure_cluster, tmp_path,
         variables = {f"MULTIRAFTCTL_{name}": str(value) for name, value in credentials.items()}
         output = run(command, project, MULTIRAFTCTL_ENDPOINTS=endpoint, **variables)
         assert output.splitlines() == re.findall(r"// prints (.*)", program)
+
+
+def test_GoProgram_ThatImportsALibrary_BuildsOnceItRepeatsTheReplace(tmp_path):
+    checkout, library, program = (tmp_path / name for name in ("checkout", "library", "program"))
+    shutil.copytree(ROOT / "clients/go", checkout / "clients/go")
+    install, repeat_the_replace = blocks("go", "sh")
+    library.mkdir()
+    (library / "shop.go").write_text(
+        'package shop\nimport "multiraft"\nvar Taken = multiraft.ErrLockTaken\n')
+    run(install + "go mod edit -module example.com/shop; go vet .", library, CHECKOUT=str(checkout))
+
+    program.mkdir()
+    (program / "main.go").write_text(
+        'package main\nimport ("example.com/shop"; "fmt")\nfunc main() { fmt.Print(shop.Taken) }\n')
+    run("go mod init program; go mod edit -require example.com/shop@v0.0.0"
+        " -replace example.com/shop=../library", program)
+    assert 'malformed module path "multiraft"' in run("! go mod tidy 2>&1", program)
+
+    run(repeat_the_replace + "go mod vendor", program, CHECKOUT=str(checkout))
+    shutil.rmtree(checkout)
+    assert run("go run .", program) == "the lock is taken"

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"math"
 	"os"
 	"strconv"
 	"sync"
@@ -19,21 +20,23 @@ import (
 type object = map[string]any
 
 type request struct {
-	ID, Limit, Amount                        int
-	Op, Client, Name, Token, CA              string
-	Endpoints                                []string
-	Group                                    *uint64
-	Key, Value, Prefix, Start, End, From, To []byte
-	Timeout, TTL                             *float64
-	By                                       int64           `json:"by,string"`
-	IfMatch                                  *multiraft.ETag `json:"if_match,string"`
-	IfAbsent                                 bool            `json:"if_absent"`
-	Reverse, Initial                         bool
-	Steps                                    []request
+	ID, Limit, Amount, Workers                 int
+	Op, Client, Name, Token, CA, Cert, Cluster string
+	TokenFile                                  string `json:"token_file"`
+	KeyFile                                    string `json:"key_file"`
+	Endpoints                                  []string
+	Group                                      *uint64
+	Key, Value, Prefix, Start, End, From, To   []byte
+	Timeout, TTL, Wait, Seconds, Pause         *float64
+	CancelAfter                                *float64        `json:"cancel_after"`
+	By                                         int64           `json:"by,string"`
+	IfMatch                                    *multiraft.ETag `json:"if_match,string"`
+	IfAbsent                                   bool            `json:"if_absent"`
+	Reverse, Initial, Write                    bool
+	Steps                                      []request
 }
 
 var (
-	ctx                      = context.Background()
 	clients, watchers, locks sync.Map
 	errAborted               = errors.New("aborted by the scenario")
 	kinds                    = map[string]error{
@@ -58,7 +61,9 @@ func main() {
 			log.Fatal(err)
 		}
 		go func() {
-			result, err := r.serve()
+			ctx, finish := r.context()
+			result, err := r.serve(ctx)
+			finish()
 			reply := object{"id": r.ID, "result": result}
 			if err != nil {
 				reply = object{"id": r.ID, "error": describe(err)}
@@ -76,6 +81,13 @@ func describe(err error) object {
 			kind = name
 		}
 	}
+	// These errors also match one of the kinds above.
+	if errors.Is(err, multiraft.ErrLockTaken) {
+		kind = "LockTaken"
+	}
+	if errors.Is(err, context.Canceled) {
+		kind = "Cancelled"
+	}
 	errors.As(err, &details)
 	return object{"kind": kind, "code": details.Code, "message": err.Error(), "request_id": details.RequestID}
 }
@@ -88,7 +100,20 @@ func load[T any](named *sync.Map, name string) *T {
 func seconds(count *float64) time.Duration { return time.Duration(*count * float64(time.Second)) }
 
 func encode(item multiraft.Item) object {
-	return object{"key": []byte(item.Key), "value": append([]byte{}, item.Value...), "etag": fmt.Sprint(item.ETag)}
+	fields := object{"key": []byte(item.Key), "value": append([]byte{}, item.Value...), "etag": fmt.Sprint(item.ETag)}
+	if item.TTL != 0 {
+		fields["ttl"] = item.TTL.Seconds()
+	}
+	return fields
+}
+
+// context also returns a function that keeps it from being cancelled, because a watch outlives its request.
+func (r *request) context() (context.Context, func() bool) {
+	if r.CancelAfter == nil {
+		return context.Background(), func() bool { return true }
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	return ctx, time.AfterFunc(seconds(r.CancelAfter), cancel).Stop
 }
 
 func (r *request) db() *multiraft.Keyspace {
@@ -112,10 +137,11 @@ func (r *request) writeOptions() (options []multiraft.WriteOption) {
 	return options
 }
 
-func (r *request) serve() (any, error) {
+func (r *request) serve(ctx context.Context) (any, error) {
 	switch key := string(r.Key); r.Op {
 	case "open":
-		options := []multiraft.Option{multiraft.WithToken(r.Token), multiraft.WithCA(r.CA)}
+		options := []multiraft.Option{multiraft.WithToken(r.Token), multiraft.WithTokenFile(r.TokenFile),
+			multiraft.WithCA(r.CA), multiraft.WithCertificate(r.Cert, r.KeyFile), multiraft.WithCluster(r.Cluster)}
 		if r.Timeout != nil {
 			options = append(options, multiraft.WithTimeout(seconds(r.Timeout)))
 		}
@@ -139,22 +165,24 @@ func (r *request) serve() (any, error) {
 		sum, err := r.db().Add(ctx, key, r.By)
 		return fmt.Sprint(sum), err
 	case "scan":
-		return r.scan()
+		return r.scan(ctx)
 	case "transact":
-		return r.transact()
+		return r.transact(ctx)
 	case "transfer":
 		return nil, r.db().Transact(ctx, r.transfer)
 	case "watch":
-		watcher, err := r.db().Watch(ctx, multiraft.WatchOptions{Prefix: string(r.Prefix), Initial: r.Initial})
+		watcher, err := r.db().Watch(ctx, multiraft.WatchOptions{
+			Key: key, Prefix: string(r.Prefix), Start: string(r.Start), End: string(r.End), Initial: r.Initial,
+		})
 		watchers.Store(r.Name, watcher)
 		return nil, err
 	case "next":
-		return next(load[multiraft.Watcher](&watchers, r.Name))
+		return r.next(ctx, load[multiraft.Watcher](&watchers, r.Name))
 	case "unwatch":
 		load[multiraft.Watcher](&watchers, r.Name).Close()
 		return nil, nil
 	case "lock":
-		lock, err := r.db().Lock(ctx, key, seconds(r.TTL))
+		lock, err := r.lock(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -164,11 +192,66 @@ func (r *request) serve() (any, error) {
 		return load[multiraft.Lock](&locks, r.Name).Context().Err() != nil, nil
 	case "unlock":
 		return nil, load[multiraft.Lock](&locks, r.Name).Unlock(ctx)
+	case "load":
+		return r.runLoad(ctx), nil
 	}
 	return nil, fmt.Errorf("unknown operation %s", r.Op)
 }
 
-func next(watcher *multiraft.Watcher) (any, error) {
+func (r *request) lock(ctx context.Context) (*multiraft.Lock, error) {
+	if r.Wait == nil {
+		return r.db().Lock(ctx, string(r.Key), seconds(r.TTL))
+	}
+	return r.db().LockWithin(ctx, string(r.Key), seconds(r.TTL), seconds(r.Wait))
+}
+
+func (r *request) runLoad(ctx context.Context) object {
+	var mutex sync.Mutex
+	var workers sync.WaitGroup
+	db, began := r.db(), time.Now()
+	done, failed := make([]int, int(math.Ceil(*r.Seconds))), 0
+	for i := 0; i < r.Workers; i++ {
+		workers.Add(1)
+		go func() {
+			defer workers.Done()
+			for time.Since(began) < seconds(r.Seconds) && ctx.Err() == nil {
+				var err error
+				if r.Write {
+					_, err = db.Add(ctx, string(r.Key), 1)
+				} else {
+					_, err = db.Get(ctx, string(r.Key))
+				}
+				mutex.Lock()
+				if second := int(time.Since(began).Seconds()); err != nil {
+					failed++
+				} else if second < len(done) {
+					done[second]++
+				}
+				mutex.Unlock()
+				if r.Pause != nil {
+					time.Sleep(seconds(r.Pause))
+				}
+			}
+		}()
+	}
+	workers.Wait()
+	return object{"done": done, "failed": failed}
+}
+
+func (r *request) next(ctx context.Context, watcher *multiraft.Watcher) (any, error) {
+	var limit <-chan time.Time
+	if r.Wait != nil {
+		limit = time.After(seconds(r.Wait))
+	}
+	if r.Wait != nil || r.CancelAfter != nil {
+		select {
+		case <-watcher.Ready():
+		case <-limit:
+			return nil, nil
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
 	if !watcher.Next() {
 		return nil, watcher.Err()
 	}
@@ -179,7 +262,7 @@ func next(watcher *multiraft.Watcher) (any, error) {
 	return event, nil
 }
 
-func (r *request) scan() (any, error) {
+func (r *request) scan(ctx context.Context) (any, error) {
 	items := []object{}
 	scanner := r.db().Scan(ctx, multiraft.ScanOptions{
 		Prefix: string(r.Prefix), Start: string(r.Start), End: string(r.End), Limit: r.Limit, Reverse: r.Reverse,
@@ -190,7 +273,7 @@ func (r *request) scan() (any, error) {
 	return items, scanner.Err()
 }
 
-func (r *request) transact() (any, error) {
+func (r *request) transact(ctx context.Context) (any, error) {
 	var runs int
 	var reads [][]byte
 	err := r.db().Transact(ctx, func(txn *multiraft.Txn) (err error) {
@@ -204,7 +287,7 @@ func (r *request) transact() (any, error) {
 				}
 				reads = append(reads, item.Value)
 			case step.Op == "put":
-				err = txn.Put(key, step.Value)
+				err = txn.Put(key, step.Value, step.writeOptions()...)
 			case step.Op == "delete":
 				err = txn.Delete(key)
 			case step.Op == "interfere" && runs == 1:

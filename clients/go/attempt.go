@@ -1,0 +1,191 @@
+package multiraft
+
+import (
+	"context"
+	"net/http"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// A request with a larger body is an upload, which may take long on a slow link.
+	smallBodyBytesMax = 8 << 10
+	// An idle connection accepts this many bytes without blocking its writer.
+	directWriteBytesMax = 12 << 10
+	uploadPieceBytes    = 64 << 10
+)
+
+type request struct {
+	method, target string
+	header         string // Whole lines.
+	body           []byte
+	result         any      // If not nil, receives the JSON body of a successful response.
+	epoch          epoch    // If not 0, the call fails once the client has left this epoch.
+	avoid          *address // The call prefers any other address.
+	isWrite        bool     // The request gets an idempotency key.
+	isStream       bool     // The body of a successful response is left open.
+	isProbe        bool     // The token is not sent, and the response may have any request id.
+	needsNoSlot    bool
+}
+
+func (r *request) isUpload() bool { return len(r.body) > smallBodyBytesMax }
+
+// attempt is one HTTP request. Its connection fills in the response and then sends the attempt to
+// the channel done, unless the attempt was aborted before.
+type attempt struct {
+	route
+	request     *request
+	id          string
+	head        []byte // Includes the body, unless the request is an upload.
+	credentials *credentials
+	done        chan<- *attempt
+	startedAt   instant
+	isReused    bool // The connection has carried an earlier request.
+
+	progressAt atomic.Int64 // The instant at which bytes were last sent or received.
+	writer     sync.WaitGroup
+	isWritten  atomic.Bool
+
+	// Only the goroutine of the call uses these.
+	isUploading bool
+	queuedBytes int
+
+	mutex      sync.Mutex
+	connection *connection
+	cancelDial context.CancelFunc
+	isSent     bool // The last byte may have left, so a node may act on the request.
+	isEnded    bool
+
+	response
+}
+
+// encode builds the head. The lines in extra are those that differ between attempts.
+func (a *attempt) encode(extra []byte) {
+	r := a.request
+	size := 256 + len(r.target) + len(r.header) + len(extra) + len(a.credentials.authorization)
+	if !r.isUpload() {
+		size += len(r.body)
+	}
+	head := appendAll(make([]byte, 0, size), r.method, " ", r.target, " HTTP/1.1\r\nHost: ", a.to.String(),
+		"\r\nUser-Agent: multiraft-go\r\nX-Request-Id: ", a.id, "\r\n", r.header)
+	if !r.isProbe {
+		head = append(head, a.credentials.authorization...)
+	}
+	if a.clusterID != "" {
+		head = appendAll(head, "Multiraft-Cluster: ", a.clusterID, "\r\n")
+	}
+	if r.method == http.MethodPut || r.method == http.MethodPost {
+		head = appendNumber(head, "Content-Length: ", int64(len(r.body)))
+	}
+	a.head = append(append(head, extra...), "\r\n"...)
+	if !r.isUpload() {
+		a.head = append(a.head, r.body...)
+	}
+}
+
+func appendAll(buffer []byte, texts ...string) []byte {
+	for _, text := range texts {
+		buffer = append(buffer, text...)
+	}
+	return buffer
+}
+
+func appendNumber(buffer []byte, name string, number int64) []byte {
+	return append(strconv.AppendInt(append(buffer, name...), number, 10), "\r\n"...)
+}
+
+func (a *attempt) isSmall() bool { return !a.request.isUpload() && len(a.head) <= directWriteBytesMax }
+
+// write sends the request. It leaves failures to the reader of the connection, because a node that
+// refuses an upload sends its reason before it closes the connection.
+func (a *attempt) write(c *connection) {
+	defer a.writer.Done()
+	piece, rest := a.head, []byte(nil)
+	if a.request.isUpload() {
+		rest = a.request.body
+	}
+	for len(rest) > 0 || a.markSent() {
+		if _, err := c.Write(piece); err != nil {
+			_ = c.SetReadDeadline(time.Now().Add(time.Second))
+			return
+		}
+		a.progressAt.Store(int64(clock()))
+		if len(rest) == 0 {
+			a.isWritten.Store(true)
+			return
+		}
+		if piece = rest; len(piece) > uploadPieceBytes {
+			piece = piece[:uploadPieceBytes]
+		}
+		rest = rest[len(piece):]
+	}
+}
+
+func (a *attempt) progress() instant { return instant(a.progressAt.Load()) }
+
+// measureUpload counts acknowledgements as progress, because the kernel accepts an upload long
+// before a slow link has carried it.
+func (a *attempt) measureUpload(now instant) {
+	a.mutex.Lock()
+	c := a.connection
+	a.mutex.Unlock()
+	if c == nil {
+		return
+	}
+	isWritten, queued := a.isWritten.Load(), sendQueueBytes(c.socket)
+	if queued != a.queuedBytes {
+		a.progressAt.Store(int64(now))
+	}
+	// The peer may delay its last acknowledgement.
+	a.queuedBytes, a.isUploading = queued, !isWritten || queued > smallBodyBytesMax/2
+}
+
+// attach returns false if the attempt has been aborted while it was connecting.
+func (a *attempt) attach(c *connection) bool {
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	a.connection = c
+	return !a.isEnded
+}
+
+func (a *attempt) markSent() bool {
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	a.isSent = !a.isEnded
+	return a.isSent
+}
+
+func (a *attempt) wasSent() bool {
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	return a.isSent
+}
+
+// end returns false if the attempt has been aborted. After it, an abort spares the connection.
+func (a *attempt) end() bool {
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	wasOpen := !a.isEnded
+	a.isEnded = true
+	return wasOpen
+}
+
+// abort closes the connection of an open attempt. It returns false if the attempt has already
+// ended, or if it was sent and evenIfSent is false. Such an attempt still arrives at its channel.
+func (a *attempt) abort(evenIfSent bool) bool {
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	if a.isEnded || (a.isSent && !evenIfSent) {
+		return false
+	}
+	a.isEnded = true
+	if a.cancelDial != nil {
+		a.cancelDial()
+	}
+	if a.connection != nil {
+		a.connection.close()
+	}
+	return true
+}

@@ -1,0 +1,244 @@
+package multiraft
+
+import (
+	"net/http"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	probeAfter    = 500 * time.Millisecond // Of silence at an address that owes a response.
+	downAfter     = 1500 * time.Millisecond
+	probeLifetime = 10 * time.Second
+	probePauseMax = 400 * time.Millisecond
+	// How many addresses are probed at once.
+	probedAddressesMax = 8
+	// A proxy may pass a probe to a frozen node. If no call can proceed without that address, further
+	// probes therefore join the silent one, up to this number.
+	probesPerAddressMax = 3
+)
+
+// address is one IP address of an endpoint. Its state depends only on what it has sent, and never
+// on the deadline of a call.
+type address struct {
+	endpoint
+	socketAddress string
+	isGiven       bool
+	heardAt       atomic.Int64 // The instant at which bytes have last arrived.
+
+	// The mutex of the cluster guards the remaining fields.
+	failure            *Error // Not nil while the address is down.
+	failedAt, servedAt instant
+	isRetired          bool // Its endpoint is forgotten, or its name no longer leads to it.
+
+	awaitedAt  instant // When the oldest request since heardAt was sent.
+	isExpected bool    // A timer will check awaitedAt.
+
+	probes, failedProbes int // The open ones, and the failures in a row.
+	probedAt, probeDueAt instant
+	report               report
+	replacesIDs          bool
+
+	node       string // The node that has responded last.
+	isProxy    bool
+	usualTime  time.Duration
+	lossyUntil instant
+}
+
+func (a *address) isFresh(now instant) bool { return a.failure == nil && now-a.servedAt < freshness }
+
+// expectResponse probes the address if it stays silent, even if the call has ended by then.
+func (c *cluster) expectResponse(a *address) {
+	if a.awaitedAt <= instant(a.heardAt.Load()) {
+		a.awaitedAt = clock()
+	}
+	if !a.isExpected {
+		a.isExpected = true
+		time.AfterFunc(probeAfter, func() { c.checkSilence(a) })
+	}
+}
+
+func (c *cluster) checkSilence(a *address) {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	a.isExpected = a.awaitedAt > instant(a.heardAt.Load()) && a.failure == nil && c.pool.life.Err() == nil
+	if !a.isExpected {
+		return
+	}
+	now := clock()
+	wait := a.awaitedAt + probeAfter - now
+	if wait <= 0 {
+		if wait = probeAfter; a.probes == 0 {
+			c.startProbe(a, now)
+		}
+	}
+	time.AfterFunc(wait, func() { c.checkSilence(a) })
+}
+
+// observe learns from an attempt that has ended. It rejects a response of another cluster.
+func (c *cluster) observe(a *attempt) {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	now, to, id := clock(), a.to, a.field("Multiraft-Cluster")
+	switch {
+	case a.cause != nil:
+		if a.connection == nil || a.err.Code == "tls" {
+			c.markDown(to, a.err)
+		}
+	case a.hasOtherID && !a.acceptsOtherID:
+		if to.probes == 0 {
+			c.startProbe(to, now) // It finds out whether a proxy replaces all ids.
+		}
+	case !c.accepts(id, now):
+		a.isInDoubt = a.err == nil || a.err.Code != "wrong_cluster"
+		a.err, a.isFromNode = c.wrongCluster(to, id), false
+		c.markDown(to, a.err)
+	case a.isFromNode:
+		if c.id == "" {
+			c.id = id
+		}
+		if millis := a.number("Multiraft-Time"); millis > 0 {
+			c.time.update(millis, time.Now())
+		}
+		if took := now - a.startedAt; a.status < 500 && !a.request.isUpload() {
+			if to.usualTime == 0 {
+				to.usualTime = took
+			}
+			to.usualTime += (took - to.usualTime) / 8
+		}
+		to.noteSender(&a.response, now)
+		c.markUp(to)
+	}
+}
+
+func (a *address) noteSender(r *response, now instant) {
+	node := r.field("Multiraft-Served-By")
+	a.isProxy = a.isProxy || r.field("Server") != "" || r.field("Via") != "" || (a.node != "" && a.node != node)
+	a.node, a.servedAt = node, now
+}
+
+func (c *cluster) markUp(a *address) {
+	if a.failure, c.wasReached = nil, true; c.current == nil && !a.isRetired {
+		c.current = a
+		c.wakeCalls()
+	}
+}
+
+func (c *cluster) markDown(a *address, failure *Error) {
+	now := clock()
+	if a.failure, a.failedAt = failure, now; c.current == a {
+		c.current = nil
+	}
+	c.pool.closeIdle(a, now)
+	c.resolve(a.host, now-lookupPause)
+	c.wakeCalls()
+}
+
+// probeSome probes the matching addresses in a random order, the given ones first.
+func (c *cluster) probeSome(now instant, matches func(*address) bool) {
+	room := probedAddressesMax
+	for _, a := range c.addresses {
+		if a.probes > 0 && a.failure == nil {
+			room--
+		}
+	}
+	for _, isGiven := range []bool{true, false} {
+		for ; room > 0; room-- {
+			a := c.pick(func(a *address) bool { return a.isGiven == isGiven && matches(a) })
+			if a == nil {
+				break
+			}
+			c.startProbe(a, now)
+		}
+	}
+}
+
+// probeIfDue returns when the next probe is due.
+func (c *cluster) probeIfDue(a *address, now instant) instant {
+	if now >= a.probeDueAt {
+		c.startProbe(a, now)
+	}
+	return a.probeDueAt
+}
+
+func (c *cluster) startProbe(a *address, now instant) {
+	a.probes++
+	if a.probedAt, a.probeDueAt = now, now+time.Duration(a.probes)*probeAfter; a.probes >= probesPerAddressMax {
+		a.probeDueAt = now + probeLifetime
+	}
+	c.pool.life.spawn(func() { c.probe(a, now) })
+}
+
+// probe runs without the mutex.
+func (c *cluster) probe(to *address, began instant) {
+	way := route{to: to, needsNewConnection: true, acceptsOtherID: true}
+	livez := &request{method: http.MethodGet, target: "/livez", isProbe: true}
+	a := c.exchange(livez, way, began)
+	if a != nil && c.pool.files.areNewerAfter(a) {
+		a = c.exchange(livez, way, began)
+	}
+	var found report
+	if a != nil && a.err == nil {
+		found = report{id: a.field("Multiraft-Cluster"), timeMillis: a.number("Multiraft-Time"), at: time.Now()}
+		if found.id == "" && !to.isGiven {
+			// From where the client runs, a private address may lead to another cluster.
+			var info struct{ ID string }
+			way = route{to: to, acceptsOtherID: a.hasOtherID}
+			check := c.exchange(&request{method: http.MethodGet, target: "/v1/cluster", result: &info}, way, began)
+			if found.id = info.ID; check == nil || info.ID == "" {
+				a.err = unavailable("unreachable", to.String()+" has not confirmed that it is in this cluster")
+			}
+		}
+	}
+
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	defer c.wakeCalls()
+	to.probes--
+	switch {
+	case a == nil:
+	case a.err == nil:
+		to.replacesIDs = a.hasOtherID
+		to.noteSender(&a.response, clock())
+		c.noteReport(to, found)
+	case to.servedAt < began:
+		c.markDown(to, a.err)
+	}
+	if to.failedProbes++; a != nil && a.err == nil && to.failure == nil {
+		to.failedProbes = 0
+	}
+	to.probeDueAt = clock() + doubled(pauseMin/2, to.failedProbes, probePauseMax)
+}
+
+// exchange sends one request of a probe, and marks the address as down if it stays silent. It
+// returns nil if there was no response. It runs without the mutex.
+func (c *cluster) exchange(r *request, way route, began instant) *attempt {
+	done := make(chan *attempt, 1)
+	a := c.pool.start(r, way, nil, done)
+	defer a.abort(true)
+	ticker := time.NewTicker(downAfter)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-done:
+			a.interpret()
+			return a
+		case <-c.pool.life.Done():
+			return nil
+		case <-ticker.C:
+			if !c.isProbeNeeded(way.to, began) {
+				return nil
+			}
+		}
+	}
+}
+
+// isProbeNeeded handles a probe that is still unanswered.
+func (c *cluster) isProbeNeeded(a *address, began instant) bool {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	if instant(a.heardAt.Load()) < began && (a.failure == nil || a.failedAt < began) {
+		c.markDown(a, noResponse(a))
+	}
+	return a.servedAt < began && clock()-began < probeLifetime
+}

@@ -1,0 +1,66 @@
+package multiraft
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"testing"
+	"time"
+)
+
+// expiredLease has no goroutine, like that of a process that has just been thawed. Its renewal has
+// no reading of the monotonic clock, so the wall clock decides, as it does after a suspend.
+func expiredLease() *lease {
+	l := newLease(time.Minute)
+	l.start(time.Now().Round(0).Add(-time.Minute))
+	return l
+}
+
+func TestLossIsDerivedFromTheClock(t *testing.T) {
+	select {
+	case <-(&Lock{lease: expiredLease()}).Lost():
+	default:
+		t.Error("Lost is open")
+	}
+	derived, cancel := context.WithCancel((&Lock{lease: expiredLease()}).Context())
+	defer cancel()
+	if derived.Err() == nil || expiredLease().Err() == nil {
+		t.Error("a context is not cancelled")
+	}
+}
+
+func TestLateRenewalDoesNotReviveALease(t *testing.T) {
+	l := expiredLease()
+	if l.extend(time.Now()); l.Err() == nil {
+		t.Fatal("the lease is held")
+	}
+}
+
+func TestLossWakesAWaiterWhileTheRenewalHangs(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, inTurn(reply(`{"succeeded":true}`), hang))
+	db := open(t, []string{n.address})
+	lock, err := db.Lock(background, "a", lockTTLMin)
+	check(t, err)
+	select {
+	case <-lock.Lost():
+	case <-time.After(defaultTimeout / 2):
+		t.Fatal("the lock is held")
+	}
+}
+
+func TestTakenLockHasBothKinds(t *testing.T) {
+	db := connect(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPost {
+			reply(`{"succeeded":false,"results":[{"get":{"value":"other","etag":"3"}}]}`)(w, r)
+		} else {
+			hang(w, r)
+		}
+	})
+	for _, wait := range []time.Duration{0, 50 * time.Millisecond} {
+		_, err := db.LockWithin(background, "a", time.Minute, wait)
+		if !errors.Is(err, ErrLockTaken) || !errors.Is(err, ErrConditionFailed) || errors.Is(err, context.DeadlineExceeded) {
+			t.Error(err)
+		}
+	}
+}

@@ -1,0 +1,136 @@
+package multiraft
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// response is the result of an attempt.
+type response struct {
+	// The connection sets these.
+	status     int
+	header     http.Header
+	body       []byte
+	stream     *stream
+	hasOtherID bool
+	cause      error // Why no complete response has arrived.
+
+	// attempt.interpret sets these.
+	isFromNode bool
+	isInDoubt  bool // The request may have been applied although it has failed.
+	err        *Error
+}
+
+// field takes a name in its canonical spelling, and is faster than Header.Get.
+func (r *response) field(name string) string {
+	if values := r.header[name]; len(values) > 0 {
+		return values[0]
+	}
+	return ""
+}
+
+// number returns 0 if the header is missing or is not a number.
+func (r *response) number(name string) (number int64) {
+	if text := r.field(name); text != "" {
+		number, _ = strconv.ParseInt(text, 10, 64)
+	}
+	return number
+}
+
+func (r *response) retryAfter() time.Duration {
+	seconds, _ := strconv.ParseUint(r.field("Retry-After"), 10, 16)
+	return time.Duration(seconds) * time.Second
+}
+
+// interpret trusts only a node. The page of a proxy says nothing about a key or a write.
+func (a *attempt) interpret() {
+	switch {
+	case a.cause != nil:
+		a.err = networkError(a.to, a.cause, a.connection != nil)
+		// In TLS 1.3, a node refuses a client certificate only after the request was written.
+		isRefused := a.err.Code == "tls" && !a.isReused && strings.Contains(a.cause.Error(), "certificate")
+		a.isInDoubt = a.wasSent() && !isRefused
+	case a.hasOtherID && !a.acceptsOtherID:
+		a.isInDoubt = true
+		a.err = unavailable("connection_lost",
+			a.to.String()+" returned the response to another request; check any proxy")
+	case a.field("Multiraft-Served-By") != "" && a.decode():
+		a.isFromNode = true
+	default:
+		a.isInDoubt = a.wasSent()
+		a.err = unavailable("not_a_node", fmt.Sprintf(
+			"%v returned HTTP status %d, but not the response of a node; check the address and any proxy",
+			a.to, a.status))
+	}
+}
+
+// decode returns false if the body is not that of a node.
+func (a *attempt) decode() bool {
+	if a.status/100 == 2 {
+		return a.request.result == nil || json.Unmarshal(a.body, a.request.result) == nil
+	}
+	var problem struct{ Code, Detail, Outcome string }
+	if !strings.HasPrefix(a.field("Content-Type"), "application/problem+json") ||
+		json.Unmarshal(a.body, &problem) != nil || problem.Code == "" {
+		return false
+	}
+	a.err = &Error{kindOf(a.status), problem.Code, problem.Detail, a.field("X-Request-Id"), nil}
+	// A request that is refused before it is routed has no outcome.
+	isRefusal := problem.Outcome == "" && (a.status < 500 || a.status == http.StatusServiceUnavailable)
+	a.isInDoubt = problem.Outcome != "not_applied" && !isRefusal
+	return true
+}
+
+func kindOf(status int) error {
+	switch status {
+	case http.StatusUnauthorized:
+		return ErrUnauthenticated
+	case http.StatusForbidden:
+		return ErrForbidden
+	case http.StatusGone:
+		return ErrCompacted
+	case http.StatusPreconditionFailed:
+		return ErrConditionFailed
+	case http.StatusRequestTimeout, http.StatusMisdirectedRequest, http.StatusTooManyRequests:
+		return ErrUnavailable
+	}
+	if status/100 == 4 {
+		return ErrInvalidRequest
+	}
+	return ErrUnavailable
+}
+
+func noResponse(from fmt.Stringer) *Error {
+	return unavailable("no_response", from.String()+" did not respond in time; check the node and the network")
+}
+
+func networkError(to *address, err error, wasConnected bool) *Error {
+	code, advice := "connection_lost", "the connection broke"
+	operation := &net.OpError{}
+	errors.As(err, &operation)
+	switch {
+	case operation.Op == "dial":
+		code, advice = "unreachable", "cannot connect; check the address and that the node is running"
+	case operation.Op == "remote error":
+		code, advice = "tls", "the node refused the TLS connection; check the client certificate"
+	case errors.As(err, &x509.UnknownAuthorityError{}), errors.As(err, &x509.CertificateInvalidError{}):
+		code, advice = "tls", "cannot verify the certificate; check that the CA is the cluster's ca.crt"
+	case errors.As(err, &x509.HostnameError{}):
+		code, advice = "tls", "the certificate does not name this address; add it to -tls_names"
+	case errors.As(err, &tls.RecordHeaderError{}):
+		code, advice = "tls", "the server does not use TLS, which a token, a CA or https:// selects"
+	case !wasConnected:
+		advice = "the connection broke during the TLS handshake"
+	}
+	failure := unavailable(code, fmt.Sprintf("%v: %s: %v", to, advice, err))
+	failure.cause = err
+	return failure
+}
