@@ -1,138 +1,317 @@
-import { unavailable } from "./errors";
-import { type Address, parseAddress } from "./settings";
-import type { Attempt, Request } from "./transport";
+import type { Socket } from "node:net";
+import type { Address } from "./address";
+import { type Route, Sender } from "./attempt";
+import { Clock } from "./clock";
+import { Directory } from "./directory";
+import { type Problem, Unavailable, unavailable } from "./errors";
+import { Identity } from "./identity";
+import { Probe, type ProbeOwner } from "./probe";
+import { noResponse, wrongCluster } from "./problems";
+import { headerOf, type Reply } from "./request";
+import type { Settings } from "./settings";
+import { afterIo } from "./waiting";
 
-/** The current endpoint is checked, and the list of nodes is read, again after this time. */
-const REFRESH_MS = 60_000;
-/** Suspect endpoints are tried again after this many failures in a row. */
-const FAILURES_BEFORE_SUSPECTS = 3;
-const LEARNED_ENDPOINTS_MAX = 8;
+/** An address is probed when a request and the address have been silent for this long. */
+export const SILENCE_MS = 500;
+/** A call that waits for an address repeats `search` at this interval. */
+export const SEARCH_MS = 100;
+const PROBES_AT_ONCE_MAX = 8;
+/** How long the choice of the cluster, and of the address, waits after the first response. */
+const VOTE_MS = 250;
+const CHOICE_MS = 20;
+/** An address other than the current one is used only if it was heard within this time. */
+const FRESH_MS = 3000;
+/** While calls have trouble, the other addresses are probed at these intervals. */
+const SPARE_PROBE_MS = 1000;
+const DOWN_PROBE_MS = 5000;
+const LOOKUP_RETRY_MS = 1000;
 
-export class Endpoint {
-  readonly host: string;
-  readonly port: number;
-  readonly name: string;
-  /** By the wall clock, because the monotonic clock stops during a suspend. 0 after a failure. */
-  checkedAt = 0;
-  failedAt = 0;
-  /** It has timed out or failed its check, so trying it may be slow. */
-  isSuspect = false;
+const ADDRESS_FAULTS = ["unreachable", "tls", "wrong_cluster"];
+const WRONG_SETTINGS = ["unreachable", "tls", "unknown_host"];
 
-  /** `clusterId` is that of the cluster that has named this endpoint, unless the user gave it. */
-  constructor({ host, port }: Address, readonly clusterId?: string) {
-    this.host = host;
-    this.port = port;
-    this.name = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
-  }
-
-  get needsCheck(): boolean {
-    return Math.abs(Date.now() - this.checkedAt) > REFRESH_MS;
-  }
+/** The calls of a client, as far as the cluster knows them. */
+export interface Calls {
+  isIdle(): boolean;
+  /** Tells the calls that the state of an address, or the cluster, has changed. */
+  wake(): void;
 }
 
-/** Sends one attempt to an endpoint that is already chosen. */
-type Send = (request: Request) => Promise<Attempt>;
+const isFresh = (address: Address, now: number) => address.isUp && now - address.heardAt < FRESH_MS;
+const isGiven = ({ endpoint }: Address) => !endpoint.clusterId;
 
-const getJson = (path: string): Request => ({ method: "GET", path, headers: {}, expects: "json" });
-const idIn = (attempt: Attempt) => (attempt.json as { id?: string } | undefined)?.id;
+/** Prefers the addresses that the application has given. */
+function pickRandom(addresses: Address[]): Address | undefined {
+  const preferred = addresses.some(isGiven) ? addresses.filter(isGiven) : addresses;
+  return preferred[Math.floor(Math.random() * preferred.length)];
+}
 
-/**
- * What a client knows about its cluster: the endpoints and the time. All calls use the same
- * endpoint until it fails, so that only the calls in progress wait for a frozen node.
- */
-export class Cluster {
-  readonly given: Endpoint[];
-  current: Endpoint;
-  wasReached = false;
-  #learned: Endpoint[] = [];
-  #failures = 0;
-  #nextDiscovery = 0;
-  #clockOffsetMs?: number;
+/** Keeps the health of the addresses across calls, and chooses the address for each attempt. */
+export class Cluster implements ProbeOwner {
+  readonly identity: Identity;
+  readonly sender: Sender;
+  clock = new Clock();
+  current?: Address;
+  readonly #sockets = new Set<Socket>();
+  readonly #directory: Directory;
+  readonly #probes = new Map<Address, Probe>();
+  readonly #suspects = new Set<Address>();
+  /** The successful probes that wait for the choice of the cluster. Undefined after that choice. */
+  #ballots?: Map<Address, Reply>;
+  #searchedAt = -Infinity;
+  #timer?: NodeJS.Timeout;
+  #isUpdatePending = false;
+  #wasReached = false;
+  #isClosed = false;
 
-  constructor(addresses: Address[]) {
-    this.given = addresses.map((address) => new Endpoint(address));
-    this.current = this.given[0]!;
+  constructor({ endpoints, credentials, clusterId }: Settings, private readonly calls: Calls) {
+    this.identity = new Identity(clusterId);
+    this.sender = new Sender(credentials, this.identity);
+    this.#directory = new Directory(endpoints, this.sender, this.#sockets, this.#changed);
+    if (!this.identity.isNamed) this.#ballots = new Map();
   }
 
-  /** The cluster's time in milliseconds, or undefined below cluster version 4. */
-  now(): number | undefined {
-    return this.#clockOffsetMs && Math.floor(this.#clockOffsetMs + performance.now());
+  close() {
+    this.#isClosed = true;
+    clearTimeout(this.#timer);
+    this.#directory.close();
+    for (const probe of this.#probes.values()) probe.end();
+    for (const socket of this.#sockets) socket.destroy();
   }
 
-  get needsDiscovery(): boolean {
-    return performance.now() >= this.#nextDiscovery;
+  /** Returns where an attempt should go, if an address is up. It avoids the addresses `tried`. */
+  route(tried: readonly Address[], now: number): Route | undefined {
+    const { current } = this;
+    if (!current) return undefined;
+    this.#directory.refresh(current, now);
+    if (!tried.includes(current)) return { address: current };
+    const last = tried.at(-1);
+    const others = this.#directory.addresses.filter((a) => a !== last && isFresh(a, now));
+    const address = pickRandom(others.filter((a) => !tried.includes(a))) ?? pickRandom(others);
+    return address ? { address } : { address: current, needsNewConnection: true };
   }
 
-  noteResponse(attempt: Attempt) {
-    this.#failures = 0;
-    this.#learnTime(attempt);
+  /** Starts the lookups and probes that a call needs if it lacks an address or the time. */
+  search(now: number) {
+    this.#searchedAt = now;
+    if (this.current) return this.#probeIfDue(this.current, now);
+    for (const endpoint of this.#directory.endpoints) {
+      endpoint.refresh(this.#wasReached ? LOOKUP_RETRY_MS : SEARCH_MS, this.#changed);
+    }
+    this.#probeAll(now, (address) => !isFresh(address, now) && !this.#ballots?.has(address));
   }
 
-  /** Moves on to the endpoint whose last failure is the oldest. */
-  noteFailure(endpoint: Endpoint, hasTimedOut: boolean) {
-    if (endpoint !== this.current) return; // Another call has already moved on.
-    const hasFailedCheck = endpoint.checkedAt === 0;
-    endpoint.checkedAt = 0;
-    endpoint.failedAt = performance.now();
-    endpoint.isSuspect = hasTimedOut || hasFailedCheck;
-    const triesSuspects = ++this.#failures >= FAILURES_BEFORE_SUSPECTS;
-    let candidates = [...this.given, ...this.#learned].filter((e) => triesSuspects || !e.isSuspect);
-    // If one learned endpoint is out of reach, as behind NAT, the others probably are too.
-    if (candidates.length === 0 || (endpoint.clusterId && hasFailedCheck)) candidates = this.given;
-    this.current = candidates.reduce((best, e) => (e.failedAt < best.failedAt ? e : best));
+  isSearching(): boolean {
+    return performance.now() - this.#searchedAt < 3 * SEARCH_MS;
   }
 
-  /**
-   * Makes sure that a node of our cluster responds at the endpoint, and learns the cluster's time.
-   * A write that was sent to a frozen node instead would have an unknown outcome.
-   */
-  async check(endpoint: Endpoint, send: Send): Promise<Attempt> {
-    const probe = await send({ method: "GET", path: "/livez", headers: {}, isAnonymous: true });
-    if (probe.problem) return probe;
-    if (endpoint.clusterId) {
-      // From where the client runs, a private address may lead to another cluster.
-      const info = await send(getJson("/v1/cluster"));
-      if (info.status && idIn(info) !== endpoint.clusterId) {
-        const detail = `${endpoint.name} has not confirmed that it is in this cluster`;
-        info.problem = unavailable("unreachable", detail);
+  /** Why there is no address. What a node or a TLS handshake has said explains the most. */
+  problem(): Problem {
+    const { given } = this.#directory;
+    const problems = given.flatMap(({ addresses, problem }) =>
+      addresses.length > 0 ? addresses.map((a) => a.problem ?? noResponse(a)) : problem ?? []);
+    const slowLookup = `the lookup of ${given[0]!.name} has timed out; check the name servers`;
+    return problems.find(({ code }) => code !== "unreachable" && code !== "no_response") ??
+      problems[0] ?? unavailable("unreachable", slowLookup);
+  }
+
+  /** Whether no node was ever reached, and all endpoints have refused the client since `time`. */
+  hasWrongSettings(time: number): boolean {
+    const refuses = ({ problem, failedAt, failures }: Address) =>
+      problem && failedAt >= time && (problem.kind !== Unavailable ||
+        WRONG_SETTINGS.includes(problem.code) ||
+        // Behind a proxy, only one of several nodes may belong to another cluster.
+        (problem.code === "wrong_cluster" && failures >= 5));
+    return !this.#wasReached && this.#directory.given.every(({ addresses, lookedUpAt }) =>
+      addresses.length > 0 ? addresses.every(refuses) : lookedUpAt >= time);
+  }
+
+  /** Takes note of the end of any attempt of a call. */
+  noteReply(reply: Reply) {
+    const { address, problem, status, endedAt } = reply;
+    if (status) {
+      address.noteResponse(reply);
+      this.clock.learn(reply);
+      if (!address.isUp) this.#setUp(address);
+    } else if (ADDRESS_FAULTS.includes(problem!.code)) {
+      this.#setDown(address, problem!);
+    } else {
+      this.#probeIfDue(address, endedAt);
+    }
+    if (problem?.kind === Unavailable) this.#probeSpares(endedAt);
+  }
+
+  /** `address` has served a call that the addresses `tried` have not served. */
+  noteRescue(address: Address, tried: readonly Address[]) {
+    if (!this.current || !tried.includes(this.current)) return;
+    if (address.endpoint.addresses.includes(address)) this.current = address;
+  }
+
+  /** A request has been unanswered since `time`. Its call may have ended meanwhile. */
+  noteSilence(address: Address, time: number) {
+    const now = performance.now();
+    if (now - time >= SILENCE_MS) this.#probeSpares(now);
+    if (this.#suspects.has(address)) return;
+    this.#suspects.add(address);
+    const { heardAt } = address;
+    afterIo(Math.max(time, heardAt) + SILENCE_MS - now, () => {
+      this.#suspects.delete(address);
+      if (address.heardAt !== heardAt) return;
+      this.#probe(address);
+      this.#probeSpares(performance.now());
+    }).unref();
+  }
+
+  /** A watch has been silent for so long that its address must pass a probe before it is used. */
+  noteDeadStream(address: Address) {
+    address.pool.closeIdle();
+    const isSilent = performance.now() - address.heardAt > FRESH_MS;
+    if (isSilent) this.#setDown(address, noResponse(address));
+  }
+
+  /** Gives up the probes that nobody needs, and that would keep the process from exiting. */
+  noteIdle() {
+    for (const probe of this.#probes.values()) {
+      const isSpare = this.current && this.current !== probe.address;
+      if (probe.holdsProcess && (isSpare || probe.isOverdue)) probe.end();
+    }
+  }
+
+  onOverdue(address: Address) {
+    address.pool.closeIdle();
+    this.#setDown(address, noResponse(address));
+    if (this.calls.isIdle()) this.noteIdle();
+  }
+
+  onProbeEnd(address: Address, reply?: Reply) {
+    this.#probes.delete(address);
+    this.#changed();
+    if (!reply) return;
+    if (reply.problem) return this.#setDown(address, reply.problem);
+    const clusterId = headerOf(reply, "multiraft-cluster");
+    if (clusterId) this.identity.noteProbe(address, clusterId, reply.endedAt);
+    if (this.#ballots) this.#ballots.set(address, reply);
+    else this.#accept(reply);
+  }
+
+  /** Uses the address of a successful probe, unless it belongs to another cluster. */
+  #accept(reply: Reply) {
+    const { address } = reply;
+    const { identity } = this;
+    const found = headerOf(reply, "multiraft-cluster");
+    const expected = identity.id ?? address.endpoint.clusterId;
+    if (found && expected && found !== expected) {
+      if (!identity.follow(found, this.#directory.given)) {
+        address.pool.closeIdle();
+        return this.#setDown(address, wrongCluster(address, found, expected));
       }
-      if (info.problem) return info;
+      this.#directory.forgetLearned();
+      this.clock = new Clock();
     }
-    endpoint.checkedAt = Date.now();
-    endpoint.isSuspect = false;
-    this.wasReached = true;
-    this.#learnTime(probe);
-    return probe;
+    if (found) identity.admit(found, reply.endedAt);
+    address.noteResponse(reply);
+    this.clock.learn(reply, true);
+    this.#setUp(address);
   }
 
-  /** Learns the other nodes from the one at the endpoint. */
-  async discover(endpoint: Endpoint, send: Send): Promise<Attempt> {
-    this.#nextDiscovery = performance.now() + 5000; // This holds if the discovery fails.
-    const info = await send(getJson("/v1/cluster"));
-    // The user lacks the role monitor, and each refusal adds a line to the audit log.
-    if (info.status === 403) this.#nextDiscovery += 86_400_000;
-    const id = idIn(info);
-    if (!id) return info;
-    const list = await send(getJson("/v1/nodes"));
-    if (list.problem) return list;
-    const { nodes } = list.json as { nodes: { api_address: string; self: boolean }[] };
-    const learned = [];
-    // The responding node comes last, because it is probably our endpoint under another name.
-    for (const node of nodes.sort((a, b) => Number(a.self) - Number(b.self))) {
-      const address = parseAddress(node.api_address);
-      if (!address) continue;
-      if (["", "0.0.0.0", "::"].includes(address.host)) address.host = endpoint.host;
-      const found = new Endpoint(address, id);
-      if (this.given.some((e) => e.name === found.name)) continue;
-      learned.push(this.#learned.find((e) => e.name === found.name && e.clusterId === id) ?? found);
-    }
-    this.#learned = learned.slice(0, LEARNED_ENDPOINTS_MAX);
-    this.#nextDiscovery = performance.now() + REFRESH_MS;
-    return list;
+  #setUp(address: Address) {
+    address.isUp = this.#wasReached = true;
+    address.problem = undefined;
+    address.failures = 0;
+    this.#changed();
   }
 
-  #learnTime({ headers }: Attempt) {
-    const time = Number(headers["multiraft-time"]);
-    if (time > 0) this.#clockOffsetMs = time - performance.now();
+  #setDown(address: Address, problem: Problem) {
+    address.isUp = false;
+    address.problem = problem;
+    address.failedAt = performance.now();
+    address.failures++;
+    if (address === this.current) this.#leave();
+    this.#changed();
+  }
+
+  /** The search starts now, because the calls may be too short to wait for it. */
+  #leave() {
+    this.current = undefined;
+    this.search(performance.now());
+  }
+
+  #probe(address: Address) {
+    if (this.#isClosed || this.#probes.has(address)) return;
+    this.#probes.set(address, new Probe(this.sender, address, this));
+  }
+
+  #probeIfDue(address: Address, now: number) {
+    if (now - address.probedAt >= Math.min(25 * 2 ** address.failures, 400)) this.#probe(address);
+  }
+
+  /** Begins with the given addresses, and among them with those whose last probe is the oldest. */
+  #probeAll(now: number, isNeeded: (address: Address) => boolean) {
+    const addresses = this.#directory.addresses.filter(isNeeded).sort((a, b) =>
+      Number(isGiven(b)) - Number(isGiven(a)) || a.probedAt - b.probedAt || Math.random() - 0.5);
+    for (const address of addresses) {
+      if (this.#countAwaitedProbes() < PROBES_AT_ONCE_MAX) this.#probeIfDue(address, now);
+    }
+  }
+
+  /** Makes sure that a hedge or a retry finds another address, if there is one. */
+  #probeSpares(now: number) {
+    if (this.#isClosed) return;
+    for (const endpoint of this.#directory.endpoints) {
+      const hasFailed = endpoint.addresses.every(({ problem }) => problem);
+      if (hasFailed) endpoint.refresh(DOWN_PROBE_MS, this.#changed);
+    }
+    this.#probeAll(now, (address) => address !== this.current &&
+      now - Math.max(address.probedAt, address.heardAt) >=
+        (address.problem ? DOWN_PROBE_MS : SPARE_PROBE_MS));
+  }
+
+  #countAwaitedProbes(): number {
+    return [...this.#probes.values()].filter((probe) => !probe.isOverdue).length;
+  }
+
+  /** The update is deferred, so that a call is never woken while it reports to the cluster. */
+  readonly #changed = () => {
+    if (this.#isUpdatePending) return;
+    this.#isUpdatePending = true;
+    queueMicrotask(() => {
+      if (!this.#isClosed) this.#update(performance.now());
+      this.#isUpdatePending = false;
+      this.calls.wake();
+    });
+  };
+
+  #update(now: number) {
+    if (this.current && !this.current.endpoint.addresses.includes(this.current)) this.#leave();
+    if (this.current) return;
+    this.#probeAll(now, ({ probedAt }) => probedAt === -Infinity);
+    if (this.#ballots && !this.#chooseCluster(this.#ballots, now)) return;
+    const candidates = this.#directory.addresses.filter((address) => isFresh(address, now));
+    if (candidates.length === 0) return;
+    const dueAt = Math.min(...candidates.map(({ heardAt }) => heardAt)) + CHOICE_MS;
+    if (this.#countAwaitedProbes() > 0 && this.#waitUntil(dueAt, now)) return;
+    this.current = pickRandom(candidates);
+  }
+
+  /** Returns false if the choice has to wait for more responses. */
+  #chooseCluster(ballots: Map<Address, Reply>, now: number): boolean {
+    const [first] = ballots.values();
+    if (!first) return false;
+    const { given, addresses } = this.#directory;
+    const { id, votes } = this.identity.favourite(addresses);
+    const voters = given.reduce((sum, { addresses }) => sum + Math.max(addresses.length, 1), 0);
+    const expectsMore = this.#probes.size > 0 || given.some(({ isLookingUp }) => isLookingUp);
+    const isOpen = expectsMore && 2 * votes <= voters;
+    if (isOpen && this.#waitUntil(first.endedAt + VOTE_MS, now)) return false;
+    this.identity.id = id;
+    this.#ballots = undefined;
+    for (const reply of ballots.values()) this.#accept(reply);
+    return true;
+  }
+
+  /** Schedules an update. Returns false if that time has already come. */
+  #waitUntil(time: number, now: number): boolean {
+    clearTimeout(this.#timer);
+    if (time > now) this.#timer = afterIo(time - now, this.#changed).unref();
+    return time > now;
   }
 }

@@ -18,6 +18,9 @@ export class MultiraftError extends Error {
 /** The condition of a write was not met, so nothing was written. */
 export class ConditionFailed extends MultiraftError {}
 
+/** Another client still held the lock when the wait ended. */
+export class LockTaken extends ConditionFailed {}
+
 /** The request was not served in time, or was aborted. A write was not applied. */
 export class Unavailable extends MultiraftError {}
 

@@ -1,8 +1,8 @@
 export type { Bytes, CallOptions } from "./arguments";
 export { Client } from "./client";
 export {
-  Compacted, ConditionFailed, Forbidden, InvalidRequest, MultiraftError, MultiraftError as Error,
-  OutcomeUnknown, Unauthenticated, Unavailable,
+  Compacted, ConditionFailed, Forbidden, InvalidRequest, LockTaken, MultiraftError,
+  MultiraftError as Error, OutcomeUnknown, Unauthenticated, Unavailable,
 } from "./errors";
 export type { Item, WatchEvent } from "./item";
 export type { DeleteOptions, Keyspace, PutOptions } from "./keyspace";

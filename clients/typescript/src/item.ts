@@ -1,11 +1,20 @@
 /** A key with its value. */
 export class Item {
+  /**
+   * The seconds until the key expires, if it does. Only `get` sets this. It is not enumerable, so
+   * that two reads of the same revision are equal.
+   */
+  declare readonly ttl?: number;
+
   constructor(
     readonly key: Buffer,
     readonly value: Buffer,
     /** The revision of the key as a decimal number, which grows with every write of that key. */
     readonly etag: string,
-  ) {}
+    ttl?: number,
+  ) {
+    if (ttl !== undefined) Object.defineProperty(this, "ttl", { value: ttl });
+  }
 
   /** The value, decoded as UTF-8. */
   get text(): string {
@@ -31,7 +40,7 @@ function decode(text?: string, base64 = ""): Buffer {
   return text === undefined ? Buffer.from(base64, "base64") : Buffer.from(text);
 }
 
-export function toItem(json: JsonItem): Item {
+export function toItem(json: JsonItem, ttl?: number): Item {
   const value = decode(json.value, json.value_base64);
-  return new Item(decode(json.key, json.key_base64), value, json.etag ?? "0");
+  return new Item(decode(json.key, json.key_base64), value, json.etag ?? "0", ttl);
 }

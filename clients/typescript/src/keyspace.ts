@@ -1,11 +1,11 @@
 import {
-  type Bytes, type CallOptions, checkOptions, checkTtl, toInt64, toKey, toValue,
+  type Bytes, type CallOptions, checkInteger, checkOptions, checkTtl, toInt64, toKey, toValue,
 } from "./arguments";
 import { invalid } from "./errors";
 import type { Item } from "./item";
 import { type HeldLocks, Lock, type LockOptions } from "./lock";
 import { etagOf, parameter, type Routes } from "./routes";
-import { Pages, type ScanOptions } from "./scan";
+import { Pages, type ScanOptions, toSpan } from "./scan";
 import { Transaction } from "./transaction";
 import { Watch, type WatchOptions } from "./watch";
 
@@ -73,7 +73,9 @@ export class Keyspace {
    * different pages may show different states. The client's timeout applies to each page.
    */
   async *scan(options: ScanOptions = {}): AsyncGenerator<Item, void, undefined> {
-    const pages = new Pages(this.#routes, options);
+    checkOptions(options, "prefix", "start", "end", "limit", "reverse", "signal");
+    checkInteger("limit", options.limit, 0, Number.MAX_SAFE_INTEGER);
+    const pages = new Pages(this.#routes, toSpan(options), options, { signal: options.signal });
     while (pages.hasMore) yield* await pages.next();
   }
 
@@ -94,7 +96,7 @@ export class Keyspace {
     return Transaction.run(this.#routes, body, options);
   }
 
-  /** Waits until it holds the lock with this key. */
+  /** Waits until it holds the lock with this key. A held lock does not keep the process alive. */
   lock(key: Bytes, options: LockOptions = {}): Promise<Lock> {
     return Lock.acquire(this.#routes, this.#locks, key, options);
   }

@@ -2,10 +2,11 @@ import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { type Bytes, type CallOptions, checkInteger, checkOptions, toKey } from "./arguments";
 import { CLOSED } from "./caller";
-import { ConditionFailed, invalid, OutcomeUnknown, toError, Unavailable } from "./errors";
+import { invalid, LockTaken, OutcomeUnknown, toError, Unavailable } from "./errors";
 import { toItem } from "./item";
+import type { Limits } from "./request";
 import { LINEARIZABLE, type Operand, type Routes } from "./routes";
-import type { Limits } from "./transport";
+import { type Moment, moment, msSince, Tenure } from "./tenure";
 import { onAbort, sleep } from "./waiting";
 import { Watch } from "./watch";
 
@@ -18,7 +19,7 @@ const CLEANUP_MS = 3000;
 export interface LockOptions extends CallOptions {
   /** If the holder dies, the lock becomes free after this many seconds. The default is 15. */
   ttl?: number;
-  /** Fails with `ConditionFailed` if the lock is still taken after this many seconds. */
+  /** Fails with `LockTaken` if the lock is still taken after this many seconds. */
   wait?: number;
 }
 
@@ -37,12 +38,12 @@ export class HeldLocks extends Set<Lock> {
  * of all other clients and of `multiraftctl lock`.
  */
 export class Lock {
-  readonly #tenure = new AbortController();
   /**
    * Is aborted once the lock is lost or released. If renewals fail, that happens while two fifths
-   * of the time to live remain, unless the event loop is blocked.
+   * of the time to live remain. Its `aborted` is right even while the event loop is blocked.
    */
-  readonly lost: AbortSignal = this.#tenure.signal;
+  readonly lost: AbortSignal;
+  readonly #tenure: Tenure;
   readonly #value = Buffer.from(
     JSON.stringify({ value: "", host: hostname(), pid: process.pid, id: randomUUID() }),
   );
@@ -61,6 +62,8 @@ export class Lock {
     this.#keyOperand = { key_base64: key.toString("base64") };
     this.#isOurs = { ...this.#keyOperand, value_base64: this.#value.toString("base64") };
     this.#fifthMs = (ttl * 1000) / 5;
+    this.#tenure = new Tenure(3 * this.#fifthMs);
+    this.lost = this.#tenure.signal;
   }
 
   /** @internal */
@@ -71,13 +74,10 @@ export class Lock {
     if (!(wait >= 0)) throw invalid("wait must be at least 0 seconds");
     const lock = new Lock(routes, held, toKey(key), ttl);
     try {
-      const sentAt = await lock.#claim(performance.now() + wait * 1000, signal);
+      const sent = await lock.#claim(performance.now() + wait * 1000, signal);
       if (held.isClosed) throw toError(CLOSED);
       held.add(lock);
-      void lock.#renew(sentAt).then((reason) => lock.#end(reason));
-      void lock.#awaitChange(lock.#value, Infinity, lock.lost).then(() => {
-        lock.#end("its key was deleted or overwritten, or may no longer be read");
-      });
+      lock.#keep(sent);
       return lock;
     } catch (error) {
       await lock.cleanUp();
@@ -105,7 +105,7 @@ export class Lock {
   }
 
   async #release(timeoutMs: number) {
-    this.#end("it was released");
+    this.#tenure.end("it was released");
     if (!this.#mayHold) return;
     const deletion = { compare: [this.#isOurs], then: [{ delete: this.#keyOperand }] };
     try {
@@ -116,83 +116,93 @@ export class Lock {
     }
   }
 
-  #end(reason: string) {
-    this.#tenure.abort(new ConditionFailed("lock_lost", `the lock is not held, because ${reason}`));
-  }
-
   /** Returns a time before the write that has started the current time to live. */
-  async #claim(giveUpAt: number, signal?: AbortSignal): Promise<number> {
+  async #claim(giveUpAt: number, signal?: AbortSignal): Promise<Moment> {
     for (let isClaimed = false, isWaiting = false; ; ) {
       const condition: Operand = isClaimed ? this.#isOurs : { ...this.#keyOperand, exists: false };
       const ttl: number = isClaimed ? this.ttl : Math.min(this.ttl, CLAIM_TTL_MAX);
-      const sentAt = performance.now();
+      const sent = moment();
       let outcome;
       try {
-        const deadline = Math.max(giveUpAt, sentAt + CLEANUP_MS);
+        const deadline = Math.max(giveUpAt, sent.monotonic + CLEANUP_MS);
         outcome = await this.#putIf(condition, ttl, isWaiting ? { signal, deadline } : { signal });
       } catch (error) {
         this.#mayHold ||= error instanceof OutcomeUnknown;
         const isOutage = error instanceof Unavailable || error instanceof OutcomeUnknown;
         const keepsWaiting = isWaiting && isOutage && performance.now() < giveUpAt;
-        if (keepsWaiting && (await sleep(1000, signal, this.routes.caller.closed))) continue;
+        if (keepsWaiting && (await sleep(1000, [signal, this.routes.caller.closed]))) continue;
         throw error;
       }
       const holder = toItem(outcome.results[0]?.get ?? {});
       this.#mayHold = isClaimed = outcome.succeeded || holder.value.equals(this.#value);
       // A slow response may describe a key that is about to expire, so a renewal follows it.
-      if (outcome.succeeded && ttl === this.ttl && performance.now() < sentAt + 2 * this.#fifthMs) {
+      if (outcome.succeeded && ttl === this.ttl && msSince(sent) < 2 * this.#fifthMs) {
         this.#token = BigInt(outcome.index);
-        return sentAt;
+        return sent;
       }
       if (isClaimed || holder.etag === "0") continue;
       isWaiting = true;
-      if (performance.now() < giveUpAt) await this.#awaitChange(holder.value, giveUpAt, signal);
+      const limits = { signal, deadline: giveUpAt };
+      if (performance.now() < giveUpAt) await this.#awaitChange(holder.value, limits);
       if (performance.now() >= giveUpAt) {
-        throw new ConditionFailed("lock_taken", "another client holds the lock");
+        throw new LockTaken("lock_taken", "another client holds the lock; wait longer for it");
       }
     }
   }
 
-  /**
-   * Writes the key after one fifth of its time to live, and gives up after three fifths. Returns
-   * the reason why the lock has ended.
-   */
-  async #renew(renewedAt: number): Promise<string> {
-    while (await sleep(Math.max(20, renewedAt + this.#fifthMs - performance.now()), this.lost)) {
-      const sentAt = performance.now();
-      const limits = { signal: this.lost, deadline: renewedAt + 3 * this.#fifthMs };
-      const outcome = await this.#putIf(this.#isOurs, this.ttl, limits).catch(() => undefined);
-      if (performance.now() >= limits.deadline) break;
-      if (outcome?.succeeded === false) return "its key was deleted or overwritten";
-      if (outcome) renewedAt = sentAt;
+  /** Starts the background work of a held lock. */
+  #keep(sent: Moment) {
+    const { caller } = this.routes;
+    const limits = { signal: this.lost, era: caller.era, isBackground: true };
+    const end = () => this.#tenure.end(caller.era === limits.era
+      ? "its key was deleted or overwritten, or may no longer be read"
+      : "another cluster has replaced the one that granted it");
+    this.#tenure.renew(sent);
+    void this.#renew(sent, limits).then(end);
+    void this.#awaitChange(this.#value, limits).then(end);
+  }
+
+  /** Writes the key after each fifth of its time to live, for as long as the lock is held. */
+  async #renew(renewed: Moment, limits: Limits) {
+    while (await sleep(Math.max(20, this.#fifthMs - msSince(renewed)), [this.lost], true)) {
+      const sent = moment();
+      const deadline = sent.monotonic + this.#tenure.leftMs;
+      const outcome = await this.#putIf(this.#isOurs, this.ttl, { ...limits, deadline })
+        .catch(() => undefined);
+      if (outcome?.succeeded === false || this.routes.caller.era !== limits.era) return;
+      if (outcome) this.#tenure.renew((renewed = sent));
     }
-    return "it was not renewed in time";
   }
 
   /**
-   * Returns when the key no longer has this value or may not be read, or at the deadline or signal.
-   * It also reads the key every second, because a watch takes long to notice a frozen node.
+   * Returns when the key no longer has this value or may not be read, or at one of the limits. It
+   * also reads the key every second, because a watch takes long to notice a frozen node.
    */
-  async #awaitChange(value: Buffer, deadline: number, until?: AbortSignal) {
+  async #awaitChange(value: Buffer, limits: Limits) {
+    const { caller } = this.routes;
+    const { deadline = Infinity, era = caller.era, isBackground } = limits;
     const ended = new AbortController();
     const { signal } = ended;
-    const unsubscribe = onAbort([until, this.routes.caller.closed], () => ended.abort());
+    const unsubscribe = onAbort([limits.signal, caller.closed], () => ended.abort());
     const check = async () => {
       try {
-        const item = await this.routes.get(this.key, LINEARIZABLE, { signal, deadline });
+        const item = await this.routes.get(this.key, LINEARIZABLE, { ...limits, signal, era });
         if (!item?.value.equals(value)) ended.abort();
       } catch (error) {
-        if (!(error instanceof Unavailable) || performance.now() >= deadline) ended.abort();
+        const isOver = performance.now() >= deadline || caller.era !== era;
+        if (!(error instanceof Unavailable) || isOver) ended.abort();
       }
     };
     const checkAtEvents = async () => {
-      const watch = new Watch(this.routes, { key: this.key, signal });
+      const watch = new Watch(this.routes, { key: this.key, signal }, isBackground);
       await watch.ready;
       do await check();
       while (!(await watch.next()).done);
     };
     checkAtEvents().catch(() => {}); // The regular reads continue without the watch.
-    while (await sleep(Math.min(1000, deadline - performance.now()), signal)) await check();
+    while (await sleep(Math.min(1000, deadline - performance.now()), [signal], isBackground)) {
+      await check();
+    }
     unsubscribe();
   }
 

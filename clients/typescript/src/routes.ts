@@ -1,6 +1,6 @@
 import type { Caller } from "./caller";
 import { Item, type JsonItem } from "./item";
-import type { Attempt, Limits, Request } from "./transport";
+import { headerOf, type Limits, type Reply, type Request } from "./request";
 
 /** The flag -read of a node may choose a weaker default, which this parameter overrides. */
 export const LINEARIZABLE = "&consistency=linearizable";
@@ -29,7 +29,7 @@ export function parameter(name: string, key: Buffer): string {
 }
 
 /** Also accepts a weak tag, which a proxy sends if it compresses the response. */
-export function etagOf({ headers: { etag = "" } }: Attempt): string {
+export function etagOf({ headers: { etag = "" } }: Reply): string {
   return etag.slice(etag.indexOf('"') + 1, -1);
 }
 
@@ -48,8 +48,10 @@ export class Routes {
 
   async get(key: Buffer, query: string, limits: Limits): Promise<Item | null> {
     const request = this.request("GET", "kv", parameter("key", key) + query);
-    const attempt = await this.caller.call(request, limits);
-    return attempt.body ? new Item(key, attempt.body, etagOf(attempt)) : null;
+    const reply = await this.caller.call(request, limits);
+    if (!reply.body) return null;
+    const ttl = headerOf(reply, "multiraft-expires-in");
+    return new Item(key, reply.body, etagOf(reply), ttl === undefined ? undefined : Number(ttl));
   }
 
   async execute(

@@ -1,16 +1,40 @@
-import { type Bytes, type CallOptions, checkInteger, checkOptions, toBound } from "./arguments";
+import { type Bytes, type CallOptions, toBound } from "./arguments";
 import { invalid } from "./errors";
 import { type Item, type JsonItem, toItem } from "./item";
+import type { Limits } from "./request";
 import { parameter, type Routes } from "./routes";
 
 const PAGE_ITEMS_MAX = 1000;
 
 /** Selects keys by `prefix`, or by `start` and `end`. The default is all keys. */
-export interface ScanOptions extends CallOptions {
+export interface SpanOptions {
   prefix?: Bytes;
   start?: Bytes;
   /** This key is not included. */
   end?: Bytes;
+}
+
+/** The query parameters of a span. Those that were not given are empty. */
+export type Span = Record<keyof SpanOptions, string>;
+
+export function toSpan(options: SpanOptions): Span {
+  const prefix = toBound("prefix", options.prefix);
+  const start = toBound("start", options.start);
+  const end = toBound("end", options.end);
+  if (prefix.length > 0 && start.length + end.length > 0) {
+    throw invalid("a prefix cannot be combined with start or end");
+  }
+  if (options.end !== undefined && end.compare(start) <= 0) {
+    throw invalid("end must be greater than start, also in a reverse scan");
+  }
+  return {
+    prefix: parameter("prefix", prefix),
+    start: parameter("start", start),
+    end: parameter("end", end),
+  };
+}
+
+export interface ScanOptions extends SpanOptions, CallOptions {
   /** The largest number of items. */
   limit?: number;
   reverse?: boolean;
@@ -22,23 +46,16 @@ export class Pages {
   #from: string;
   #itemsLeft: number;
 
-  constructor(private readonly routes: Routes, private readonly options: ScanOptions, query = "") {
-    checkOptions(options, "prefix", "start", "end", "limit", "reverse", "signal");
-    checkInteger("limit", options.limit, 0, Number.MAX_SAFE_INTEGER);
-    const prefix = toBound("prefix", options.prefix);
-    const start = toBound("start", options.start);
-    const end = toBound("end", options.end);
-    if (prefix.length > 0 && start.length + end.length > 0) {
-      throw invalid("a prefix cannot be combined with start or end");
-    }
-    if (options.end !== undefined && end.compare(start) <= 0) {
-      throw invalid("end must be greater than start, also in a reverse scan");
-    }
-    const [low, high] = [parameter("start", start), parameter("end", end)];
-    query += options.reverse ? `&order=desc${low}` : high;
-    this.#query = query + parameter("prefix", prefix);
-    this.#from = options.reverse ? high : low;
-    this.#itemsLeft = options.limit ?? Infinity;
+  constructor(
+    private readonly routes: Routes,
+    { prefix, start, end }: Span,
+    { limit = Infinity, reverse }: Pick<ScanOptions, "limit" | "reverse">,
+    private limits: Limits,
+    query = "",
+  ) {
+    this.#query = query + (reverse ? `&order=desc${start}` : end) + prefix;
+    this.#from = reverse ? end : start;
+    this.#itemsLeft = limit;
   }
 
   get hasMore(): boolean {
@@ -49,7 +66,8 @@ export class Pages {
   async next(): Promise<Iterable<Item>> {
     const query = `${this.#query}${this.#from}&limit=${Math.min(this.#itemsLeft, PAGE_ITEMS_MAX)}`;
     const request = this.routes.request("GET", "kv", query, "json");
-    const { json } = await this.routes.caller.call(request, this.options);
+    const { json } = await this.routes.caller.call(request, this.limits);
+    this.limits = { ...this.limits, era: this.routes.caller.era };
     const page = json as { items: JsonItem[]; next_page_token?: string };
     this.#from = `&page_token=${page.next_page_token}`;
     this.#itemsLeft = page.next_page_token ? this.#itemsLeft - page.items.length : 0;

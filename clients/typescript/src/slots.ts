@@ -1,33 +1,48 @@
-import { type Signals, sleep } from "./waiting";
-
-/** A semaphore that serves its waiters in order. */
+/** A semaphore that serves its claims in order. A claim above the capacity gets it alone. */
 export class Slots {
-  readonly #waiters = new Set<AbortController>();
+  readonly #waiting = new Set<Claim>();
+  #used = 0;
 
-  constructor(private free: number) {}
+  constructor(public capacity: number) {}
 
-  tryTake(): boolean {
-    if (this.free === 0) return false;
-    this.free--;
-    return true;
+  get hasWaiters(): boolean {
+    return this.#waiting.size > 0;
   }
 
-  /** Waits for a slot after `tryTake` has failed. Returns false at the deadline or a signal. */
-  async take(deadline: number, ...signals: Signals): Promise<boolean> {
-    const turn = new AbortController();
-    this.#waiters.add(turn);
-    await sleep(deadline - performance.now(), turn.signal, ...signals);
-    this.#waiters.delete(turn);
-    return turn.signal.aborted;
+  /** Returns false if the claim has to wait for its `onGranted`. */
+  take(claim: Claim): boolean {
+    if (claim.isHeld) return true;
+    if (this.hasWaiters || !this.#fits(claim)) this.#waiting.add(claim);
+    else this.#hold(claim);
+    return claim.isHeld;
   }
 
-  release() {
-    const [next] = this.#waiters;
-    if (next) {
-      this.#waiters.delete(next);
-      next.abort(null);
-    } else {
-      this.free++;
+  /** Gives back a claim, or withdraws it. */
+  release(claim: Claim) {
+    if (claim.isHeld) this.#used -= claim.weight;
+    else this.#waiting.delete(claim);
+    claim.isHeld = false;
+    if (!this.hasWaiters) return;
+    for (const next of this.#waiting) {
+      if (!this.#fits(next)) break;
+      this.#waiting.delete(next);
+      this.#hold(next);
+      queueMicrotask(next.onGranted);
     }
   }
+
+  #fits({ weight }: Claim): boolean {
+    return this.#used === 0 || this.#used + weight <= this.capacity;
+  }
+
+  #hold(claim: Claim) {
+    this.#used += claim.weight;
+    claim.isHeld = true;
+  }
+}
+
+export interface Claim {
+  readonly weight: number;
+  readonly onGranted: () => void;
+  isHeld: boolean;
 }

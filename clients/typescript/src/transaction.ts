@@ -1,12 +1,14 @@
 import { type Bytes, type CallOptions, checkOptions, checkTtl, toKey, toValue } from "./arguments";
-import { invalid, toError, unavailable } from "./errors";
+import { invalid, toError, Unavailable, unavailable } from "./errors";
 import { Item, toItem } from "./item";
-import { LINEARIZABLE, type Operation, type Routes } from "./routes";
-import type { Limits } from "./transport";
+import type { Limits } from "./request";
+import { LINEARIZABLE, type Operand, type Operation, type Routes } from "./routes";
 import { backoffMs, sleep } from "./waiting";
 
 const STEPS_MAX = 1024;
-const CONFLICT = unavailable("conflict", "other clients kept changing the keys of the transaction");
+const RESERVE_MS_MAX = 2000;
+const CONFLICT = unavailable(
+  "conflict", "other clients kept changing the keys of the transaction; try it again later");
 
 /** One run of the function of `transact`. It keeps the writes until the commit. */
 export class Transaction {
@@ -27,17 +29,34 @@ export class Transaction {
     const { caller } = routes;
     const { signal } = options;
     const deadline = performance.now() + caller.timeoutMs;
+    // A commit that the deadline cuts off has an unknown outcome. After a conflict, the next commit
+    // is therefore sent only with enough time left, because it would probably just conflict again.
+    const limitMs = Math.min(caller.timeoutMs / 2, RESERVE_MS_MAX);
+    let reserveMs = -Infinity;
+    const isLate = (pauseMs = 0) => performance.now() + pauseMs + reserveMs >= deadline;
     for (let conflicts = 0; ; conflicts++) {
-      const txn = new Transaction(routes, { signal, deadline });
+      const { era } = caller;
+      const txn = new Transaction(routes, { signal, deadline, era });
       const result = Promise.resolve(txn).then(body);
       const hasReturned = await result.then(() => true, () => false);
-      if (await txn.#commit(hasReturned)) return result;
-      const pauseMs = backoffMs(conflicts) / 4;
-      const isLate = performance.now() + pauseMs >= deadline;
-      if (isLate || !(await sleep(pauseMs, signal, caller.closed))) {
-        throw toError(caller.interruption(signal) ?? CONFLICT);
+      txn.#hasEnded = true;
+      try {
+        const compare = await txn.#comparisons();
+        if (isLate()) break;
+        const sentAt = performance.now();
+        if (await txn.#commit(compare, hasReturned)) return result;
+        const neededMs = Math.max(reserveMs, 100 + 3 * (performance.now() - sentAt), limitMs / 2);
+        reserveMs = Math.min(neededMs, limitMs);
+      } catch (error) {
+        if (!(error instanceof Unavailable)) throw error;
+        if (error.code === "cancelled" && isLate()) break;
+        // The reads describe a cluster that has been replaced, so the function runs again.
+        if (caller.era === era) throw error;
       }
+      const pauseMs = backoffMs(conflicts) / 4;
+      if (isLate(pauseMs) || !(await sleep(pauseMs, [signal, caller.closed]))) break;
     }
+    throw toError(caller.interruption(signal) ?? CONFLICT);
   }
 
   /** Returns the item, or null. It sees the transaction's own writes, whose etag is "0". */
@@ -45,11 +64,11 @@ export class Transaction {
     const bytes = toKey(key);
     const name = this.#admit(bytes, this.#reads, this.#writes);
     const write = this.#writes.get(name);
-    if (write) return write.put ? toItem(write.put) : null;
+    if (write) return write.put ? toItem(write.put, write.put.ttl) : null;
     const read = this.#reads.get(name) ?? this.routes.get(bytes, LINEARIZABLE, this.limits);
     this.#reads.set(name, read);
     const item = await read;
-    return item && new Item(bytes, Buffer.from(item.value), item.etag);
+    return item && new Item(bytes, Buffer.from(item.value), item.etag, item.ttl);
   }
 
   /** Writes a key at the commit. `ttl` is in seconds. */
@@ -70,7 +89,8 @@ export class Transaction {
   /** Always throws, because a commit cannot detect keys that were inserted. */
   scan(): never {
     throw invalid(
-      "a transaction cannot scan, because it would miss new keys; scan first, then get each key",
+      "a transaction cannot scan, because its commit would miss new keys; " +
+        "read a key that every insert also writes",
     );
   }
 
@@ -84,14 +104,18 @@ export class Transaction {
     return name;
   }
 
-  /** Returns false at a conflict. A failed read prevents the commit, even if it was caught. */
-  async #commit(appliesWrites: boolean): Promise<boolean> {
-    this.#hasEnded = true;
+  /** A failed read prevents the commit, even if the function has caught its error. */
+  async #comparisons(): Promise<Operand[]> {
     const compare = [];
     for (const [key_base64, read] of this.#reads) {
       const item = await read;
       compare.push(item ? { key_base64, etag: item.etag } : { key_base64, exists: false });
     }
+    return compare;
+  }
+
+  /** Returns false at a conflict. */
+  async #commit(compare: Operand[], appliesWrites: boolean): Promise<boolean> {
     const then = appliesWrites ? [...this.#writes.values()] : [];
     if (compare.length + then.length === 0) return true;
     return (await this.routes.execute({ compare, then }, this.limits)).succeeded;

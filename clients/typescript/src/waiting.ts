@@ -21,17 +21,30 @@ export function onAbort(signals: Signals, action: () => void): () => void {
   return () => signals.forEach((signal) => signal && actions.get(signal)?.delete(action));
 }
 
-/** Returns false if a signal has ended the sleep. */
-export async function sleep(ms: number, ...signals: Signals): Promise<boolean> {
+/** The longest delay of a timer in Node.js. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+/** Returns false if a signal has ended the sleep. A background sleep lets the process exit. */
+export async function sleep(ms: number, signals: Signals, isBackground = false): Promise<boolean> {
   let timer;
   let unsubscribe = () => {};
   await new Promise<void>((resolve) => {
-    timer = setTimeout(resolve, Math.max(ms, 0));
+    timer = setTimeout(resolve, Math.max(0, Math.min(ms, TIMER_MS_MAX)));
+    if (isBackground) timer.unref();
     unsubscribe = onAbort(signals, resolve);
   });
   clearTimeout(timer);
   unsubscribe();
   return !signals.some((signal) => signal?.aborted);
+}
+
+/**
+ * Runs `action` after a delay, and after the input that has arrived by then. Timers run first when
+ * the event loop was blocked, so a plain timer would take a waiting response for silence. The
+ * action may still run once if the timer is cleared late.
+ */
+export function afterIo(ms: number, action: () => void): NodeJS.Timeout {
+  return setTimeout(setImmediate, Math.max(1, Math.round(ms)), action);
 }
 
 export function backoffMs(failures: number): number {

@@ -1,20 +1,19 @@
-import { type Bytes, type CallOptions, checkOptions, toBound, toKey } from "./arguments";
-import { Compacted, invalid, toError, Unavailable } from "./errors";
+import { type Bytes, type CallOptions, checkOptions, toKey } from "./arguments";
+import { Compacted, invalid, InvalidRequest, toError, Unavailable } from "./errors";
 import { EventParser } from "./events";
 import type { Item, WatchEvent } from "./item";
 import { Mirror } from "./mirror";
+import { headerOf, type Limits, type Reply } from "./request";
 import { LINEARIZABLE, parameter, type Routes } from "./routes";
-import { Pages } from "./scan";
-import type { Attempt } from "./transport";
-import { backoffMs, onAbort, sleep } from "./waiting";
+import { Pages, type Span, type SpanOptions, toSpan } from "./scan";
+import { afterIo, backoffMs, onAbort, sleep } from "./waiting";
 
 /** A node sends an event at least every 10 seconds. */
 const SILENCE_MS = 12_000;
 
-/** Selects one `key`, or the keys with a `prefix`. The default is all keys. */
-export interface WatchOptions extends CallOptions {
+/** Selects one `key`, a `prefix`, or the keys from `start` to `end`. The default is all keys. */
+export interface WatchOptions extends SpanOptions, CallOptions {
   key?: Bytes;
-  prefix?: Bytes;
   /**
    * Begins with a put for each existing key. If the cluster later lacks the history that the watch
    * needs, it reads the keys again and reports the differences. For this it keeps all watched keys
@@ -23,8 +22,14 @@ export interface WatchOptions extends CallOptions {
   initial?: boolean;
 }
 
+interface Position {
+  id: string;
+  /** Nodes of 0.3.0 do not name the history to which an id belongs. */
+  history?: string;
+}
+
 interface Batch {
-  position: string;
+  position: Position;
   changes: WatchEvent[];
 }
 
@@ -34,19 +39,27 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
   readonly ready: Promise<void>;
   readonly #routes: Routes;
   readonly #key?: Buffer;
-  readonly #prefix: Buffer;
+  readonly #span: Span;
   readonly #callerSignal?: AbortSignal;
   readonly #lifetime = new AbortController();
   readonly #signal = this.#lifetime.signal;
+  readonly #limits: Limits;
   readonly #events: AsyncGenerator<WatchEvent, void>;
+  /** The read that a `poll` has started, and whose result nobody has taken yet. */
+  #ahead?: { result: Promise<IteratorResult<WatchEvent, void>>; ended: AbortSignal };
+  /** The era of the cluster in which the watch was last opened. */
+  #era?: number;
 
   /** @internal */
-  constructor(routes: Routes, options: WatchOptions) {
-    checkOptions(options, "key", "prefix", "initial", "signal");
+  constructor(routes: Routes, options: WatchOptions, isBackground = false) {
+    checkOptions(options, "key", "prefix", "start", "end", "initial", "signal");
     this.#routes = routes;
     this.#key = options.key === undefined ? undefined : toKey(options.key);
-    this.#prefix = toBound("prefix", options.prefix);
-    if (this.#key && this.#prefix.length > 0) throw invalid("watch a key or a prefix, not both");
+    this.#span = toSpan(options);
+    if (this.#key && Object.values(this.#span).some(Boolean)) {
+      throw invalid("a key cannot be combined with prefix, start or end");
+    }
+    this.#limits = { signal: this.#signal, isBackground };
     this.#callerSignal = options.signal;
     const unsubscribe = onAbort([options.signal, routes.caller.closed], () => this.close());
     onAbort([this.#signal], unsubscribe);
@@ -57,8 +70,10 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
   }
 
   async next(): Promise<IteratorResult<WatchEvent, void>> {
+    const ahead = this.#ahead?.result;
+    this.#ahead = undefined;
     try {
-      if (!this.#signal.aborted) return await this.#events.next();
+      if (!this.#signal.aborted) return await (ahead ?? this.#events.next());
     } catch (error) {
       const wasOpen = !this.#signal.aborted;
       this.close();
@@ -67,6 +82,24 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
     const interruption = this.#routes.caller.interruption(this.#callerSignal);
     if (interruption && this.#callerSignal?.aborted) throw toError(interruption);
     return { done: true, value: undefined };
+  }
+
+  /**
+   * Returns the next event, or null if none arrives within `wait` seconds. The watch then stays
+   * open, and loses no event. Fails with `InvalidRequest` if the watch is closed.
+   */
+  async poll(wait: number): Promise<WatchEvent | null> {
+    if (!(typeof wait === "number" && wait >= 0)) throw invalid("wait must be at least 0 seconds");
+    const deadline = performance.now() + wait * 1000;
+    while (!this.#signal.aborted) {
+      const ahead = (this.#ahead ??= this.#readAhead());
+      const hasSlept = await sleep(deadline - performance.now(), [ahead.ended, this.#signal]);
+      if (!hasSlept && ahead === this.#ahead) break;
+      if (performance.now() >= deadline) return null;
+    }
+    const result = await this.next();
+    if (result.done) throw new InvalidRequest("closed", "the watch is closed; start a new one");
+    return result.value;
   }
 
   return(): Promise<IteratorResult<WatchEvent, void>> {
@@ -81,6 +114,14 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
   /** Ends the iteration without an error, and closes the connection. */
   close(): void {
     this.#lifetime.abort();
+  }
+
+  #readAhead() {
+    const result = this.#events.next();
+    const controller = new AbortController();
+    const end = () => controller.abort(null);
+    result.then(end, end);
+    return { result, ended: controller.signal };
   }
 
   async *#run(opening: Promise<AsyncIterable<WatchEvent>>, mirror?: Mirror) {
@@ -102,9 +143,14 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
   async #open(): Promise<AsyncIterable<WatchEvent>> {
     const deadline = performance.now() + this.#routes.caller.timeoutMs;
     for (;;) {
-      const batches = this.#read(await this.#connect(undefined, deadline), deadline);
+      this.#era = undefined;
+      const connection = await this.#connect(undefined, deadline);
+      const { era } = this.#routes.caller;
+      const batches = this.#read(connection, deadline);
       const first = await batches.next();
-      if (!first.done) return this.#follow(first.value, batches);
+      if (first.done) continue;
+      this.#era = era;
+      return this.#follow(first.value, batches);
     }
   }
 
@@ -119,50 +165,58 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
     }
   }
 
-  #connect(position?: string, deadline?: number): Promise<Attempt> {
-    const query = this.#key ? parameter("key", this.#key) : parameter("prefix", this.#prefix);
+  #connect(position?: Position, deadline?: number): Promise<Reply> {
+    const { prefix, start, end } = this.#span;
+    const query = this.#key ? parameter("key", this.#key) : prefix + start + end;
     const request = this.#routes.request("GET", "watch", query, "stream");
-    if (position) request.headers["Last-Event-ID"] = position;
-    return this.#routes.caller.call(request, { signal: this.#signal, deadline });
+    if (position) request.headers["Last-Event-ID"] = position.id;
+    if (position?.history) request.headers["Multiraft-History"] = position.history;
+    return this.#routes.caller.call(request, { ...this.#limits, era: this.#era, deadline });
   }
 
   /** Reads one connection to its end. The deadline is for its first data. */
-  async *#read(connection: Attempt, deadline = Infinity): AsyncGenerator<Batch, void> {
+  async *#read(connection: Reply, deadline = Infinity): AsyncGenerator<Batch, void> {
+    const { isBackground } = this.#limits;
+    const history = headerOf(connection, "multiraft-history");
     const stream = connection.stream!.setEncoding("utf8");
     const parser = new EventParser();
     const unsubscribe = onAbort([this.#signal], () => stream.destroy());
-    let hasTimedOut = false;
-    const onSilence = () => {
-      hasTimedOut = true;
-      stream.destroy();
+    // The socket does not keep the process alive, but this timer does while an event is awaited.
+    let timer: NodeJS.Timeout | undefined;
+    const expectData = (ms: number) => {
+      const started = (timer = afterIo(ms, () => {
+        if (timer !== started) return;
+        if (ms === SILENCE_MS) this.#routes.caller.cluster.noteDeadStream(connection.address);
+        stream.destroy();
+      }));
+      if (isBackground) started.unref();
     };
-    let timer = setTimeout(onSilence, Math.min(SILENCE_MS, deadline - performance.now()));
+    expectData(Math.min(SILENCE_MS, deadline - performance.now()));
     try {
       for await (const text of stream) {
         clearTimeout(timer); // The time that the application takes is not the node's silence.
+        timer = undefined;
         const changes = parser.feed(text as string);
-        if (parser.position) yield { position: parser.position, changes };
-        timer = setTimeout(onSilence, SILENCE_MS);
+        if (parser.position) yield { position: { id: parser.position, history }, changes };
+        expectData(SILENCE_MS);
       }
     } catch (error) {
       if (error instanceof Compacted) throw error;
-      const { cluster } = this.#routes.caller;
-      if (!this.#signal.aborted) cluster.noteFailure(connection.endpoint, hasTimedOut);
     } finally {
       clearTimeout(timer);
       unsubscribe();
     }
-    await sleep(backoffMs(2), this.#signal);
+    await sleep(backoffMs(2), [this.#signal], isBackground);
   }
 
   async *#items(): AsyncGenerator<Item> {
-    const [key, signal] = [this.#key, this.#signal];
+    const [key, limits] = [this.#key, { ...this.#limits, era: this.#era }];
     if (key) {
-      const item = await this.#persist(() => this.#routes.get(key, LINEARIZABLE, { signal }));
+      const item = await this.#persist(() => this.#routes.get(key, LINEARIZABLE, limits));
       if (item) yield item;
       return;
     }
-    const pages = new Pages(this.#routes, { prefix: this.#prefix, signal }, LINEARIZABLE);
+    const pages = new Pages(this.#routes, this.#span, {}, limits, LINEARIZABLE);
     while (pages.hasMore) yield* await this.#persist(() => pages.next());
   }
 
@@ -172,7 +226,12 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
       try {
         return await step();
       } catch (error) {
-        if (!(error instanceof Unavailable && (await sleep(20, this.#signal)))) throw error;
+        if (!(error instanceof Unavailable)) throw error;
+        if (this.#era !== undefined && this.#era !== this.#routes.caller.era) {
+          const detail = "another cluster has replaced the watched one; read the keys again";
+          throw new Compacted("compacted", detail);
+        }
+        if (!(await sleep(20, [this.#signal], this.#limits.isBackground))) throw error;
       }
     }
   }

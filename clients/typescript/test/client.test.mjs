@@ -1,38 +1,30 @@
-// These tests cover what is specific to Node.js. The scenarios in tests/clients use real nodes.
+// These tests cover the API. The scenarios in tests/clients use real nodes.
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import { createServer } from "node:http";
+import { getEventListeners, once } from "node:events";
 import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "node:util";
-import { Client, InvalidRequest, OutcomeUnknown, Unavailable } from "multiraft";
+import { ConditionFailed, InvalidRequest, LockTaken, OutcomeUnknown, Unavailable } from "multiraft";
+import { blockEventLoop, connect, eventually, lockHandler, startNode } from "./mock_node.mjs";
 
-/** Serves the routes of discovery, and passes the responses of requests for keys to `handle`. */
-async function startNode(t, id, handle, peer = "") {
-  const server = createServer((request, response) => {
-    response.setHeader("Multiraft-Served-By", "1").setHeader("Multiraft-Time", "1000");
-    if (!["/livez", "/v1/cluster", "/v1/nodes"].includes(request.url)) return handle(response);
-    response.end(JSON.stringify({ id, nodes: [{ api_address: peer }] }));
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  t.after(() => server.close());
-  return `127.0.0.1:${server.address().port}`;
-}
-
-async function connect(t, handle, peer) {
-  const db = new Client([await startNode(t, "ours", handle, peer)], { timeout: 300 });
-  t.after(() => db.close());
-  return db;
-}
+const serve = async (t, handle, options) => connect(t, await startNode(t, { handle }), options);
 
 test("an aborted write has an unknown outcome only if it was sent", async (t) => {
   const controller = new AbortController();
-  const db = await connect(t, () => controller.abort());
+  const db = await serve(t, () => controller.abort());
   await assert.rejects(db.put("a", "1", { signal: controller.signal }), OutcomeUnknown);
   await assert.rejects(db.put("a", "1", { signal: controller.signal }), Unavailable);
 });
 
+test("many calls add one listener to a signal", async (t) => {
+  const db = connect(t, await startNode(t));
+  const { signal } = new AbortController();
+  await Promise.all(Array.from({ length: 20 }, () => db.get("a", { signal })));
+  assert.equal(getEventListeners(signal, "abort").length, 1);
+});
+
 test("mistakes that plain JavaScript allows are refused before anything is sent", async (t) => {
-  const db = await connect(t, () => assert.fail("a request was sent"));
+  const db = await serve(t, () => assert.fail("a request was sent"));
   for (const call of [
     () => db.put("a", "1", { if_absent: true }),
     () => db.put("a", "1", { ifMatch: null }),
@@ -43,25 +35,42 @@ test("mistakes that plain JavaScript allows are refused before anything is sent"
     () => db.add("a", 2n ** 63n),
     () => db.scan("a").next(),
     () => db.transact((txn) => txn.scan()),
+    async () => db.watch({ key: "a", start: "b" }),
+    async () => db.watch({ prefix: "a", end: "b" }),
     async () => (await db.transact((txn) => txn)).put("a", "1"),
   ]) {
     await assert.rejects(call, InvalidRequest, String(call));
   }
 });
 
-test("a learned address is used only in the same cluster", async (t) => {
-  for (const [id, expected] of [["ours", "learned"], ["other", "given"]]) {
-    const peer = await startNode(t, id, (response) => response.end("learned"));
-    let attempts = 0;
-    const failOnce = (response) => (attempts++ ? response.end("given") : response.destroy());
-    const db = await connect(t, failOnce, peer);
-    assert.equal((await db.get("a")).text, expected);
-  }
+test("a client that is logged does not show its token", async (t) => {
+  const db = connect(t, await startNode(t), { token: "secret" });
+  assert.doesNotMatch(inspect(db, { depth: null, showHidden: true }), /secret/);
+});
+
+test("the ttl of an item does not take part in equality", async (t) => {
+  let left = 60;
+  const db = await serve(t, (response) => response.setHeader("Multiraft-Expires-In", left--).end());
+  const [first, second] = [await db.get("a"), await db.get("a")];
+  assert.deepEqual([first.ttl, second.ttl], [60, 59]);
+  assert.deepEqual(first, second);
+});
+
+test("a transaction that keeps conflicting sends no commit just before its deadline", async (t) => {
+  const db = await serve(t, (response) => response.end('{"succeeded":false}'), { timeout: 4 });
+  const deadline = performance.now() + 4000;
+  let runs = 0;
+  const conflict = db.transact(async (txn) => {
+    if (runs++ > 0) await sleep(deadline - 200 - performance.now());
+    txn.put("a", "1");
+  });
+  await assert.rejects(conflict, { name: "Unavailable", code: "conflict" });
+  assert.equal(runs, 2);
 });
 
 test("each way to end a waiting watch closes its connection", { timeout: 60_000 }, async (t) => {
   let closed;
-  const db = await connect(t, (response) => {
+  const db = await serve(t, (response) => {
     closed = once(response, "close");
     response.write("id: 1\n\n");
   });
@@ -80,20 +89,57 @@ test("each way to end a waiting watch closes its connection", { timeout: 60_000 
   }
 });
 
-test("a burst of calls shares a limited number of connections", async (t) => {
-  const open = new Set();
-  let peak = 0;
-  const db = await connect(t, (response) => {
-    const { socket } = response.req;
-    if (!open.has(socket)) open.add(socket.on("close", () => open.delete(socket)));
-    peak = Math.max(peak, open.size);
-    response.end("1");
-  });
-  await Promise.all(Array.from({ length: 500 }, () => db.get("a")));
-  assert.ok(peak < 400, `${peak} connections`);
+test("a poll that ends without an event loses none", async (t) => {
+  let stream;
+  const db = await serve(t, (response) => (stream = response).write("id: 1\n\n"));
+  const watch = db.watch();
+  await watch.ready;
+  assert.deepEqual([await watch.poll(0), await watch.poll(0.01)], [null, null]);
+  const polls = [watch.poll(60), watch.poll(Infinity)];
+  for (const n of [2, 3, 4]) {
+    stream.write(`id: ${n}\nevent: put\ndata: {"key":"a","value":"","etag":"${n}"}\n\n`);
+  }
+  const events = [...(await Promise.all(polls)), (await watch.next()).value];
+  assert.deepEqual(events.map(({ etag }) => etag), ["2", "3", "4"]);
+  const last = watch.poll(60);
+  watch.close();
+  await assert.rejects(last, { name: "InvalidRequest", code: "closed" });
 });
 
-test("a client that is logged does not show its token", async (t) => {
-  const db = new Client([await startNode(t, "ours", () => {})], { token: "secret" });
-  assert.doesNotMatch(inspect(db, { depth: null, showHidden: true }), /secret/);
+test("a taken lock is also a failed condition", async (t) => {
+  const taken = { succeeded: false, results: [{ get: { key: "a", value: "other", etag: "1" } }] };
+  const db = await serve(t, (response) => response.end(JSON.stringify(taken)));
+  const error = await db.lock("a", { wait: 0 }).catch((reason) => reason);
+  assert.ok(error instanceof LockTaken && error instanceof ConditionFailed);
+  assert.equal(error.code, "lock_taken");
+});
+
+test("a lock is lost as soon as the event loop was blocked for too long", async (t) => {
+  const db = await serve(t, lockHandler());
+  const { lost: first } = await db.lock("a", { ttl: 3 });
+  const { lost: second } = await (await serve(t, lockHandler())).lock("a", { ttl: 3 });
+  blockEventLoop(1800);
+  assert.equal(first.aborted, true);
+  assert.throws(() => second.throwIfAborted(), { code: "lock_lost" });
+});
+
+test("a lock is lost after a suspend, which only the wall clock shows", async (t) => {
+  const db = await serve(t, lockHandler());
+  const lock = await db.lock("a", { ttl: 15 });
+  assert.equal(lock.lost.aborted, false);
+  const later = Date.now() + 9000;
+  t.mock.method(Date, "now", () => later);
+  assert.equal(lock.lost.reason.code, "lock_lost");
+});
+
+test("a timer reports the loss of a lock whose renewal hangs", async (t) => {
+  const renewals = [];
+  const db = await serve(t, lockHandler((succeed) => renewals.push(succeed)));
+  const { lost } = await db.lock("a", { ttl: 3 });
+  let hasFired = false;
+  lost.addEventListener("abort", () => (hasFired = true));
+  await eventually(() => hasFired);
+  for (const succeed of renewals) succeed();
+  await db.get("a");
+  assert.equal(lost.aborted, true);
 });

@@ -1,10 +1,12 @@
 // Lets the scenario suite use the TypeScript client. tests/clients/README.md has the protocol.
 // The process never calls exit, so it ends only if the closed clients have left nothing running.
 import { createInterface } from "node:readline";
+import { setTimeout as sleep } from "node:timers/promises";
 import { Client, MultiraftError } from "../../../../clients/typescript/dist/index.js";
 
 const BYTE_FIELDS = ["key", "value", "prefix", "start", "end", "from", "to"];
 const ABORTED = new Error("aborted by the scenario");
+const CANCELLED = new Error("cancelled by the scenario");
 const clients = new Map();
 const watches = new Map();
 const locks = new Map();
@@ -19,68 +21,109 @@ function encode(name, value) {
   return typeof value === "bigint" ? String(value) : value;
 }
 
+async function load(db, { key, seconds, workers, pause, write }) {
+  const result = { done: Array(Math.ceil(seconds)).fill(0), failed: 0 };
+  const began = performance.now();
+  const elapsed = () => (performance.now() - began) / 1000;
+  await Promise.all(Array.from({ length: workers }, async () => {
+    while (elapsed() < seconds) {
+      try {
+        await (write ? db.add(key) : db.get(key));
+        const second = Math.floor(elapsed());
+        if (second < result.done.length) result.done[second]++;
+      } catch {
+        result.failed++;
+      }
+      if (pause) await sleep(pause * 1000);
+    }
+  }));
+  return result;
+}
+
 const operations = {
-  open(_, { client, endpoints, token, ca, timeout }) {
-    clients.set(client, new Client(endpoints, { token, ca, timeout }));
+  open(_, { client, endpoints, token, token_file, ca, cert, key_file, timeout, cluster }) {
+    const options = { token, tokenFile: token_file, ca, cert, key: key_file, timeout, cluster };
+    clients.set(client, new Client(endpoints, options));
   },
   close: (db) => db.close(),
-  get: (db, { key }) => db.get(key),
-  put: (db, { key, value, ttl, if_match, if_absent }) =>
-    db.put(key, value, { ttl, ifMatch: if_match, ifAbsent: if_absent }),
-  delete: (db, { key, if_match }) => db.delete(key, { ifMatch: if_match }),
-  add: (db, { key, by }) => db.add(key, BigInt(by)),
-  async scan(db, { prefix, start, end, limit, reverse }) {
+  async get(db, { key, signal }) {
+    const item = await db.get(key, { signal });
+    return item && { ...item, ttl: item.ttl };
+  },
+  put: (db, { key, value, ttl, if_match, if_absent, signal }) =>
+    db.put(key, value, { ttl, ifMatch: if_match, ifAbsent: if_absent, signal }),
+  delete: (db, { key, if_match, signal }) => db.delete(key, { ifMatch: if_match, signal }),
+  add: (db, { key, by, signal }) => db.add(key, BigInt(by), { signal }),
+  load,
+  async scan(db, { prefix, start, end, limit, reverse, signal }) {
     const items = [];
-    for await (const item of db.scan({ prefix, start, end, limit, reverse })) items.push(item);
+    const options = { prefix, start, end, limit, reverse, signal };
+    for await (const item of db.scan(options)) items.push(item);
     return items;
   },
-  transact(db, { steps }) {
+  transact(db, { steps, signal }) {
     let runs = 0;
     return db.transact(async (txn) => {
       const reads = [];
       runs++;
-      for (const { op, key, value } of steps) {
+      for (const { op, key, value, ttl } of steps) {
         if (op === "get") reads.push((await txn.get(key))?.value ?? null);
-        if (op === "put") txn.put(key, value);
+        if (op === "put") txn.put(key, value, { ttl });
         if (op === "delete") txn.delete(key);
         if (op === "interfere" && runs === 1) await db.put(key, value);
         if (op === "abort" && runs === 1) throw ABORTED;
       }
       return { runs, reads };
-    });
+    }, { signal });
   },
-  transfer: (db, { from, to, amount }) => db.transact(async (txn) => {
+  transfer: (db, { from, to, amount, signal }) => db.transact(async (txn) => {
     const [source, target] = await Promise.all([txn.get(from), txn.get(to)]);
     txn.put(from, String(Number(source.text) - amount));
     txn.put(to, String(Number(target.text) + amount));
-  }),
-  watch(db, { name, prefix, initial }) {
-    watches.set(name, db.watch({ prefix, initial }));
+  }, { signal }),
+  watch(db, { name, key, prefix, start, end, initial, signal }) {
+    watches.set(name, db.watch({ key, prefix, start, end, initial, signal }));
     return watches.get(name).ready;
   },
-  async next(_, { name }) {
-    const { value: event } = await watches.get(name).next();
-    return event.type === "put" ? event : { ...event, value: null };
+  // A signal would end the whole watch, so an application cancels one wait by limiting it.
+  async next(_, { name, wait = Infinity, cancel_after = Infinity }) {
+    const watch = watches.get(name);
+    const limit = Math.min(wait, cancel_after);
+    const event = limit === Infinity ? (await watch.next()).value : await watch.poll(limit);
+    if (event === null && cancel_after < wait) throw CANCELLED;
+    return event?.type === "delete" ? { ...event, value: null } : event;
   },
   unwatch: (_, { name }) => watches.get(name).close(),
-  async lock(db, { name, key, ttl }) {
-    locks.set(name, await db.lock(key, { ttl }));
+  async lock(db, { name, key, ttl, wait, signal }) {
+    locks.set(name, await db.lock(key, { ttl, wait, signal }));
     return locks.get(name).token;
   },
   lost: (_, { name }) => locks.get(name).lost.aborted,
   unlock: (_, { name }) => locks.get(name).release(),
 };
 
+function kindOf(error) {
+  if (error === CANCELLED || error.cause === CANCELLED) return "Cancelled";
+  if (error === ABORTED) return "Aborted";
+  return error instanceof MultiraftError ? error.name : "Other";
+}
+
 async function serve(request) {
+  let timer;
+  if (request.cancel_after !== undefined) {
+    const controller = new AbortController();
+    timer = setTimeout(() => controller.abort(CANCELLED), request.cancel_after * 1000);
+    request.signal = controller.signal;
+  }
   try {
     const client = clients.get(request.client);
     const db = request.group === undefined ? client : client.group(request.group);
     return { result: (await operations[request.op](db, request)) ?? null };
   } catch (error) {
-    const otherKind = error === ABORTED ? "Aborted" : "Other";
-    const kind = error instanceof MultiraftError ? error.name : otherKind;
     const { code = "", message, requestId = "" } = error;
-    return { error: { kind, code, message, request_id: requestId } };
+    return { error: { kind: kindOf(error), code, message, request_id: requestId } };
+  } finally {
+    clearTimeout(timer);
   }
 }
 

@@ -1,0 +1,62 @@
+import type { Endpoint } from "./endpoint";
+import type { Problem } from "./errors";
+import type { Pool } from "./pool";
+import { headerOf, type Reply } from "./request";
+
+const NODE_HEDGE_MS = 2000;
+const PROXY_HEDGE_MS = 500;
+const LOSSY_HEDGE_MS_MIN = 10;
+const LOSSY_BODY_BYTES_MAX = 64 << 10;
+const LOSSY_FOR_MS = 30_000;
+
+/** One IP address of an endpoint, and what the client has heard from it. */
+export class Address {
+  /** A node of the client's cluster has responded, and nothing has gone wrong since. */
+  isUp = false;
+  /** Why the address is down. It is neither up nor down before its first probe. */
+  problem?: Problem;
+  failedAt = -Infinity;
+  /** The number of failures since it was last up. */
+  failures = 0;
+  heardAt = -Infinity;
+  probedAt = -Infinity;
+  /** A proxy at this address replaces the id of every request. */
+  replacesIds = false;
+  isProxy = false;
+  #node?: string;
+  #usualMs?: number;
+  #losesRequestsUntil = 0;
+
+  constructor(readonly endpoint: Endpoint, readonly ip: string, readonly pool: Pool) {}
+
+  get name(): string {
+    return this.endpoint.name;
+  }
+
+  /** Takes note of the response of a node. */
+  noteResponse(reply: Reply) {
+    const node = headerOf(reply, "multiraft-served-by");
+    this.#node ??= node;
+    this.isProxy ||= node !== this.#node || "server" in reply.headers || "via" in reply.headers;
+  }
+
+  noteResponseTime(ms: number) {
+    this.#usualMs = this.#usualMs === undefined ? ms : this.#usualMs + (ms - this.#usualMs) / 8;
+  }
+
+  noteLostRequest(now: number) {
+    this.#losesRequestsUntil = now + LOSSY_FOR_MS;
+  }
+
+  losesRequests(now: number): boolean {
+    return now < this.#losesRequestsUntil;
+  }
+
+  /** The silence after which a call sends its first hedge. */
+  hedgeMs(bodyBytes: number, now: number): number {
+    if (this.losesRequests(now) && bodyBytes <= LOSSY_BODY_BYTES_MAX) {
+      return Math.max(LOSSY_HEDGE_MS_MIN, Math.min(3 * (this.#usualMs ?? 0), PROXY_HEDGE_MS));
+    }
+    return this.isProxy ? PROXY_HEDGE_MS : NODE_HEDGE_MS;
+  }
+}

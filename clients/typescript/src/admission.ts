@@ -1,0 +1,92 @@
+import { headerOf, type Reply } from "./request";
+import { type Claim, Slots } from "./slots";
+import { UPLOAD_BYTES_MIN, Uploads, WINDOW_BYTES_MIN } from "./uploads";
+
+/** Without these limits, a burst of calls would open more connections than a node accepts. */
+const FIRST_SLOTS = 128;
+const OPEN_ATTEMPTS_MAX = 512;
+const LANE_SLOTS = 8;
+/** An attempt that has waited this long gives its slot back. */
+const SLOT_MS = 500;
+
+interface Lane {
+  slots: Slots;
+  window: Slots;
+}
+
+/** Limits the attempts of a client, so that a group without a majority delays no other calls. */
+export class Admission {
+  readonly uploads = new Uploads();
+  readonly first: Lane = { slots: new Slots(FIRST_SLOTS), window: this.uploads.window };
+  openAttempts = 0;
+  readonly #lanes = new Map<string, Lane & { calls: number }>();
+
+  enter(name: string): Lane {
+    const lane = this.#lanes.get(name) ??
+      { slots: new Slots(LANE_SLOTS), window: new Slots(WINDOW_BYTES_MIN), calls: 0 };
+    this.#lanes.set(name, lane);
+    lane.calls++;
+    return lane;
+  }
+
+  leave(name: string) {
+    if (--this.#lanes.get(name)!.calls === 0) this.#lanes.delete(name);
+  }
+}
+
+/** The permission of one call to send. A hedge needs none. */
+export class Ticket {
+  #lane: Lane;
+  #laneName?: string;
+  readonly #slot: Claim;
+  readonly #upload?: Claim;
+
+  constructor(private readonly admission: Admission, bodyBytes: number, onGranted: () => void) {
+    this.#lane = admission.first;
+    this.#slot = { weight: 1, onGranted, isHeld: false };
+    if (bodyBytes >= UPLOAD_BYTES_MIN) this.#upload = { ...this.#slot, weight: bodyBytes };
+  }
+
+  get isHeld(): boolean {
+    return this.#slot.isHeld;
+  }
+
+  /** An upload waits for the window first, so that it keeps no slot from a small request. */
+  take(): boolean {
+    const { slots, window } = this.#lane;
+    return (!this.#upload || window.take(this.#upload)) && slots.take(this.#slot);
+  }
+
+  release() {
+    if (this.#upload) this.#lane.window.release(this.#upload);
+    this.#lane.slots.release(this.#slot);
+  }
+
+  /** Gives back what an attempt has held for too long. Returns when to call this again. */
+  expire(sentAt: number, now: number): number {
+    if (!this.isHeld || this.#laneName !== undefined) return Infinity;
+    const { uploads, openAttempts } = this.admission;
+    const dueAt = sentAt + SLOT_MS + (this.#upload ? uploads.transitMs : 0);
+    if (now < dueAt) return Math.min(dueAt, now + SLOT_MS);
+    if (openAttempts >= OPEN_ATTEMPTS_MAX) return now + SLOT_MS;
+    if (this.#upload) uploads.noteStall(this.#upload.weight, sentAt);
+    this.release();
+    return Infinity;
+  }
+
+  /** Moves to the lane of the group or range that a response names. */
+  enterLane(reply: Reply) {
+    // The id of a range is followed by its version.
+    const range = headerOf(reply, "multiraft-range")?.split(";")[0];
+    const name = headerOf(reply, "multiraft-group") ?? range ?? "";
+    if (name === this.#laneName) return;
+    this.close();
+    this.#lane = this.admission.enter(name);
+    this.#laneName = name;
+  }
+
+  close() {
+    this.release();
+    if (this.#laneName !== undefined) this.admission.leave(this.#laneName);
+  }
+}

@@ -1,0 +1,31 @@
+import { headerOf, type Reply } from "./request";
+
+const AGE_MS_MAX = 60_000;
+const JUMP_MS_MAX = 1000;
+
+/** The cluster's time, which a write needs for its `Idempotency-Time`. */
+export class Clock {
+  #offsetMs?: number;
+  #checkedAt = -Infinity;
+  #wallOffsetMs = 0;
+
+  /** Returns milliseconds since 1970, or undefined below cluster version 4. */
+  timeAt(now: number): number | undefined {
+    return this.#offsetMs && Math.floor(this.#offsetMs + now);
+  }
+
+  /** The monotonic clock stops during a suspend, which shows as a jump of the wall clock. */
+  isStale(now: number): boolean {
+    const jumpMs = Math.abs(Date.now() - now - this.#wallOffsetMs);
+    return now - this.#checkedAt > AGE_MS_MAX || jumpMs > JUMP_MS_MAX;
+  }
+
+  /** A probe without a time also counts, because it shows that the cluster has none. */
+  learn(reply: Reply, isProbe = false) {
+    const time = Number(headerOf(reply, "multiraft-time"));
+    if (time > 0) this.#offsetMs = time - reply.endedAt;
+    else if (!isProbe) return;
+    this.#checkedAt = reply.endedAt;
+    this.#wallOffsetMs = Date.now() - performance.now();
+  }
+}

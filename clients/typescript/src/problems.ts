@@ -1,0 +1,93 @@
+// Turns responses and network errors into results and problems.
+import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
+import type { Socket } from "node:net";
+import type { TLSSocket } from "node:tls";
+import type { Address } from "./address";
+import {
+  Compacted, ConditionFailed, Forbidden, InvalidRequest, type Problem, Unauthenticated, Unavailable,
+  unavailable,
+} from "./errors";
+import type { Reply, Request } from "./request";
+
+const KINDS: Record<number, Problem["kind"]> = {
+  401: Unauthenticated, 403: Forbidden, 408: Unavailable, 410: Compacted, 412: ConditionFailed,
+  421: Unavailable, 429: Unavailable,
+};
+
+export const isFromNode = (headers: IncomingHttpHeaders) => "multiraft-served-by" in headers;
+
+function parseJson(body: Buffer): unknown {
+  try {
+    return JSON.parse(body.toString());
+  } catch {
+    return undefined;
+  }
+}
+
+/** Believes only a node. The page of a proxy says nothing about a key or a write. */
+export function interpret(
+  address: Address,
+  { expects }: Request,
+  { statusCode: status = 0, headers }: IncomingMessage,
+  body: Buffer,
+): Reply {
+  const endedAt = performance.now();
+  if (isFromNode(headers) && status < 300) {
+    const json = expects === "json" ? parseJson(body) : undefined;
+    if (json || !expects) return { address, endedAt, status, headers, body, json };
+  }
+  const isProblem = headers["content-type"]?.startsWith("application/problem+json");
+  const document = isProblem && isFromNode(headers) ? parseJson(body) : undefined;
+  const { code, detail = "", outcome, request_id } = (document ?? {}) as Record<string, string>;
+  if (!code) {
+    return { address, endedAt, headers, problem: notANode(address, status), isInDoubt: true };
+  }
+  const kind = KINDS[status] ?? (status >= 400 && status < 500 ? InvalidRequest : Unavailable);
+  // A request that is refused before it is routed has no outcome.
+  const isInDoubt = outcome ? outcome !== "not_applied" : status >= 500 && status !== 503;
+  const problem = { kind, code, detail, requestId: request_id };
+  return { address, endedAt, status, headers, problem, isInDoubt };
+}
+
+export function notANode({ name }: Address, status: number): Problem {
+  const detail = `${name} returned HTTP status ${status}, but not the response of a node`;
+  return unavailable("not_a_node", `${detail}; check the address and any proxy`);
+}
+
+export function noResponse({ name }: Address): Problem {
+  const detail = `${name} did not respond in time; check the node and the network`;
+  return unavailable("no_response", detail);
+}
+
+export function wrongResponse({ name }: Address): Problem {
+  const detail = `${name} returned the response to another request; check any proxy`;
+  return unavailable("connection_lost", detail);
+}
+
+export function wrongCluster({ name }: Address, found: string, expected: string): Problem {
+  const detail = `${name} belongs to cluster ${found}, not to cluster ${expected}`;
+  return unavailable("wrong_cluster", `${detail}; check the endpoints`);
+}
+
+export function networkProblem({ name }: Address, error: Error, socket: Socket): Problem {
+  const { code = "", syscall } = error as NodeJS.ErrnoException;
+  // The error is not kept as the cause, because it may hold received bytes that echo the token.
+  const explain = (kind: string, advice: string) =>
+    unavailable(kind, `${name}: ${advice}: ${error.message.trim() || code}`);
+  if (syscall === "connect") {
+    return explain("unreachable", "cannot connect; check the address and that the node is running");
+  }
+  if (code === "ERR_TLS_CERT_ALTNAME_INVALID") {
+    return explain("tls", "the certificate does not name this address; add it to -tls_names");
+  }
+  if ((socket as TLSSocket).authorizationError) {
+    return explain("tls", "cannot verify the certificate; the CA must be the cluster's ca.crt");
+  }
+  if (code.includes("_ALERT_")) {
+    return explain("tls", "the node refused the TLS connection; check the client certificate");
+  }
+  if (code === "EPROTO" || code.startsWith("ERR_SSL_")) {
+    return explain("tls", "the server may not use TLS, which a token, a CA or https:// selects");
+  }
+  return explain("connection_lost", "the connection broke; check the node and the network");
+}

@@ -1,0 +1,52 @@
+import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
+import type { Address } from "./address";
+import type { Problem } from "./errors";
+
+export interface Request {
+  method: string;
+  path: string;
+  headers: Record<string, string>;
+  body?: Buffer;
+  /** How the body of a successful response is returned, if not as bytes. */
+  expects?: "json" | "stream";
+  /** The request gets an idempotency key. */
+  isWrite?: boolean;
+  /** The token is not sent. */
+  isAnonymous?: boolean;
+  /** The request finds out who is at an address, so a response of any cluster is accepted. */
+  isProbe?: boolean;
+}
+
+/** How a call is made. All times in this package are those of `performance.now()`. */
+export interface Limits {
+  signal?: AbortSignal;
+  deadline?: number;
+  /** The call continues earlier ones, so it fails once `Identity.era` has another value. */
+  era?: number;
+  /** The call renews a lock, so it must not wait behind those of the application. */
+  isRenewal?: boolean;
+  /** The application does not wait for the call, so it must not keep the process alive. */
+  isBackground?: boolean;
+}
+
+/** The result of an attempt. */
+export interface Reply {
+  address: Address;
+  endedAt: number;
+  /** Undefined unless a node of the client's cluster has responded. */
+  status?: number;
+  headers: IncomingHttpHeaders;
+  body?: Buffer;
+  json?: unknown;
+  stream?: IncomingMessage;
+  problem?: Problem;
+  /** The request may have been applied although it has failed. */
+  isInDoubt?: boolean;
+}
+
+/** Node.js joins repeated headers into one string, except for Set-Cookie. */
+export const headerOf = ({ headers }: Pick<Reply, "headers">, name: string) =>
+  headers[name] as string | undefined;
+
+export const getJson = (path: string): Request =>
+  ({ method: "GET", path, headers: {}, expects: "json" });

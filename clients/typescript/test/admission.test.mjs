@@ -1,0 +1,90 @@
+// Slots, lanes and the window of uploads.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { connect, eventually, refuse, startNode } from "./mock_node.mjs";
+
+const MIB = Buffer.alloc(1 << 20);
+const isForGroup = ({ url }) => url.startsWith("/v1/groups/");
+
+/** Starts calls that end only when the client is closed. */
+function startCalls(count, call) {
+  for (let i = 0; i < count; i++) call().catch(() => {});
+}
+
+test("a burst of calls shares a limited number of connections", async (t) => {
+  const node = await startNode(t);
+  const db = connect(t, node);
+  await Promise.all(Array.from({ length: 1000 }, () => db.get("a")));
+  const { size } = new Set(node.requests.map(({ socket }) => socket));
+  assert.ok(size <= 512, `${size} connections`);
+});
+
+test("calls that get no response give their slots to others", async (t) => {
+  const node = await startNode(t, {
+    handle: (response, request) => isForGroup(request) || response.end("value"),
+  });
+  const db = connect(t, node);
+  startCalls(200, () => db.group(7).get("a"));
+  assert.equal((await db.get("a", { signal: AbortSignal.timeout(30_000) })).text, "value");
+});
+
+test("the retries for a group without a majority share eight slots", async (t) => {
+  const rejected = new Set();
+  let held = [];
+  const node = await startNode(t, {
+    handle(response, request) {
+      const key = request.headers["idempotency-key"];
+      if (!isForGroup(request)) return response.end();
+      if (rejected.has(key)) return held ? held.push([key, response]) : response.end();
+      rejected.add(key);
+      refuse(response, 503, "unavailable", { "Multiraft-Group": "7" });
+    },
+  });
+  const db = connect(t, node);
+  const writes = Array.from({ length: 200 }, () => db.group(7).put("a", "1"));
+  await eventually(() => rejected.size === 200 && held.length >= 8);
+  await db.put("a", "1");
+  assert.equal(new Set(held.map(([key]) => key)).size, 8);
+  for (const [, response] of held) response.end();
+  held = undefined;
+  await Promise.all(writes);
+});
+
+test("uploads that the operating system has accepted at once are not sent again", async (t) => {
+  const node = await startNode(t, {
+    async handle(response, request) {
+      await sleep(3000);
+      request.resume().on("end", () => response.end());
+    },
+  });
+  const db = connect(t, node);
+  await Promise.all([db.put("a", MIB), db.put("b", MIB)]);
+  assert.equal(node.requests.length, 2);
+});
+
+test("uploads wait for the window without delaying small calls", async (t) => {
+  const node = await startNode(t, {
+    handle: (response, { method }) => method === "GET" && response.end("value"),
+  });
+  const db = connect(t, node);
+  startCalls(130, () => db.put("a", MIB.subarray(0, 400_000)));
+  await db.get("a");
+  assert.ok(node.requests.length < 64, `${node.requests.length} requests`);
+});
+
+test("uploads to a group that does not respond let other uploads pass", async (t) => {
+  const node = await startNode(t, {
+    handle: (response, request) =>
+      request.resume().on("end", () => isForGroup(request) || response.end()),
+  });
+  const db = connect(t, node);
+  startCalls(50, () => db.group(7).put("a", MIB));
+  await db.put("a", MIB, { signal: AbortSignal.timeout(20_000) });
+});
+
+test("a refusal that comes before the end of an upload is its result", async (t) => {
+  const node = await startNode(t, { handle: (response) => refuse(response, 403, "forbidden") });
+  const upload = connect(t, node).put("a", Buffer.alloc(8 << 20));
+  await assert.rejects(upload, { name: "Forbidden" });
+});

@@ -1,0 +1,119 @@
+// A response must belong to its request and to the client's cluster.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { connect, eventually, lockHandler, refuse, startNode, startNodes } from "./mock_node.mjs";
+
+const responds = (text) => (response) => response.end(text);
+
+test("a response with another request id is discarded with its connection", async (t) => {
+  const node = await startNode(t, {
+    handle(response) {
+      if (node.requests.length > 1) return response.end("own");
+      response.setHeader("X-Request-Id", "other").end("foreign");
+    },
+  });
+  assert.equal((await connect(t, node).get("a")).text, "own");
+  assert.notEqual(node.requests[0].socket, node.requests[1].socket);
+});
+
+test("a proxy may replace the id of every request", async (t) => {
+  const node = await startNode(t, { headers: { "X-Request-Id": "of the proxy" } });
+  assert.equal((await connect(t, node).get("a")).text, "value");
+  assert.equal(node.requests.length, 1);
+});
+
+test("bytes that arrive on an idle connection close it", async (t) => {
+  const node = await startNode(t);
+  const db = connect(t, node);
+  await db.get("a");
+  const { socket } = node.requests[0];
+  socket.setTimeout(0).write("HTTP/1.1 200 OK\r\nMultiraft-Served-By: 1\r\n\r\n");
+  await eventually(() => socket.destroyed);
+  assert.equal((await db.get("a")).text, "value");
+});
+
+test("the client takes the cluster of most addresses, unless it is named", async (t) => {
+  const nodes = await startNodes(t, { cluster: "other", handle: responds("other") }, {}, {});
+  assert.equal((await connect(t, nodes).get("a")).text, "value");
+  assert.equal((await connect(t, nodes, { cluster: "other" }).get("a")).text, "other");
+  assert.equal((await connect(t, nodes.slice(0, 2)).get("a")).text, "other");
+});
+
+for (const isOld of [false, true]) {
+  const nodes = isOld ? "nodes of 0.3.0" : "current nodes";
+
+  test(`${nodes} of another cluster than the named one get no request`, async (t) => {
+    const node = await startNode(t, { isOld });
+    const write = connect(t, node, { cluster: "named" }).put("a", "1");
+    await assert.rejects(write, { name: "Unavailable", code: "wrong_cluster" });
+    assert.equal(node.requests.length, 0);
+  });
+
+  test(`${nodes} at learned addresses are used only in the same cluster`, async (t) => {
+    const peers = await startNodes(t, { isOld, cluster: "other" }, { isOld });
+    const given = await startNode(t, { isOld, peers });
+    const db = connect(t, given);
+    await db.get("a");
+    given.handle = (response) => refuse(response, 503, "unavailable");
+    await eventually(async () => (await db.get("a")) && peers[0].probes > 0);
+    assert.deepEqual(peers.map(({ requests }) => requests.length > 0), [false, true]);
+  });
+}
+
+test("a replacement of the cluster is followed, and ends what began before it", async (t) => {
+  const locks = lockHandler();
+  const node = await startNode(t, {
+    handle(response, request) {
+      if (request.method === "PUT") return;
+      if (request.url.includes("limit=")) {
+        return response.end('{"items":[{"key":"a"}],"next_page_token":"b"}');
+      }
+      return locks(response, request);
+    },
+  });
+  const db = connect(t, node);
+  const lock = await db.lock("a", { ttl: 300 });
+  const scan = db.scan();
+  await scan.next();
+  const write = db.put("a", "1").catch((error) => error);
+  await eventually(() => node.requests.some(({ method }) => method === "PUT"));
+  let runs = 0;
+  await db.transact(async (txn) => {
+    await txn.get("a");
+    runs++;
+    node.cluster = "restored";
+  });
+  assert.equal(runs, 2);
+  assert.ok(node.probes > 5);
+  assert.equal((await write).name, "OutcomeUnknown");
+  await assert.rejects(scan.next(), { code: "wrong_cluster" });
+  await eventually(() => lock.lost.aborted);
+  assert.match(lock.lost.reason.message, /replaced/);
+});
+
+test("a replacement is not followed while a node of the old cluster may return", async (t) => {
+  const nodes = await startNodes(t, {}, {});
+  const db = connect(t, nodes, { timeout: 4 });
+  await db.get("a");
+  nodes[0].cluster = "other";
+  nodes[1].stop();
+  await assert.rejects(db.get("a"), { name: "Unavailable", code: "wrong_cluster" });
+});
+
+test("a watch of another history reports a new value that has the old etag", async (t) => {
+  let [history, stream] = ["first"];
+  const node = await startNode(t, {
+    handle(response, { url, headers }) {
+      if (url.startsWith("/v1/kv")) {
+        return response.end(JSON.stringify({ items: [{ key: "a", value: history, etag: "1" }] }));
+      }
+      if (headers["multiraft-history"] === "first") return refuse(response, 410, "compacted");
+      (stream = response).setHeader("Multiraft-History", history).write("id: 1\n\n");
+    },
+  });
+  const watch = connect(t, node).watch({ initial: true });
+  assert.equal((await watch.poll(60)).text, "first");
+  history = "second";
+  stream.end();
+  assert.equal((await watch.poll(60)).text, "second");
+});
