@@ -1,20 +1,18 @@
-"""Fuzzes the HTTP and event parsers of the Python client. The argument is the number of seeds.
+"""Fuzzes the parsers of the Python client. The argument is the number of seeds.
 
 It needs only the standard library, so that any version of Python can run it.
 """
 
-import asyncio
 import contextlib
 import random
-import socket
 import sys
 from collections.abc import Iterable
 
-from multiraft._async_io import AsyncRuntime
-from multiraft._blocking_io import BlockingRuntime
+from multiraft import InvalidRequest
+from multiraft._credentials import parse_token_file
 from multiraft._event_stream import EventStream
-from multiraft._runtime import Runtime
-from multiraft._settings import Address
+from multiraft._http import ResponseParser
+from multiraft._settings import parse_seconds
 from multiraft._values import Event
 
 BODY = (
@@ -24,7 +22,6 @@ BODY = (
 EVENTS = [Event("put", b"a", b"\xff", 5), Event("delete", b"b", None, 7)]
 FRAGMENTS = [b"", b"\r\n", b"\n\n", b"null", b"1e999", b"9" * 30, b"[" * 2000, b"id: "]
 FRAGMENTS += [bytes([byte]) for byte in b'\0\xff\xb2\r\n-:;"0 ']
-TIMEOUT_S = 60
 
 
 def damage(data: bytes, rng: random.Random) -> bytes:
@@ -57,23 +54,20 @@ def check_events(rng: random.Random) -> None:
         assert len(events) <= len(EVENTS) and (position or "").isprintable()
 
 
-async def receive(
-    listener: socket.socket, runtime: Runtime, response: bytes
-) -> tuple[int, str | None, bytes] | None:
-    """Returns the status, the etag and the body, or None after an OSError."""
-    connection = await runtime.connect(Address(*listener.getsockname()), None, TIMEOUT_S)
-    with listener.accept()[0] as node, contextlib.closing(connection), contextlib.suppress(OSError):
-        node.sendall(response)
-        node.shutdown(socket.SHUT_WR)
-        status, fields = await connection.request("GET", "/", {}, None, TIMEOUT_S)
-        body = b""
-        while piece := await connection.read(TIMEOUT_S):
-            body += piece
-        return status, fields.get("etag"), body
-    return None
+def parse_response(pieces: list[bytes]) -> tuple[int, str | None, bytes] | None:
+    """Returns the status, the etag and the body of a response that is complete and valid."""
+    parser, body = ResponseParser(), b""
+    try:
+        for piece in pieces:
+            parser.feed(piece)
+            body += parser.take_body()
+    except ValueError:
+        return None
+    parser.feed_end()
+    return (parser.status, parser.fields.get("etag"), body) if parser.is_complete else None
 
 
-async def check_http(listener: socket.socket, rng: random.Random) -> None:
+def check_http(rng: random.Random) -> None:
     chunks = b"".join(b"%x\r\n%s\r\n" % (len(piece), piece) for piece in [*split(BODY, rng), b""])
     response = rng.choice([b"", b"HTTP/1.1 100 Continue\r\n\r\n"])
     response += b"HTTP/1.1 200 OK\r\nETag: 7\r\n" + rng.choice([b"", b"Connection: close\r\n"])
@@ -81,25 +75,34 @@ async def check_http(listener: socket.socket, rng: random.Random) -> None:
         b"Transfer-Encoding: chunked\r\n\r\n" + chunks,
         b"Content-Length: %d\r\n\r\n" % len(BODY) + BODY,
     ])
-    expected = (200, "7", BODY)
-    runtimes: list[Runtime] = [AsyncRuntime(), BlockingRuntime()]
-    for runtime in runtimes:
-        assert await receive(listener, runtime, response) == expected
-        cut = response[: rng.randrange(len(response))]
-        assert await receive(listener, runtime, cut) in (None, expected)
-        for _ in range(3):
-            await receive(listener, runtime, damage(response, rng))
+    assert parse_response(split(response, rng)) == (200, "7", BODY)
+    assert parse_response([bytes([byte]) for byte in response]) == (200, "7", BODY)
+    assert parse_response([response[: rng.randrange(len(response))]]) is None
+    for _ in range(20):
+        damaged = damage(response, rng)
+        assert parse_response(split(damaged, rng)) == parse_response([damaged])
 
 
-async def fuzz(seeds: Iterable[int]) -> None:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        for seed in seeds:
-            try:
-                check_events(random.Random(seed))
-                await check_http(listener, random.Random(seed))
-            except Exception as error:
-                raise AssertionError(f"seed {seed} has failed") from error
+def check_settings(rng: random.Random) -> None:
+    minutes, seconds = rng.randrange(99), rng.randrange(99)
+    duration = f"{minutes}.5m{seconds}s"
+    assert parse_seconds(duration) == 60 * minutes + 30 + seconds
+    assert (parse_seconds(damage(duration.encode() * 3, rng).decode("latin-1")) or 0) >= 0
+    tokens = b"\xef\xbb\xbf# the new one\r\n\r\n 'first' # comment\r\nsecond\n"
+    assert parse_token_file(tokens) == "first"
+    with contextlib.suppress(InvalidRequest):
+        token = parse_token_file(damage(tokens, rng))
+        assert token.isascii() and token.isprintable() and token.split() == [token]
+
+
+def fuzz(seeds: Iterable[int]) -> None:
+    for seed in seeds:
+        try:
+            for check in check_events, check_http, check_settings:
+                check(random.Random(seed))
+        except Exception as error:
+            raise AssertionError(f"seed {seed} has failed") from error
 
 
 if __name__ == "__main__":
-    asyncio.run(fuzz(range(int(sys.argv[1]))))
+    fuzz(range(int(sys.argv[1])))

@@ -53,6 +53,9 @@ def test_Mistakes_RaiseInvalidRequest_WithoutTheToken(db, cluster):
         (lambda: multiraft.Client(cluster.endpoints, token="secret\nmore"), "token"),
         (lambda: multiraft.Client(cluster.endpoints, ca="missing.crt"), "CA file"),
         (lambda: multiraft.Client(cluster.endpoints, timeout=0), "timeout"),
+        (lambda: multiraft.Client(cluster.endpoints, token="secret", token_file="f"), "either"),
+        (lambda: multiraft.Client(cluster.endpoints, cluster="a\r\nb"), "cluster"),
+        (lambda: db.watch("p", key="k"), "either"),
         (lambda: db.put("k", 5), "str or bytes"),
         (lambda: db.put("k", "v", if_match=1, if_absent=True), "exclude"),
         (lambda: db.add("k", 2**63), str(2**63 - 1)),
@@ -103,8 +106,10 @@ def test_Client_AfterAFork_LeavesConnectionsAndLocksToItsParent(cluster, prefix)
 def test_Close_EndsWatchesAndWaiters_AndReleasesLocks(db, cluster, prefix):
     db.put(prefix + b"taken", "by another")
     lock = db.lock(prefix + b"lock", ttl=60).acquire()
-    with pytest.raises(multiraft.ConditionFailed):
+    with pytest.raises(multiraft.ConditionFailed) as raised:
         db.lock(prefix + b"lock", wait=0.1).acquire()
+    copy = pickle.loads(pickle.dumps(raised.value))
+    assert (type(copy), copy.code) == (multiraft.LockTaken, "locked")
     with ThreadPoolExecutor() as pool:
         reader = pool.submit(list, db.watch(prefix + b"quiet"))
         cluster.heal()
@@ -139,13 +144,13 @@ def test_AsyncCalls_ManyAtOnce_ShareFewConnections(cluster, prefix, monkeypatch)
         async with multiraft.AsyncClient(cluster.endpoints, timeout=90) as db:
             return await asyncio.gather(*(db.add(prefix) for _ in range(100)))
 
-    monkeypatch.setattr("multiraft._async_io.ATTEMPTS_MAX", 4)
+    monkeypatch.setattr("multiraft._scope.SLOTS", 4)
     assert sorted(asyncio.run(main())) == list(range(1, 101))
     assert cluster.plan.connections < 50
 
 
-def test_Parsers_WithSplitOrDamagedInput_ReturnEventsOrAnOSError():
-    asyncio.run(fuzz_python.fuzz(range(200)))
+def test_Parsers_WithSplitOrDamagedInput_ReturnResultsOrTheirOwnErrors():
+    fuzz_python.fuzz(range(200))
 
 
 def test_Token_GivenInPlaceOfItsFile_IsNotShown(cluster, monkeypatch):

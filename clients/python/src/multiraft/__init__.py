@@ -15,6 +15,7 @@ from .errors import (
     Error,
     Forbidden,
     InvalidRequest,
+    LockTaken,
     OutcomeUnknown,
     Unauthenticated,
     Unavailable,
@@ -24,6 +25,6 @@ __all__ = [
     "AsyncClient", "AsyncKeyspace", "AsyncLock", "AsyncTransaction", "AsyncWatch",
     "Client", "Keyspace", "Lock", "Transaction", "Watch",
     "Event", "Item",
-    "Compacted", "ConditionFailed", "Error", "Forbidden", "InvalidRequest", "OutcomeUnknown",
-    "Unauthenticated", "Unavailable",
+    "Compacted", "ConditionFailed", "Error", "Forbidden", "InvalidRequest", "LockTaken",
+    "OutcomeUnknown", "Unauthenticated", "Unavailable",
 ]

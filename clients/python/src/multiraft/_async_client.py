@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from typing import TypeVar
 
 from ._async_io import AsyncRuntime
 from ._caller import Caller
+from ._credentials import FilePath
+from ._expiry import AsyncLostEvent
 from ._keys import Keys, Pages
 from ._lock import Lease
-from ._settings import FilePath, Settings
+from ._settings import Settings
 from ._transaction import BaseTransaction, Run, transact
-from ._values import Data, Event, Item, checked_int, span_parameters
+from ._values import Data, Event, Item, checked_int, span_parameters, watch_parameters
 from ._watch import Watcher
 from .errors import InvalidRequest
 
@@ -72,6 +73,7 @@ class AsyncKeyspace:
         self,
         prefix: Data | None = None,
         *,
+        key: Data | None = None,
         start: Data | None = None,
         end: Data | None = None,
         initial: bool = False,
@@ -80,7 +82,7 @@ class AsyncKeyspace:
 
         With `initial`, the existing keys come first, as puts.
         """
-        watcher = Watcher(self._keys, span_parameters(prefix, start, end), initial)
+        watcher = Watcher(self._keys, watch_parameters(key, prefix, start, end), initial)
         return AsyncWatch(watcher)
 
     async def transact(self, function: Callable[[AsyncTransaction], Awaitable[T]]) -> T:
@@ -107,20 +109,27 @@ class AsyncClient(AsyncKeyspace):
 
     Without `endpoints`, the MULTIRAFTCTL_* variables supply the missing arguments. `ca`, `cert` and
     `key` are paths of PEM files. `timeout` limits each call with its retries; the default is 30 s.
+    The files, including `token_file`, are read again when they change. `cluster` is the id of the
+    only cluster that the client may use.
     """
 
     def __init__(
         self,
         endpoints: str | Iterable[str] | None = None,
         *,
+        cluster: str | None = None,
         token: str | None = None,
+        token_file: FilePath | None = None,
         ca: FilePath | None = None,
         cert: FilePath | None = None,
         key: FilePath | None = None,
         timeout: float | None = None,
     ) -> None:
-        settings = Settings(endpoints, token, ca, cert, key, timeout)
-        super().__init__(Keys(Caller(settings, AsyncRuntime()), settings.group))
+        settings = Settings(
+            endpoints, cluster=cluster, token=token, token_file=token_file, ca=ca, cert=cert,
+            key=key, timeout=timeout,
+        )
+        super().__init__(Keys(Caller(settings, AsyncRuntime), settings.group))
 
     def group(self, group: int) -> AsyncKeyspace:
         """Returns the keys of an explicit group, which share the connections of this client."""
@@ -129,7 +138,6 @@ class AsyncClient(AsyncKeyspace):
     async def close(self) -> None:
         """Releases the locks, ends the watches and closes the connections."""
         await self._keys.caller.close()
-        await asyncio.sleep(0)  # The event loop closes the sockets in its next iteration.
 
     async def __aenter__(self) -> AsyncClient:
         return self
@@ -161,6 +169,10 @@ class AsyncWatch:
             raise StopAsyncIteration
         return event
 
+    async def next(self, wait: float | None = None) -> Event | None:
+        """Returns None if no event comes within `wait` seconds. The watch continues after that."""
+        return await self._watcher.next_within(wait)
+
     async def close(self) -> None:
         """Ends the iteration, also for a reader that is waiting."""
         self._watcher.close()
@@ -177,7 +189,7 @@ class AsyncLock:
     """A lock that is renewed in the background. The event `lost` is set if that fails."""
 
     def __init__(self, keys: Keys, key: Data, ttl: int, wait: float | None) -> None:
-        self.lost = asyncio.Event()
+        self.lost = AsyncLostEvent()
         self._lease = Lease(keys, key, ttl, wait, self.lost)
 
     @property
@@ -186,7 +198,7 @@ class AsyncLock:
         return self._lease.token
 
     async def acquire(self) -> AsyncLock:
-        """Waits for the lock. Raises ConditionFailed if it is still taken after `wait` seconds."""
+        """Waits for the lock. Raises LockTaken if it is still taken after `wait` seconds."""
         await self._lease.acquire()
         return self
 

@@ -1,127 +1,209 @@
-"""The runtime of the asyncio client, on streams, because asyncio has no HTTP client."""
+"""The runtime of the asyncio client. A call on an open connection needs no task and no timer."""
 
 import asyncio
-import contextlib
 import ssl
-from collections.abc import Callable
-from contextvars import ContextVar
+from collections.abc import Callable, Iterable, Sequence
+from typing import cast
 
-from ._response_head import ResponseHead, parse_size
-from ._runtime import READ_BYTES, Connection, Step, Stop
-from ._settings import Address
+from ._addresses import Address
+from ._connection import Connection, Interrupted
+from ._runtime import Signal, Step, Stop
+from ._system import now
 
-# Without a limit, gathering thousands of calls would open as many connections.
-ATTEMPTS_MAX = 128
-MALFORMED = (ValueError, asyncio.IncompleteReadError, asyncio.LimitOverrunError)
+# A stream stops reading when this much waits for the application.
+STREAM_BYTES_MAX = 256 << 10
+# Waits that end within the same period of this length share a timer.
+TIMER_PERIOD_SECONDS = 0.05
 
-_is_background = ContextVar("multiraft_is_background", default=False)
+Waiter = asyncio.Future[None]
 
 
-class AsyncConnection:
-    """A read that is cancelled consumes nothing, so a watch can continue after it."""
+def wake(waiters: Iterable[Waiter]) -> None:
+    for waiter in waiters:
+        if not waiter.done():
+            waiter.set_result(None)
 
-    def __init__(
-        self, address: Address, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
-    ) -> None:
-        self._host = str(address)
-        self._reader = reader
-        self._writer = writer
+
+class AsyncConnection(Connection, asyncio.Protocol):
+    def __init__(self, address: Address, tls: ssl.SSLContext | None) -> None:
+        super().__init__(address, tls)
+        self.waiters: list[Waiter] = []
         self._loop = asyncio.get_running_loop()
-        self._keeps_alive = True
-        self._has_more_chunks = False
-        self._is_in_trailer = False
-        self._left: int | None = 0  # Of the body or the chunk; None: until the connection closes.
+        self._transport: asyncio.Transport | None = None
+        self.connecting = self._loop.create_task(self._connect(), name="multiraft-connect")
+        self.connecting.add_done_callback(self._after_connecting)
 
-    async def request(
-        self, method: str, target: str, headers: dict[str, str], body: bytes | None, timeout: float
-    ) -> tuple[int, dict[str, str]]:
-        head = f"{method} {target} HTTP/1.1\r\nHost: {self._host}\r\nAccept-Encoding: identity\r\n"
-        for name, text in headers.items():
-            head += f"{name}: {text}\r\n"
-        if body is not None:
-            head += f"Content-Length: {len(body)}\r\n"
-        self._writer.write(head.encode("latin-1") + b"\r\n" + (body or b""))
+    async def _connect(self) -> None:
         try:
-            async with asyncio.timeout(timeout):
-                while True:
-                    response = ResponseHead(await self._reader.readuntil(b"\r\n\r\n"))
-                    if response.status >= 200:
-                        break
-        except MALFORMED as error:
-            raise ConnectionError(f"no HTTP response ({type(error).__name__})") from None
-        self._keeps_alive = not response.closes
-        self._has_more_chunks, self._is_in_trailer = response.is_chunked, False
-        self._left = 0 if response.is_chunked else response.length
-        return response.status, response.fields
+            opened = self._open_socket()
+            await self._loop.sock_connect(opened, self.address.socket_address)
+            await self._loop.create_connection(lambda: self, sock=opened)
+        except OSError as error:
+            self._fail(error)
 
-    async def read(self, timeout: float) -> bytes:
-        if self._left == 0 and not self._has_more_chunks:
-            return b""
-        async with asyncio.timeout(timeout):
-            if self._left is None:
-                return await self._reader.read(READ_BYTES)
-            try:
-                while self._left == 0 and self._has_more_chunks:
-                    line = (await self._reader.readuntil(b"\n")).strip()
-                    if self._is_in_trailer:
-                        self._has_more_chunks = bool(line)
-                    elif line:
-                        self._left = parse_size(line.partition(b";")[0].strip(), 16)
-                        self._is_in_trailer = self._left == 0
-            except MALFORMED:
-                raise ConnectionError("the response was cut off") from None
-            data = await self._reader.read(min(self._left, READ_BYTES))
-        if self._left and not data:
-            raise ConnectionError("the response was cut off")
-        self._left -= len(data)
-        return data
+    def _after_connecting(self, task: asyncio.Task[None]) -> None:
+        if task.cancelled() or self._transport is None:
+            self._fail(Interrupted("the task that connects was cancelled"))
+            if self._socket and self._transport is None:
+                self._socket.close()
+            wake(self.waiters)
 
-    def is_reusable(self) -> bool:
-        is_open = not (self._writer.is_closing() or self._reader.at_eof())
-        return self._keeps_alive and is_open and self._loop is asyncio.get_running_loop()
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.Transport, transport)
+        if self.failure:
+            self._transport.abort()
+        else:
+            self._on_connected()
+
+    def data_received(self, data: bytes) -> None:
+        if not self.failure:
+            self._on_data(data)
+        assert self._transport
+        if self.failure or self.is_stream and self._is_stream_full():
+            self._transport.pause_reading()
+        wake(self.waiters)
+
+    def _is_stream_full(self) -> bool:
+        return self.response.status == 200 and self.response.body_bytes > STREAM_BYTES_MAX
+
+    def eof_received(self) -> None:
+        self._on_end()
+        wake(self.waiters)
+
+    def connection_lost(self, error: Exception | None) -> None:
+        self._fail(error if isinstance(error, OSError) else Interrupted("the connection has ended"))
+        wake(self.waiters)
+
+    def take_body(self) -> bytes:
+        if self.is_stream and self._is_stream_full() and self._transport and not self.failure:
+            self._transport.resume_reading()
+            self.active_at = now()
+        return self.response.take_body()
+
+    def _write(self, data: bytes) -> None:
+        assert self._transport
+        self._transport.write(data)
+
+    def _buffered_bytes(self) -> int:
+        return self._transport.get_write_buffer_size() if self._transport else 0
 
     def close(self) -> None:
-        with contextlib.suppress(RuntimeError):  # The event loop may have been closed already.
-            if not self._writer.is_closing():
-                self._writer.transport.abort()
+        self._fail(Interrupted("the connection was closed"))
+        try:
+            is_in_loop = asyncio.get_running_loop() is self._loop
+        except RuntimeError:
+            is_in_loop = False
+        if is_in_loop:
+            self._abort()
+            return
+        try:
+            self._loop.call_soon_threadsafe(self._abort)
+        except RuntimeError:  # The event loop has been closed.
+            if self._socket:
+                self._socket.close()
+
+    def _abort(self) -> None:
+        if self._transport is None:
+            self.connecting.cancel()
+        elif not self._transport.is_closing():
+            self._transport.abort()
+        wake(self.waiters)
+
+
+class AsyncSignal:
+    def __init__(self, runtime: "AsyncRuntime") -> None:
+        self.waiters: list[Waiter] = []
+        self._runtime = runtime
+        self._is_set = False
+
+    def set(self) -> None:
+        self._is_set = True
+        wake(self.waiters)
+
+    async def wait(self, until: float) -> None:
+        while not self._is_set and now() < until:
+            await self._runtime.wait([self], until)
+
+
+Source = AsyncConnection | AsyncSignal
 
 
 class AsyncRuntime:
+    is_blocking = False
+
     def __init__(self) -> None:
-        self._loop: asyncio.AbstractEventLoop | None = None
-        self._turns = asyncio.Semaphore(ATTEMPTS_MAX)
+        self._loop = asyncio.get_running_loop()
+        self._periods: dict[int, set[Waiter]] = {}
+        self._connecting: set[asyncio.Task[None]] = set()
 
-    async def take_turn(self, timeout: float) -> Callable[[], None]:
-        if _is_background.get():
-            return lambda: None  # The renewal of a lock must not wait behind other calls.
-        if self._loop is not (loop := asyncio.get_running_loop()):
-            self._loop, self._turns = loop, asyncio.Semaphore(ATTEMPTS_MAX)
-        if self._turns.locked():
-            async with asyncio.timeout(timeout):
-                await self._turns.acquire()
+    @staticmethod
+    def current_loop() -> object:
+        return asyncio.get_running_loop()
+
+    def is_defunct(self) -> bool:
+        return self._loop.is_closed()
+
+    def connect(self, address: Address, tls: ssl.SSLContext | None) -> Connection:
+        connection = AsyncConnection(address, tls)
+        self._connecting.add(connection.connecting)
+        connection.connecting.add_done_callback(self._connecting.discard)
+        return connection
+
+    def poll(self, connections: Sequence[AsyncConnection]) -> None:
+        pass  # The event loop does it.
+
+    async def wait(
+        self, own: Sequence[Source], until: float, shared: Sequence[Source] = ()
+    ) -> None:
+        sources = [*own, *shared] if shared else own
+        waiter = self._loop.create_future()
+        left = until - now()
+        timer = group = None
+        if left < 2 * TIMER_PERIOD_SECONDS:
+            timer = self._loop.call_later(left, wake, [waiter])
         else:
-            await self._turns.acquire()
-        return self._turns.release
+            period = int(until / TIMER_PERIOD_SECONDS)
+            if (group := self._periods.get(period)) is None:
+                group = self._periods[period] = set()
+                delay = left - until % TIMER_PERIOD_SECONDS
+                self._loop.call_later(delay, self._begin_period, period)
+            group.add(waiter)
+        for source in sources:
+            source.waiters.append(waiter)
+        try:
+            await waiter
+        finally:
+            for source in sources:
+                source.waiters.remove(waiter)
+            if timer:
+                timer.cancel()
+            elif group:
+                group.discard(waiter)
 
-    async def connect(
-        self, address: Address, tls: ssl.SSLContext | None, timeout: float
-    ) -> Connection:
-        async with asyncio.timeout(timeout):
-            return AsyncConnection(address, *await asyncio.open_connection(*address, ssl=tls))
+    def _begin_period(self, period: int) -> None:
+        wake(self._periods.pop(period))
 
-    async def sleep(self, seconds: float) -> None:
-        await asyncio.sleep(seconds)
+    def signal(self) -> Signal:
+        return AsyncSignal(self)
+
+    def call_later(self, delay: float, callback: Callable[[], None]) -> None:
+        if not self._loop.is_closed():
+            self._loop.call_later(delay, callback)
 
     def repeat(self, step: Step, delay: float) -> Stop:
         async def loop(pause: float | None) -> None:
-            _is_background.set(True)
             while pause is not None:
                 await asyncio.sleep(pause)
                 pause = await step()
 
         async def stop() -> None:
-            task.cancel()
-            await asyncio.wait([task])
+            if task.cancel():
+                await asyncio.wait([task])
 
         task = asyncio.create_task(loop(delay), name="multiraft-lock")
         return stop
+
+    async def finish(self) -> None:
+        if self._connecting:
+            await asyncio.wait(self._connecting)
+        await asyncio.sleep(0)  # The event loop closes the sockets in its next iteration.

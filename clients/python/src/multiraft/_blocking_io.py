@@ -1,18 +1,22 @@
-"""The runtime of the blocking client, on http.client and threads."""
+"""The runtime of the blocking client: the calling threads drive non-blocking sockets.
 
-import contextlib
-import http.client
+It needs no thread of its own for that, because uWSGI by default runs none between requests.
+"""
+
+import math
+import os
 import select
 import socket
 import ssl
 import threading
 import time
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, TypeVar, cast
 
-from ._response_head import HEAD_BYTES_MAX, ResponseHead
-from ._runtime import READ_BYTES, Connection, Step, Stop
-from ._settings import Address
+from ._addresses import Address
+from ._connection import READ_BYTES, Connection, Interrupted
+from ._runtime import Signal, Step, Stop
+from ._system import now, reraise_if_foreign
 
 T = TypeVar("T")
 
@@ -26,117 +30,188 @@ def run(coroutine: Coroutine[Any, Any, T]) -> T:
     raise AssertionError("a coroutine of the blocking client has suspended")
 
 
-class FastResponse(http.client.HTTPResponse):
-    """Replaces the header parser of http.client, which is its largest cost per request, and which
-    takes a response that is cut off in its headers for a complete one with an empty body.
-
-    begin() is not documented, so run tests/clients/fuzz_python.py with each new version of Python.
-    """
-
-    def begin(self) -> None:
-        head = self._read_head()
-        while head.status < 200:
-            head = self._read_head()
-        self.status, self.fields, self.will_close = head.status, head.fields, head.closes
-        self.length, self.chunked, self.chunk_left = head.length, head.is_chunked, None
-
-    def _read_head(self) -> ResponseHead:
-        data = b""
-        while line := self.fp.readline(HEAD_BYTES_MAX - len(data)):
-            data += line
-            if line == b"\r\n":
-                return ResponseHead(data)
-        raise ConnectionError("no HTTP response")
+def ready_among(wants_to_write: dict[int, bool], timeout: float) -> list[int]:
+    """Waits until some of the descriptors are readable, or writable if they want to write."""
+    if not hasattr(select, "poll"):
+        writers = [number for number, writes in wants_to_write.items() if writes]
+        ready = select.select(list(wants_to_write), writers, writers, timeout)
+        return list(set().union(*ready))
+    poll = select.poll()
+    for number, writes in wants_to_write.items():
+        poll.register(number, select.POLLIN | select.POLLOUT if writes else select.POLLIN)
+    return [number for number, _ in poll.poll(math.ceil(timeout * 1000))]
 
 
-class BlockingConnection:
-    def __init__(self, address: Address, tls: ssl.SSLContext | None, timeout: float) -> None:
-        self._http = (
-            http.client.HTTPConnection(*address, timeout=timeout)
-            if tls is None
-            else http.client.HTTPSConnection(*address, timeout=timeout, context=tls)
-        )
-        self._http.response_class = FastResponse
-        self._http.connect()
-        self._http.auto_open = 0
-        self._socket: socket.socket = self._http.sock
-        self._response: http.client.HTTPResponse | None = None
-        self._in_use = threading.Lock()
+class BlockingConnection(Connection):
+    """One thread at a time drives it, but others may poll it or close it."""
 
-    async def request(
-        self, method: str, target: str, headers: dict[str, str], body: bytes | None, timeout: float
-    ) -> tuple[int, dict[str, str]]:
-        with self._in_use:
-            try:
-                self._set_timeout(timeout)
-                started = time.monotonic()
-                try:
-                    self._http.request(method, target, body, headers)
-                except (BrokenPipeError, ConnectionResetError, ssl.SSLEOFError):
-                    pass  # A node may send its refusal and close before it has read a large body.
-                if body is not None and len(body) > 4096:
-                    self._set_timeout(max(timeout - (time.monotonic() - started), 0.001))
-                response = self._response = cast(FastResponse, self._http.getresponse())
-            except (http.client.HTTPException, ValueError) as error:
-                raise ConnectionError(f"no HTTP response ({type(error).__name__})") from None
-        return response.status, response.fields
+    _socket: socket.socket
 
-    async def read(self, timeout: float) -> bytes:
-        response = self._response
-        assert response is not None
-        with self._in_use:
-            data = b""
-            if response.length != 0 and not response.isclosed():
-                self._set_timeout(timeout)
-                try:
-                    data = response.read1(READ_BYTES)
-                except http.client.HTTPException:
-                    raise ConnectionError("the response was cut off") from None
-            if not data:
-                if response.length or response.closed:
-                    raise ConnectionError("the response was cut off")
-                response.close()
-        return data
+    def __init__(self, address: Address, tls: ssl.SSLContext | None) -> None:
+        super().__init__(address, tls)
+        self.descriptor = -1
+        self._lock = threading.RLock()  # It is never held during a wait.
+        self._pollers: list[None] = []
+        self._output: bytes | memoryview = b""
+        self._is_connecting = True
+        self._is_closed = False
+        try:
+            self.descriptor = self._open_socket().fileno()
+            self._socket.connect(address.socket_address)
+        except OSError as error:
+            reraise_if_foreign(error)
+            if not isinstance(error, BlockingIOError):
+                self._fail(error)
 
-    def _set_timeout(self, timeout: float) -> None:
-        if timeout != self._socket.gettimeout():
-            self._socket.settimeout(timeout)
+    def send(self, request: bytes, is_stream: bool = False) -> None:
+        with self._lock:
+            super().send(request, is_stream)
 
     def is_reusable(self) -> bool:
-        if self._http.sock is None:
-            return False
         # An idle connection is readable only if the other side has closed it.
-        if not hasattr(select, "poll"):
-            return not select.select([self._socket], [], [], 0)[0]
-        poll = select.poll()
-        poll.register(self._socket, select.POLLIN)
-        return not poll.poll(0)
+        return super().is_reusable() and not ready_among({self.descriptor: False}, 0)
+
+    def begin_poll(self) -> bool:
+        """Returns whether the connection wants to write."""
+        self._pollers.append(None)
+        return self._is_connecting or bool(self._output)
+
+    def end_poll(self) -> None:
+        self._pollers.pop()
+        if self._is_closed:
+            self.close()
+
+    def advance(self) -> None:
+        """Does the work that the socket has become ready for."""
+        with self._lock:
+            if self.failure:
+                return
+            try:
+                self._advance()
+            except BaseException:
+                self._fail(Interrupted("a signal handler may have made the connection lose bytes"))
+                raise
+
+    def _advance(self) -> None:
+        try:
+            if self._is_connecting:
+                if code := self._socket.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR):
+                    raise OSError(code, os.strerror(code))
+                self._is_connecting = False
+                self._on_connected()
+                return
+            if self._output:
+                self._flush()
+            data = self._socket.recv(READ_BYTES)
+        except OSError as error:
+            reraise_if_foreign(error)
+            if not isinstance(error, BlockingIOError):
+                self._fail(error)
+            return
+        if data:
+            self._on_data(data)
+        else:
+            self._on_end()
+
+    def _write(self, data: bytes) -> None:
+        self._output = bytes(self._output) + data if self._output else data
+        self._flush()
+
+    def _flush(self) -> None:
+        try:
+            count = self._socket.send(self._output)
+        except OSError as error:
+            reraise_if_foreign(error)
+            if not isinstance(error, BlockingIOError):
+                # A node may send its refusal and close before it has read a large body, so the
+                # next read decides what has happened.
+                self._output, self.response.closes = b"", True
+            return
+        self._output = memoryview(self._output)[count:] if count < len(self._output) else b""
+
+    def _buffered_bytes(self) -> int:
+        return len(self._output)
 
     def close(self) -> None:
-        # SSLSocket.shutdown() would discard the TLS state while another thread is using it.
-        with contextlib.suppress(OSError):
-            socket.socket.shutdown(self._socket, socket.SHUT_RDWR)
-        # A thread that is using the connection now gets an error, and then closes it.
-        if self._in_use.acquire(blocking=False):
+        with self._lock:
+            self._fail(Interrupted("the connection was closed"))
+            was_closed, self._is_closed = self._is_closed, True
+            if self.descriptor < 0:
+                return
             try:
-                if self._response is not None:
-                    self._response.close()
-                self._http.close()
-            finally:
-                self._in_use.release()
+                if not was_closed:
+                    self._socket.shutdown(socket.SHUT_RDWR)
+            except OSError as error:
+                reraise_if_foreign(error)
+            # While a thread polls the descriptor, its number must not pass to another socket.
+            if not self._pollers:
+                self._socket.close()
+
+
+class BlockingSignal:
+    def __init__(self) -> None:
+        self._lock = threading.Lock()
+        self._lock.acquire()
+
+    def set(self) -> None:
+        self._lock.release()
+
+    async def wait(self, until: float) -> None:
+        self._lock.acquire(timeout=max(until - now(), 0))
 
 
 class BlockingRuntime:
-    async def connect(
-        self, address: Address, tls: ssl.SSLContext | None, timeout: float
-    ) -> Connection:
-        return BlockingConnection(address, tls, timeout)
+    is_blocking = True
 
-    async def take_turn(self, timeout: float) -> Callable[[], None]:
-        return lambda: None  # The number of the application's threads is the limit.
+    @staticmethod
+    def current_loop() -> object:
+        return None
 
-    async def sleep(self, seconds: float) -> None:
-        time.sleep(seconds)
+    def is_defunct(self) -> bool:
+        return False
+
+    def connect(self, address: Address, tls: ssl.SSLContext | None) -> Connection:
+        return BlockingConnection(address, tls)
+
+    def poll(self, connections: Sequence[BlockingConnection]) -> None:
+        self._drive(connections, (), 0)
+
+    async def wait(
+        self, own: Sequence[BlockingConnection], until: float,
+        shared: Sequence[BlockingConnection] = (),
+    ) -> None:
+        self._drive(own, shared, max(until - now(), 0))
+
+    def _drive(
+        self, own: Sequence[BlockingConnection], shared: Sequence[BlockingConnection],
+        timeout: float,
+    ) -> None:
+        polled = []
+        wants_to_write = {}
+        try:
+            for connection in *own, *shared:
+                writes = connection.begin_poll()
+                polled.append(connection)
+                if connection.failure:
+                    timeout = 0
+                else:
+                    wants_to_write[connection.descriptor] = writes
+            if wants_to_write:
+                ready = ready_among(wants_to_write, timeout)
+                for connection in own:
+                    if connection.descriptor in ready:
+                        connection.advance()
+            elif timeout:
+                time.sleep(timeout)
+        finally:
+            for connection in polled:
+                connection.end_poll()
+
+    def signal(self) -> Signal:
+        return BlockingSignal()
+
+    def call_later(self, delay: float, callback: Callable[[], None]) -> None:
+        pass
 
     def repeat(self, step: Step, delay: float) -> Stop:
         stopping = threading.Event()
@@ -152,3 +227,6 @@ class BlockingRuntime:
         thread = threading.Thread(target=loop, args=[delay], name="multiraft-lock", daemon=True)
         thread.start()
         return stop
+
+    async def finish(self) -> None:
+        pass

@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 import inspect
-import threading
 from collections.abc import Callable, Iterable, Iterator
 from typing import TypeVar
 
 from ._blocking_io import BlockingRuntime, run
 from ._caller import Caller
+from ._credentials import FilePath
+from ._expiry import LostEvent
 from ._keys import Keys, Pages
 from ._lock import Lease
-from ._settings import FilePath, Settings
+from ._settings import Settings
 from ._transaction import BaseTransaction, Run, transact
-from ._values import Data, Event, Item, checked_int, span_parameters
+from ._values import Data, Event, Item, checked_int, span_parameters, watch_parameters
 from ._watch import Watcher
 from .errors import InvalidRequest
 
@@ -72,12 +73,13 @@ class Keyspace:
         self,
         prefix: Data | None = None,
         *,
+        key: Data | None = None,
         start: Data | None = None,
         end: Data | None = None,
         initial: bool = False,
     ) -> Watch:
         """Reports every later change. With `initial`, the existing keys come first, as puts."""
-        watcher = Watcher(self._keys, span_parameters(prefix, start, end), initial)
+        watcher = Watcher(self._keys, watch_parameters(key, prefix, start, end), initial)
         run(watcher.open())
         return Watch(watcher)
 
@@ -106,20 +108,27 @@ class Client(Keyspace):
 
     Without `endpoints`, the MULTIRAFTCTL_* variables supply the missing arguments. `ca`, `cert` and
     `key` are paths of PEM files. `timeout` limits each call with its retries; the default is 30 s.
+    The files, including `token_file`, are read again when they change. `cluster` is the id of the
+    only cluster that the client may use.
     """
 
     def __init__(
         self,
         endpoints: str | Iterable[str] | None = None,
         *,
+        cluster: str | None = None,
         token: str | None = None,
+        token_file: FilePath | None = None,
         ca: FilePath | None = None,
         cert: FilePath | None = None,
         key: FilePath | None = None,
         timeout: float | None = None,
     ) -> None:
-        settings = Settings(endpoints, token, ca, cert, key, timeout)
-        super().__init__(Keys(Caller(settings, BlockingRuntime()), settings.group))
+        settings = Settings(
+            endpoints, cluster=cluster, token=token, token_file=token_file, ca=ca, cert=cert,
+            key=key, timeout=timeout,
+        )
+        super().__init__(Keys(Caller(settings, BlockingRuntime), settings.group))
 
     def group(self, group: int) -> Keyspace:
         """Returns the keys of an explicit group, which share the connections of this client."""
@@ -159,6 +168,10 @@ class Watch:
             raise StopIteration
         return event
 
+    def next(self, wait: float | None = None) -> Event | None:
+        """Returns None if no event comes within `wait` seconds. The watch continues after that."""
+        return run(self._watcher.next_within(wait))
+
     def close(self) -> None:
         """Ends the iteration, also for a reader that is waiting."""
         self._watcher.close()
@@ -174,7 +187,7 @@ class Lock:
     """A lock that is renewed in the background. The event `lost` is set if that fails."""
 
     def __init__(self, keys: Keys, key: Data, ttl: int, wait: float | None) -> None:
-        self.lost = threading.Event()
+        self.lost = LostEvent()
         self._lease = Lease(keys, key, ttl, wait, self.lost)
 
     @property
@@ -183,7 +196,7 @@ class Lock:
         return self._lease.token
 
     def acquire(self) -> Lock:
-        """Waits for the lock. Raises ConditionFailed if it is still taken after `wait` seconds."""
+        """Waits for the lock. Raises LockTaken if it is still taken after `wait` seconds."""
         run(self._lease.acquire())
         return self
 

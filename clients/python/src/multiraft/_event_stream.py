@@ -5,6 +5,7 @@ import math
 import re
 from collections import deque
 
+from ._system import reraise_if_foreign
 from ._values import Event, decode
 from .errors import Compacted
 
@@ -36,7 +37,8 @@ class EventStream:
             try:
                 for line in lines:
                     self._take_line(line.removesuffix(b"\r"), events)
-            except MALFORMED:
+            except MALFORMED as error:
+                reraise_if_foreign(error)
                 raise ConnectionError("the watch has received a malformed event") from None
         self._partial_line += rest
         if self._held_bytes + len(self._partial_line) > HELD_BYTES_MAX:

@@ -1,10 +1,12 @@
 """The requests for the keys of the sharded keyspace, or of one explicit group."""
 
+import copy
 import json
 import math
 
+from ._call import Call
 from ._caller import Caller
-from ._messages import Request
+from ._messages import Request, Response
 from ._values import (
     Data,
     Item,
@@ -27,6 +29,17 @@ class Keys:
         self.caller = caller
         self._root = "/v1" if group is None else f"/v1/groups/{group}"
         self._forward = [] if group is None else ["forward=1"]
+        self.replacements: int | None = None
+        self._is_urgent = False
+
+    def pinned(self, is_urgent: bool = False) -> "Keys":
+        """A copy whose reads and commits fail once the client has followed a replacement."""
+        keys = copy.copy(self)
+        keys.replacements, keys._is_urgent = self.caller.cluster.replacements, is_urgent
+        return keys
+
+    def is_outdated(self) -> bool:
+        return self.replacements not in (None, self.caller.cluster.replacements)
 
     def target(self, route: str, parameters: dict[str, str]) -> str:
         """The values of the parameters must be safe in a URL."""
@@ -37,13 +50,14 @@ class Keys:
         key = checked_key(key)
         # The key is not in the path, which proxies normalize.
         request = Request("GET", self.target("kv", {"key_base64": encode(key)}))
+        request.replacements, request.is_urgent = self.replacements, self._is_urgent
         try:
             response = await self.caller.call(request, deadline)
         except InvalidRequest as error:
             if error.code == "no_such_key":
                 return None
             raise
-        return Item(key, response.body, response.etag)
+        return Item(key, response.body, response.etag, response.ttl)
 
     async def put(
         self, key: Data, value: Data, ttl: int | None, if_match: int | None, if_absent: bool
@@ -75,6 +89,8 @@ class Keys:
             {"Content-Type": "application/json"},
             writes=bool(writes),
             returns_json=True,
+            is_urgent=self._is_urgent,
+            replacements=self.replacements,
         )
         return (await self.caller.call(request, deadline)).document
 
@@ -102,9 +118,20 @@ class Pages:
         return self._left > 0
 
     async def next(self) -> list[Item]:
+        return self.take(await self._keys.caller.call(self._request()))
+
+    def begin(self) -> Call:
+        """Starts the call for the next page, whose response goes to take()."""
+        return self._keys.caller.begin(self._request())
+
+    def _request(self) -> Request:
         self._parameters["limit"] = str(min(self._left, PAGE_ITEMS))
-        request = Request("GET", self._keys.target("kv", self._parameters), returns_json=True)
-        page = (await self._keys.caller.call(request)).document
+        target = self._keys.target("kv", self._parameters)
+        return Request("GET", target, returns_json=True, replacements=self._keys.replacements)
+
+    def take(self, response: Response) -> list[Item]:
+        page = response.document
+        self._keys = self._keys.pinned()  # All pages must come from one cluster.
         if token := page.get("next_page_token"):
             self._left -= len(page["items"])
             self._parameters["page_token"] = token

@@ -7,12 +7,13 @@ import socket
 import threading
 from typing import Protocol
 
-from ._caller import log
+from ._expiry import Expiry
 from ._keys import Keys
-from ._runtime import Stop, backoff, now
-from ._values import Data, Json, checked_int, checked_key, encode, key_fields
+from ._runtime import Stop
+from ._system import backoff, log, now
+from ._values import Data, Json, checked_int, checked_key, checked_wait, encode, key_fields
 from ._watch import Watcher
-from .errors import Compacted, ConditionFailed, Error, InvalidRequest, OutcomeUnknown, Unavailable
+from .errors import Compacted, Error, InvalidRequest, LockTaken, OutcomeUnknown, Unavailable
 
 # A claim that arrives after its client has given up blocks the lock for at most this long.
 CLAIM_TTL_MAX = 15
@@ -21,7 +22,9 @@ WAITER_POLL_SECONDS = 5
 
 
 class Flag(Protocol):
-    """The part that threading.Event and asyncio.Event have in common."""
+    """The part that the two kinds of `lock.lost` have in common."""
+
+    expiry: Expiry
 
     def set(self) -> None: ...
 
@@ -30,14 +33,12 @@ class Lease:
     """One acquisition of a lock."""
 
     def __init__(self, keys: Keys, key: Data, ttl: int, wait: float | None, lost: Flag) -> None:
-        if wait is not None and not (isinstance(wait, (int, float)) and wait >= 0):
-            raise InvalidRequest("wait must be None, or a number of seconds from 0 up")
         self.token = 0
         self._keys = keys
         self._caller = keys.caller
         self._key = checked_key(key)
         self._ttl = checked_int("the ttl of a lock (in seconds)", ttl, 3, 86_400)
-        self._wait = math.inf if wait is None else wait
+        self._wait = checked_wait(wait)
         self._lost = lost
         self._unused = threading.Lock()
         self._pid = 0
@@ -57,7 +58,9 @@ class Lease:
         except BaseException:
             await self.release()
             raise
-        self._stop_renewing = self._caller.runtime.repeat(self._keep, self._next_delay())
+        self._keys = self._keys.pinned(is_urgent=True)
+        self._lost.expiry.start(self._lost_at(), self._keys.is_outdated)
+        self._stop_renewing = self._caller.scope().runtime.repeat(self._keep, self._next_delay())
         self._caller.before_close.add(self._give_up)
 
     async def _wait_for_turn(self, end: float) -> None:
@@ -74,8 +77,9 @@ class Lease:
                 if now() >= end:
                     raise
                 log.warning("the lock %r is waiting for the cluster: %s", self._key, error)
-                await self._caller.runtime.sleep(backoff(0, first=0.5))
-        raise ConditionFailed(f"another client holds the lock {self._key!r}", "locked")
+                await self._caller.sleep(backoff(0, first=0.5))
+        detail = f"another client holds the lock {self._key!r}: try again later, or wait longer"
+        raise LockTaken(detail, "locked")
 
     async def _await_deletion(self, deadline: float) -> None:
         watcher = Watcher(self._keys, {"key_base64": encode(self._key)})
@@ -129,20 +133,25 @@ class Lease:
     def _next_delay(self) -> float:
         return max(0, min(self._renewed_at + self._ttl / 5 - now(), HOLDER_POLL_SECONDS))
 
-    async def _keep(self) -> float | None:
+    def _lost_at(self) -> float:
         """The lock counts as lost well before it expires, so that its holder has time to stop."""
-        lost_at = self._renewed_at + self._ttl * 3 / 5
-        deadline = min(lost_at, now() + self._caller.timeout)
+        return self._renewed_at + self._ttl * 3 / 5
+
+    async def _keep(self) -> float | None:
+        expiry = self._lost.expiry
+        deadline = min(self._lost_at(), now() + self._caller.timeout)
         delay = None
         try:
-            if self._is_renewal_due():
-                is_ours = await self._renew(deadline) is not None
+            if expiry.has_passed():
+                is_ours = False
+            elif self._is_renewal_due():
+                is_ours = await self._renew(deadline) is not None and expiry.extend(self._lost_at())
             else:
                 holder = await self._keys.get(self._key, deadline)
                 is_ours = holder is not None and holder.value == self._value
             delay = self._next_delay() if is_ours else None
         except (Unavailable, OutcomeUnknown):
-            delay = backoff(0, first=0.1) if now() < lost_at else None
+            delay = None if expiry.has_passed() else backoff(0, first=0.1)
         except Exception as error:
             log.warning("cannot renew the lock %r: %s", self._key, error)
         if delay is None:
@@ -161,6 +170,9 @@ class Lease:
         self._may_hold = False
         if self._stop_renewing:
             await self._stop_renewing()
+        self._lost.expiry.stop()
+        if self._keys.is_outdated():
+            return
         deadline = now() + min(self._caller.timeout, self._ttl)
         is_ours, delete = key_fields(self._key, self._value), {"delete": key_fields(self._key)}
         try:

@@ -1,12 +1,12 @@
 """Requests, the responses of nodes, and the errors that those stand for."""
 
 import json
-from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from . import errors
-from ._endpoints import Endpoint
-from ._runtime import Connection
+from ._addresses import Address
+from ._connection import Connection
+from ._system import reraise_if_foreign
 from ._values import Json
 
 ERROR_TYPES: dict[int, type[errors.Error]] = {
@@ -26,12 +26,14 @@ class Request:
     writes: bool = False
     returns_json: bool = False
     is_stream: bool = False
-    is_abandoned: Callable[[], bool] | None = None  # Once it returns True, the retries end.
+    is_urgent: bool = False  # It does not wait for a slot.
+    replacements: int | None = None  # If set, it fails once Cluster.replacements differs.
+    failed_address: Address | None = None  # It prefers any other one.
 
 
 @dataclass(slots=True)
 class Response:
-    endpoint: Endpoint
+    address: Address
     status: int
     headers: dict[str, str]
     body: bytes = b""
@@ -48,14 +50,24 @@ class Response:
         text = self.headers.get("retry-after", "")
         return float(text) if text.isdecimal() else 0
 
-    def parse_document(self) -> None:
-        try:
-            document = json.loads(self.body)
-        except ValueError:
-            document = None
-        if not isinstance(document, dict) or (self.status >= 300 and "code" not in document):
-            raise foreign_response(self.status)
+    @property
+    def ttl(self) -> int | None:
+        text = self.headers.get("multiraft-expires-in", "")
+        return int(text) if text.isdecimal() else None
+
+    @property
+    def lane(self) -> str:
+        """Ranges and groups share one space of ids. The version of a range does not count."""
+        name = self.headers.get("multiraft-group") or self.headers.get("multiraft-range") or ""
+        return name.partition(";")[0]
+
+    def parse_document(self) -> OSError | None:
+        """Returns the failure if the body is not a node's."""
+        document = parse_object(self.body)
+        if document is None or (self.status >= 300 and "code" not in document):
+            return foreign_response(self.status)
         self.document = document
+        return None
 
     def is_temporary(self) -> bool:
         """Whether another node, or a later attempt, may succeed."""
@@ -79,6 +91,15 @@ class Response:
             kind = errors.Unavailable
         problem = self.document
         return kind(problem.get("detail", ""), problem["code"], problem.get("request_id", ""))
+
+
+def parse_object(body: bytes) -> Json | None:
+    try:
+        document = json.loads(body)
+    except (ValueError, RecursionError) as error:
+        reraise_if_foreign(error)
+        return None
+    return document if isinstance(document, dict) else None
 
 
 def foreign_response(status: int) -> ConnectionError:

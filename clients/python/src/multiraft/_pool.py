@@ -1,85 +1,131 @@
-"""The connections of a client.
+"""The connections of one process and event loop.
 
 Threads share the pool through single operations on lists, sets and dictionaries, which are atomic.
-There is no mutex that a fork, a signal handler or a finalizer could find locked.
+There is no mutex that a signal handler or a finalizer could find locked.
 """
 
+import itertools
 import os
-import ssl
+from dataclasses import dataclass
 
-from ._runtime import Connection, Runtime, now
-from ._settings import Address
+from ._addresses import Address
+from ._connection import Connection
+from ._credentials import Credentials
+from ._http import ResponseParser
+from ._runtime import Runtime
+from ._system import now
 
 IDLE_CONNECTIONS_MAX = 256
 # A firewall may have forgotten an older connection without telling either side.
 IDLE_SECONDS_MAX = 50
 
-# A child process must neither use nor finalize these, because its parent still uses them.
-_inherited: set[Connection] = set()
+
+@dataclass(eq=False, slots=True)
+class Exchange:
+    """One request on one connection."""
+
+    id: str
+    address: Address
+    connection: Connection
+    response: ResponseParser  # It stays valid after the connection has been given back.
+    is_reused: bool
+    started_at: float
 
 
 class Pool:
-    def __init__(self, runtime: Runtime, tls: ssl.SSLContext | None) -> None:
+    def __init__(self, runtime: Runtime, credentials: Credentials) -> None:
         self.is_closed = False
         self._runtime = runtime
-        self._tls = tls
-        self._open: set[Connection] = set()
-        self._idle: dict[Address, list[tuple[Connection, float]]] = {}
+        self._credentials = credentials
         self._pid = os.getpid()
+        self._id_prefix = os.urandom(9).hex()
+        self._numbers = itertools.count(1)
+        self._open: set[Connection] = set()
+        self._idle: dict[Address, list[Connection]] = {}
 
-    def take_idle(self, address: Address) -> Connection | None:
-        self._notice_fork()
-        while True:
-            try:
-                connection, since = self._idle[address].pop()
-            except LookupError:
-                return None
-            if now() - since < IDLE_SECONDS_MAX and connection.is_reusable():
+    def send(
+        self,
+        address: Address,
+        method: str,
+        target: str,
+        header_lines: str = "",
+        body: bytes | None = None,
+        may_reuse: bool = True,
+        is_stream: bool = False,
+    ) -> Exchange:
+        """Starts a request. Its connection must be given back or discarded."""
+        time = now()
+        connection = self._take_idle(address, time) if may_reuse else None
+        is_reused = connection is not None
+        if connection is None:
+            connection = self._runtime.connect(address, self._credentials.tls)
+            self._open.add(connection)
+            if self.is_closed:
+                self.discard(connection)
+        request_id = f"{self._id_prefix}-{next(self._numbers)}"
+        if body is not None:
+            header_lines += f"Content-Length: {len(body)}\r\n"
+        head = (
+            f"{method} {target} HTTP/1.1\r\nHost: {address.host_header}\r\n"
+            f"Accept-Encoding: identity\r\nX-Request-Id: {request_id}\r\n{header_lines}\r\n"
+        )
+        try:
+            connection.send(head.encode("latin-1") + (body or b""), is_stream)
+        except BaseException:
+            self.discard(connection)
+            raise
+        return Exchange(request_id, address, connection, connection.response, is_reused, time)
+
+    def _take_idle(self, address: Address, time: float) -> Connection | None:
+        while connection := self._pop(address):
+            is_recent = time - connection.active_at < IDLE_SECONDS_MAX
+            if is_recent and connection.tls is self._credentials.tls and connection.is_reusable():
                 return connection
             self.discard(connection)
+        return None
 
-    async def connect(self, address: Address, timeout: float) -> Connection:
-        self._notice_fork()
+    def _pop(self, address: Address) -> Connection | None:
         try:
-            connection = await self._runtime.connect(address, self._tls, timeout)
-        except UnicodeError:
-            raise ConnectionError("the host name is not valid") from None
-        self._open.add(connection)
-        if self.is_closed:
-            self.discard(connection)
-            raise ConnectionError("the client is closed")
-        return connection
+            return self._idle[address].pop()
+        except LookupError:
+            return None
 
-    def give_back(self, address: Address, connection: Connection) -> None:
-        idle = self._idle.setdefault(address, [])
-        if self.is_closed or len(idle) >= IDLE_CONNECTIONS_MAX:
+    def give_back(self, connection: Connection, idle_max: int = IDLE_CONNECTIONS_MAX) -> None:
+        idle = self._idle.setdefault(connection.address, [])
+        if self.is_closed or connection.response.closes or len(idle) >= idle_max:
             self.discard(connection)
         else:
-            idle.append((connection, now()))
-
-    def owns(self, connection: Connection) -> bool:
-        self._notice_fork()
-        return connection in self._open
+            idle.append(connection)
 
     def discard(self, connection: Connection) -> None:
-        self._notice_fork()
-        self._open.discard(connection)
-        if connection not in _inherited:
+        # A child process must not shut down a socket that it shares with its parent.
+        if self._pid == os.getpid():
+            self._open.discard(connection)
             connection.close()
 
-    def discard_idle(self, address: Address) -> None:
-        while connection := self.take_idle(address):
+    def discard_last_used(self, address: Address) -> None:
+        if connection := self._pop(address):
             self.discard(connection)
 
+    def discard_idle(self, address: Address, unused_since: float) -> None:
+        idle = self._idle.get(address, [])
+        for connection in idle.copy():
+            if connection.active_at < unused_since:
+                try:
+                    idle.remove(connection)
+                except ValueError:  # Another thread has taken it.
+                    continue
+                self.discard(connection)
+
+    def discard_expired(self, addresses: list[Address]) -> None:
+        """Also drops the connections to any address that is not among `addresses`."""
+        for address in list(self._idle):
+            self.discard_idle(address, now() - (IDLE_SECONDS_MAX if address in addresses else 0))
+            if address not in addresses:
+                self._idle.pop(address, None)
+
     def close(self) -> None:
-        self._notice_fork()
         self.is_closed = True
         self._idle = {}
         for connection in self._open.copy():
             self.discard(connection)
-
-    def _notice_fork(self) -> None:
-        """Fork hooks would not do, because uWSGI forks in C without running them."""
-        if self._pid != (pid := os.getpid()):
-            _inherited.update(self._open)
-            self._open, self._idle, self._pid = set(), {}, pid

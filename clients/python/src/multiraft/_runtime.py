@@ -2,65 +2,59 @@
 
 The logic is written once, as coroutines that wait only through a Runtime. The blocking runtime
 waits inside its methods and never suspends, so its coroutines run without an event loop.
+Every `until` is a time of now().
 """
 
-import random
 import ssl
-import sys
-import time
-from collections.abc import Awaitable, Callable, Coroutine
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
 from typing import Any, Protocol
 
-from ._settings import Address
-
-READ_BYTES = 256 << 10
+from ._addresses import Address
+from ._connection import Connection
 
 Step = Callable[[], Coroutine[Any, Any, float | None]]
 Stop = Callable[[], Awaitable[None]]
 
 
-class Connection(Protocol):
-    """An HTTP/1.1 connection. Every failure is an OSError."""
+class Signal(Protocol):
+    """Wakes one waiter, once."""
 
-    async def request(
-        self, method: str, target: str, headers: dict[str, str], body: bytes | None, timeout: float
-    ) -> tuple[int, dict[str, str]]:
-        """Returns the status and the headers, with their names in lower case."""
+    def set(self) -> None: ...
 
-    async def read(self, timeout: float) -> bytes:
-        """Returns the next piece of the body, which is empty at the end."""
-
-    def is_reusable(self) -> bool:
-        """After a complete response: whether the connection can carry another request."""
-
-    def close(self) -> None:
-        """Also interrupts a request or a read. It may be called more than once."""
+    async def wait(self, until: float) -> None: ...
 
 
 class Runtime(Protocol):
-    async def connect(
-        self, address: Address, tls: ssl.SSLContext | None, timeout: float
-    ) -> Connection:
-        """Opens a connection, including the TLS handshake."""
+    """An instance serves one process, and in it one event loop."""
 
-    async def take_turn(self, timeout: float) -> Callable[[], None]:
-        """Limits the attempts in flight. Returns what ends the turn, or raises TimeoutError."""
+    is_blocking: bool
 
-    async def sleep(self, seconds: float) -> None:
-        """Pauses the caller."""
+    @staticmethod
+    def current_loop() -> object:
+        """The event loop that the caller runs in, or None."""
+
+    def is_defunct(self) -> bool:
+        """Whether the event loop has been closed."""
+
+    def connect(self, address: Address, tls: ssl.SSLContext | None) -> Connection:
+        """Starts to connect, without waiting."""
+
+    def poll(self, connections: Sequence[Any]) -> None:
+        """Lets the connections do what they can without waiting."""
+
+    async def wait(self, own: Sequence[Any], until: float, shared: Sequence[Any] = ()) -> None:
+        """Drives the `own` connections until something happens to one. It may end early.
+
+        It also ends when poll() has work to do for one of the `shared` connections.
+        """
+
+    def signal(self) -> Signal: ...
+
+    def call_later(self, delay: float, callback: Callable[[], None]) -> None:
+        """Does nothing in the blocking runtime, where nothing runs between calls."""
 
     def repeat(self, step: Step, delay: float) -> Stop:
         """Runs `step` in the background. It returns the delay until its next run, or None."""
 
-
-def now() -> float:
-    """Monotonic seconds. On Linux they include a suspension, during which locks expire too."""
-    if sys.platform == "linux":
-        return time.clock_gettime(time.CLOCK_BOOTTIME)
-    else:
-        return time.monotonic()
-
-
-def backoff(failures: int, first: float = 0.025, longest: float = 1.0) -> float:
-    # The module's shared generator may have been seeded alike in many processes.
-    return min(first * (1 << min(failures, 16)), longest) * random.SystemRandom().uniform(0.2, 1)
+    async def finish(self) -> None:
+        """Waits until the connections that have been closed have released their sockets."""

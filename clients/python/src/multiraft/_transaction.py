@@ -4,12 +4,13 @@ from collections.abc import Awaitable, Callable
 from typing import NoReturn, TypeVar
 
 from ._keys import Keys
-from ._runtime import backoff, now
+from ._system import backoff, now
 from ._values import Data, Item, Json, checked_key, checked_ttl, checked_value, key_fields
-from .errors import InvalidRequest, Unavailable
+from .errors import Error, InvalidRequest, Unavailable
 
 ITEMS_MAX = 1024
 BYTES_MAX = 4 << 20
+COMMIT_SECONDS_MIN = 0.25
 
 T = TypeVar("T")
 
@@ -23,6 +24,7 @@ class Run:
         self._reads: dict[bytes, Item | None] = {}
         self._writes: dict[bytes, tuple[bytes | None, int | None]] = {}
         self._has_ended = False
+        self.interruption: Exception | None = None  # What a signal handler has raised in get().
 
     def _check_room(self, is_new_item: bool) -> None:
         if self._has_ended:
@@ -34,10 +36,14 @@ class Run:
         key = checked_key(key)
         self._check_room(key not in self._reads and key not in self._writes)
         if key in self._writes:
-            value = self._writes[key][0]
-            return None if value is None else Item(key, value, 0)
+            value, ttl = self._writes[key]
+            return None if value is None else Item(key, value, 0, ttl)
         if key not in self._reads:
-            item = await self._keys.get(key, self._deadline)
+            try:
+                item = await self._keys.get(key, self._deadline)
+            except Exception as error:
+                self.interruption = None if isinstance(error, Error) else error
+                raise
             # Concurrent reads of one key must all return the item that the commit compares.
             self._check_room(key not in self._reads)
             self._reads.setdefault(key, item)
@@ -89,37 +95,54 @@ class BaseTransaction:
     def scan(self, *arguments: object, **options: object) -> NoReturn:
         """Always raises InvalidRequest."""
         raise InvalidRequest(
-            "a transaction cannot scan, because its commit could not detect new keys: scan before "
-            "the transaction, and get the keys that matter inside it"
+            "a transaction cannot scan, because its commit could not detect new keys: get a key "
+            "that every insert into that span also writes, and scan with the client after that"
         )
 
 
 async def transact(keys: Keys, function: Callable[[Run], Awaitable[T]]) -> T:
-    deadline = now() + keys.caller.timeout
+    timeout = keys.caller.timeout
+    deadline = now() + timeout
     conflicts = 0
+    # If the deadline cut off a commit, its outcome would be unknown. So after a conflict, a commit
+    # starts only if this much time is left.
+    reserve = 0.0
     while True:
-        started = now()
-        run = Run(keys, deadline)
+        began_at, pinned = now(), keys.pinned()
+        run = Run(pinned, deadline)
+        failure = None
         try:
-            result = await function(run)
-            operations = run.operations()
+            try:
+                result = await function(run)
+                operations = run.operations()
+            except Exception as error:
+                if isinstance(error, Unavailable) or run.interruption is not None:
+                    raise
+                # The function may have failed because its reads never held at the same time.
+                failure, operations = error, []
+            commit_at = now()
+            if conflicts and operations and commit_at + reserve >= deadline:
+                break
+            has_committed = await run.commit(operations)
         except Unavailable:
+            if pinned.is_outdated():
+                continue
+            # A run that began late may have too little time even on a healthy cluster.
+            if conflicts and deadline - began_at < 2 * reserve and now() + reserve >= deadline:
+                break
             raise
-        except Exception:
-            # The function may have failed because its reads never held at the same time.
-            if await run.commit([]):
-                raise
-        else:
-            if await run.commit(operations):
-                return result
-        duration = now() - started
+        if has_committed:
+            if failure is not None:
+                raise failure
+            return result
+        reserve = min(max(reserve, 4 * (now() - commit_at), COMMIT_SECONDS_MIN), timeout / 2)
         pause = backoff(conflicts, first=0.005, longest=0.5)
         conflicts += 1
-        # If the deadline cut off the next commit, its outcome would be unknown.
-        if now() + pause + min(2 * duration, 1) >= deadline:
-            raise Unavailable(
-                f"other clients changed the keys in all {conflicts} runs of the transaction: try "
-                "again, raise the timeout, or use add for a counter",
-                "conflict",
-            )
-        await keys.caller.runtime.sleep(pause)
+        if now() + pause + reserve >= deadline:
+            break
+        await keys.caller.sleep(pause)
+    raise Unavailable(
+        f"other clients changed the keys in all {conflicts} runs of the transaction: try again, "
+        "raise the timeout, or use add for a counter",
+        "conflict",
+    )

@@ -1,7 +1,8 @@
 """Keys and values: their types, their limits, and their form in URLs and JSON."""
 
 import base64
-from dataclasses import dataclass
+import math
+from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from .errors import InvalidRequest
@@ -16,11 +17,15 @@ Json = dict[str, Any]
 
 @dataclass(frozen=True, slots=True)
 class Item:
-    """A key and its value. The `etag` grows with every write of the key."""
+    """A key and its value. The `etag` grows with every write of the key.
+
+    If the key expires, get() reports its remaining seconds in `ttl`. A scan does not.
+    """
 
     key: bytes
     value: bytes
     etag: int
+    ttl: int | None = field(default=None, compare=False, repr=False)
 
     @property
     def text(self) -> str:
@@ -73,6 +78,12 @@ def checked_ttl(ttl: int) -> int:
     return checked_int("ttl (in seconds)", ttl, 1, TTL_SECONDS_MAX)
 
 
+def checked_wait(wait: float | None) -> float:
+    if wait is not None and not (isinstance(wait, (int, float)) and wait >= 0):
+        raise InvalidRequest("wait must be None, or a number of seconds from 0 up")
+    return math.inf if wait is None else wait
+
+
 def encode(data: bytes) -> str:
     return base64.urlsafe_b64encode(data).decode().rstrip("=")
 
@@ -104,3 +115,13 @@ def span_parameters(prefix: Data | None, start: Data | None, end: Data | None) -
     if "end" in bounds and bounds["end"] <= bounds.get("start", b""):
         raise InvalidRequest("end must be greater than start; omit it to include the last key")
     return {name + "_base64": encode(bound) for name, bound in bounds.items()}
+
+
+def watch_parameters(
+    key: Data | None, prefix: Data | None, start: Data | None, end: Data | None
+) -> dict[str, str]:
+    if key is None:
+        return span_parameters(prefix, start, end)
+    if prefix is not None or start is not None or end is not None:
+        raise InvalidRequest("give either a key, a prefix, or start and end")
+    return {"key_base64": encode(checked_key(key))}

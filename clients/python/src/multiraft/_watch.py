@@ -1,45 +1,61 @@
 """A watch that continues across failures. All progress is kept in the object, so that a call of
 next() can be cancelled without losing a change."""
 
-import asyncio
+import hashlib
 import math
 from collections import deque
+from collections.abc import Callable
 
-from ._caller import log
+from ._addresses import Address
+from ._call import CLOSE_CHECK_SECONDS, Call
+from ._connection import Connection
 from ._event_stream import EventStream
 from ._keys import Keys, Pages
 from ._messages import Request, Response
-from ._runtime import backoff, now
-from ._values import Event
-from .errors import Compacted, Error, Unavailable
+from ._scope import Scope
+from ._system import backoff, log, now, reraise_if_foreign
+from ._values import Event, Item, checked_wait, encode
+from .errors import Compacted, Error, InvalidRequest, Unavailable
 
 # A node sends an event at least every 10 seconds.
 SILENCE_SECONDS = 12
 
 
+def fingerprint(etag: int, value: bytes) -> bytes:
+    """Another history can use the same etag for another value."""
+    return hashlib.blake2b(value, digest_size=16, salt=b"%016x" % (etag % 2**64)).digest()
+
+
 class Mirror:
     """For initial=True: the keys that the application has been told about."""
 
-    def __init__(self) -> None:
+    def __init__(self, span: dict[str, str]) -> None:
         self.pages: Pages | None = None
-        self._etags: dict[bytes, int] = {}
+        self._span = span
+        self._known: dict[bytes, bytes] = {}
         self._scanned: dict[bytes, int] = {}
 
-    def begin_scan(self, pages: Pages) -> None:
-        self.pages = pages
+    def begin_scan(self, keys: Keys) -> None:
+        span, limit = self._span, None
+        if "key_base64" in span:  # If the key exists, it is the first one with itself as a prefix.
+            span, limit = {"prefix_base64": span["key_base64"]}, 1
+        self.pages = Pages(keys, span | {"consistency": "linearizable"}, limit)
         self._scanned = {}
 
-    async def next_differences(self) -> list[Event]:
+    def differences(self, page: list[Item]) -> list[Event]:
         assert self.pages is not None
+        if only_key := self._span.get("key_base64"):
+            page = [item for item in page if encode(item.key) == only_key]
         events = []
-        for item in await self.pages.next():
-            if self._etags.get(item.key) != item.etag:
+        for item in page:
+            seen = fingerprint(item.etag, item.value)
+            if self._known.get(item.key) != seen:
                 events.append(Event("put", item.key, item.value, item.etag))
-            self._etags[item.key] = self._scanned[item.key] = item.etag
+            self._known[item.key], self._scanned[item.key] = seen, item.etag
         if not self.pages.has_more():
             self.pages = None
-            for key in sorted(self._etags.keys() - self._scanned.keys()):
-                del self._etags[key]
+            for key in sorted(self._known.keys() - self._scanned.keys()):
+                del self._known[key]
                 events.append(Event("delete", key, None, 0))
         return events
 
@@ -48,25 +64,30 @@ class Mirror:
         if event.etag <= self._scanned.get(event.key, 0):
             return False
         self._scanned.pop(event.key, None)
-        if event.type == "delete":
-            return self._etags.pop(event.key, None) is not None
-        self._etags[event.key] = event.etag
+        if event.value is None:
+            return self._known.pop(event.key, None) is not None
+        self._known[event.key] = fingerprint(event.etag, event.value)
         return True
 
 
 class Watcher:
     def __init__(self, keys: Keys, span: dict[str, str], initial: bool = False) -> None:
-        self._keys = keys
+        self._keys = keys  # They are pinned to the cluster of the position.
+        self._any_keys = keys
         self._caller = keys.caller
         self._span = span
-        self._mirror = Mirror() if initial else None
+        self._mirror = Mirror(span) if initial else None
         self._differences: deque[Event] = deque()
         self._changes: deque[Event] = deque()
         self._position: str | None = None
-        self._response: Response | None = None
-        self._stream = EventStream(None)
-        self._silence = 0.0
+        self._history: str | None = None
+        # A call outlives a next() that has run out of time, so that short waits make progress.
+        self._call: Call | None = None
+        self._stream: tuple[Scope, Connection] | None = None
+        self._events = EventStream(None)
+        self._failed_address: Address | None = None
         self._failures = 0
+        self._retry_at = -math.inf
         self._has_opened = False
         self._is_closed = False
 
@@ -78,97 +99,154 @@ class Watcher:
         self._disconnect()
 
     def is_closed(self) -> bool:
-        return self._is_closed or self._caller.pool.is_closed
+        return self._is_closed or self._caller.is_closed
 
     async def open(self, deadline: float = math.inf) -> None:
         """Returns once the watch has a position, so that it cannot miss a later write."""
         deadline = min(deadline, now() + self._caller.timeout)
-        while not self._has_opened:
-            if now() >= deadline:
-                self._disconnect()
-                raise Unavailable("no node has started the watch in time", "timeout")
-            await self._receive(deadline)
+        try:
+            while not self._has_opened:
+                if self.is_closed():
+                    raise InvalidRequest("the client is closed", "closed")
+                if now() >= deadline:
+                    raise Unavailable("no node has started the watch in time", "timeout")
+                await self._receive(math.inf, deadline)
+        except BaseException:
+            self._disconnect()
+            raise
 
-    async def next(self, deadline: float = math.inf) -> Event | None:
-        """Returns None if the watch is closed, or at the deadline."""
-        mirror = self._mirror
-        if not self._is_closed:
+    async def next_within(self, wait: float | None) -> Event | None:
+        event = await self.next(now() + checked_wait(wait))
+        if event is None and self.is_closed():
+            raise InvalidRequest("the watch is closed", "closed")
+        return event
+
+    async def next(self, until: float = math.inf) -> Event | None:
+        """Returns None if the watch is closed, or at `until`."""
+        if not (self._has_opened or self._is_closed):
             await self.open()
-        while not self.is_closed() and now() < deadline:
+        mirror, has_tried = self._mirror, False
+        while not self.is_closed():
+            if self._differences:
+                return self._differences.popleft()
+            pages = mirror and mirror.pages
+            if self._changes and not pages:
+                event = self._changes.popleft()
+                if mirror is None or mirror.apply(event):
+                    return event
+                continue
+            if has_tried and now() >= until:
+                return None
+            has_tried = True
             try:
-                if self._differences:
-                    return self._differences.popleft()
-                if mirror and mirror.pages:
-                    self._differences.extend(await mirror.next_differences())
-                elif self._changes:
-                    event = self._changes.popleft()
-                    if mirror is None or mirror.apply(event):
-                        return event
-                else:
-                    await self._receive(deadline)
+                if self._keys.is_outdated():
+                    raise Compacted("the cluster was replaced: read the keys again", "compacted")
+                if not (mirror and pages):
+                    await self._receive(until, math.inf)
+                elif response := await self._proceed(pages.begin, until):
+                    self._differences.extend(mirror.differences(pages.take(response)))
             except Compacted:
                 if mirror is None:
                     raise
-                self._position = None
+                self._disconnect()
+                self._changes.clear()
+                self._keys = self._any_keys
+                self._position = self._history = mirror.pages = None
             except Unavailable as error:
-                if deadline != math.inf:
-                    raise
-                log.warning("a watch is waiting for the cluster: %s", error)
-                await self._caller.runtime.sleep(backoff(0, first=1))
+                if not self._keys.is_outdated():
+                    log.warning("a watch is waiting for the cluster: %s", error)
+                    self._retry_at = now() + backoff(0, first=1)
             except Error:
                 if not self.is_closed():
                     raise
         self._disconnect()
         return None
 
-    async def _connect(self, deadline: float) -> None:
-        if self._failures:
-            await self._caller.runtime.sleep(backoff(self._failures))
-        target = self._keys.target("watch", self._span)
-        request = Request("GET", target, is_stream=True, is_abandoned=self.is_closed)
+    async def _proceed(self, begin: Callable[[], Call], until: float) -> Response | None:
+        """Continues the pause or the call that is in progress, or else begins a call."""
+        scope, call = self._caller.scope(), self._call
+        if now() < self._retry_at:
+            await scope.runtime.wait([], min(until, self._retry_at, now() + CLOSE_CHECK_SECONDS))
+            return None
+        if call is None or call.scope is not scope:
+            if call:
+                call.abandon()
+            call = self._call = begin()
+        if self._is_closed:
+            call.abandon()
+        try:
+            response = await call.proceed(until)
+        except BaseException:
+            self._call = None
+            raise
+        if response:
+            self._call = None
+        return response
+
+    def _begin_stream(self, deadline: float) -> Call:
+        request = Request("GET", self._keys.target("watch", self._span), is_stream=True)
+        request.replacements, request.failed_address = self._keys.replacements, self._failed_address
         if self._position is not None:
             request.headers["Last-Event-ID"] = self._position
-        deadline = min(deadline, now() + self._caller.timeout)
-        self._response = await self._caller.call(request, deadline)
-        self._stream = EventStream(self._position)
-        self._silence = 0
+            if self._history is not None:
+                request.headers["Multiraft-History"] = self._history
+        return self._caller.begin(request, min(deadline, now() + self._caller.timeout))
 
     def _disconnect(self) -> None:
-        response, self._response = self._response, None
-        if response and response.stream:
-            self._caller.pool.discard(response.stream)
+        stream, call, self._stream, self._call = self._stream, self._call, None, None
+        if stream:
+            stream[0].pool.discard(stream[1])
+        if call:
+            call.abandon()
 
-    async def _receive(self, deadline: float) -> None:
-        """Connects, or reads the next piece of the stream."""
-        response = self._response
-        if not (response and response.stream and self._caller.pool.owns(response.stream)):
-            return await self._connect(deadline)
-        started = now()
-        timeout = max(min(SILENCE_SECONDS - self._silence, deadline - started), 0.001)
+    async def _receive(self, until: float, deadline: float) -> None:
+        """Connects, or reads the next piece of the stream. Only `deadline` makes a call fail."""
+        scope, stream = self._caller.scope(), self._stream
+        if stream and stream[0] is scope:
+            return await self._read(scope, stream[1], min(until, deadline))
+        if stream:
+            self._disconnect()
+        response = await self._proceed(lambda: self._begin_stream(deadline), until)
+        if response and response.stream:
+            self._stream = scope, response.stream
+            self._events = EventStream(self._position)
+
+    async def _read(self, scope: Scope, connection: Connection, until: float) -> None:
+        if not (connection.response.body_bytes or connection.has_ended()):
+            silent_at = connection.active_at + SILENCE_SECONDS
+            await scope.runtime.wait([connection], min(until, silent_at))
+        failure = None
         try:
-            data = await response.stream.read(timeout)
-            if not data:
-                raise ConnectionError("the node has ended the watch")
-            self._changes.extend(self._stream.feed(data))
-        except OSError as failure:
-            self._caller.pool.discard(response.stream)
-            if not self.is_closed() and now() < deadline:
-                log.debug("a watch is leaving %s: %r", response.endpoint.address, failure)
-                self._failures += 1
-                self._caller.fail(response.endpoint)
-            return
-        except asyncio.CancelledError:
-            self._silence += now() - started
-            raise
-        except BaseException:
-            self._disconnect()  # A KeyboardInterrupt may have lost some bytes.
-            raise
-        self._silence = 0
-        if self._stream.position != self._position:
+            if data := connection.take_body():
+                self._take(data, connection)
+            elif connection.has_ended():
+                failure = connection.failure or ConnectionError("the node has ended the watch")
+            elif now() >= connection.active_at + SILENCE_SECONDS:
+                failure = TimeoutError("the watch has received nothing")
+        except BaseException as error:
+            self._disconnect()  # A signal handler may have made it lose some bytes.
+            if not isinstance(error, OSError):
+                raise
+            reraise_if_foreign(error)
+            failure = error
+        if failure:
+            log.debug("a watch is leaving %s: %r", connection.address, failure)
+            self._disconnect()
+            self._failed_address = connection.address
+            self._failures += 1
+            self._retry_at = now() + backoff(self._failures)
+
+    def _take(self, data: bytes, connection: Connection) -> None:
+        changes = self._events.feed(data)
+        is_first = self._position is None
+        if self._events.position != self._position:
+            self._history = connection.response.fields.get("multiraft-history", self._history)
+            if is_first:
+                self._keys = self._keys.pinned()
             # The scan starts after the stream, so that no change falls between them.
-            if self._position is None and self._mirror:
-                span = self._span | {"consistency": "linearizable"}
-                self._mirror.begin_scan(Pages(self._keys, span))
-            self._position = self._stream.position
+            if is_first and self._mirror:
+                self._mirror.begin_scan(self._keys)
             self._has_opened = True
-            self._failures = 0
+            self._failures, self._failed_address = 0, None
+        self._position = self._events.position
+        self._changes += changes

@@ -16,7 +16,11 @@ class Error(Exception):
 
 
 class ConditionFailed(Error):
-    """`if_match` or `if_absent` did not hold, or a lock did not become free in time."""
+    """`if_match` or `if_absent` did not hold, or a lock is taken."""
+
+
+class LockTaken(ConditionFailed):
+    """Another client still held the lock at the end of the wait."""
 
 
 class Unavailable(Error):
@@ -24,7 +28,7 @@ class Unavailable(Error):
 
 
 class OutcomeUnknown(Error):
-    """The write may have been applied, or may still be. Read the keys before you write again."""
+    """The write may have been applied, or may still be. A read that misses it proves nothing."""
 
 
 class Unauthenticated(Error):

@@ -4,9 +4,12 @@ import asyncio
 import base64
 import dataclasses
 import json
+import math
 import sys
 import threading
+import time
 from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Any
 
 import multiraft
@@ -20,6 +23,10 @@ output_lock = threading.Lock()
 
 
 class Aborted(Exception):
+    pass
+
+
+class Cancelled(Exception):
     pass
 
 
@@ -44,7 +51,7 @@ async def run_steps(db: Any, steps: list[Json]) -> Json:
                     item = await result_of(txn.get(step["key"]))
                     reads.append(item and item.value)
                 case "put":
-                    txn.put(step["key"], step["value"])
+                    txn.put(step["key"], step["value"], ttl=step.get("ttl"))
                 case "delete":
                     txn.delete(step["key"])
                 case "interfere" if runs == 1:
@@ -56,12 +63,42 @@ async def run_steps(db: Any, steps: list[Json]) -> Json:
     return dict(await transact(db, function))
 
 
+async def load(
+    db: Any, key: bytes, seconds: float, workers: int, pause: float = 0, write: bool = False
+) -> Json:
+    start = time.monotonic()
+    # Each worker counts for itself, because an increment is not atomic.
+    done = [[0] * math.ceil(seconds) for _ in range(workers)]
+    failures = []
+
+    async def work(counts: list[int]) -> None:
+        while time.monotonic() < start + seconds:
+            try:
+                await result_of(db.add(key) if write else db.get(key))
+                if (elapsed := time.monotonic() - start) < seconds:
+                    counts[int(elapsed)] += 1
+            except multiraft.Error as error:
+                failures.append(error.code)
+            if pause and IS_ASYNC:
+                await asyncio.sleep(pause)
+            elif pause:
+                time.sleep(pause)
+
+    if IS_ASYNC:
+        await asyncio.gather(*map(work, done))
+    else:
+        with ThreadPoolExecutor(workers) as threads:
+            list(threads.map(run, map(work, done)))
+    return {"done": [sum(second) for second in zip(*done)], "failed": len(failures)}
+
+
 async def execute(op: str, client: str, group: Any = None, name: str = "", **given: Any) -> Any:
     async def transfer(txn: Any) -> None:
         for key, by in (given["from"], -given["amount"]), (given["to"], given["amount"]):
             txn.put(key, str(int((await result_of(txn.get(key))).value) + by))
 
     if op == "open":
+        given["key"] = given.pop("key_file", None)
         named[client] = (multiraft.AsyncClient if IS_ASYNC else multiraft.Client)(**given)
         return None
     db = named[client] if group is None else named[client].group(group)
@@ -78,6 +115,10 @@ async def execute(op: str, client: str, group: Any = None, name: str = "", **giv
             await transact(db, transfer)
         case "watch":
             named[name] = await db.watch(**given).__aenter__() if IS_ASYNC else db.watch(**given)
+        case "load":
+            return await load(db, **given)
+        case "next" if given.get("wait") is not None:
+            return await result_of(named[name].next(given["wait"]))
         case "next":
             return await anext(named[name]) if IS_ASYNC else next(named[name])
         case "unwatch":
@@ -104,14 +145,38 @@ def from_json(fields: Json) -> Json:
 def to_json(value: Any) -> Any:
     if isinstance(value, bytes):
         return base64.b64encode(value).decode()
-    return {**dataclasses.asdict(value), "etag": str(value.etag)}
+    fields = {**dataclasses.asdict(value), "etag": str(value.etag)}
+    if fields.get("ttl") is None:
+        fields.pop("ttl", None)
+    return fields
+
+
+async def execute_or_cancel(cancel_after: float | None = None, **request: Any) -> Any:
+    """A thread cannot be cancelled, so the blocking driver only stops waiting for it."""
+    if cancel_after is None:
+        return await execute(**request)
+    try:
+        if IS_ASYNC:
+            return await asyncio.wait_for(execute(**request), cancel_after)
+        result: Future[Any] = Future()
+
+        def work() -> None:
+            try:
+                result.set_result(run(execute(**request)))
+            except Exception as error:
+                result.set_exception(error)
+
+        threading.Thread(target=work, daemon=True).start()
+        return result.result(cancel_after)
+    except TimeoutError:
+        raise Cancelled from None
 
 
 async def serve(request: Json) -> None:
     reply = {"id": request.pop("id")}
     try:
-        reply["result"] = await execute(**request)
-    except (multiraft.Error, Aborted) as error:
+        reply["result"] = await execute_or_cancel(**request)
+    except (multiraft.Error, Aborted, Cancelled) as error:
         reply["error"] = {"kind": type(error).__name__, "message": str(error), **vars(error)}
     except Exception as error:
         reply["error"] = {"kind": "Other", "message": repr(error)}

@@ -1,0 +1,422 @@
+"""The attempts of one call: retries and hedges that never apply a write twice."""
+
+import math
+import os
+import ssl
+
+from ._addresses import NEVER, Address
+from ._cluster import WrongCluster
+from ._connection import Interrupted
+from ._gate import Gate
+from ._messages import Request, Response
+from ._pool import Exchange
+from ._prober import TICK_SECONDS
+from ._scope import Scope
+from ._system import backoff, log, now
+from .errors import Error, InvalidRequest, OutcomeUnknown, Unavailable
+
+OPEN_PER_CALL_MAX = 3
+OPEN_PER_CLIENT_MAX = 512
+RETRY_SECONDS_MIN = 0.1
+# After this time, an unanswered attempt causes a probe and gives its slot back.
+SLOW_SECONDS = 0.5
+NODE_HEDGE_SECONDS = 2.0
+PROXY_HEDGE_SECONDS = 0.5
+HEDGE_SECONDS_MIN = 0.01
+LOSS_MEMORY_SECONDS = 30
+# A larger body is an upload. It counts for at most the second size, so that several can run.
+SMALL_BODY_BYTES = 64 << 10
+UPLOAD_WEIGHT_MAX = 512 << 10
+UPLOAD_CHECK_SECONDS = 0.1
+# A call without a connection notices within this time that its client has been closed.
+CLOSE_CHECK_SECONDS = 0.25
+
+
+class Call:
+    """One thread or task at a time runs proceed(). Any other one may call abandon()."""
+
+    # Most calls never change these, so they are not set for each one.
+    _is_abandoned = False
+    _is_lost = False  # An attempt of the write has ended, and may have been applied.
+    _may_retry = True
+    _needs_turn = True
+    _needs_address = False
+    _needs_new_connection = False
+    _retry_at = NEVER
+    _retries = 0
+    _hedges = 0
+    _time_line = ""
+    _refusal: Error | None = None
+    _lane: Gate | None = None
+
+    def __init__(self, scope: Scope, request: Request, time: float, deadline: float) -> None:
+        self.scope = scope
+        self._request = request
+        self._started_at = time
+        self._deadline = deadline
+        self._replacements = scope.cluster.replacements
+        self._is_upload = len(request.body or b"") > SMALL_BODY_BYTES
+        self._open: list[Exchange] = []
+        self._gates: list[Gate] = []
+        self._tried: dict[Address, float] = {}
+        self._failures: dict[str, OSError] = {}
+        self._lines = "Multiraft-Leader-Wait: 250\r\n"
+        for name, text in request.headers.items():
+            self._lines += f"{name}: {text}\r\n"
+        if request.writes:
+            self._lines += f"Idempotency-Key: {os.urandom(16).hex()}\r\n"
+        if request.failed_address:
+            self._tried[request.failed_address] = time
+            self._needs_new_connection = True
+
+    async def proceed(self, until: float = math.inf) -> Response | None:
+        """Returns a node's successful response, or raises an Error by the deadline.
+
+        At `until` it returns None, and the attempts stay open for the next proceed().
+        """
+        runtime = self.scope.runtime
+        try:
+            if self._open:
+                runtime.poll([attempt.connection for attempt in self._open])
+            has_waited = False
+            while True:
+                time = now()
+                if self._open and (response := self._collect(time)):
+                    self._close_attempts()
+                    return response
+                self._check_end(time)
+                if has_waited and time >= until:
+                    self._needs_turn = True
+                    return None
+                has_waited = True
+                if self._needs_turn and not self._open and time >= self._retry_at:
+                    if not await self._take_turn(min(until, self._deadline)):
+                        continue
+                    time = now()
+                    self._check_end(time)
+                await self._step(time, min(until, self._deadline))
+        except BaseException:
+            if self._open:
+                self._close_attempts()
+                self.scope.prober.remind()
+            raise
+        finally:
+            while self._gates:
+                self._gates.pop().leave(self)
+
+    def abandon(self) -> None:
+        self._is_abandoned = True
+        for attempt in self._open.copy():
+            self.scope.attempts.discard(attempt)
+            self.scope.pool.discard(attempt.connection)
+
+    def _check_end(self, time: float) -> None:
+        scope = self.scope
+        if self._is_abandoned or scope.pool.is_closed:
+            self._refusal = InvalidRequest("the client is closed", "closed")
+        elif self._has_lost_its_cluster():
+            detail = "the cluster has been replaced by another one: start the operation again"
+            self._refusal = Unavailable(detail, "wrong_cluster")
+        elif time < self._deadline and (self._open or self._may_start(time)):
+            return
+        raise self._error()
+
+    def _has_lost_its_cluster(self) -> bool:
+        replacements = self.scope.cluster.replacements
+        if replacements != self._replacements:
+            # The new cluster does not know the idempotency key, and its responses do not count.
+            if self._is_in_doubt():
+                return True
+            self._close_attempts()
+            self._replacements = replacements
+        return self._request.replacements not in (None, replacements)
+
+    def _is_in_doubt(self) -> bool:
+        is_awaited = any(attempt.connection.was_sent for attempt in self._open)
+        return self._is_lost or self._request.writes and is_awaited
+
+    def _may_start(self, time: float) -> bool:
+        if not (self._retries or self._open):
+            return self._may_retry
+        # Without the time of its first attempt, a late retry could be applied again.
+        if not self._time_line and self._request.writes and self._is_in_doubt():
+            return False
+        return self._may_retry and max(time, self._retry_at) + RETRY_SECONDS_MIN <= self._deadline
+
+    async def _take_turn(self, until: float) -> bool:
+        scope, request = self.scope, self._request
+        while self._gates:
+            self._gates.pop().leave(self)
+        # A call that waits for its lane or for the link must not hold what other calls need.
+        wanted = [(self._lane, 1)] if self._lane else []
+        if self._is_upload:
+            wanted.append((scope.uploads, min(len(request.body or b""), UPLOAD_WEIGHT_MAX)))
+        if scope.slots and not self._lane:
+            wanted.append((scope.slots, 1))
+        for gate, weight in () if request.is_urgent else wanted:
+            self._gates.append(gate)
+            if not await gate.enter(self, weight, until):
+                return False
+        self._needs_turn = False
+        return True
+
+    def _leave(self, gate: Gate | None) -> None:
+        if gate and gate in self._gates:
+            gate.leave(self)
+            self._gates.remove(gate)
+
+    async def _step(self, time: float, until: float) -> None:
+        """Starts an attempt if one is due, and then waits for the next thing to happen."""
+        scope, prober = self.scope, self.scope.prober
+        current = scope.cluster.current
+        is_slow = bool(self._open or self._retries or self._needs_address) or current is None
+        if self._open:
+            self._observe(time)
+        if time >= prober.due_at or not current or time >= current.suspect_at:
+            prober.tend()
+        elif is_slow and prober.is_busy():
+            prober.tend()
+
+        start_at = self._next_start(time)
+        if time >= start_at and (self._open or not self._needs_turn):
+            patience = min(SLOW_SECONDS, (self._deadline - self._started_at) / 4)
+            address = prober.choose(self._tried, self._started_at, patience, time)
+            self._needs_address = address is None
+            if address:
+                self._start(address, time)
+                start_at = self._next_start(time)
+            elif scope.cluster.seems_misconfigured(self._started_at):
+                raise self._error()
+            else:
+                is_slow, start_at = True, time + self._tick(time)
+
+        until = min(until, start_at, time + (SLOW_SECONDS if self._open else CLOSE_CHECK_SECONDS))
+        if self._open:
+            if self._is_upload:
+                until = min(until, time + UPLOAD_CHECK_SECONDS)
+            if current := scope.cluster.current:
+                until = min(until, current.suspect_at)
+        own = [attempt.connection for attempt in self._open]
+        if is_slow and prober.is_busy():
+            await scope.runtime.wait(own, min(until, time + self._tick(time)), prober.connections())
+        else:
+            await scope.runtime.wait(own, until)
+
+    def _tick(self, time: float) -> float:
+        """Nothing wakes a call when a lookup ends, or when another thread has read a probe."""
+        return min(max((time - self._started_at) / 4, 0.001), TICK_SECONDS)
+
+    def _observe(self, time: float) -> None:
+        """Notes the progress of the open attempts, and gives back what they no longer need."""
+        scope = self.scope
+        for attempt in self._open:
+            connection, address = attempt.connection, attempt.address
+            is_uploading = self._is_upload and connection.is_uploading()
+            if (self._is_upload or attempt.response.status) and connection.was_sent:
+                address.suspect_at = max(address.suspect_at, connection.active_at + SLOW_SECONDS)
+            if connection.was_sent and not is_uploading:
+                self._leave(scope.uploads)
+                has_room = len(scope.attempts) < OPEN_PER_CLIENT_MAX
+                if has_room and time >= attempt.started_at + SLOW_SECONDS - TICK_SECONDS:
+                    self._leave(scope.slots)
+
+    def _next_start(self, time: float) -> float:
+        if not self._open:
+            return self._retry_at
+        if not self._may_start(time):
+            return math.inf
+        last = self._open[-1]
+        address, silent_since = last.address, last.connection.active_at
+        is_down = address.failure is not None
+        for attempt in self._open[:-1]:
+            silent_since = max(silent_since, attempt.connection.active_at)
+            is_down &= attempt.address.failure is not None
+        if is_down:
+            is_transfer = self._is_upload or last.response.status
+            return max(self._retry_at, silent_since + SLOW_SECONDS if is_transfer else NEVER)
+        loses_requests = time < address.loses_requests_until
+        if len(self._open) >= OPEN_PER_CALL_MAX and not loses_requests:
+            return math.inf
+        if self._retry_at > last.started_at:
+            return self._retry_at  # The hedge has failed.
+        if loses_requests and not self._is_upload:
+            delay = min(max(3 * address.usual_seconds, HEDGE_SECONDS_MIN), PROXY_HEDGE_SECONDS)
+        else:
+            delay = PROXY_HEDGE_SECONDS if address.is_proxy else NODE_HEDGE_SECONDS
+        delay *= 1 << min(self._hedges, 16)
+        return silent_since + min(delay, (self._deadline - self._started_at) / 3)
+
+    def _start(self, address: Address, time: float) -> None:
+        scope, request = self.scope, self._request
+        cluster_id = scope.cluster.id
+        if scope.cluster.replacements != self._replacements:
+            return  # It has just changed, so _check_end() has to decide first.
+        may_reuse = True
+        if self._open:
+            self._make_room_for_hedge()
+            may_reuse = address not in self._tried
+        elif self._needs_new_connection and self._tried.get(address) == max(self._tried.values()):
+            # If the address is a proxy, only a new connection can lead to another node.
+            scope.pool.discard_last_used(address)
+            may_reuse = False
+        # The time is renewed until an attempt is in doubt, so that an outage does not make the
+        # request older than what its group remembers.
+        if request.writes and not (self._open or self._is_lost):
+            if (offset := scope.cluster.time_offset(address)) is not None:
+                self._time_line = f"Idempotency-Time: {int((time + offset) * 1000)}\r\n"
+        scope.credentials.check(time)
+        # The margin lets a rejection arrive while the call still listens.
+        left = self._deadline - time
+        timeout_ms = int(max(left - min(max(left / 10, 0.05), 0.5), left / 2) * 1000) or 1
+        lines = f"{self._lines}{self._time_line}{scope.credentials.header_line}"
+        lines += f"Multiraft-Timeout: {timeout_ms}\r\n"
+        if cluster_id is not None:
+            lines += f"Multiraft-Cluster: {cluster_id}\r\n"
+        if address.suspect_at == math.inf:
+            address.suspect_at = time + SLOW_SECONDS
+        attempt = scope.pool.send(
+            address, request.method, request.target, lines, request.body, may_reuse,
+            request.is_stream,
+        )
+        self._open.append(attempt)
+        scope.attempts.add(attempt)
+        self._tried[address] = time
+
+    def _make_room_for_hedge(self) -> None:
+        self._hedges += 1
+        self._leave(self.scope.uploads)
+        if self._request.writes and not self._time_line:
+            self._close_attempts()  # None has been sent, and only one may be.
+        elif len(self._open) >= OPEN_PER_CALL_MAX:
+            # Their address is down or loses requests. The oldest one stays in case it is only slow.
+            self._is_lost |= self._request.writes and self._open[1].connection.was_sent
+            self.scope.pool.discard(self._remove(self._open[1]).connection)
+
+    def _remove(self, attempt: Exchange) -> Exchange:
+        self._open.remove(attempt)
+        self.scope.attempts.discard(attempt)
+        return attempt
+
+    def _close_attempts(self) -> None:
+        while self._open:
+            self.scope.pool.discard(self._remove(self._open[-1]).connection)
+
+    def _collect(self, time: float) -> Response | None:
+        """Concludes the attempts that have ended, and returns a successful response."""
+        for attempt in self._open.copy():
+            parser = attempt.response
+            if parser.is_complete or self._request.is_stream and parser.status == 200:
+                response = self._take_response(self._remove(attempt), time)
+                if response is None:
+                    continue
+                if response.status < 300:
+                    self._note_service(attempt, time)
+                    return response
+                self._on_refusal(attempt, response, time)
+            elif failure := attempt.connection.failure:
+                self._on_failure(self._remove(attempt), failure, time)
+        return None
+
+    def _take_response(self, attempt: Exchange, time: float) -> Response | None:
+        scope, parser = self.scope, attempt.response
+        response = Response(attempt.address, parser.status, parser.fields)
+        failure = scope.cluster.verify(attempt, time)
+        if failure is None and self._request.is_stream and parser.status == 200:
+            response.stream = attempt.connection
+            return response
+        if failure is None:
+            response.body = parser.take_body()
+            if self._request.returns_json or parser.status >= 300:
+                failure = response.parse_document()
+        if failure:
+            self._on_failure(attempt, failure, time)
+            return None
+        scope.pool.give_back(attempt.connection)
+        return response
+
+    def _note_service(self, attempt: Exchange, time: float) -> None:
+        """Learns from the attempt that has decided the call."""
+        cluster, address = self.scope.cluster, attempt.address
+        duration = time - attempt.started_at
+        address.usual_seconds += (duration - address.usual_seconds) / 8
+        if address is not cluster.current and cluster.current in self._tried:
+            cluster.use(address)
+        for loser in self._open:
+            if loser.address is address and duration < (time - loser.connection.active_at) / 2:
+                address.loses_requests_until = time + LOSS_MEMORY_SECONDS
+                if loser.is_reused:  # The other idle connections may lead to the same node.
+                    self.scope.pool.discard_idle(address, loser.started_at)
+
+    def _on_failure(self, attempt: Exchange, failure: OSError, time: float) -> None:
+        scope, connection, address = self.scope, attempt.connection, attempt.address
+        log.debug("a request to %s has failed: %r", address, failure)
+        scope.pool.discard(connection)
+        self._failures[str(address)] = failure
+        has_new_files = scope.credentials.have_replaced(connection.tls, failure)
+        if connection.was_sent:
+            is_rejected = isinstance(failure, WrongCluster) and attempt.response.status == 421
+            self._is_lost |= self._request.writes and not is_rejected
+        elif not (has_new_files or isinstance(failure, Interrupted)):
+            scope.cluster.mark_down(address, failure, time)
+        self._plan_retry(time, needs_new_connection=True)
+
+    def _on_refusal(self, attempt: Exchange, response: Response, time: float) -> None:
+        self._is_lost |= self._request.writes and response.leaves_doubt()
+        if response.status == 401 and self._has_new_credentials(attempt):
+            self._plan_retry(time, needs_new_connection=False)
+        elif response.is_temporary():
+            if response.status in (503, 504):
+                self._lane = self.scope.lane(response.lane)
+            # After a 429, new connections would add to the node's load.
+            self._plan_retry(time + response.retry_after, response.status != 429)
+        elif response.is_verdict() or not self._request.writes:
+            self._note_service(attempt, time)
+            raise response.error()
+        else:
+            self._may_retry = False  # An open attempt may still have been applied.
+        self._refusal = response.error()
+
+    def _has_new_credentials(self, attempt: Exchange) -> bool:
+        credentials = self.scope.credentials
+        credentials.reload()
+        is_new_token = credentials.changed_at > attempt.started_at
+        return is_new_token or credentials.tls is not attempt.connection.tls
+
+    def _plan_retry(self, time: float, needs_new_connection: bool) -> None:
+        self._retry_at = time + backoff(self._retries)
+        self._retries += 1
+        self._needs_turn, self._needs_new_connection = True, needs_new_connection
+        # The slot of a lane is kept during the pause, so that the lane limits the rate of retries.
+        if not self._open:
+            self._leave(self.scope.slots)
+            self._leave(self.scope.uploads)
+
+    def _error(self) -> Error:
+        error = self._refusal or self._unreachable()
+        if not self._is_in_doubt():
+            return error
+        detail = (
+            f"{error.detail}; the write may have been applied, or may still be, so retry it only "
+            "if applying it twice is harmless or a condition prevents that"
+        )
+        return OutcomeUnknown(detail, error.code, error.request_id)
+
+    def _unreachable(self) -> Error:
+        cluster = self.scope.cluster
+        failures = {str(each.address): TimeoutError("no response in time") for each in self._open}
+        known = failures | self._failures | ({} if cluster.current else cluster.failures())
+        if not known:
+            return Unavailable("the call has timed out: raise the timeout, or send less", "timeout")
+
+        def has(kind: type[OSError]) -> bool:
+            return any(isinstance(failure, kind) for failure in known.values())
+
+        code, advice = "unreachable", "check the endpoints and that the nodes are running"
+        if has(WrongCluster) and not cluster.current:
+            code, advice = "wrong_cluster", "check the endpoints and the id of the cluster"
+        elif has(ssl.SSLCertVerificationError):
+            code, advice = "tls", "check that ca is the cluster's CA certificate, and the host name"
+        elif has(ssl.SSLError):
+            code, advice = "tls", "check that the nodes use TLS and accept the client certificate"
+        causes = "; ".join(f"{address}: {failure}" for address, failure in known.items())
+        return Unavailable(f"no node of the cluster responds ({causes}): {advice}", code)

@@ -1,0 +1,42 @@
+"""Limits how many calls, or how many of their bytes, are in progress."""
+
+import threading
+from collections import OrderedDict
+
+from ._runtime import Runtime, Signal
+
+
+class Gate:
+    """Admits holders in the order of their arrival."""
+
+    def __init__(self, runtime: Runtime, capacity: int) -> None:
+        self._runtime = runtime
+        self._room = capacity
+        self._lock = threading.RLock()
+        self._holders: dict[object, int] = {}
+        self._waiting: OrderedDict[object, tuple[int, Signal]] = OrderedDict()
+
+    async def enter(self, holder: object, weight: int, until: float) -> bool:
+        """However it ends, leave() must follow."""
+        with self._lock:
+            if weight <= self._room and not self._waiting:
+                self._holders[holder] = weight
+                self._room -= weight
+                return True
+            signal = self._runtime.signal()
+            self._waiting[holder] = weight, signal
+        await signal.wait(until)
+        return holder in self._holders
+
+    def leave(self, holder: object) -> None:
+        with self._lock:
+            self._room += self._holders.pop(holder, 0)
+            self._waiting.pop(holder, None)
+            while self._waiting:
+                first, (weight, signal) = next(iter(self._waiting.items()))
+                if weight > self._room:
+                    break
+                del self._waiting[first]
+                self._holders[first] = weight
+                self._room -= weight
+                signal.set()

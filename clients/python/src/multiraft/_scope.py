@@ -1,0 +1,33 @@
+"""The part of a client that cannot be shared between processes or event loops."""
+
+import weakref
+
+from ._cluster import Cluster
+from ._credentials import Credentials
+from ._gate import Gate
+from ._pool import Exchange, Pool
+from ._prober import Prober
+from ._runtime import Runtime
+
+# Without a limit, gathering thousands of calls would open as many connections.
+SLOTS = 128
+LANE_SLOTS = 8
+UPLOAD_BYTES_MAX = 4 << 20
+
+
+class Scope:
+    def __init__(self, runtime: Runtime, cluster: Cluster, credentials: Credentials) -> None:
+        self.runtime = runtime
+        self.cluster = cluster
+        self.credentials = credentials
+        self.pool = Pool(runtime, credentials)
+        self.prober = Prober(cluster, self.pool, runtime, credentials)
+        self.attempts: set[Exchange] = set()
+        # In the blocking client, the number of the application's threads is the limit.
+        self.slots = None if runtime.is_blocking else Gate(runtime, SLOTS)
+        self.uploads = Gate(runtime, UPLOAD_BYTES_MAX)
+        self._lanes: weakref.WeakValueDictionary[str, Gate] = weakref.WeakValueDictionary()
+
+    def lane(self, name: str) -> Gate:
+        """The lane exists for as long as a call refers to it."""
+        return self._lanes.get(name) or self._lanes.setdefault(name, Gate(self.runtime, LANE_SLOTS))
