@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import cast
 
 from ._addresses import Address
-from ._connection import Connection, Interrupted
+from ._connection import READ_BYTES, Connection, Interrupted
 from ._runtime import Signal, Step, Stop
 from ._system import now
 
@@ -24,9 +24,11 @@ def wake(waiters: Iterable[Waiter]) -> None:
             waiter.set_result(None)
 
 
-class AsyncConnection(Connection, asyncio.Protocol):
-    def __init__(self, address: Address, tls: ssl.SSLContext | None) -> None:
+class AsyncConnection(Connection, asyncio.BufferedProtocol):
+    def __init__(self, address: Address, tls: ssl.SSLContext | None, buffer: memoryview) -> None:
+        """All connections of an event loop read into one `buffer`, which saves an allocation."""
         super().__init__(address, tls)
+        self._buffer = buffer
         self.waiters: list[Waiter] = []
         self._loop = asyncio.get_running_loop()
         self._transport: asyncio.Transport | None = None
@@ -55,9 +57,12 @@ class AsyncConnection(Connection, asyncio.Protocol):
         else:
             self._on_connected()
 
-    def data_received(self, data: bytes) -> None:
+    def get_buffer(self, size_hint: int) -> memoryview:
+        return self._buffer
+
+    def buffer_updated(self, count: int) -> None:
         if not self.failure:
-            self._on_data(data)
+            self._on_data(self._buffer[:count].tobytes())
         assert self._transport
         if self.failure or self.is_stream and self._is_stream_full():
             self._transport.pause_reading()
@@ -133,6 +138,7 @@ class AsyncRuntime:
 
     def __init__(self) -> None:
         self._loop = asyncio.get_running_loop()
+        self._buffer = memoryview(bytearray(READ_BYTES))
         self._periods: dict[int, set[Waiter]] = {}
         self._connecting: set[asyncio.Task[None]] = set()
 
@@ -144,7 +150,7 @@ class AsyncRuntime:
         return self._loop.is_closed()
 
     def connect(self, address: Address, tls: ssl.SSLContext | None) -> Connection:
-        connection = AsyncConnection(address, tls)
+        connection = AsyncConnection(address, tls, self._buffer)
         self._connecting.add(connection.connecting)
         connection.connecting.add_done_callback(self._connecting.discard)
         return connection

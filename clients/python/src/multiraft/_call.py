@@ -3,6 +3,7 @@
 import math
 import os
 import ssl
+from collections.abc import Awaitable
 
 from ._addresses import NEVER, Address
 from ._cluster import WrongCluster
@@ -40,6 +41,7 @@ class Call:
     _is_lost = False  # An attempt of the write has ended, and may have been applied.
     _may_retry = True
     _needs_turn = True
+    _is_queued = False
     _needs_address = False
     _needs_new_connection = False
     _retry_at = NEVER
@@ -90,10 +92,9 @@ class Call:
                     return None
                 has_waited = True
                 if self._needs_turn and not self._open and time >= self._retry_at:
-                    if not await self._take_turn(min(until, self._deadline)):
+                    if not self._take_turn():
+                        await self._gates[-1].wait(self, min(until, self._deadline))
                         continue
-                    time = now()
-                    self._check_end(time)
                 await self._step(time, min(until, self._deadline))
         except BaseException:
             if self._open:
@@ -101,8 +102,7 @@ class Call:
                 self.scope.prober.remind()
             raise
         finally:
-            while self._gates:
-                self._gates.pop().leave(self)
+            self._leave_all()
 
     def abandon(self) -> None:
         self._is_abandoned = True
@@ -143,10 +143,11 @@ class Call:
             return False
         return self._may_retry and max(time, self._retry_at) + RETRY_SECONDS_MIN <= self._deadline
 
-    async def _take_turn(self, until: float) -> bool:
+    def _take_turn(self) -> bool:
+        """Returns False while the call is queued at the last of its gates."""
+        if self._gates and not self._is_queued:
+            self._leave_all()
         scope, request = self.scope, self._request
-        while self._gates:
-            self._gates.pop().leave(self)
         # A call that waits for its lane or for the link must not hold what other calls need.
         wanted = [(self._lane, 1)] if self._lane else []
         if self._is_upload:
@@ -154,19 +155,26 @@ class Call:
         if scope.slots and not self._lane:
             wanted.append((scope.slots, 1))
         for gate, weight in () if request.is_urgent else wanted:
-            self._gates.append(gate)
-            if not await gate.enter(self, weight, until):
+            if gate not in self._gates:
+                self._gates.append(gate)
+            if not gate.enter(self, weight):
+                self._is_queued = True
                 return False
-        self._needs_turn = False
+        self._needs_turn = self._is_queued = False
         return True
+
+    def _leave_all(self) -> None:
+        while self._gates:
+            self._gates[-1].leave(self)
+            self._gates.pop()
 
     def _leave(self, gate: Gate | None) -> None:
         if gate and gate in self._gates:
             gate.leave(self)
             self._gates.remove(gate)
 
-    async def _step(self, time: float, until: float) -> None:
-        """Starts an attempt if one is due, and then waits for the next thing to happen."""
+    def _step(self, time: float, until: float) -> Awaitable[None]:
+        """Starts an attempt if one is due. Returns the wait for the next thing to happen."""
         scope, prober = self.scope, self.scope.prober
         current = scope.cluster.current
         is_slow = bool(self._open or self._retries or self._needs_address) or current is None
@@ -198,9 +206,9 @@ class Call:
                 until = min(until, current.suspect_at)
         own = [attempt.connection for attempt in self._open]
         if is_slow and prober.is_busy():
-            await scope.runtime.wait(own, min(until, time + self._tick(time)), prober.connections())
-        else:
-            await scope.runtime.wait(own, until)
+            until = min(until, time + self._tick(time))
+            return scope.runtime.wait(own, until, prober.connections())
+        return scope.runtime.wait(own, until)
 
     def _tick(self, time: float) -> float:
         """Nothing wakes a call when a lookup ends, or when another thread has read a probe."""

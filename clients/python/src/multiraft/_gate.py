@@ -16,17 +16,22 @@ class Gate:
         self._holders: dict[object, int] = {}
         self._waiting: OrderedDict[object, tuple[int, Signal]] = OrderedDict()
 
-    async def enter(self, holder: object, weight: int, until: float) -> bool:
-        """However it ends, leave() must follow."""
+    def enter(self, holder: object, weight: int) -> bool:
+        """Returns False if the holder is queued. It may ask again, and must leave() in the end."""
         with self._lock:
+            if holder in self._holders:
+                return True
             if weight <= self._room and not self._waiting:
                 self._holders[holder] = weight
                 self._room -= weight
                 return True
-            signal = self._runtime.signal()
-            self._waiting[holder] = weight, signal
-        await signal.wait(until)
-        return holder in self._holders
+            if holder not in self._waiting:
+                self._waiting[holder] = weight, self._runtime.signal()
+            return False
+
+    async def wait(self, holder: object, until: float) -> None:
+        if place := self._waiting.get(holder):
+            await place[1].wait(until)
 
     def leave(self, holder: object) -> None:
         with self._lock:
