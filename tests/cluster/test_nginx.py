@@ -1,19 +1,24 @@
 """multiraftctl behind the real nginx, with the configuration of the manual and with a naive one."""
 
 import contextlib
+import http.client
 import json
 import os
 import shutil
 import socket
 import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from harness import BIN, PORTS, STEADY
-from nginx import BLOCK, MISSING, NGINX, SECURE_LINES, running, with_servers
+from nginx import BLOCK, MISSING, NGINX, SECURE_LINES, only_way_to, running, with_servers
 from tcp_proxy import TcpProxy
 
 pytestmark = pytest.mark.skipif(not NGINX, reason=MISSING)
 
+# Without the hash, the order and the weights of the servers decide where a request goes.
+IN_TURNS = BLOCK.replace("hash $connection consistent;", "")
 KEYS = ["plain/key", "/services/mail", "cache/https://shop.example/", "a/../b", "..", ".", "a//b",
         "a%2Fb", "a b+c?d#e;f", "a\\b", "a\nb", "Århus", os.fsdecode(b"\xff" * 4096)]
 
@@ -107,20 +112,50 @@ def test_Manual_PassesTheLargestValuesAndKeys(cluster, of_manual):
     assert proxy.run("scan", "--start", "y" * 4096, "--end", "z" * 4096) == b""
 
 
-def test_Manual_NeverResendsAWrite_ButResendsARead(cluster, of_manual):
+@pytest.mark.parametrize("key", ["resent", "/resent"], ids=["in the path", "in the query"])
+def test_Manual_NeverResendsAWrite_ButResendsARead(cluster, of_manual, key):
     """The first server breaks each connection once it has the request."""
     with TcpProxy(cluster[1].api_port, lambda: lambda _: False) as broken:
-        proxy = of_manual(f"{broken.address} max_fails=0 weight=100", address_of(cluster[1]))
+        proxy = of_manual(f"{broken.address} max_fails=0 weight=100", address_of(cluster[1]),
+                          block=IN_TURNS)
         # A write with a list of ETags has no idempotency key, so multiraftctl cannot retry it.
-        said = proxy.run("put", "resent", "v", "--if-match", '"1","2"', status=6)
+        said = proxy.run("put", key, "v", "--if-match", '"1","2"', status=6)
         assert "HTTP status 502" in said and "may have been applied" in said
-        assert "no_such_key" in proxy.run("get", "resent", status=3)
+        assert "no_such_key" in proxy.run("get", key, status=3)
+
+
+def test_Manual_GivesUpOnKeysEarly_ButWaitsForLongRequests(cluster, tmp_path):
+    def delay(_):
+        time.sleep(1.5)
+        return True
+
+    def status_of(request):
+        connection = http.client.HTTPConnection(address, timeout=60)
+        with contextlib.closing(connection):
+            connection.request(*request.split())
+            return connection.getresponse().status
+
+    expected = {
+        "GET /livez": 504,
+        "GET /v1/kv/slow": 504,
+        "PUT /v1/groups/1/kv/slow": 504,
+        "GET /v1/watch": 200,
+        "GET /v1/groups/1/backup": 200,
+        "GET /v1/kv?count_only=true": 200,
+        "DELETE /v1/kv?prefix=slow": 204,
+        "DELETE /v1/nodes/1/drain": 200,
+    }
+    block = BLOCK.replace("proxy_read_timeout 15s", "proxy_read_timeout 200ms")
+    with TcpProxy(cluster[1].api_port, lambda: delay) as slow, \
+            only_way_to([slow.address], block, tmp_path) as address, ThreadPoolExecutor(8) as pool:
+        assert dict(zip(expected, pool.map(status_of, expected))) == expected
 
 
 def test_Manual_OutlastsAFrozenAndADeadNode(cluster, of_manual):
     with socket.create_server(("127.0.0.1", 0)) as frozen:
         proxy = of_manual(f"127.0.0.1:{frozen.getsockname()[1]}",
-                          f"127.0.0.1:{PORTS.take()} max_fails=0", address_of(cluster[1]))
+                          f"127.0.0.1:{PORTS.take()} max_fails=0", address_of(cluster[1]),
+                          block=IN_TURNS)
         proxy.run("put", "outlasts", "v")
         assert proxy.run("get", "outlasts") == b"v"
 
