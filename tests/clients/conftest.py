@@ -6,7 +6,7 @@ import pytest
 
 pytest.register_assert_rewrite("harness", "driver", "proxied_cluster")
 
-from driver import Driver, languages  # noqa: E402
+from driver import Driver, at_once, languages  # noqa: E402
 from fault_proxy import FaultProxy, Plan  # noqa: E402
 from harness import PORTS, STEADY, Cluster  # noqa: E402
 from proxied_cluster import ProxiedCluster  # noqa: E402
@@ -67,7 +67,7 @@ def stranger(new_shared_cluster):
 
 
 @pytest.fixture
-def new_proxy():
+def new_proxy(drivers):
     """Makes further proxies. By default, their clients cannot learn a way around them."""
     proxies = []
 
@@ -77,6 +77,7 @@ def new_proxy():
         return proxies[-1]
 
     yield make
+    at_once(Driver.close_clients, drivers)
     for proxy in proxies:
         proxy.close()
 
@@ -99,8 +100,7 @@ def running_drivers():
 def drivers(running_drivers):
     """For scenarios that run all clients at once."""
     yield list(running_drivers.values())
-    for each in running_drivers.values():
-        each.close_clients()
+    at_once(Driver.close_clients, running_drivers.values())
 
 
 @pytest.fixture(params=languages())

@@ -25,9 +25,16 @@ def languages() -> list[str]:
 
 
 def at_once(function: Callable[[Item], Any], items: Iterable[Item]) -> list[Any]:
+    """Runs a thread for each item. All failures are printed, and the first one is raised."""
     listed = list(items)
     with ThreadPoolExecutor(len(listed)) as pool:
-        return list(pool.map(function, listed))
+        futures = [pool.submit(function, item) for item in listed]
+    errors = [error for future in futures if (error := future.exception())]
+    for error in errors:
+        print("failed:", repr(error))
+    if errors:
+        raise errors[0]
+    return [future.result() for future in futures]
 
 
 def step(op: str, *key_and_value: bytes, **arguments: Any) -> dict[str, Any]:
@@ -122,7 +129,9 @@ class Driver:
 
     def close_clients(self) -> None:
         while self.clients:
-            self.clients.pop().close()
+            # A client may report that it could not release its locks.
+            result = outcome(self.clients.pop().begin("close"))
+            assert result in ("ok", "Unavailable", "OutcomeUnknown"), self.language
 
     def stop(self) -> None:
         assert self.process.stdin

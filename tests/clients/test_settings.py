@@ -65,7 +65,7 @@ def names(shared_cluster, secure_node, stranger):
     """The values of the names in the table. Users may write the keys that begin with their name."""
     security = secure_node.security
     node_directory = security.path.with_name("security-of-a-node")
-    security.run("node", "--out", str(node_directory))
+    security.run("node", "--out", str(node_directory), "--hosts", "localhost")
     cert, key = security.client_certificate("bob")
     values = {
         "plain": shared_cluster.endpoints[0],
