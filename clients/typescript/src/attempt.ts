@@ -11,6 +11,7 @@ import {
 import { headerOf, type Reply, type Request } from "./request";
 
 const RESPONSE_BYTES_MAX = 128 << 20;
+const INLINE_BYTES = 1024;
 const PIECE_BYTES = 64 << 10;
 const LEADER_WAIT_MS = "250";
 
@@ -77,7 +78,9 @@ export class Attempt {
       .on("error", this.#onError)
       .on("finish", () => (this.sentAt = this.activeAt = performance.now()))
       .on("response", (response) => this.#receive(response));
-    this.#send(body);
+    // Node.js sends a string in one piece with the head, which is cheaper than a second buffer.
+    if (body && body.length < INLINE_BYTES) this.#message.end(body.toString("latin1"), "latin1");
+    else this.#send(body);
   }
 
   /** The node may have received the request. */
