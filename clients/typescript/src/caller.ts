@@ -16,13 +16,14 @@ export class Caller {
   readonly admission = new Admission();
   readonly timeoutMs: number;
   readonly #calls = new Set<Call>();
+  #awaitedCalls = 0;
   readonly #lifetime = new AbortController();
   readonly closed: AbortSignal = this.#lifetime.signal;
 
   constructor(settings: Settings) {
     this.timeoutMs = settings.timeoutMs;
     this.cluster = new Cluster(settings, {
-      isIdle: () => this.#calls.size === 0,
+      isIdle: () => this.#awaitedCalls === 0,
       wake: () => this.#calls.forEach((call) => call.noteChange()),
     });
   }
@@ -47,7 +48,7 @@ export class Caller {
 
   /** Returns the reply of the attempt that has succeeded, or that has found no key. */
   async call(request: Request, limits: Limits): Promise<Reply> {
-    const { signal } = limits;
+    const { signal, isBackground } = limits;
     const began = performance.now();
     const deadline = Math.min(limits.deadline ?? Infinity, began + this.timeoutMs);
     let problem = this.interruption(signal) ?? (deadline <= began ? LATE : undefined);
@@ -58,11 +59,12 @@ export class Caller {
       const call = new Call(this, request, limits, began, deadline, (result, failure) => {
         unsubscribe?.();
         this.#calls.delete(call);
-        if (this.#calls.size === 0) this.cluster.noteIdle();
+        if (!isBackground && --this.#awaitedCalls === 0) this.cluster.noteIdle();
         problem = failure;
         resolve(result);
       });
       this.#calls.add(call);
+      if (!isBackground) this.#awaitedCalls++;
       if (signal) unsubscribe = onAbort([signal], () => call.fail(this.interruption(signal)!));
       call.start();
     });

@@ -31,6 +31,7 @@ const WRONG_SETTINGS = ["unreachable", "tls", "unknown_host"];
 
 /** The calls of a client, as far as the cluster knows them. */
 export interface Calls {
+  /** Whether the application waits for no call. */
   isIdle(): boolean;
   /** Tells the calls that the state of an address, or the cluster, has changed. */
   wake(): void;
@@ -168,11 +169,18 @@ export class Cluster implements ProbeOwner {
     if (isSilent) this.#setDown(address, noResponse(address));
   }
 
-  /** Gives up the probes that nobody needs, and that would keep the process from exiting. */
+  /**
+   * Gives up the probes that would keep the process from exiting, unless they may still decide
+   * something. If one is overdue, all end together, because they could otherwise overlap for ever.
+   */
   noteIdle() {
-    for (const probe of this.#probes.values()) {
-      const isSpare = this.current && this.current !== probe.address;
-      if (probe.holdsProcess && (isSpare || probe.isOverdue)) probe.end();
+    if (this.#probes.size === 0) return;
+    const connecting = [...this.#probes.values()].filter((probe) => probe.holdsProcess);
+    const isHopeless = !this.current && connecting.some((probe) => probe.isOverdue);
+    for (const probe of connecting) {
+      if (!isHopeless && (!this.current || this.current === probe.address)) continue;
+      probe.address.probedAt = performance.now();
+      probe.end();
     }
   }
 

@@ -8,28 +8,30 @@ import { promisify } from "node:util";
 import { lockHandler, refuse, startNode } from "./mock_node.mjs";
 
 /** Runs a script that never closes its client `db`, and returns its output. */
-async function run(addresses, script) {
+async function run(addresses, 'console.log((await db.get("a")).text)') {
   const source = `import { Client } from "multiraft";
     const db = new Client(${JSON.stringify(addresses)});
-    ${script}`;
+    ${script};
+    // This timer runs only if something else, such as a probe of ten seconds, is still running.
+    setTimeout(() => console.log("still running"), 8000).unref();`;
   const options = { cwd: new URL(".", import.meta.url), timeout: 60_000 };
   const args = ["--input-type=module", "--eval", source];
   return (await promisify(execFile)(process.execPath, args, options)).stdout.trim();
 }
 
 /** Returns an address that ignores new connections, because its backlog is full. */
-async function startSwitchedOffMachine(t) {
+async function startSwitchedOffMachine(t, host = "127.0.0.1", wantedPort = 0) {
   const child = spawn(process.execPath, ["--eval", `
-    const server = require("net").createServer().listen(0, "127.0.0.1", 1, () => {
+    const server = require("net").createServer().listen(${wantedPort}, "${host}", 1, () => {
       require("fs").writeSync(1, String(server.address().port));
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 120_000);
       process.exit();
     });`]);
   const port = Number(await once(child.stdout, "data"));
-  const sockets = [1, 2].map(() => connectTcp(port, "127.0.0.1").on("error", () => {}));
+  const sockets = [1, 2].map(() => connectTcp(port, host).on("error", () => {}));
   t.after(() => child.kill("SIGKILL"));
   await Promise.all(sockets.map((socket) => once(socket, "connect")));
-  return `127.0.0.1:${port}`;
+  return `${host}:${port}`;
 }
 
 test("a script that does not release its lock exits", async (t) => {
@@ -38,6 +40,22 @@ test("a script that does not release its lock exits", async (t) => {
     await new Promise((resolve) => setTimeout(resolve, 300));
     process.on("exit", () => console.log(lock.lost.aborted));`;
   assert.equal(await run([address], script), "false");
+});
+
+test("a script with a lock exits although its cluster has been switched off", async (t) => {
+  const grant = lockHandler();
+  const node = await startNode(t, {
+    handle: (response, request) =>
+      (request.method === "GET" ? node.stop() : grant(response, request)),
+  });
+  await startSwitchedOffMachine(t, "127.0.0.2", node.port);
+  const script = `const addresses = ["127.0.0.1"];
+    (await import("node:dns")).default.lookup = (_name, _options, callback) =>
+      callback(null, [{ address: addresses.pop() ?? "127.0.0.2" }]);
+    const lock = await db.lock("a", { ttl: 3600 });
+    await new Promise((resolve) => setTimeout(resolve, 3000));
+    console.log(addresses.length, lock.lost.aborted);`;
+  assert.equal(await run([`kv.test:${node.port}`], script), "0 false");
 });
 
 test("a script waits for its retries and for the events of its watch", async (t) => {
@@ -54,8 +72,5 @@ test("a script waits for its retries and for the events of its watch", async (t)
 test("a script does not wait for the probes of other addresses", async (t) => {
   const [healthy, frozen] = [await startNode(t), await startNode(t, { isFrozen: true })];
   const addresses = [await startSwitchedOffMachine(t), frozen.address, healthy.address];
-  // A probe would stay open for ten seconds, and this timer runs only if something else does.
-  const script = `console.log((await db.get("a")).text);
-    setTimeout(() => console.log("still running"), 5000).unref();`;
-  assert.equal(await run(addresses, script), "value");
+  assert.equal(await run(addresses, 'console.log((await db.get("a")).text)'), "value");
 });
