@@ -226,7 +226,8 @@ func TestWaiterThatGivesUpLetsLighterOnesPass(t *testing.T) {
 			return g.waiters.Len() == i+1
 		})
 	}
-	if cancel(); !<-passed || !<-passed {
+	cancel()
+	if one, other := <-passed, <-passed; !one || !other {
 		t.Fatal("the wrong waiter has passed")
 	}
 }

@@ -145,11 +145,6 @@ func (c *cluster) probeAlternatives(n *needs, now instant) (until instant) {
 // search looks for a current address on behalf of a call that has started at the instant since.
 func (c *cluster) search(since, now instant) *waiting {
 	// A client that has never reached its cluster fails a call at once, but only on new evidence.
-	oldest := now - lookupPause
-	if !c.wasReached {
-		oldest = longer(oldest, since)
-	}
-	c.resolveNames(oldest)
 	c.probeSome(now, func(a *address) bool {
 		if !c.isChosen && a.hasVote() {
 			return false
@@ -169,6 +164,9 @@ func (c *cluster) search(since, now instant) *waiting {
 		if a.probeDueAt > now {
 			w.until = shorter(w.until, a.probeDueAt)
 		}
+		if a.failure != nil {
+			c.resolve(a.host, now-lookupPause)
+		}
 		if a.isGiven && a.failure != nil {
 			consider(a.failure, a.failedAt)
 		} else if a.isGiven {
@@ -177,6 +175,7 @@ func (c *cluster) search(since, now instant) *waiting {
 	}
 	for _, e := range c.given {
 		if n := c.names[e.host]; len(n.ips) == 0 {
+			c.resolve(e.host, longer(now-lookupPause, since))
 			consider(n.explain(e), n.endedAt)
 		}
 	}

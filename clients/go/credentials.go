@@ -73,8 +73,8 @@ func newCredentialFiles(s *settings, isSecure bool) (*credentialFiles, error) {
 	for _, part := range f.parts {
 		for i, path := range part.paths {
 			// The application may change its directory later.
-			if directory, err := os.Getwd(); err == nil && filepath.VolumeName(path) == "" && !os.IsPathSeparator(path[0]) {
-				part.paths[i] = directory + string(filepath.Separator) + path
+			if absolute, err := filepath.Abs(path); err == nil {
+				part.paths[i] = absolute
 			}
 		}
 		if err := part.load(c); err != nil {
