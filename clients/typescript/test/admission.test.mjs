@@ -12,12 +12,14 @@ function startCalls(count, call) {
   for (let i = 0; i < count; i++) call().catch(() => {});
 }
 
-test("a burst of calls shares a limited number of connections", async (t) => {
-  const node = await startNode(t);
-  const db = connect(t, node);
-  await Promise.all(Array.from({ length: 1000 }, () => db.get("a")));
-  const { size } = new Set(node.requests.map(({ socket }) => socket));
-  assert.ok(size <= 512, `${size} connections`);
+test("a burst of calls that get no response starts at most 512 of them", async (t) => {
+  const keys = new Set();
+  const db = connect(t, await startNode(t, { handle: (_, { url }) => keys.add(url) }));
+  let started = 0;
+  startCalls(1000, () => db.get(String(started++)));
+  await eventually(() => keys.size > 128);
+  await sleep(2000); // Without the limit, 128 more calls would start every half second.
+  assert.ok(keys.size <= 512, `${keys.size} calls`);
 });
 
 test("calls that get no response give their slots to others", async (t) => {

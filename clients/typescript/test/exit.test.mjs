@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { lockHandler, refuse, startNode } from "./mock_node.mjs";
 
 /** Runs a script that never closes its client `db`, and returns its output. */
-async function run(addresses, 'console.log((await db.get("a")).text)') {
+async function run(addresses, script) {
   const source = `import { Client } from "multiraft";
     const db = new Client(${JSON.stringify(addresses)});
     ${script};

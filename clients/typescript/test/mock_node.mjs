@@ -41,7 +41,10 @@ export async function startNode(t, fields = {}) {
   await once(server.listen(0, "127.0.0.1"), "listening");
   node.port = server.address().port;
   node.address = `127.0.0.1:${node.port}`;
-  node.stop = () => server.close().closeAllConnections();
+  node.stop = () => {
+    server.close();
+    server.closeAllConnections();
+  };
   // The clients are closed first, so that they can release their locks.
   t.after(() => Promise.all((clients.get(t) ?? []).map((db) => db.close())).then(node.stop));
   return node;
