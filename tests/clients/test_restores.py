@@ -1,6 +1,7 @@
 """Watches, while their cluster returns to an earlier state or is replaced."""
 
 import shutil
+import time
 
 import pytest
 from driver import at_once
@@ -27,6 +28,8 @@ class Watchers:
         clients = [driver.open([proxy.address]) for driver in drivers]
         self.plain = [db.watch(prefix=b"price/") for db in clients]
         self.copies = {db.watch(prefix=b"price/", initial=True): {} for db in clients}
+        # Tuesday's keys must come from the stream, so that they advance the position of each watch.
+        self.follow_until(b"price/tea")
         write_until(node, put(node, "visits", b"") + 30)
         self.etag_of_cake = put(node, "price/cake", b"tuesday")
         write_until(node, self.etag_of_cake + 100)
@@ -82,7 +85,8 @@ def restart(node, meanwhile, flags=()):
     node.start(flags).wait_ready()
 
 
-def test_Watches_AcrossARestoreOfACopy_FailOrReportTheDifference(drivers, node, new_proxy):
+@pytest.mark.parametrize("is_flagged", [True, False], ids=["as documented", "without the flag"])
+def test_Watches_AcrossARestore_FailOrReportTheDifference(drivers, node, new_proxy, is_flagged):
     def restore():
         shutil.rmtree(node.state_dir)
         copy.rename(node.state_dir)
@@ -90,8 +94,9 @@ def test_Watches_AcrossARestoreOfACopy_FailOrReportTheDifference(drivers, node, 
     copy = node.state_dir.with_name("copy")
     restart(node, lambda: shutil.copytree(node.state_dir, copy))
     watchers = Watchers(drivers, node, new_proxy(node))
-    restart(node, restore)
-    # The key gets its old etag with another value, and the watches are ahead of the cluster.
+    restart(node, restore, [f"-restored_at={int(time.time())}"] * is_flagged)
+    # Without the flag, the key gets its old etag with another value, and the watches are ahead of
+    # the cluster. With the flag, the cluster is ahead of them.
     write_until(node, watchers.etag_of_cake, "price/cake", b"wednesday")
     watchers.check_against(node)
 
