@@ -31,7 +31,8 @@ class Handler(BaseHTTPRequestHandler):
         node = self.server
         self.rfile.read(int(self.headers.get("Content-Length", 0)))
         node.requests.append(self.path)
-        if self.path.startswith(node.silent_paths):
+        is_lost = self.path.startswith("/v1/kv") and node.losses and node.losses.pop()
+        if is_lost or self.path.startswith(node.silent_paths):
             self.close_connection = True
             self.rfile.read()
         elif self.path == "/livez":
@@ -72,7 +73,7 @@ class Node(ThreadingHTTPServer):
     def __init__(self):
         super().__init__(("127.0.0.1", 0), Handler)
         self.address = f"127.0.0.1:{self.server_port}"
-        self.requests, self.swaps = [], []
+        self.requests, self.swaps, self.losses = [], [], []
 
     def handle_error(self, *arguments):
         assert isinstance(sys.exception(), ConnectionError)
@@ -132,6 +133,12 @@ def test_Client_AfterAForkWithoutPythonsHooks_OpensItsOwnConnection(node):
 def test_Response_ToAnotherRequest_IsDiscarded(node, db):
     node.swaps.append(True)
     assert db.get("k").text.isdecimal()
+
+
+def test_Call_WhoseThreeOpenAttemptsAreAllLost_HedgesAgain(node, db, monkeypatch):
+    monkeypatch.setattr("multiraft._call.NODE_HEDGE_SECONDS", 0.01)
+    node.losses += [True] * 4
+    assert db.get("k")
 
 
 def test_Client_BetweenCalls_HasNoThread(node):

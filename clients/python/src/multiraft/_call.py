@@ -242,12 +242,9 @@ class Call:
         if is_down:
             is_transfer = self._is_upload or last.response.status
             return max(self._retry_at, silent_since + SLOW_SECONDS if is_transfer else NEVER)
-        loses_requests = time < address.loses_requests_until
-        if len(self._open) >= OPEN_PER_CALL_MAX and not loses_requests:
-            return math.inf
         if self._retry_at > last.started_at:
             return self._retry_at  # The hedge has failed.
-        if loses_requests and not self._is_upload:
+        if time < address.loses_requests_until and not self._is_upload:
             delay = min(max(3 * address.usual_seconds, HEDGE_SECONDS_MIN), PROXY_HEDGE_SECONDS)
         else:
             delay = PROXY_HEDGE_SECONDS if address.is_proxy else NODE_HEDGE_SECONDS
@@ -296,7 +293,7 @@ class Call:
         if self._request.writes and not self._time_line:
             self._close_attempts()  # None has been sent, and only one may be.
         elif len(self._open) >= OPEN_PER_CALL_MAX:
-            # Their address is down or loses requests. The oldest one stays in case it is only slow.
+            # A proxy may have passed all to a frozen node. The oldest stays, as it may be slow.
             self._is_lost |= self._request.writes and self._open[1].connection.was_sent
             self.scope.pool.discard(self._remove(self._open[1]).connection)
 
