@@ -215,6 +215,8 @@ func applyCertificate(c *credentials, contents [][]byte) error {
 		return invalid("cannot load the client certificate: %v", err)
 	}
 	c.tls = c.tls.Clone()
-	c.tls.Certificates = []tls.Certificate{pair}
+	// With the field Certificates, Go would withhold a certificate whose CA the server does not list.
+	// A node lists only the CAs of users, although it accepts the certificates of nodes too.
+	c.tls.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 	return nil
 }
