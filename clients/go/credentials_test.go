@@ -93,3 +93,15 @@ func FuzzTimeout(f *testing.F) {
 		}
 	})
 }
+
+func TestTimeoutOfTheEnvironmentAppliesUnlessAnOptionSetsOne(t *testing.T) {
+	for text, seconds := range map[string]time.Duration{"": 30, "2": 2, "90s": 90, "1m30s": 90, "1.5h": 5400, "120000ms": 120} {
+		t.Setenv("MULTIRAFTCTL_TIMEOUT", text)
+		if got := open(t, nil).caller.timeout; got != seconds*time.Second {
+			t.Errorf("%q: got %v", text, got)
+		}
+		if got := open(t, nil, WithTimeout(time.Hour)).caller.timeout; got != time.Hour {
+			t.Errorf("%q with an option: got %v", text, got)
+		}
+	}
+}
