@@ -70,7 +70,8 @@ class Settings:
         self.group: int | None = None
         if endpoints is None:
             endpoints = _entries(_variable("ENDPOINTS") or "") or ["localhost:9090"]
-            cluster = _variable("CLUSTER_ID") if cluster is None else cluster
+            if cluster is None:
+                cluster = (_variable("CLUSTER_ID") or "").strip(SPACES) or None
             ca = ca or _variable("CACERT") or _security_file("ca.crt")
             if token is None and token_file is None and cert is None:
                 token, token_file, cert, key = _environment_credentials()
