@@ -4,7 +4,7 @@ import itertools
 import uuid
 
 import pytest
-from driver import at_once, outcome
+from driver import at_once, outcome, step
 from fault_proxy import Fault, as_in_0_3_0
 from harness import eventually
 
@@ -178,6 +178,33 @@ def test_ReplacedCluster_IsFollowed_UnlessTheOldOneWasNamed(drivers, cluster, st
 
     at_once(check, drivers)
     assert keys_of(stranger, prefix) == keys_of(stranger, prefix + b"new/") == len(drivers)
+
+
+def test_ScanAndTransaction_NeverMixTwoClusters(drivers, cluster, stranger, new_proxy, prefix):
+    def open_replaced_after_one_read(driver):
+        def choose(request):
+            if len(proxy.plan.key_requests()) < 2:
+                return None
+            proxy.plan.choose = lambda request: None
+            proxy.lead_to(stranger.api_port)
+            proxy.break_connections()
+            return Fault.DROP_REQUEST
+
+        proxy = new_proxy(cluster.nodes[1], choose=choose)
+        return driver.open([proxy.address])
+
+    def scan(driver):
+        open_replaced_after_one_read(driver).failure("scan", prefix=prefix)
+
+    def transact(driver):
+        steps = [step("get", key) for key in keys]
+        reply = open_replaced_after_one_read(driver).begin("transact", steps=steps)
+        assert outcome(reply) == "Unavailable" or reply.result()["reads"] == [None, None]
+
+    keys = [prefix + b"a", prefix + b"b"]
+    cluster.put_all(keys, "of the old cluster")
+    cluster.split(keys[1])  # A page ends where a range ends.
+    at_once(lambda case: case[0](case[1]), itertools.product([scan, transact], drivers))
 
 
 def test_Nodes_WithoutTheNewHeaders_ServeEveryCall(driver, cluster, new_proxy, prefix):

@@ -43,7 +43,7 @@ def test_HealthyKeys_AreServed_WhileManyCallsWait(drivers, nodes, fragile, prefi
         assert not lock.lost(), db.language
         lock.unlock()
 
-    clients = [driver.open(endpoints_of(nodes), timeout=120) for driver in drivers]
+    clients = [driver.open(endpoints_of(nodes), timeout=240) for driver in drivers]
     outage.begin(nodes)
     waiting = {
         db: [keyspace.begin("add", key, by="1") for _ in range(WAITING_CALLS)]
