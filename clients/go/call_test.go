@@ -68,7 +68,7 @@ func TestRefusedHedgeWaitsForTheOpenAttempt(t *testing.T) {
 		ErrForbidden:      unavailableGroup,
 		ErrOutcomeUnknown: func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
 	} {
-		refused := make(chan struct{}, 10)
+		first, refused := first, make(chan struct{}, 10)
 		db, _ := connectViaProxy(t, inTurn(func(w http.ResponseWriter, r *http.Request) {
 			<-refused
 			time.Sleep(50 * time.Millisecond) // The result must be the same in either order.
@@ -169,6 +169,7 @@ func TestUploadThatProgressesIsSentOnce(t *testing.T) {
 func TestCallsToADeadGroupBlockNoOthers(t *testing.T) {
 	t.Parallel()
 	for name, dead := range map[string]http.HandlerFunc{"silent": hang, "refusing": unavailableGroup} {
+		dead := dead
 		var arrived sync.Map
 		var count atomic.Int32
 		db := connect(t, func(w http.ResponseWriter, r *http.Request) {

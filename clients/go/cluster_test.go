@@ -51,7 +51,7 @@ func TestProbeThatAProxyLosesIsRepeated(t *testing.T) {
 func TestLearnedAddressIsUsedOnlyInTheSameCluster(t *testing.T) {
 	for _, isOld := range []bool{false, true} {
 		for cluster, want := range map[string]string{"ours": "learned", "other": "given"} {
-			peer := startNode(t, reply("learned"))
+			cluster, peer := cluster, startNode(t, reply("learned"))
 			given := startNode(t, func(w http.ResponseWriter, r *http.Request) {
 				if cluster == "ours" || peer.probes.Load() < 2 {
 					unavailableGroup(w, r)
