@@ -23,7 +23,12 @@ std::string parent_of(const std::string& path) {
 Result<std::string> read_whole_file(FileSystem& fs, const std::string& path, size_t mib_max) {
   Result<std::unique_ptr<File>> file = fs.open(path, OpenMode::kRead);
   if (!file) return file.status();
-  Result<uint64_t> size = (*file)->size();
+  return read_whole_file(**file, mib_max);
+}
+
+Result<std::string> read_whole_file(File& file, size_t mib_max) {
+  const std::string& path = file.path();
+  Result<uint64_t> size = file.size();
   if (!size) return size.status();
   if (*size > mib_max << 20) {
     return Status(StatusCode::kInvalidArgument,
@@ -36,7 +41,7 @@ Result<std::string> read_whole_file(FileSystem& fs, const std::string& path, siz
   for (size_t capacity = std::max<size_t>(*size + 1, 512);; capacity *= 2) {
     content.resize(std::min(capacity, bytes_max + 1));
     Result<size_t> n =
-        (*file)->read_at(filled, std::span(content.data() + filled, content.size() - filled));
+        file.read_at(filled, std::span(content.data() + filled, content.size() - filled));
     if (!n) return n.status();
     filled += *n;
     if (filled < content.size()) break;

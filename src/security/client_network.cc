@@ -33,22 +33,22 @@ class ClientNetwork final : public env::Network {
 };
 
 template <class T>
-Result<T> parse_file(env::FileSystem& fs, const std::string& path,
+Result<T> parse_file(const ReadClientFile& read, const std::string& path,
                      Result<T> (*parser)(std::string_view)) {
-  const Result<std::string> content = read_credentials_file(fs, path);
+  const Result<std::string> content = read(path);
   if (!content) return content.status();
   Result<T> parsed = parser(*content);
   if (!parsed) return Status(StatusCode::kInvalidArgument, path + " " + parsed.status().message());
   return parsed;
 }
 
-Result<Identity> read_identity(env::FileSystem& fs, const ClientFiles& files) {
+Result<Identity> read_identity(const ReadClientFile& read, const ClientFiles& files) {
   if (files.certificate.empty() || files.key.empty()) {
     return Status(StatusCode::kInvalidArgument, "a client certificate needs both its file and key");
   }
-  auto chain = parse_file(fs, files.certificate, parse_certificates);
+  auto chain = parse_file(read, files.certificate, parse_certificates);
   if (!chain) return chain.status();
-  auto key = parse_file(fs, files.key, parse_private_key);
+  auto key = parse_file(read, files.key, parse_private_key);
   if (!key) return key.status();
   if (!key_belongs_to(*key, chain->front())) {
     return Status(StatusCode::kInvalidArgument, files.key + " does not match " + files.certificate);
@@ -59,19 +59,25 @@ Result<Identity> read_identity(env::FileSystem& fs, const ClientFiles& files) {
 }  // namespace
 
 Result<std::shared_ptr<env::Network>> make_client_network(env::Environment& env,
-                                                          const ClientFiles& files) {
+                                                          const ClientFiles& files,
+                                                          ReadClientFile read) {
+  if (!read) {
+    read = [&env](const std::string& path) {
+      return read_credentials_file(env.file_system(), path);
+    };
+  }
   TlsContext::Options options;
   std::optional<Authorities> authorities;
   if (!files.authorities.empty()) {
-    auto certificates = parse_file(env.file_system(), files.authorities, parse_certificates);
+    auto certificates = parse_file(read, files.authorities, parse_certificates);
     if (!certificates) return certificates.status();
     options.authorities = &authorities.emplace(std::move(*certificates));
   }
   Identity identity;
   if (!files.certificate.empty() || !files.key.empty()) {
-    Result<Identity> read = read_identity(env.file_system(), files);
-    if (!read) return read.status();
-    identity = std::move(*read);
+    Result<Identity> parsed = read_identity(read, files);
+    if (!parsed) return parsed.status();
+    identity = std::move(*parsed);
     options.identity = &identity;
   }
   auto context = TlsContext::make(options);

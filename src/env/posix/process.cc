@@ -202,6 +202,8 @@ bool has_limit_on_mappings() {
   return is_limited(RLIMIT_DATA) || is_limited(RLIMIT_AS);
 }
 
+int64_t process_id() { return ::getpid(); }
+
 std::string host_name() {
   char name[256] = {};
   return gethostname(name, sizeof name - 1) == 0 ? name : "";

@@ -53,6 +53,8 @@ uint64_t raise_open_files_limit();
 uint64_t open_files();
 uint64_t open_files_max();
 
+/// Differs in a forked child.
+int64_t process_id();
 /// The name of this machine; empty if it has none.
 std::string host_name();
 /// Processors this process may use: those of its affinity, or fewer if it has a quota of CPU time.
