@@ -6,16 +6,21 @@
 //
 // A call tries one endpoint after the other. It repeats a request that was certainly not applied:
 // there was no connection, or a node's problem document says so (421, 429, 503). A read, and a
-// write of keys below /v1 with an Idempotency-Key, is also repeated if a server breaks, hangs for
-// its share of the time, or a proxy answers 5xx. Other writes are then kUnknownOutcome; so is every
-// failure of a write after one attempt of it was in doubt.
+// write of keys below /v1 with an Idempotency-Key, is also repeated if a server breaks or a proxy
+// answers 5xx. Other writes are then kUnknownOutcome; so is every failure of a write after one
+// attempt of it was in doubt. If a server is silent, a request that may be repeated is sent again
+// while its first attempt stays open.
 //
 // Such a write also gets an Idempotency-Time, unless it has one, so that no retry is applied twice.
 // The client asks GET /livez for the cluster's time if it has not seen it in the last minute.
+//
+// A response counts only if it echoes the X-Request-Id of its request, and names no other cluster
+// than the one that the client has reached first or was given.
 
 #include <absl/functional/any_invocable.h>
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -30,6 +35,8 @@ struct Field {
   std::string value;
 };
 
+struct Response;
+
 struct Request {
   std::string method = "GET";
   std::string target;         ///< "/v1/groups/1/kv/a%2Fb?consistency=lease", percent-encoded.
@@ -41,6 +48,9 @@ struct Request {
   /// For a write of keys below /v1: adds a random Idempotency-Key if the cluster can make retries
   /// safe, which needs cluster version 4.
   bool adds_idempotency_key = false;
+  /// Gets the status and the fields of a response before a BodySink gets its first bytes. The
+  /// reader of a watch finds Multiraft-History here, which it needs if the stream breaks.
+  std::function<void(const Response&)> on_stream{};
 };
 
 struct Response {
@@ -68,7 +78,8 @@ struct Options {
   int64_t silence_timeout_ms = 30'000;
 
   // -- For a secure cluster (docs/security.md). With any of these, endpoints without a scheme use
-  // TLS, and those with http:// are refused. The files are PEM and are read once, by create().
+  // TLS, and those with http:// are refused. The files are read again when they change; while one
+  // is missing or invalid, its last valid contents stay in use. Certificates and keys are PEM.
 
   /// The authorities of the servers: the cluster's ca.crt. Empty: those of the system.
   std::string ca_file{};
@@ -78,9 +89,19 @@ struct Options {
   /// A client certificate and its key, instead of a token.
   std::string cert_file{};
   std::string key_file{};
+  /// A file with the token, which takes the place of `token`.
+  std::string token_file{};
+
+  /// The `id` of GET /v1/cluster: no request is sent to a node of another cluster. Empty: the
+  /// client keeps the cluster that it reaches first.
+  std::string cluster_id{};
+  /// Starts at a random endpoint, so that processes with the same endpoints spread their load. The
+  /// order of the endpoints still chooses the cluster, and applies if the nodes are of 0.3.0.
+  bool starts_at_random = false;
 };
 
-/// Makes one call at a time and keeps its connection open. Use one client per thread.
+/// Makes one call at a time and keeps its connection open. Use one client per thread. After a
+/// fork, the child may use or destroy it, and opens its own connections.
 class Client {
  public:
   /// Does not connect yet. kInvalidArgument: an endpoint cannot be parsed, or a file is bad.
@@ -88,7 +109,9 @@ class Client {
   virtual ~Client() = default;
 
   /// Returns the answer whatever its status, unless a write is in doubt. Errors: kUnavailable:
-  /// certainly not applied; kUnknownOutcome: a write was sent, and may have been applied.
+  /// certainly not applied; kUnknownOutcome: a write was sent, and may have been applied;
+  /// kWrongNode: not applied, because all endpoints lead to another cluster, as after a restore
+  /// into a new one. Then discard what you have read, and create a new client.
   virtual Result<Response> call(Request request, BodySink sink = nullptr) = 0;
 };
 

@@ -12,7 +12,6 @@
 #include "cli/session.h"
 #include "client/access.h"
 #include "client/caller.h"
-#include "env/posix/posix_env.h"
 
 namespace multiraft::cli {
 namespace {
@@ -38,11 +37,10 @@ struct BenchReport {
 /// All connections run on one thread, which also shows the progress once per second.
 class Bench {
  public:
-  Bench(Session& session, const BenchOptions& options, env::Environment& env,
-        const client::Access& access)
+  Bench(Session& session, const BenchOptions& options)
       : session_(session),
         options_(options),
-        env_(env),
+        env_(session.environment()),
         thread_(env_.start_executor("bench")),
         random_(env_.random_u64()),
         prefix_(session.keyspace() + "/kv/bench/"),
@@ -53,9 +51,10 @@ class Bench {
       clients_.resize(options_.connections);
       running_ = clients_.size();
       for (size_t i = 0; i < clients_.size(); ++i) {
-        clients_[i].caller = std::make_unique<client::Caller>(
-            env_, *thread_, std::vector{access.endpoints[i % access.endpoints.size()]},
-            client::Caller::Times(), access.credentials);
+        client::Access access = session.access();
+        access.endpoints = {access.endpoints[i % access.endpoints.size()]};
+        clients_[i].caller = std::make_unique<client::Caller>(env_, *thread_, std::move(access),
+                                                              client::Caller::Times());
         next(i);
       }
       report_later();
@@ -186,10 +185,7 @@ Exit bench(Session& session, const Arguments& arguments, bool writes) {
 
   const BenchOptions options{
       writes, arguments.has("conditional"), *connections, *seconds, *value_bytes, *keys};
-  const std::unique_ptr<env::Environment> env = env::make_posix_environment();
-  const Result<client::Access> access = client::prepare_access(*env, session.options().client);
-  if (!access) return session.refuse_usage(access.status().message());
-  const BenchReport report = Bench(session, options, *env, *access).wait();
+  const BenchReport report = Bench(session, options).wait();
   session.show_progress("");
 
   const Histogram& latency = report.latency_ns;

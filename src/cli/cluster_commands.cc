@@ -47,7 +47,7 @@ Exit watch_nodes(Session& session) {
   std::string shown;
   for (;;) {
     const Answer answer = session.get("/v1/nodes?limit=10000");
-    if (!answer && shown.empty()) return answer.exit;
+    if (answer.is_other_cluster || (!answer && shown.empty())) return answer.exit;
     const json::value document = answer.json();
     if (std::string state = state_of(document); answer && state != shown) {
       if (session.out_is_terminal()) {
@@ -108,7 +108,7 @@ Exit run_health(Session& session, const Arguments& arguments) {
   for (;;) {
     const Answer answer = session.get("/v1/health");
     const bool goes_on = arguments.has("watch") || arguments.has("exit-when-healthy");
-    if (!answer && !goes_on) return answer.exit;
+    if (answer.is_other_cluster || (!answer && !goes_on)) return answer.exit;
     const json::value health = answer ? answer.json() : json::value(nullptr);
     const bool well = text_in(health, "status") == "ok";
     if (const std::string text = json::serialize(health); answer && text != shown) {
@@ -148,6 +148,7 @@ Exit run_ok_to_stop(Session& session, const Arguments& arguments) {
   json::value shown;
   for (;; std::this_thread::sleep_for(std::chrono::seconds(1))) {
     const Answer answer = session.get(target);
+    if (answer.is_other_cluster) return answer.exit;
     if (answer.exit == Exit::kUnavailable && arguments.has("wait")) continue;
     if (!answer && text_in(answer.json(), "code") == "no_such_path") {
       return session.fail(

@@ -2,7 +2,6 @@
 
 #include <cstdlib>
 #include <string>
-#include <utility>
 
 #include "base/typed_text.h"
 #include "env/posix/posix_env.h"
@@ -23,9 +22,9 @@ Status read_credentials(const Arguments& arguments, client::Options& options) {
   }
   // There is no option for the token itself, because all users can see a command line.
   if (const char* token = std::getenv("MULTIRAFTCTL_TOKEN")) options.token = trim_blanks(token);
-  std::string token_file = arguments.text("token-file");
+  options.token_file = arguments.text("token-file");
   // Who names other credentials does not want to act as the admin.
-  if (token_file.empty() && options.token.empty() && options.cert_file.empty() &&
+  if (options.token_file.empty() && options.token.empty() && options.cert_file.empty() &&
       !directory.empty()) {
     const Result<bool> is_of_node = env::make_posix_environment()->file_system().exists(
         directory + "/" + security::kAdminHashFile);
@@ -33,13 +32,9 @@ Status read_credentials(const Arguments& arguments, client::Options& options) {
       options.cert_file = directory + "/" + security::kCertificateFile;
       options.key_file = directory + "/" + security::kKeyFile;
     } else {
-      token_file = directory + "/" + security::kAdminTokenFile;
+      options.token_file = directory + "/" + security::kAdminTokenFile;
     }
   }
-  if (token_file.empty()) return Status::ok();
-  auto token = security::read_token(env::make_posix_environment()->file_system(), token_file);
-  if (!token) return token.status();
-  options.token = std::move(*token);
   return Status::ok();
 }
 

@@ -290,6 +290,17 @@ class WatchPosition {
   uint64_t received_ = 0;  ///< Changes of `index_` in the current stream.
 };
 
+/// Only the consumer of the output can replace what it has derived from the lost history.
+Exit end_watch(Session& session, Result<client::Response> response, bool has_begun) {
+  const Answer answer = session.judge(std::move(response));
+  if (has_begun && (answer.is_other_cluster || answer.response.status == 410)) {
+    session.complain(
+        "the watch cannot continue, and the changes that it has printed may be incomplete or "
+        "undone: start a new watch, and then scan the keys");
+  }
+  return answer.exit;
+}
+
 /// Runs until interrupted. If the stream breaks it continues at the same place, on any server.
 Exit run_watch(Session& session, const Arguments& arguments) {
   constexpr std::chrono::milliseconds kPause(200);
@@ -302,8 +313,10 @@ Exit run_watch(Session& session, const Arguments& arguments) {
   if (from) add_parameter(target, "from_index", std::to_string(*from));
   WatchPosition position(from);
   std::string merged_id;  // Replaces `position` once the keys are in several ranges.
+  std::string history;    // To which the position belongs. Nodes of 0.3.0 name none.
   bool has_begun = false;
   bool is_outage_reported = false;
+  session.spread_load();
   for (;;) {
     client::Request request = make_request("GET", target);
     if (!merged_id.empty()) {
@@ -311,11 +324,19 @@ Exit run_watch(Session& session, const Arguments& arguments) {
     } else if (const auto after = position.resume(); after && has_begun) {
       request.fields.push_back({"Last-Event-ID", std::to_string(*after)});
     }
+    if (!request.fields.empty() && !history.empty()) {
+      request.fields.push_back({"Multiraft-History", history});
+    }
+    std::string stream_history;
+    request.on_stream = [&stream_history](const client::Response& head) {
+      stream_history = head.field("Multiraft-History");
+    };
     std::vector<ServerEvent> unconfirmed;  // They come again if the stream breaks.
     size_t unconfirmed_bytes = 0;
     EventStream events([&](const ServerEvent& event) {
       has_begun = true;
       is_outage_reported = false;
+      if (!event.id.empty() && !stream_history.empty()) history = stream_history;
       if (event.id.empty() && (event.name == "put" || event.name == "delete")) {
         unconfirmed.push_back(event);
         unconfirmed_bytes += sizeof event + event.data.size();
@@ -336,8 +357,10 @@ Exit run_watch(Session& session, const Arguments& arguments) {
     if (!fits) return session.fail(Exit::kFailure, kEventIsTooLarge);
     if (!is_stream(response)) {
       const bool can_resume = position.is_known() || !merged_id.empty();
-      const bool waits = response ? has_begun && is_outage(response->status) : can_resume;
-      if (!waits) return session.judge(std::move(response)).exit;
+      const bool waits = response
+                             ? has_begun && is_outage(response->status)
+                             : can_resume && response.status().code() != StatusCode::kWrongNode;
+      if (!waits) return end_watch(session, std::move(response), has_begun);
       if (!std::exchange(is_outage_reported, true)) session.report_outage(response);
       std::this_thread::sleep_for(kPause);
       continue;

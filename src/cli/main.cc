@@ -10,8 +10,9 @@
 #include "cli/command_line.h"
 #include "cli/lock/signals.h"
 #include "cli/session.h"
+#include "client/access.h"
+#include "env/posix/posix_env.h"
 #include "env/posix/process.h"
-#include "multiraft/client.h"
 
 namespace multiraft::cli {
 namespace {
@@ -43,14 +44,15 @@ int run(int argc, const char* const* argv) {
     if (offline.name == line.command->name) globals.set("security-dir", "");
   }
   auto options = Session::read_options(globals);
-  auto client = options ? client::Client::create(options->client)
-                        : Result<std::unique_ptr<client::Client>>(options.status());
-  if (!client) {
+  const std::unique_ptr<env::Environment> env = env::make_posix_environment();
+  auto access = options ? client::prepare_access(*env, options->client)
+                        : Result<client::Access>(options.status());
+  if (!access) {
     std::fprintf(stderr, "multiraftctl: %s\n",
-                 printable_message(client.status().message()).c_str());
+                 printable_message(access.status().message()).c_str());
     return static_cast<int>(Exit::kUsage);
   }
-  Session session(std::move(*options), std::move(*client));
+  Session session(std::move(*options), *env, std::move(*access));
   const Exit exit = line.command->run(session, line.arguments);
   session.flush();
   return static_cast<int>(exit);

@@ -17,6 +17,11 @@
 namespace multiraft::cli {
 namespace {
 
+/// A read would not settle it, because the write may be applied after that read.
+constexpr const char* kUnknownOutcomeAdvice =
+    "; the request may have been applied, or may still be. Retry it only if applying it twice does "
+    "no harm";
+
 Status wrong(std::string message) { return {StatusCode::kInvalidArgument, std::move(message)}; }
 
 /// Any thread may write, also from within a call that never returns, so this ends the process.
@@ -38,7 +43,7 @@ Exit exit_of_foreign(int http_status) {
 
 bool uses_tls(const client::Options& options) {
   return options.endpoints.front().starts_with("https://") || !options.ca_file.empty() ||
-         !options.token.empty() || !options.cert_file.empty();
+         !options.token.empty() || !options.token_file.empty() || !options.cert_file.empty();
 }
 
 /// What to do after a request that has got no response.
@@ -88,8 +93,29 @@ Result<Session::Options> Session::read_options(const Arguments& arguments) {
   if (!options.group.empty() && !parse_number(options.group)) {
     return wrong("--group must be the number of a group, not \"" + options.group + "\"");
   }
+  options.client.cluster_id = trim_blanks(arguments.text("cluster-id"));
   MR_RETURN_IF_ERROR(read_credentials(arguments, options.client));
   return options;
+}
+
+Session::Session(Options options, env::Environment& env, client::Access access)
+    : options_(std::move(options)),
+      env_(env),
+      access_(std::move(access)),
+      client_(client::make_client(env_, access_, options_.client)) {}
+
+std::unique_ptr<client::Client> Session::client_for(env::Address address,
+                                                    const client::Options& limits) const {
+  client::Access access = access_;
+  access.endpoints = {std::move(address)};
+  return client::make_client(env_, std::move(access), limits);
+}
+
+void Session::spread_load() {
+  client::Access access = access_;
+  access.starts_at_random = true;
+  client_ = client::make_client(env_, std::move(access), options_.client);
+  has_chosen_endpoint_ = false;
 }
 
 Answer Session::call(client::Request request) {
@@ -102,7 +128,7 @@ Result<client::Response> Session::send_write(client::Request request) {
   // then stays with the one that has answered.
   if (options_.client.endpoints.size() > 1 && !std::exchange(has_chosen_endpoint_, true)) {
     auto alive = client_->call(make_request("GET", "/livez"));
-    if (!alive) return Status(StatusCode::kUnavailable, alive.status().message());
+    if (!alive) return alive.status();
   }
   return send(std::move(request));
 }
@@ -128,9 +154,11 @@ Answer Session::conclude(Result<client::Response> response, bool is_write) {
   if (!response) {
     const bool unknown = is_write && response.status().code() == StatusCode::kUnknownOutcome;
     const std::string& why = response.status().message();
-    complain(why + (unknown
-                        ? "; the request may have been applied. Check its effect before you retry"
-                        : "; nothing was changed. " + next_step(why, options_.client)));
+    if (response.status().code() == StatusCode::kWrongNode) {
+      return {fail(Exit::kUnavailable, why), {}, /*is_other_cluster=*/true};
+    }
+    complain(why + (unknown ? kUnknownOutcomeAdvice
+                            : "; nothing was changed. " + next_step(why, options_.client)));
     return {unknown ? Exit::kUnknown : Exit::kUnavailable, {}};
   }
   // Nodes send no pages; a proxy does, for example to ask for a password.
@@ -213,7 +241,7 @@ Exit Session::explain(const client::Response& response, bool is_write) {
     text = "the server responded with HTTP status " + std::to_string(response.status);
   if (const std::string detail = text_in(problem, "detail"); !detail.empty()) text += ": " + detail;
   const bool is_unknown = text_in(problem, "outcome") == "unknown";
-  if (is_write && is_unknown) text += "; the request may have been applied";
+  if (is_write && is_unknown) text += kUnknownOutcomeAdvice;
   complain(text + " (" + code + ", " + response.endpoint + ")");
   return is_unknown ? Exit::kUnknown : exit_of(response.status);
 }
@@ -300,9 +328,7 @@ bool Session::is_confirmed(const Arguments& arguments, std::string_view plan) {
 
 std::string describe_failure(const Result<client::Response>& response) {
   if (!response) return response.status().message();
-  const std::string code(client::problem_code(*response));
-  return response->endpoint + " returned HTTP status " + std::to_string(response->status) +
-         (code.empty() ? ", which comes from a proxy and not from a node" : " (" + code + ")");
+  return response->endpoint + " returned " + client::describe_refusal(*response);
 }
 
 bool is_stream(const Result<client::Response>& response) {

@@ -13,6 +13,7 @@
 #include "cli/command.h"
 #include "cli/documents.h"
 #include "cli/output.h"
+#include "client/access.h"
 #include "multiraft/client.h"
 
 namespace multiraft::cli {
@@ -26,6 +27,7 @@ void flush_or_exit(std::FILE* out);
 struct Answer {
   Exit exit = Exit::kOk;
   client::Response response;
+  bool is_other_cluster = false;  ///< All endpoints lead to one, so that waiting will not help.
 
   explicit operator bool() const { return exit == Exit::kOk; }
   /// Parses the body as JSON; null if there is none.
@@ -50,12 +52,21 @@ class Session {
   /// Reads the global options. kInvalidArgument names the one that is wrong.
   static Result<Options> read_options(const Arguments& arguments);
 
-  Session(Options options, std::unique_ptr<client::Client> client)
-      : options_(std::move(options)), client_(std::move(client)) {}
+  /// `access` is made from `options` on `env`, which must outlive the session.
+  Session(Options options, env::Environment& env, client::Access access);
 
   const Options& options() const { return options_; }
   bool shows_tables() const { return options_.format == Format::kTable; }
   client::Client& client() { return *client_; }
+  /// For further clients of the command. With these they share its cluster, its credentials and the
+  /// names that it has resolved.
+  env::Environment& environment() const { return env_; }
+  const client::Access& access() const { return access_; }
+  /// A client that uses only this address, with the time limits of `limits`.
+  std::unique_ptr<client::Client> client_for(env::Address address,
+                                             const client::Options& limits) const;
+  /// For a lasting load that any node can serve: continues at a random endpoint.
+  void spread_load();
 
   /// Sends the request. Explains an error on stderr and returns its exit status.
   Answer call(client::Request request);
@@ -122,7 +133,9 @@ class Session {
   Exit explain(const client::Response& response, bool is_write);
 
   const Options options_;
-  const std::unique_ptr<client::Client> client_;
+  env::Environment& env_;
+  const client::Access access_;
+  std::unique_ptr<client::Client> client_;
   std::string progress_;  ///< The last text shown.
   bool has_chosen_endpoint_ = false;
 };

@@ -62,6 +62,7 @@ const std::vector<Command>& commands() {
 const std::vector<OptionSpec>& global_options() {
   static const std::vector<OptionSpec> options = {
       {"endpoints", "LIST", "servers, HOST:PORT, separated by commas (default: localhost:9090)"},
+      {"cluster-id", "ID", "use only nodes of this cluster; `cluster status` shows its id"},
       {"output", "FORMAT", "table (default), json or yaml"},
       {"group", "N", "the group to work with"},
       {"timeout", "SECONDS", "time limit for a request with all of its retries (default: 15)"},

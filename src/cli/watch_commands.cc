@@ -11,6 +11,7 @@
 
 #include "cli/node_metrics.h"
 #include "cli/session.h"
+#include "client/endpoint.h"
 
 namespace multiraft::cli {
 namespace {
@@ -18,11 +19,8 @@ namespace {
 using Clock = std::chrono::steady_clock;
 
 std::unique_ptr<client::Client> client_for(const Session& session, const std::string& endpoint) {
-  client::Options options = session.options().client;
-  const bool is_https = options.endpoints.front().starts_with("https://");
-  options.endpoints = {is_https ? "https://" + endpoint : endpoint};
-  auto client = client::Client::create(std::move(options));
-  return client ? std::move(*client) : nullptr;
+  Result<env::Address> address = client::parse_endpoint(endpoint);
+  return address ? session.client_for(std::move(*address), session.options().client) : nullptr;
 }
 
 // -- top
@@ -117,7 +115,7 @@ Exit run_top(Session& session, const Arguments& arguments) {
   for (uint64_t shown = 0; *count == 0 || shown < *count; ++shown) {
     std::this_thread::sleep_for(std::chrono::seconds(*interval));
     if (const Answer answer = top.look(document); !answer) {
-      if (*count != 0) return answer.exit;
+      if (*count != 0 || answer.is_other_cluster) return answer.exit;
       continue;  // The session has printed the reason. The cluster may recover.
     }
     if (session.out_is_terminal()) session.write(kClearScreen);
@@ -169,6 +167,7 @@ Exit follow_events(Session& session, const client::Response& first, std::string 
     if (!last_id.empty()) request.target += "&since=" + client::percent_encode(last_id);
     request.retry = false;
     const auto response = client->call(std::move(request));
+    if (response.status().code() == StatusCode::kWrongNode) return session.judge(response).exit;
     const json::value document = is_stream(response) ? parse_json(response->body) : nullptr;
     const json::array* events = find_list(document, "events");
     if (events == nullptr) {

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "client/endpoint.h"
-#include "security/client_network.h"
 #include "security/directory.h"
 
 namespace multiraft::client {
@@ -18,24 +17,30 @@ Result<Access> prepare_access(env::Environment& env, const Options& options) {
     if (!address) return address.status();
     access.endpoints.push_back(std::move(*address));
   }
+  const std::string& id = options.cluster_id;
+  if (id.starts_with('0') || id.find_first_not_of("0123456789") != std::string::npos) {
+    return refuse("a cluster id is the number that `multiraftctl cluster status` shows");
+  }
+  access.cluster = std::make_shared<ClusterPin>(id, access.endpoints);
+  access.starts_at_random = options.starts_at_random;
   const auto any_has = [&options](std::string_view scheme) {
     return std::any_of(options.endpoints.begin(), options.endpoints.end(),
                        [scheme](const std::string& text) { return text.starts_with(scheme); });
   };
   const bool has_credentials = !options.ca_file.empty() || !options.token.empty() ||
-                               !options.cert_file.empty() || !options.key_file.empty();
+                               !options.token_file.empty() || !options.cert_file.empty() ||
+                               !options.key_file.empty();
   if (!has_credentials && !any_has(kHttpsScheme)) return access;
   if (any_has(kHttpScheme)) {
     return refuse(has_credentials ? "certificates and tokens need TLS: write https:// for http://"
                                   : "endpoints with http:// and https:// cannot be mixed");
   }
-  if (!options.token.empty() && !security::is_token(options.token)) {
+  if (options.token_file.empty() && !options.token.empty() && !security::is_token(options.token)) {
     return refuse("a token has only letters, digits and -._~+/=");
   }
-  auto tls =
-      security::make_client_network(env, {options.ca_file, options.cert_file, options.key_file});
-  if (!tls) return tls.status();
-  access.credentials = {std::move(*tls), options.token};
+  auto files = CredentialFiles::open(env, options);
+  if (!files) return files.status();
+  access.credentials = {std::move(*files), options.token};
   return access;
 }
 

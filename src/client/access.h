@@ -5,20 +5,25 @@
 #include <string>
 #include <vector>
 
+#include "client/cluster_pin.h"
+#include "client/credential_files.h"
 #include "env/env.h"
 #include "multiraft/client.h"
 
 namespace multiraft::client {
 
 struct Credentials {
-  /// The network that connects by TLS. Null: plain HTTP on the network of the environment.
-  std::shared_ptr<env::Network> tls;
-  std::string token;  ///< For `Authorization: Bearer`; empty: none.
+  std::shared_ptr<CredentialFiles> files;  ///< Null: plain HTTP on the network of the environment.
+  std::string token;  ///< For `Authorization: Bearer`, unless a file has one. Empty: none.
 };
 
+/// Its copies share their credentials and their cluster.
 struct Access {
   std::vector<env::Address> endpoints;
-  Credentials credentials;
+  Credentials credentials{};
+  std::shared_ptr<ClusterPin>
+      cluster{};                  ///< Null: each client keeps the first one that it reaches.
+  bool starts_at_random = false;  ///< As in Options.
 };
 
 /// Parses the endpoints and reads the files. `env` must outlive the result. kInvalidArgument says

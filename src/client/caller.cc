@@ -1,13 +1,12 @@
 #include "client/caller.h"
 
-#include <strings.h>
-
 #include <algorithm>
 #include <charconv>
 #include <utility>
 
 #include "base/assert.h"
 #include "client/endpoint.h"
+#include "client/fields.h"
 #include "client/problem.h"
 
 namespace multiraft::client {
@@ -15,10 +14,6 @@ namespace {
 
 constexpr const char* kKeyField = "Idempotency-Key";
 constexpr const char* kTimeField = "Idempotency-Time";
-
-bool changes_nothing(const Request& request) {
-  return request.method == "GET" || request.method == "HEAD";
-}
 
 /// Only on these routes does every release remember an Idempotency-Key.
 bool remembers_idempotency_keys(std::string_view path) {
@@ -28,12 +23,6 @@ bool remembers_idempotency_keys(std::string_view path) {
   if (!path.starts_with(kGroups)) return path.starts_with("/v1/kv/") || path == "/v1/txn";
   path.remove_prefix(std::min(path.find('/', kGroups.size()), path.size()));
   return path.starts_with("/kv/") || path == "/kv" || path == "/txn";
-}
-
-bool has_field(const Request& request, const char* name) {
-  return std::ranges::any_of(request.fields, [name](const Field& field) {
-    return strcasecmp(field.name.c_str(), name) == 0;
-  });
 }
 
 bool is_applied_once(const Request& request) {
@@ -47,10 +36,6 @@ bool needs_cluster_time(const Request& request) {
   return !changes_nothing(request) && is_for_keys &&
          (request.adds_idempotency_key || has_field(request, kKeyField)) &&
          !has_field(request, kTimeField);
-}
-
-bool is_authorization(const Field& field) {
-  return strcasecmp(field.name.c_str(), "Authorization") == 0;
 }
 
 bool asks_for_later(int status) { return status == 429 || status == 503; }
@@ -67,13 +52,6 @@ bool is_proxy_failure(const Response& response) {
   return response.status >= 500 && problem_code(response).empty();
 }
 
-std::string describe_refusal(const Response& response) {
-  const std::string_view code = problem_code(response);
-  return "HTTP status " + std::to_string(response.status) +
-         (code.empty() ? ", which comes from a proxy and not from a node"
-                       : " (" + std::string(code) + ")");
-}
-
 int64_t retry_after_ns(const Response& response) {
   const std::string_view text = response.field("Retry-After");
   int64_t seconds = 0;
@@ -83,30 +61,26 @@ int64_t retry_after_ns(const Response& response) {
 
 }  // namespace
 
-Caller::Caller(env::Environment& env, env::Executor& executor, std::vector<env::Address> endpoints,
-               Times times, Credentials credentials)
-    : env_(env),
-      executor_(executor),
-      endpoints_(std::move(endpoints)),
-      times_(times),
-      credentials_(std::move(credentials)) {
+Caller::Caller(env::Environment& env, env::Executor& executor, Access access, Times times)
+    : context_(env, executor, std::move(access), times),
+      hedge_timer_(context_, [this](bool is_down) { return hedge(is_down); }) {
   MR_ASSERT(!endpoints_.empty());
 }
 
 Caller::~Caller() { cancel_timer(); }
 
 void Caller::cancel_timer() {
-  if (timer_ != 0) executor_.cancel(std::exchange(timer_, 0));
+  if (timer_ != 0) context_.executor.cancel(std::exchange(timer_, 0));
 }
 
 void Caller::call(Request request, BodySink sink, Done done) {
   MR_ASSERT(!done_);
-  deadline_ = env_.clock().now() + times_.call_ns;
-  if (!needs_cluster_time(request) || cluster_time_.is_known()) {
+  deadline_ = context_.env.clock().now() + context_.times.call_ns;
+  choose_random_endpoint();
+  if (!wants_random_endpoint_ && (!needs_cluster_time(request) || cluster_time_.is_known())) {
     return begin(std::move(request), std::move(sink), std::move(done));
   }
-  Request probe;
-  probe.target = "/livez";
+  Request probe = make_get("/livez");
   probe.retry = request.retry;
   begin(std::move(probe), nullptr,
         [this, request = std::move(request), sink = std::move(sink),
@@ -118,201 +92,243 @@ void Caller::call(Request request, BodySink sink, Done done) {
                                response->endpoint + ": " + describe_refusal(*response)));
           }
           if (response->status == 200) cluster_time_.note_probe();
+          choose_random_endpoint();
+          wants_random_endpoint_ = false;
           begin(std::move(request), std::move(sink), std::move(done));
         });
+}
+
+/// Only once the cluster is known, because chance must not choose between clusters.
+void Caller::choose_random_endpoint() {
+  if (!wants_random_endpoint_ || context_.access.cluster->id().empty()) return;
+  wants_random_endpoint_ = false;
+  preferred_ = context_.env.random_u64() % endpoints_.size();
 }
 
 void Caller::begin(Request request, BodySink sink, Done done) {
   request_ = std::move(request);
   sets_first_attempt_ = needs_cluster_time(request_) && cluster_time_.now_ms() != 0;
   if (sets_first_attempt_ && !has_field(request_, kKeyField)) {
+    env::Environment& env = context_.env;
     request_.fields.push_back(
-        {kKeyField, std::to_string(env_.random_u64()) + "-" + std::to_string(env_.random_u64())});
+        {kKeyField, std::to_string(env.random_u64()) + "-" + std::to_string(env.random_u64())});
   }
   target_ = request_.target;
   if (wants_forwarding_) stop_following_redirects();
-  authorization_ = credentials_.token.empty() ? "" : "Bearer " + credentials_.token;
-  for (const Field& field : request_.fields) {
-    if (is_authorization(field)) authorization_ = field.value;
-  }
   sink_ = std::move(sink);
+  is_streaming_ = false;
   done_ = std::move(done);
   is_repeatable_ = changes_nothing(request_) || is_applied_once(request_) || sets_first_attempt_;
   doubt_.clear();
   deferral_.reset();
   endpoints_given_up_ = 0;
+  hedges_ = 0;
   backoff_.reset();
   begin_round();
 }
 
-int64_t Caller::time_left() const { return deadline_ - env_.clock().now(); }
+int64_t Caller::time_left() const { return deadline_ - context_.env.clock().now(); }
 
-/// A server that hangs accepts connections like any other, so it must leave time for the next one.
-int64_t Caller::attempt_ns() const {
-  size_t shares = 1;
-  if (is_repeatable_) {
-    // After a redirect the same endpoint is asked again, and may name another member.
-    const size_t attempts = endpoints_.size() - asked_in_round_ + (redirected_ ? 1 : 0);
-    shares = std::min(attempts, kSharesMax);
-  }
-  return std::max<int64_t>(time_left() / static_cast<int64_t>(shares), 1);
+/// A later attempt could not even be rejected in time, which would leave a write in doubt.
+int64_t Caller::time_to_retry() const {
+  return time_left() - std::min(100 * env::kMillisecond, context_.times.call_ns / 10);
 }
 
 void Caller::begin_round() {
   redirects_ = 0;
-  redirected_ = false;
   asked_in_round_ = 0;
-  is_worth_another_round_ = !slow_attempts_.empty();
+  is_worth_another_round_ = false;
+  has_met_suspect_ = false;
   failures_.clear();
   refusal_.reset();
-  request_.target = target_;
-  ask(endpoints_[preferred_]);
+  ask_endpoint();
 }
 
-/// A redirect must not be able to send the credentials to another server.
-void Caller::set_authorization(const env::Address& address) {
-  std::erase_if(request_.fields, is_authorization);
-  if (authorization_.empty() || address != endpoints_[preferred_]) return;
-  request_.fields.push_back({"Authorization", authorization_});
+void Caller::ask_endpoint() {
+  redirected_ = false;
+  request_.target = target_;
+  ask(endpoints_[preferred_]);
 }
 
 /// The time stays the same from the first attempt that may have been applied. Until then it is
 /// renewed, so that a long outage does not make the request too old for its group.
 void Caller::set_first_attempt() {
-  if (!sets_first_attempt_ || !doubt_.empty() || !slow_attempts_.empty()) return;
+  if (!sets_first_attempt_ || !doubt_.empty() || !open_.empty()) return;
   std::erase_if(request_.fields, [](const Field& field) { return field.name == kTimeField; });
   request_.fields.push_back({kTimeField, std::to_string(cluster_time_.now_ms())});
 }
 
 void Caller::ask(const env::Address& address) {
-  set_authorization(address);
-  if (connection_ && connection_->is_open() && connected_to_ == address &&
-      !connection_->is_outdated()) {
-    return send();
+  set_first_attempt();
+  // A redirect must not be able to send the credentials to another server.
+  const Attempt::Kind kind =
+      address == endpoints_[preferred_] ? Attempt::Kind::kAuthenticated : Attempt::Kind::kAnonymous;
+  open_.push_back({std::make_unique<Attempt>(context_, address, request_, kind, deadline_),
+                   request_.target, preferred_, redirected_});
+  Attempt* const attempt = open_.back().attempt.get();
+  current_ = attempt;
+  Attempt::Events events{
+      [this, attempt](Result<Response> result) { on_attempt_ended(attempt, std::move(result)); },
+      [this] { hedge_timer_.reconsider(); }};
+  if (sink_) {
+    events.sink = [this, attempt](const Response& head, std::string_view bytes) {
+      return deliver(attempt, head, bytes);
+    };
   }
-  connection_.reset();
-  env::Network& network = credentials_.tls ? *credentials_.tls : env_.network();
-  const auto on_connected = [this, address,
-                             call = calls_finished_](Result<std::unique_ptr<env::Stream>> stream) {
-    if (call != calls_finished_) return;  // A slow attempt has succeeded meanwhile.
-    if (!stream) return ask_next(address, stream.status().message());
-    connected_to_ = address;
-    const std::string host = address.host.empty() ? "localhost" : address.host;
-    connection_ = std::make_unique<Connection>(env_, executor_, std::move(*stream),
-                                               env::Address{host, address.port}.to_string());
-    send();
-  };
-  const int64_t connect_ns = std::min(times_.connect_ns, std::max<int64_t>(time_left(), 1));
-  network.connect(executor_, address, connect_ns, if_alive(lifetime_, on_connected));
+  attempt->start(std::move(idle_), std::move(events));
+  // The last endpoint of a round may be a proxy, and a new connection can reach another node.
+  const bool has_other_way =
+      redirected_ || asked_in_round_ + 1 < endpoints_.size() || is_safe_at_any_time();
+  if (is_repeatable_ && has_other_way) {
+    hedge_timer_.watch({attempt, hedges_, sink_ || request_.body.size() > kHeavyBodyBytes});
+  }
 }
 
-void Caller::send() {
-  set_first_attempt();
-  sent_at_ = env_.clock().now();
-  BodySink sink;
-  if (sink_) sink = [this](std::string_view bytes) { return sink_(bytes); };
-  const int64_t answer_ns = attempt_ns();
-  connection_->exchange(request_, std::move(sink), {answer_ns, times_.silence_ns},
-                        [this, connection = connection_.get()](Result<Response> response) {
-                          if (connection != connection_.get()) {
-                            return on_slow_answer(connection, std::move(response));
-                          }
-                          cancel_timer();
-                          on_answer(std::move(response));
-                        });
-  if (may_start_new_rounds() && answer_ns >= time_left()) hedge_later();
+/// The first attempt that has bytes for the sink becomes the only one.
+bool Caller::deliver(const Attempt* attempt, const Response& head, std::string_view bytes) {
+  if (!std::exchange(is_streaming_, true)) {
+    cancel_timer();
+    hedge_timer_.stop();
+    std::erase_if(open_, [&](const OpenAttempt& open) { return open.attempt.get() != attempt; });
+    current_ = attempt;
+    if (request_.on_stream) request_.on_stream(head);
+  }
+  return sink_(bytes);
+}
+
+/// Without the time of its first attempt, a write whose key has been forgotten is applied again.
+bool Caller::is_safe_at_any_time() const {
+  return request_.retry &&
+         (changes_nothing(request_) || (is_repeatable_ && has_field(request_, kTimeField)));
 }
 
 /// The reader of a stream has its own loop, which knows where to resume.
-bool Caller::may_start_new_rounds() const {
-  // Without the time of its first attempt, a write whose key has been forgotten is applied again.
-  const bool is_safe_at_any_time =
-      changes_nothing(request_) || (is_repeatable_ && has_field(request_, kTimeField));
-  return is_safe_at_any_time && request_.retry && !sink_;
+bool Caller::may_start_new_rounds() const { return is_safe_at_any_time() && !sink_; }
+
+/// The silent attempt stays open, because the request may simply take long.
+bool Caller::hedge(bool is_down) {
+  if (open_.size() >= kOpenAttemptsMax || time_to_retry() <= 0) return false;
+  // A node of 0.3.0 ignores Multiraft-Timeout. If the deadline cut off its rejection of the new
+  // attempt, a write that was not applied would have an unknown outcome.
+  const bool may_be_cut_off = last_response_ns_ >= time_to_retry();
+  if (may_be_cut_off && !is_down && !changes_nothing(request_) && doubt_.empty()) return false;
+  hedge_timer_.stop();
+  ++hedges_;
+  prefer_next();
+  if (redirected_) stop_following_redirects();
+  if (redirected_ || ++asked_in_round_ >= endpoints_.size()) {
+    begin_round();
+  } else {
+    ask_endpoint();
+  }
+  return true;
 }
 
-/// The last endpoint of a round may be a proxy that has chosen a frozen node, and a new connection
-/// can reach another node. The slow attempt stays open, because the request may simply take long.
-void Caller::hedge_later() {
-  const int64_t patience_ns = times_.call_ns / kHedgesPerCall;
-  // An attempt of a write that the deadline cuts off would turn a refusal into an unknown outcome.
-  if (patience_ns + std::max(patience_ns / 2, slow_response_ns_) >= time_left()) return;
-  timer_ = executor_.run_at(env_.clock().now() + patience_ns, [this] {
-    timer_ = 0;
-    // After a deferral the delay has a known cause: the nodes wait for a leader.
-    if (deferral_) return;
-    if (!connection_->awaits_response()) return hedge_later();
-    slow_attempts_.push_back({std::move(connection_), connected_to_, sent_at_});
-    preferred_ = (preferred_ + 1) % endpoints_.size();
-    begin_round();
-  });
+void Caller::on_attempt_ended(const Attempt* attempt, Result<Response> result) {
+  const auto found =
+      std::ranges::find(open_, attempt, [](const OpenAttempt& open) { return open.attempt.get(); });
+  MR_ASSERT(found != open_.end());
+  OpenAttempt ended = std::move(*found);
+  open_.erase(found);
+  if (result) {
+    cluster_time_.learn(*result);
+    last_response_ns_ = context_.env.clock().now() - attempt->started_at();
+    if (result->status < 500) note_overtaken(*attempt);
+  }
+  if (attempt != current_) return on_slow_result(ended, std::move(result));
+  hedge_timer_.stop();
+  current_ = nullptr;
+  preferred_ = ended.endpoint;
+  redirected_ = ended.is_redirected;
+  idle_ = ended.attempt->take_link();
+  if (attempt->should_repeat() && time_to_retry() > 0) {
+    request_.target = std::move(ended.target);
+    return ask(attempt->address());
+  }
+  if (!result) return on_failure(*attempt, result.status());
+  on_response(*attempt, std::move(*result));
+}
+
+void Caller::note_overtaken(const Attempt& winner) {
+  const env::MonotonicTime now = context_.env.clock().now();
+  for (const OpenAttempt& open : open_) {
+    const auto since = open.attempt->silent_since();
+    if (since && open.attempt->address() == winner.address() &&
+        now - winner.started_at() < (winner.started_at() - *since) / 2) {
+      context_.state_of(winner.address()).note_lost_request(now);
+    }
+  }
 }
 
 /// A final response ends the call. After any other result the current attempt continues.
-void Caller::on_slow_answer(const Connection* connection, Result<Response> response) {
-  const auto slow = std::ranges::find(slow_attempts_, connection,
-                                      [](const SlowAttempt& a) { return a.connection.get(); });
-  MR_ASSERT(slow != slow_attempts_.end());
-  const std::string endpoint = slow->address.to_string();
-  const int64_t duration_ns = env_.clock().now() - slow->sent_at;
-  slow_attempts_.erase(slow);
+void Caller::on_slow_result(OpenAttempt& slow, Result<Response> result) {
+  const env::Address& address = slow.attempt->address();
   const bool is_read = changes_nothing(request_);
-  if (!response) {
-    if (!is_read) doubt_ = endpoint + ": " + response.status().message();
-    return;
+  if (!result) {
+    if (!is_read && result.status().code() == StatusCode::kUnknownOutcome) {
+      doubt_ = address.to_string() + ": " + result.status().message();
+    }
+    return note_failure(address, result.status().message());
   }
-  response->endpoint = endpoint;
-  cluster_time_.learn(*response);
-  const int status = response->status;
-  const bool is_refusal = status / 100 == 4 && status != 421 && status != 429;
-  if (is_verdict(*response) || (is_read && is_refusal)) {
-    connection_.reset();
-    slow_response_ns_ = duration_ns;
-    return finish(std::move(response));
+  const int status = result->status;
+  const bool is_refusal =
+      status / 100 == 4 && status != 421 && status != 429 && !slow.attempt->should_repeat();
+  if (is_verdict(*result) || (is_read && is_refusal)) {
+    preferred_ = slow.endpoint;
+    idle_ = slow.attempt->take_link();
+    return finish(std::move(result));
   }
-  if (!is_read && status >= 500 && !is_not_applied(*response)) {
-    doubt_ = endpoint + ": " + describe_refusal(*response);
+  if (!is_read && status >= 500 && !is_not_applied(*result)) {
+    doubt_ = address.to_string() + ": " + describe_refusal(*result);
   } else if (asks_for_later(status)) {
-    deferral_ = std::move(*response);
+    deferral_ = std::move(*result);
   }
 }
 
-void Caller::on_answer(Result<Response> response) {
-  if (response.status().code() == StatusCode::kUnavailable) {
-    return ask_next(connected_to_, response.status().message());
+void Caller::on_failure(const Attempt& attempt, const Status& status) {
+  is_worth_another_round_ |= attempt.is_transient();
+  if (status.code() == StatusCode::kUnknownOutcome)
+    return on_no_response(attempt, status.message());
+  if (status.code() == StatusCode::kWrongNode) {
+    has_met_suspect_ |= context_.access.cluster->is_suspect(attempt.address());
   }
-  if (!response) return on_no_answer(response.status().message());
-  response->endpoint = connected_to_.to_string();
-  cluster_time_.learn(*response);
-  slow_response_ns_ = 0;
-  const int status = response->status;
-  if (status == 307 || status == 308) return follow_redirect(std::move(*response));
+  ask_next(attempt.address(), status.message());
+}
+
+void Caller::on_response(const Attempt& attempt, Response response) {
+  const int status = response.status;
+  if (status == 307 || status == 308) return follow_redirect(std::move(response));
 
   const bool is_read = changes_nothing(request_);
   const bool can_learn_outcome =
-      sets_first_attempt_ && request_.retry && problem_code(*response) == "outcome_unknown";
-  if (!is_read && (is_proxy_failure(*response) || can_learn_outcome)) {
-    return on_no_answer(describe_refusal(*response));
+      sets_first_attempt_ && request_.retry && problem_code(response) == "outcome_unknown";
+  if (!is_read && (is_proxy_failure(response) || can_learn_outcome)) {
+    is_worth_another_round_ = true;
+    return on_no_response(attempt, describe_refusal(response));
   }
-  if (request_.retry && (is_read || is_not_applied(*response))) {
-    if (asks_for_later(status)) return on_deferral(std::move(*response));
+  if (request_.retry && (is_read || is_not_applied(response))) {
+    if (asks_for_later(status)) return on_deferral(std::move(response));
     if (status == 421 || (is_read && status >= 500)) {
-      is_worth_another_round_ |= is_proxy_failure(*response);
-      refusal_ = std::move(*response);
-      return ask_next(connected_to_, describe_refusal(*refusal_));
+      is_worth_another_round_ |= is_proxy_failure(response);
+      refusal_ = std::move(response);
+      return ask_next(attempt.address(), describe_refusal(*refusal_));
     }
   }
-  const auto answered = std::find(endpoints_.begin(), endpoints_.end(), connected_to_);
+  const auto answered = std::ranges::find(endpoints_, attempt.address());
   if (answered != endpoints_.end()) preferred_ = static_cast<size_t>(answered - endpoints_.begin());
-  finish(std::move(response));
+  if (is_read || is_verdict(response)) return finish(std::move(response));
+  if (status >= 500 && !is_not_applied(response) && !open_.empty()) {
+    doubt_ = response.endpoint + ": " + describe_refusal(response);
+  }
+  std::erase_if(open_, [](const OpenAttempt& open) { return !open.attempt->is_sent(); });
+  give_up(std::move(response));
 }
 
 /// The request was sent, but no node has said what became of it.
-void Caller::on_no_answer(const std::string& why) {
-  const std::string failure = connected_to_.to_string() + ": " + why;
+void Caller::on_no_response(const Attempt& attempt, const std::string& why) {
+  const std::string failure = attempt.address().to_string() + ": " + why;
   if (!changes_nothing(request_)) doubt_ = failure;
-  is_worth_another_round_ |= !connection_->has_bad_response();
-  if (is_repeatable_ && !connection_->has_delivered()) return ask_next(connected_to_, why);
+  if (is_repeatable_ && !attempt.has_delivered()) return ask_next(attempt.address(), why);
   prefer_next();
   finish(Status(changes_nothing(request_) ? StatusCode::kUnavailable : StatusCode::kUnknownOutcome,
                 failure));
@@ -320,12 +336,12 @@ void Caller::on_no_answer(const std::string& why) {
 
 void Caller::follow_redirect(Response response) {
   auto location = parse_location(response.field("Location"));
-  const bool is_https = credentials_.tls != nullptr;
+  const bool is_https = context_.access.credentials.files != nullptr;
   // A proxy that terminates TLS passes on redirects to nodes that have none.
   if (location && location->is_https != is_https && stop_following_redirects()) {
     return begin_round();
   }
-  if (!location || location->is_https != is_https) return finish(std::move(response));
+  if (!location || location->is_https != is_https) return give_up(std::move(response));
   if (++redirects_ > kRedirectsMax) {
     return ask_again_later(
         0, Status(StatusCode::kUnavailable, "the servers redirected the request in a circle"));
@@ -347,9 +363,16 @@ bool Caller::stop_following_redirects() {
   return true;
 }
 
+void Caller::note_failure(const env::Address& failed, const std::string& why) {
+  const std::string failure = failed.to_string() + ": " + why;
+  if (failures_.find(failure) == std::string::npos) {
+    failures_ += (failures_.empty() ? "" : "; ") + failure;
+  }
+}
+
 /// Asks another server. The request was not applied by `failed`, or may safely be repeated.
-void Caller::ask_next(const env::Address& failed, std::string why) {
-  failures_ += (failures_.empty() ? "" : "; ") + failed.to_string() + ": " + why;
+void Caller::ask_next(const env::Address& failed, const std::string& why) {
+  note_failure(failed, why);
   Status none(StatusCode::kUnavailable, "no server responds (" + failures_ + ")");
   // The server that sent the redirect may soon know that its target is down.
   if (redirected_ && !refusal_) {
@@ -357,19 +380,32 @@ void Caller::ask_next(const env::Address& failed, std::string why) {
     return ask_again_later(0, std::move(none));
   }
   prefer_next();
-  if (time_left() <= 0 || ++asked_in_round_ >= endpoints_.size()) {
-    if (is_worth_another_round_ && may_start_new_rounds() && time_left() > 0) {
-      if (refusal_) return ask_again_later(0, std::move(*refusal_));
-      return ask_again_later(0, std::move(none));
-    }
-    if (refusal_) return finish(std::move(*refusal_));
-    // The deadline has cut off this attempt, and the one before it has named the cause.
-    if (deferral_ && doubt_.empty() && time_left() <= 0) return finish(std::move(*deferral_));
-    return finish(std::move(none));
+  if (time_to_retry() <= 0 || ++asked_in_round_ >= endpoints_.size()) {
+    return end_round(std::move(none));
   }
-  redirected_ = false;
-  request_.target = target_;
-  ask(endpoints_[preferred_]);
+  ask_endpoint();
+}
+
+void Caller::end_round(Status failure) {
+  if (context_.access.cluster->is_replaced()) {
+    return give_up(Status(StatusCode::kWrongNode,
+                          "the endpoints lead to another cluster (" + failures_ +
+                              "): check the endpoints and the cluster id, or start again if the "
+                              "cluster was replaced"));
+  }
+  // Another cluster has rejected the request, so even a write that is not repeatable may be resent.
+  const bool retries_suspect =
+      has_met_suspect_ && request_.retry && (doubt_.empty() || is_safe_at_any_time());
+  const bool has_time = time_to_retry() > 0;
+  const bool may_do_better = (is_worth_another_round_ || !open_.empty()) && may_start_new_rounds();
+  if (has_time && (retries_suspect || may_do_better)) {
+    if (refusal_) return ask_again_later(0, *refusal_);
+    return ask_again_later(0, std::move(failure));
+  }
+  if (refusal_) return give_up(*refusal_);
+  // The deadline has cut off this attempt, and the one before it has named the cause.
+  if (deferral_ && doubt_.empty() && !has_time) return give_up(*deferral_);
+  give_up(std::move(failure));
 }
 
 void Caller::prefer_next() {
@@ -377,15 +413,15 @@ void Caller::prefer_next() {
   ++endpoints_given_up_;
 }
 
-/// A node waits seconds for a leader before it refuses. If the deadline cut off the next attempt of
-/// a write, "not applied" would become "unknown". Only an endpoint not asked yet is worth that
-/// risk.
+/// A node of 0.3.0 waits seconds for a leader before it refuses. If the deadline cut off the next
+/// attempt of a write, "not applied" would become "unknown". Only an endpoint not asked yet is
+/// worth that risk.
 void Caller::on_deferral(Response response) {
   const int64_t pause = retry_after_ns(response);
-  const bool may_be_cut_off = pause + (env_.clock().now() - sent_at_) >= time_left();
+  const bool may_be_cut_off = pause + last_response_ns_ >= time_left();
   if (may_be_cut_off && !changes_nothing(request_) &&
       endpoints_given_up_ + 1 >= endpoints_.size()) {
-    return finish(std::move(response));
+    return give_up(std::move(response));
   }
   deferral_ = response;
   ask_again_later(pause, std::move(response));
@@ -394,21 +430,25 @@ void Caller::on_deferral(Response response) {
 /// Tries again after a pause, when there may be a leader. `otherwise`: the result at a timeout.
 void Caller::ask_again_later(int64_t pause_min_ns, Result<Response> otherwise) {
   const int64_t pause = std::max(backoff_.next_ns(), pause_min_ns);
-  if (pause >= time_left()) return finish(std::move(otherwise));
+  if (pause >= time_to_retry()) return give_up(std::move(otherwise));
   prefer_next();
-  timer_ = executor_.run_at(env_.clock().now() + pause, [this] {
+  timer_ = context_.executor.run_at(context_.env.clock().now() + pause, [this] {
     timer_ = 0;
     begin_round();
   });
 }
 
+/// An open attempt may yet succeed, or be rejected so that a write is not in doubt.
+void Caller::give_up(Result<Response> result) {
+  if (open_.empty()) return finish(std::move(result));
+  current_ = open_.back().attempt.get();
+}
+
 void Caller::finish(Result<Response> result) {
   cancel_timer();
-  ++calls_finished_;
-  if (!slow_attempts_.empty() && !changes_nothing(request_) && doubt_.empty()) {
-    doubt_ = slow_attempts_.front().address.to_string() + ": no response arrived in time";
-  }
-  slow_attempts_.clear();
+  hedge_timer_.stop();
+  current_ = nullptr;
+  open_.clear();
   const bool is_settled =
       result ? is_verdict(*result) : result.status().code() == StatusCode::kUnknownOutcome;
   if (!doubt_.empty() && !is_settled) {

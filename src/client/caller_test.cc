@@ -4,175 +4,13 @@
 
 #include <gtest/gtest.h>
 
-#include <map>
-#include <optional>
-#include <vector>
-
 #include "client/problem.h"
-#include "env/sim/sim_environment.h"
-#include "env/sim/sim_network.h"
+#include "client/testing/scripted_server.h"
 
-namespace multiraft::client {
+namespace multiraft::client::testing {
 namespace {
 
-constexpr uint16_t kPort = 9090;
-
-std::string answer(int status, const std::string& body = "", const std::string& fields = "") {
-  return "HTTP/1.1 " + std::to_string(status) + " Text\r\n" + fields +
-         "Content-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body;
-}
-
-/// A refusal as a node sends it.
-std::string problem(int status, const std::string& outcome = "not_applied") {
-  return answer(status, R"({"code":"why","outcome":")" + outcome + "\"}",
-                "Content-Type: application/problem+json\r\n");
-}
-
-/// Answers the n-th request with the n-th answer, and all further ones with the last answer.
-class ScriptedServer {
- public:
-  /// Special answers: close the connection, or send nothing.
-  static constexpr const char* kBreak = "break";
-  static constexpr const char* kSilence = "silence";
-
-  ScriptedServer(env::SimScheduler& scheduler, env::SimNetwork& network, const std::string& host,
-                 std::vector<std::string> answers)
-      : env_(scheduler, std::make_unique<env::SimFileSystem>(), 1, network.attach(host)),
-        executor_(env_.start_executor("server")),
-        answers_(std::move(answers)) {
-    auto listener = env_.network().listen(*executor_, {"", kPort}, [this](auto stream) {
-      ++connections;
-      const size_t id = next_++;
-      streams_[id].stream = std::move(stream);
-      read(id);
-    });
-    listener_ = std::move(*listener);
-  }
-
-  void close_all() { streams_.clear(); }
-
-  std::vector<std::string> requests;
-  size_t probes = 0;         ///< GET /livez, which is not among `requests`.
-  std::string probe_fields;  ///< Of the response to it.
-  size_t connections = 0;
-  int64_t delay_ns = 0;  ///< Before each answer.
-
- private:
-  struct Peer {
-    std::unique_ptr<env::Stream> stream;
-    std::string received;
-    std::string sent;
-    std::vector<char> buffer = std::vector<char>(4096);
-  };
-
-  void read(size_t id) {
-    Peer& peer = streams_[id];
-    peer.stream->read_some(peer.buffer, [this, id](Result<size_t> n) {
-      if (!n || *n == 0) {
-        streams_.erase(id);
-        return;
-      }
-      Peer& from = streams_[id];
-      from.received.append(from.buffer.data(), *n);
-      if (!is_whole(from.received)) return read(id);
-      if (delay_ns == 0) return reply(id);
-      executor_->run_at(env_.clock().now() + delay_ns, [this, id] { reply(id); });
-    });
-  }
-
-  /// The requests of these tests have bodies of at most 9 bytes.
-  static bool is_whole(const std::string& text) {
-    const size_t end = text.find("\r\n\r\n");
-    if (end == std::string::npos) return false;
-    const size_t length = text.find("Content-Length: ");
-    const size_t body =
-        length == std::string::npos ? 0 : static_cast<size_t>(text[length + 16] - '0');
-    return text.size() >= end + 4 + body;
-  }
-
-  void reply(size_t id) {
-    if (!streams_.contains(id)) return;
-    Peer& peer = streams_[id];
-    std::string request = std::exchange(peer.received, {});
-    if (request.starts_with("GET /livez ")) {
-      ++probes;
-      peer.sent = answer(200, "", probe_fields);
-    } else {
-      requests.push_back(std::move(request));
-      peer.sent = answers_[std::min(requests.size(), answers_.size()) - 1];
-    }
-    if (peer.sent == kBreak) {
-      streams_.erase(id);
-      return;
-    }
-    if (peer.sent == kSilence) return read(id);
-    const std::string_view part = peer.sent;
-    peer.stream->write({&part, 1}, [this, id](const Status&) { read(id); });
-  }
-
-  env::SimEnvironment env_;
-  std::unique_ptr<env::Executor> executor_;
-  const std::vector<std::string> answers_;
-  std::unique_ptr<env::Listener> listener_;
-  std::map<size_t, Peer> streams_;
-  size_t next_ = 0;
-};
-
-class CallerTest : public ::testing::Test {
- protected:
-  CallerTest()
-      : scheduler_(1),
-        network_(scheduler_, 1),
-        env_(scheduler_, std::make_unique<env::SimFileSystem>(), 1, network_.attach("client")),
-        executor_(env_.start_executor("client")) {}
-
-  ScriptedServer& serve(const std::string& host, std::vector<std::string> answers) {
-    servers_.push_back(
-        std::make_unique<ScriptedServer>(scheduler_, network_, host, std::move(answers)));
-    return *servers_.back();
-  }
-
-  void connect_to(const std::vector<std::string>& hosts) {
-    std::vector<env::Address> endpoints;
-    for (const std::string& host : hosts) endpoints.push_back({host, kPort});
-    caller_ = std::make_unique<Caller>(env_, *executor_, std::move(endpoints), Caller::Times());
-  }
-
-  Result<Response> call(Request request, BodySink sink = nullptr) {
-    std::optional<Result<Response>> result;
-    executor_->post([&] {
-      caller_->call(std::move(request), std::move(sink),
-                    [&](Result<Response> response) { result = std::move(response); });
-    });
-    EXPECT_TRUE(scheduler_.run_until([&] { return result.has_value(); }, 60 * env::kSecond));
-    return result ? std::move(*result) : Status(StatusCode::kInternal, "no callback came");
-  }
-
-  static Request put() {
-    Request request;
-    request.method = "PUT";
-    request.target = "/v1/groups/1/kv/k";
-    request.body = "v";
-    return request;
-  }
-  static Request put_once() {
-    Request request = put();
-    request.fields.push_back({"idempotency-key", "once"});
-    return request;
-  }
-  static Request get() {
-    Request request;
-    request.target = "/v1/groups/1/kv/k";
-    return request;
-  }
-
-  env::SimScheduler scheduler_;
-  env::SimNetwork network_;
-  env::SimEnvironment env_;
-  std::unique_ptr<env::Executor> executor_;
-  std::vector<std::unique_ptr<ScriptedServer>> servers_;
-  std::unique_ptr<Caller> caller_;
-};
+using CallerTest = CallerFixture;
 
 TEST_F(CallerTest, Request_ArrivesAsGiven) {
   ScriptedServer& server = serve("a", {answer(204, "", "ETag: \"7\"\r\n")});
@@ -184,9 +22,12 @@ TEST_F(CallerTest, Request_ArrivesAsGiven) {
   EXPECT_EQ(response->status, 204);
   EXPECT_EQ(response->field("etag"), "\"7\"");
   EXPECT_EQ(response->endpoint, "a:9090");
-  EXPECT_EQ(server.requests.at(0),
+  const std::string& sent = server.requests.at(0);
+  EXPECT_EQ(sent,
             "PUT /v1/groups/1/kv/k HTTP/1.1\r\nHost: a:9090\r\nIf-Match: \"6\"??Forged: yes\r\n"
-            "Content-Length: 1\r\n\r\nv");
+            "X-Request-Id: " +
+                field_in(sent, "X-Request-Id") +
+                "\r\nMultiraft-Timeout: 14499\r\nContent-Length: 1\r\n\r\nv");
 }
 
 TEST_F(CallerTest, NobodyListens_NextEndpointIsAsked_AndFirstTheNextTime) {
@@ -224,13 +65,6 @@ TEST_F(CallerTest, WriteWithAnIdempotencyKey_IsRepeated) {
   EXPECT_EQ(second.requests.size(), 1u);
 }
 
-std::string field_in(const std::string& request, const std::string& name) {
-  const size_t line = request.find("\r\n" + name + ": ");
-  if (line == std::string::npos) return {};
-  const size_t value = line + name.size() + 4;
-  return request.substr(value, request.find('\r', value) - value);
-}
-
 TEST_F(CallerTest, TimeOfTheFirstAttempt_IsTheClusters_AndIsFixedOnceAnAttemptIsInDoubt) {
   ScriptedServer& first = serve("a", {problem(503), ScriptedServer::kSilence});
   ScriptedServer& second = serve("b", {problem(503), answer(204)});
@@ -243,8 +77,9 @@ TEST_F(CallerTest, TimeOfTheFirstAttempt_IsTheClusters_AndIsFixedOnceAnAttemptIs
   EXPECT_EQ(refused, 7'000'000u);
   EXPECT_GT(std::stoull(in_doubt), refused);
   EXPECT_EQ(field_in(second.requests.back(), "Idempotency-Time"), in_doubt);
+  const size_t probes = first.probes + second.probes;
   EXPECT_EQ(call(put_once())->status, 204);
-  EXPECT_EQ(first.probes + second.probes, 1u);
+  EXPECT_EQ(first.probes + second.probes, probes);
 }
 
 TEST_F(CallerTest, IdempotencyKey_IsAddedOnlyIfTheClusterOffersItsTime) {
@@ -291,7 +126,9 @@ TEST_F(CallerTest, OnlyEndpointFails_RepeatableRequestIsRetriedOnANewConnection)
       ASSERT_TRUE(response) << response.status().to_string();
       EXPECT_EQ(response->body, "x");
       ASSERT_EQ(proxy.requests.size(), 3u);
-      EXPECT_EQ(proxy.requests[0], proxy.requests[2]);
+      for (const char* name : {"idempotency-key", "Idempotency-Time"}) {
+        EXPECT_EQ(field_in(proxy.requests[0], name), field_in(proxy.requests[2], name));
+      }
     }
   }
 }
@@ -525,4 +362,4 @@ TEST_F(CallerTest, StreamThatStops_NextCallAsksAnotherEndpoint) {
 }
 
 }  // namespace
-}  // namespace multiraft::client
+}  // namespace multiraft::client::testing

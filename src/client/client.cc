@@ -9,32 +9,25 @@
 #include "base/mutex.h"
 #include "client/access.h"
 #include "client/caller.h"
+#include "client/fields.h"
 #include "env/posix/posix_env.h"
+#include "env/posix/process.h"
 
 namespace multiraft::client {
 namespace {
 
-bool same_name(std::string_view a, std::string_view b) {
-  const auto lower = [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; };
-  return std::ranges::equal(a, b, {}, lower, lower);
-}
-
 class BlockingClient final : public Client {
  public:
-  /// `own_env` is `env`, or null if that belongs to somebody else.
-  BlockingClient(env::Environment& env, std::unique_ptr<env::Environment> own_env, Access access,
-                 const Options& options)
-      : own_env_(std::move(own_env)), thread_(env.start_executor("client")) {
+  BlockingClient(env::Environment& env, Access access, const Options& options)
+      : thread_(env.start_executor("client")) {
     // At most a year: longer waits would overflow the clock.
     const auto ns = [](int64_t ms) {
       return std::min<int64_t>(ms, 31'536'000'000) * env::kMillisecond;
     };
     const Caller::Times times{ns(options.connect_timeout_ms), ns(options.timeout_ms),
                               ns(options.silence_timeout_ms)};
-    thread_->run_and_wait([&] {
-      caller_ = std::make_unique<Caller>(env, *thread_, std::move(access.endpoints), times,
-                                         std::move(access.credentials));
-    });
+    thread_->run_and_wait(
+        [&] { caller_ = std::make_unique<Caller>(env, *thread_, std::move(access), times); });
   }
   ~BlockingClient() override {
     thread_->run_and_wait([this] { caller_.reset(); });
@@ -57,7 +50,6 @@ class BlockingClient final : public Client {
   }
 
  private:
-  const std::unique_ptr<env::Environment> own_env_;
   const std::unique_ptr<env::Executor> thread_;
   std::unique_ptr<Caller> caller_;  ///< Used on the thread.
   Mutex mutex_;
@@ -65,26 +57,73 @@ class BlockingClient final : public Client {
   std::optional<Result<Response>> result_ MR_GUARDED_BY(mutex_);
 };
 
+/// A client with an environment of its own, which it replaces in a forked child.
+class StandaloneClient final : public Client {
+ public:
+  explicit StandaloneClient(Options options) : options_(std::move(options)) {}
+  ~StandaloneClient() override { forget_parent(); }
+
+  Status start() {
+    auto process = std::make_unique<ProcessState>();
+    Result<Access> access = prepare_access(*process->env, options_);
+    if (!access) return access.status();
+    process->cluster = access->cluster;
+    if (!cluster_id_.empty()) process->cluster->accept(cluster_id_, {}, {});
+    process->client = make_client(*process->env, std::move(*access), options_);
+    process_ = std::move(process);
+    return Status::ok();
+  }
+
+  Result<Response> call(Request request, BodySink sink) override {
+    forget_parent();
+    if (const Status started = process_ ? Status::ok() : start(); !started) {
+      return Status(StatusCode::kUnavailable,
+                    "cannot continue after a fork: " + started.message() +
+                        "; correct that, or create a new client in this process");
+    }
+    Result<Response> response = process_->client->call(std::move(request), std::move(sink));
+    if (cluster_id_.empty()) cluster_id_ = process_->cluster->id();
+    return response;
+  }
+
+ private:
+  struct ProcessState {
+    int64_t owner = env::process_id();
+    std::unique_ptr<env::Environment> env = env::make_posix_environment();
+    std::shared_ptr<ClusterPin> cluster;
+    std::unique_ptr<Client> client;
+  };
+
+  /// A child must not even destroy its parent's state. The thread does not exist here, a mutex may
+  /// be locked, and closing a stream would change the parent's poller and end its TLS session.
+  void forget_parent() {
+    if (process_ && process_->owner != env::process_id()) {
+      [[maybe_unused]] const ProcessState* const leaked = process_.release();
+    }
+  }
+
+  const Options options_;
+  std::string cluster_id_;  ///< A copy that a child can read without a mutex.
+  std::unique_ptr<ProcessState> process_;
+};
+
 }  // namespace
 
 std::string_view Response::field(std::string_view name) const {
   for (const Field& field : fields) {
-    if (same_name(field.name, name)) return field.value;
+    if (has_name(field, name)) return field.value;
   }
   return {};
 }
 
 Result<std::unique_ptr<Client>> Client::create(Options options) {
-  std::unique_ptr<env::Environment> own_env = env::make_posix_environment();
-  env::Environment& env = *own_env;
-  Result<Access> access = prepare_access(env, options);
-  if (!access) return access.status();
-  return std::unique_ptr<Client>(
-      std::make_unique<BlockingClient>(env, std::move(own_env), std::move(*access), options));
+  auto client = std::make_unique<StandaloneClient>(std::move(options));
+  MR_RETURN_IF_ERROR(client->start());
+  return std::unique_ptr<Client>(std::move(client));
 }
 
 std::unique_ptr<Client> make_client(env::Environment& env, Access access, const Options& options) {
-  return std::make_unique<BlockingClient>(env, nullptr, std::move(access), options);
+  return std::make_unique<BlockingClient>(env, std::move(access), options);
 }
 
 std::string percent_encode(std::string_view text) {

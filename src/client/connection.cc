@@ -49,10 +49,11 @@ Connection::~Connection() {
   if (timer_ != 0) executor_.cancel(timer_);
 }
 
-void Connection::exchange(const Request& request, BodySink sink, Limits limits, Done done) {
+void Connection::exchange(Request request, BodySink sink, Limits limits, Done done) {
   MR_ASSERT(is_open() && !done_);
   head_ = head_of(request, host_);
-  body_ = request.body;
+  body_ = std::move(request.body);
+  body_sent_ = 0;
   response_ = Response();
   sink_ = std::move(sink);
   delivered_ = false;
@@ -64,12 +65,29 @@ void Connection::exchange(const Request& request, BodySink sink, Limits limits, 
   parser_.emplace(request.method == "HEAD",
                   ResponseParser::Events{[this](Response head) { response_ = std::move(head); },
                                          [this](std::string_view bytes) { on_body(bytes); }});
-  const std::array<std::string_view, 2> parts = {head_, body_};
+  writing_ = true;
+  write_piece();
+  set_deadline(limits_.answer_ns);
+}
+
+/// In pieces, because a stream reports only the end of a write, and a slow upload is no silence.
+void Connection::write_piece() {
+  constexpr size_t kPieceBytes = 64 * 1024;
+  const std::array<std::string_view, 2> parts = {
+      body_sent_ == 0 ? std::string_view(head_) : std::string_view(),
+      std::string_view(body_).substr(body_sent_, kPieceBytes)};
+  body_sent_ += parts[1].size();
+  progress_at_ = env_.clock().now();
   // A server may refuse a long body before it has read it, and close the connection. Its answer is
   // more helpful than this error.
-  writing_ = true;
-  stream_->write(parts, [this](const Status&) { writing_ = false; });
-  set_deadline(limits_.answer_ns);
+  stream_->write(parts, [this](const Status& written) {
+    writing_ = !has_sent_all();
+    if (writing_ && written && done_) write_piece();
+  });
+}
+
+std::optional<env::MonotonicTime> Connection::silent_since() const {
+  return done_ && !parser_->has_head() ? std::optional(progress_at_) : std::nullopt;
 }
 
 bool Connection::is_outdated() const { return env::is_outdated(*stream_); }

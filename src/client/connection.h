@@ -35,7 +35,7 @@ class Connection {
   /// Requires is_open() and no other request under way. kUnknownOutcome: the request may have
   /// arrived, but no answer came; the message says why. kUnavailable: the server has refused
   /// the certificate, and with it the request. `sink` may be null.
-  void exchange(const Request& request, BodySink sink, Limits limits, Done done);
+  void exchange(Request request, BodySink sink, Limits limits, Done done);
   /// True if it can send a request: as far as known, the server has not closed it. An answer may
   /// come before the request is known to be written; then the connection cannot be used again.
   bool is_open() const { return open_ && !writing_; }
@@ -45,8 +45,10 @@ class Connection {
   bool has_delivered() const { return delivered_; }
   /// True if the last response was not HTTP or was too long, so that a retry would not help.
   bool has_bad_response() const { return is_malformed_ || too_long_; }
-  /// True if the whole request is written, and its response has not begun.
-  bool awaits_response() const { return done_ && !writing_ && !parser_->has_head(); }
+  /// False if a part of the last request has never left, so that no server can have applied it.
+  bool has_sent_all() const { return body_sent_ == body_.size(); }
+  /// When the request has last made progress. Nullopt once its response has begun.
+  std::optional<env::MonotonicTime> silent_since() const;
   /// For the sink: the answer whose body it gets.
   const Response& head() const { return response_; }
   /// For the sink: after the bytes that were read already, it gets none until resume(). Meanwhile
@@ -57,6 +59,7 @@ class Connection {
  private:
   static constexpr size_t kBufferBytes = 64 * 1024;
 
+  void write_piece();
   void read();
   void on_read(const Result<size_t>& n);
   void on_body(std::string_view bytes);
@@ -77,6 +80,8 @@ class Connection {
   // -- About the current request.
   std::string head_;
   std::string body_;
+  size_t body_sent_ = 0;  ///< Bytes that were given to the stream.
+  env::MonotonicTime progress_at_;
   std::optional<ResponseParser> parser_;
   Response response_;
   BodySink sink_;

@@ -37,4 +37,15 @@ bool is_not_applied(const Response& response) {
   return response.status < 500 || response.status == 503;
 }
 
+std::string describe_refusal(const Response& response) {
+  const std::string_view code = problem_code(response);
+  return "HTTP status " + std::to_string(response.status) +
+         (code.empty() ? ", which comes from a proxy and not from a node"
+                       : " (" + std::string(code) + ")");
+}
+
+std::string_view cluster_id_in(const Response& response) {
+  return response.status == 200 ? word_in(response.body, "id") : std::string_view();
+}
+
 }  // namespace multiraft::client

@@ -3,6 +3,7 @@
 // happened to a request: a proxy may answer 503 for a write that was applied, and 404 for a key
 // that exists.
 
+#include <string>
 #include <string_view>
 
 #include "multiraft/client.h"
@@ -13,5 +14,9 @@ namespace multiraft::client {
 std::string_view problem_code(const Response& response);
 /// True if a node has refused the request and says that it was not applied.
 bool is_not_applied(const Response& response);
+/// Names the status of a response, and its code or that a proxy has sent it.
+std::string describe_refusal(const Response& response);
+/// The id in a response to GET /v1/cluster, as a view into the body. Empty if there is none.
+std::string_view cluster_id_in(const Response& response);
 
 }  // namespace multiraft::client

@@ -9,14 +9,12 @@
 namespace multiraft::security {
 namespace {
 
-/// Enough for all public authorities.
-constexpr size_t kFileMibMax = 1;
 constexpr size_t kTokenBytesMax = 1'024;
 
 }  // namespace
 
 Result<std::string> read_credentials_file(env::FileSystem& fs, const std::string& path) {
-  Result<std::string> content = env::read_whole_file(fs, path, kFileMibMax);
+  Result<std::string> content = env::read_whole_file(fs, path, kCredentialsFileMibMax);
   if (!content) return Status(StatusCode::kInvalidArgument, content.status().message());
   return content;
 }
@@ -96,14 +94,6 @@ std::string as_lines(const std::vector<std::string>& tokens) {
   std::string text;
   for (const std::string& token : tokens) text += token + "\n";
   return text;
-}
-
-Result<std::string> read_token(env::FileSystem& fs, const std::string& path) {
-  const Result<std::string> content = read_credentials_file(fs, path);
-  if (!content) return content.status();
-  const Result<std::vector<std::string>> tokens = parse_tokens(*content);
-  if (!tokens) return Status(StatusCode::kInvalidArgument, path + " " + tokens.status().message());
-  return tokens->front();
 }
 
 }  // namespace multiraft::security

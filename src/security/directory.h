@@ -59,6 +59,9 @@ Result<Files> read_admin_directory(env::FileSystem& fs, const std::string& direc
 /// of another kind.
 std::string misplaced_secrets(env::FileSystem& fs, const std::string& directory);
 
+/// Enough for all public authorities.
+inline constexpr size_t kCredentialsFileMibMax = 1;
+
 /// Reads a small file with credentials. Errors as for Files.
 Result<std::string> read_credentials_file(env::FileSystem& fs, const std::string& path);
 
@@ -69,7 +72,5 @@ bool is_token(std::string_view text);
 Result<std::vector<std::string>> parse_tokens(std::string_view text);
 /// The inverse of parse_tokens().
 std::string as_lines(const std::vector<std::string>& tokens);
-/// The first token of a file.
-Result<std::string> read_token(env::FileSystem& fs, const std::string& path);
 
 }  // namespace multiraft::security

@@ -92,6 +92,21 @@ def test_Watch_ThatBreaksWithinAnIndex_PrintsEveryChangeOnce():
     assert done.returncode == FAILURE
 
 
+def test_Watch_SendsTheHistoryOfItsPosition_AndEndsWhenThatIsGone():
+    def in_history(name, *events):
+        return stream(*events).replace("\r\n", f"\r\nMultiraft-History: {name}\r\n", 1)
+
+    done, requests = run("watch", in_history("h1", put(5, "a")), in_history("h2", ": idle\n\n"),
+                         in_history("h3", put(6, "b")), problem(410, "compacted"))
+    assert [r.headers["Multiraft-History"] for r in requests] == [None, "h1", "h1", "h3"]
+    assert done.returncode == FAILURE and "start a new watch" in done.stderr
+
+
+def test_UnknownOutcome_DoesNotAdviseToCheckBeforeARetry():
+    for given in (NO_ANSWER, problem(504, "outcome_unknown", outcome="unknown")):
+        assert "or may still be. Retry it only if" in run("put k v", given)[0].stderr
+
+
 def test_Watch_AsYaml_PrintsADocumentPerChange():
     done, _ = run("watch -o yaml", stream(put(5, "a")), answer(410))
     assert done.stdout == '---\nkey: a\nvalue: v\nevent: put\nindex: "5"\n'

@@ -111,6 +111,7 @@ std::string loss_text(Tenure tenure, KeyChange change) {
            "suspended)";
   }
   if (change == KeyChange::kGroupDeleted) return lost + "its group was deleted";
+  if (change == KeyChange::kClusterReplaced) return lost + "its cluster was replaced by another";
   return lost + (change == KeyChange::kDeleted ? "its key was deleted"
                                                : "its key was overwritten, or deleted and retaken");
 }
@@ -129,19 +130,14 @@ Tenure keep_lock(LockKey& key, LockTimes times, int64_t sent_ms, std::atomic<Key
       change = attempt.holder ? KeyChange::kOverwritten : KeyChange::kDeleted;
       return Tenure::kGone;
     }
+    if (attempt.is_in_other_cluster()) {
+      change = KeyChange::kClusterReplaced;
+      return Tenure::kGone;
+    }
     if (attempt.kind != AttemptKind::kOurs || boot_time_ms() >= times.deadline(sent_ms)) continue;
     sent_ms = attempt.sent_ms;
     on_deadline(times.deadline(sent_ms));
   }
-}
-
-/// Null if the watch cannot start. The renewals then still notice a loss, only later.
-std::unique_ptr<LockWatch> watch_lock(Session& session, const LockKey& key,
-                                      std::function<void(KeyChange)> on_lost) {
-  auto watch = LockWatch::start(session, key.name(), key.value(), {std::move(on_lost)});
-  if (watch) return std::move(*watch);
-  session.complain("cannot watch the lock: " + watch.status().message());
-  return nullptr;
 }
 
 /// How multiraftctl ends after it has released the lock.
@@ -154,23 +150,41 @@ struct LockEnding {
 
 std::atomic<bool> is_interrupted{false};
 
+/// Without a command, our exit is what tells the caller to stop, and it must come before the key
+/// expires. So it waits neither for a renewal that is blocked nor for a release.
+[[noreturn]] void exit_overdue(Session& session) {
+  session.complain(loss_text(Tenure::kOverdue, KeyChange::kNone));
+  std::_Exit(static_cast<int>(Exit::kPrecondition));
+}
+
 LockEnding hold_until_interrupted(Session& session, LockKey& key, LockTimes times,
                                   const LockKey::Attempt& taken) {
   for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
     if (!is_ignored_by_caller(signal)) std::signal(signal, [](int) { is_interrupted = true; });
   }
   std::atomic<KeyChange> change{KeyChange::kNone};
-  const auto watch = watch_lock(session, key, [&change](KeyChange seen) { change = seen; });
+  const LockWatch watch(session, key.name(), key.value(),
+                        {[&change](KeyChange seen) { change = seen; }});
   session.write(taken.index + "\n");
   session.flush();
   const auto is_over = [&change](std::chrono::milliseconds pause) {
     absl::SleepFor(absl::FromChrono(pause));
     return is_interrupted || change != KeyChange::kNone;
   };
-  const Tenure tenure = keep_lock(key, times, taken.sent_ms, change, is_over, [](int64_t) {});
-  const bool is_gone = change != KeyChange::kNone;
-  if (tenure == Tenure::kOver && !is_gone) return {};
-  return {session.fail(Exit::kPrecondition, loss_text(tenure, change)), false, is_gone};
+  std::atomic<int64_t> deadline_ms{times.deadline(taken.sent_ms)};
+  std::future<Tenure> renewals = std::async(std::launch::async, [&] {
+    return keep_lock(key, times, taken.sent_ms, change, is_over,
+                     [&deadline_ms](int64_t next_ms) { deadline_ms = next_ms; });
+  });
+  // Short waits, because the clock of a wait stands still while the machine is suspended.
+  while (renewals.wait_for(std::chrono::milliseconds(kAttemptPauseMs)) !=
+         std::future_status::ready) {
+    if (boot_time_ms() >= deadline_ms) exit_overdue(session);
+  }
+  const Tenure tenure = renewals.get();
+  if (tenure == Tenure::kOverdue) exit_overdue(session);
+  if (change == KeyChange::kNone) return {};
+  return {session.fail(Exit::kPrecondition, loss_text(tenure, change)), false, true};
 }
 
 /// The statuses are those of a shell.
@@ -219,10 +233,11 @@ LockEnding hold_for_command(Session& session, LockKey& key, LockTimes times,
   });
   std::atomic<KeyChange> change{KeyChange::kNone};
   // The watch continues after a missed deadline, because a deletion shortens the grace period.
-  const auto watch = watch_lock(session, key, [&](KeyChange seen) {
+  const auto on_lost = [&](KeyChange seen) {
     change = seen;
     guard.stop();
-  });
+  };
+  const LockWatch watch(session, key.name(), key.value(), {on_lost});
   const Tenure tenure = keep_lock(
       key, times, taken.sent_ms, change,
       [&](auto pause) { return report.wait_for(pause) == std::future_status::ready; },

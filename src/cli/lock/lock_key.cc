@@ -10,7 +10,6 @@
 #include "cli/lock/guard.h"
 #include "cli/lock/lock_watch.h"
 #include "client/problem.h"
-#include "env/posix/posix_env.h"
 
 namespace multiraft::cli {
 
@@ -29,7 +28,7 @@ std::string LockKey::target_of(std::string_view route, const std::string& query)
   return target;
 }
 
-client::Options LockKey::options_for_next_endpoint() const {
+std::unique_ptr<client::Client> LockKey::client_for_next_endpoint() const {
   constexpr int64_t kFirstTimeoutMs = 2'000;
   client::Options options = session_.options().client;
   // A short attempt passes over a frozen node. If all nodes fail, the cluster may just be slow, so
@@ -38,22 +37,15 @@ client::Options LockKey::options_for_next_endpoint() const {
   const int64_t timeout_ms =
       std::min({std::min(kFirstTimeoutMs, options.timeout_ms / 3) << std::min<size_t>(rounds, 16),
                 static_cast<int64_t>(ttl_seconds_) * 1'000 / 8, options.timeout_ms});
-  options.endpoints = {options.endpoints[endpoint_ % options.endpoints.size()]};
   options.timeout_ms = options.silence_timeout_ms = timeout_ms;
   options.connect_timeout_ms = std::min(options.connect_timeout_ms, timeout_ms);
-  return options;
+  const std::vector<env::Address>& endpoints = session_.access().endpoints;
+  return session_.client_for(endpoints[endpoint_ % endpoints.size()], options);
 }
 
 LockKey::Attempt LockKey::send(client::Request request) {
   Attempt attempt;
-  if (!client_) {
-    auto created = client::Client::create(options_for_next_endpoint());
-    if (!created) {
-      attempt.response = created.status();
-      return attempt;
-    }
-    client_ = std::move(*created);
-  }
+  if (!client_) client_ = client_for_next_endpoint();
   request.retry = false;
   attempt.sent_ms = boot_time_ms();
   attempt.response = client_->call(std::move(request));
@@ -64,7 +56,7 @@ void LockKey::note_failure(Attempt& attempt) {
   const int status = attempt.response ? attempt.response->status : 0;
   const bool is_final = status >= 400 && exit_of(status) != Exit::kUnavailable && status < 500 &&
                         !client::problem_code(*attempt.response).empty();
-  if (is_final) attempt.kind = Attempt::Kind::kRefused;
+  if (is_final || attempt.is_in_other_cluster()) attempt.kind = Attempt::Kind::kRefused;
   client_.reset();
   ++endpoint_;
   ++failures_;
@@ -121,9 +113,9 @@ LockKey::Attempt LockKey::claim() {
       return probe;
     }
     if (const std::string time(probe.response->field("Multiraft-Time")); !time.empty()) {
-      const std::unique_ptr<env::Environment> env = env::make_posix_environment();
+      env::Environment& env = session_.environment();
       const std::string id =
-          std::to_string(env->random_u64()) + "-" + std::to_string(env->random_u64());
+          std::to_string(env.random_u64()) + "-" + std::to_string(env.random_u64());
       fields = {{"Idempotency-Key", id}, {"Idempotency-Time", time}};
     }
   }
@@ -164,14 +156,14 @@ void LockKey::await_change(const Attempt& seen, int64_t end_ms) {
   constexpr int64_t kStepMs = 1'000;
   absl::Notification changed;
   std::atomic<bool> has_failed{false};
-  const auto watch = LockWatch::start(
+  const LockWatch watch(
       session_, key_, seen.holder,
       {[&changed](KeyChange) { changed.Notify(); }, [&has_failed] { has_failed = true; }});
   // After a failure the caller's next request finds out what is wrong, and reports it.
   do {
     const int64_t step_ms = std::clamp<int64_t>(end_ms - boot_time_ms(), 1, kStepMs);
     if (changed.WaitForNotificationWithTimeout(absl::Milliseconds(step_ms))) return;
-  } while (watch && !has_failed && boot_time_ms() < end_ms);
+  } while (!has_failed && boot_time_ms() < end_ms);
 }
 
 }  // namespace multiraft::cli

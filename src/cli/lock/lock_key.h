@@ -30,6 +30,8 @@ class LockKey {
     std::string index;         ///< Of the answer. If the key was written, its ETag.
     std::optional<std::string> holder;  ///< For kNotOurs the value of the key, if there is one.
     Result<client::Response> response = client::Response();
+
+    bool is_in_other_cluster() const { return response.status().code() == StatusCode::kWrongNode; }
   };
 
   /// `value` must be unique to this process.
@@ -61,7 +63,7 @@ class LockKey {
   void note_failure(Attempt& attempt);
   /// Has the node forward the request, because a redirect would lead past a proxy.
   std::string target_of(std::string_view route, const std::string& query = "") const;
-  client::Options options_for_next_endpoint() const;
+  std::unique_ptr<client::Client> client_for_next_endpoint() const;
 
   const Session& session_;
   const std::string key_;

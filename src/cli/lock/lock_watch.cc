@@ -7,44 +7,39 @@
 
 #include "client/access.h"
 #include "client/problem.h"
-#include "env/posix/posix_env.h"
 
 namespace multiraft::cli {
 
-Result<std::unique_ptr<LockWatch>> LockWatch::start(const Session& session, const std::string& key,
-                                                    std::optional<std::string> value,
-                                                    Events events) {
-  std::unique_ptr<env::Environment> env = env::make_posix_environment();
-  const Result<client::Access> access = client::prepare_access(*env, session.options().client);
-  if (!access) return access.status();
-  std::unique_ptr<LockWatch> watch(new LockWatch());
+LockWatch::LockWatch(const Session& session, const std::string& key,
+                     std::optional<std::string> value, Events events)
+    : value_(std::move(value)),
+      events_(std::move(events)),
+      env_(session.environment()),
+      thread_(env_.start_executor("lock-watch")) {
   const std::string query = "?key_base64=" + absl::WebSafeBase64Escape(key) +
                             (session.options().group.empty() ? "" : "&forward=1");
-  watch->read_target_ = session.keyspace() + "/kv" + query;
-  watch->watch_target_ = session.keyspace() + "/watch" + query;
-  watch->value_ = std::move(value);
-  watch->events_ = std::move(events);
-  watch->env_ = std::move(env);
-  watch->thread_ = watch->env_->start_executor("lock-watch");
-  watch->thread_->run_and_wait([&] {
-    // With these times a read passes over a node that hangs after about a second. A node sends the
-    // progress of a watch every 10 s.
-    const client::Caller::Times times{env::kSecond, 3 * env::kSecond, 12 * env::kSecond};
-    std::vector<env::Address> endpoints = access->endpoints;
-    const auto make_caller = [&] {
-      return std::make_unique<client::Caller>(*watch->env_, *watch->thread_, endpoints, times,
-                                              access->credentials);
-    };
-    watch->stream_ = make_caller();
-    // One reader more than the seconds that a read can take. Each starts at another endpoint.
-    for (int64_t ns = 0; ns <= times.call_ns; ns += env::kSecond) {
-      watch->readers_.push_back({make_caller()});
-      std::rotate(endpoints.begin(), endpoints.begin() + 1, endpoints.end());
-    }
-    watch->open_stream();
-    watch->read_regularly();
-  });
-  return watch;
+  read_target_ = session.keyspace() + "/kv" + query;
+  watch_target_ = session.keyspace() + "/watch" + query;
+  thread_->run_and_wait([&] { start(session.access()); });
+}
+
+void LockWatch::start(client::Access access) {
+  // With these times a read passes over a node that hangs within a second. A node sends the
+  // progress of a watch every 10 s.
+  const client::Caller::Times times{env::kSecond, 3 * env::kSecond, 12 * env::kSecond};
+  stream_ = std::make_unique<client::Caller>(env_, *thread_, access, times);
+  // The reads are the lasting load of a lock, so not all holders should send them to one node.
+  std::vector<env::Address>& endpoints = access.endpoints;
+  const uint64_t first = access.cluster->id().empty() ? 0 : env_.random_u64() % endpoints.size();
+  std::rotate(endpoints.begin(), endpoints.begin() + static_cast<ptrdiff_t>(first),
+              endpoints.end());
+  // One reader more than the seconds that a read can take. Each starts at another endpoint.
+  for (int64_t ns = 0; ns <= times.call_ns; ns += env::kSecond) {
+    readers_.push_back({std::make_unique<client::Caller>(env_, *thread_, access, times)});
+    std::rotate(endpoints.begin(), endpoints.begin() + 1, endpoints.end());
+  }
+  open_stream();
+  read_regularly();
 }
 
 LockWatch::~LockWatch() {
@@ -63,13 +58,13 @@ void LockWatch::open_stream() {
     return true;
   };
   stream_->call(make_request("GET", watch_target_), on_bytes, [this](Result<client::Response>) {
-    thread_->run_at(env_->clock().now() + env::kSecond, [this] { open_stream(); });
+    thread_->run_at(env_.clock().now() + env::kSecond, [this] { open_stream(); });
   });
 }
 
 void LockWatch::read_regularly() {
   read();
-  thread_->run_at(env_->clock().now() + env::kSecond, [this] { read_regularly(); });
+  thread_->run_at(env_.clock().now() + env::kSecond, [this] { read_regularly(); });
 }
 
 void LockWatch::read() {
@@ -90,7 +85,9 @@ void LockWatch::read() {
 void LockWatch::on_read(const Result<client::Response>& response) {
   const std::string_view code = response ? client::problem_code(*response) : "";
   KeyChange change = KeyChange::kNone;
-  if (code == "no_such_group") {
+  if (response.status().code() == StatusCode::kWrongNode) {
+    change = KeyChange::kClusterReplaced;
+  } else if (code == "no_such_group") {
     change = KeyChange::kGroupDeleted;
   } else if (code == "no_such_key") {
     if (value_) change = KeyChange::kDeleted;

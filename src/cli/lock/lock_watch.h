@@ -2,7 +2,8 @@
 // Tells the holder of a lock, or a waiter, at once that the key was deleted or overwritten.
 //
 // It reads the key whenever a watch reports a change. It also reads the key every second, because
-// the watch is silent if its node hangs or a proxy buffers it. Only a read decides.
+// the watch is silent if its node hangs or a proxy buffers it. Only a read decides, so
+// the watch needs no position.
 
 #include <functional>
 #include <memory>
@@ -16,7 +17,7 @@
 
 namespace multiraft::cli {
 
-enum class KeyChange { kNone, kDeleted, kOverwritten, kGroupDeleted };
+enum class KeyChange { kNone, kDeleted, kOverwritten, kGroupDeleted, kClusterReplaced };
 
 /// Works on a thread of its own. The destructor does not wait for the network.
 class LockWatch {
@@ -28,8 +29,8 @@ class LockWatch {
   };
 
   /// Watches for `key` to differ from `value`. Nullopt stands for a key that does not exist.
-  static Result<std::unique_ptr<LockWatch>> start(const Session& session, const std::string& key,
-                                                  std::optional<std::string> value, Events events);
+  LockWatch(const Session& session, const std::string& key, std::optional<std::string> value,
+            Events events);
   ~LockWatch();
   LockWatch(const LockWatch&) = delete;
   LockWatch& operator=(const LockWatch&) = delete;
@@ -40,7 +41,7 @@ class LockWatch {
     bool is_busy = false;
   };
 
-  LockWatch() = default;
+  void start(client::Access access);
   void open_stream();
   void read_regularly();
   void read();
@@ -48,10 +49,10 @@ class LockWatch {
 
   std::string read_target_;
   std::string watch_target_;
-  std::optional<std::string> value_;
+  const std::optional<std::string> value_;
   Events events_;
-  std::unique_ptr<env::Environment> env_;
-  std::unique_ptr<env::Executor> thread_;
+  env::Environment& env_;
+  const std::unique_ptr<env::Executor> thread_;
 
   // -- Used on the thread. The callers are gone once the destructor has begun.
   std::unique_ptr<client::Caller> stream_;

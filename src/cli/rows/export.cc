@@ -171,6 +171,7 @@ Exit run_export(Session& session, const Arguments& arguments) {
   const std::string& prefix = arguments.text("PREFIX");
   const Result<RowFormat> format = row_format_of(arguments, path);
   if (!format) return session.refuse_usage(format.status().message());
+  session.spread_load();
   Exported done;
   if (!arguments.has("file") || path == "-") {
     if (arguments.has("continue")) return session.refuse_usage("--continue needs --file");

@@ -97,7 +97,7 @@ Exit ImportBatch::send(Session& session, std::span<const std::string> puts) cons
     const Answer answer = session.judge_write(std::move(response));
     std::string why;
     const Exit exit = answer ? exit_of_results(answer.json(), why) : answer.exit;
-    if (exit != Exit::kUnavailable || absl::Now() >= end) {
+    if (exit != Exit::kUnavailable || answer.is_other_cluster || absl::Now() >= end) {
       if (!why.empty()) session.complain(why);
       return exit;
     }

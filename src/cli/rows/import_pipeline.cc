@@ -8,7 +8,7 @@ namespace multiraft::cli {
 
 ImportPipeline::ImportPipeline(Session& session, Progress progress)
     : session_(session), progress_(std::move(progress)) {
-  lanes_.push_back({nullptr, env_->start_executor("import")});
+  lanes_.push_back({nullptr, session_.environment().start_executor("import")});
 }
 
 ImportPipeline::~ImportPipeline() {
@@ -18,11 +18,10 @@ ImportPipeline::~ImportPipeline() {
 void ImportPipeline::add_lanes() {
   constexpr size_t kLanesMax = 4;
   while (lanes_.size() < kLanesMax) {
-    auto client = client::Client::create(session_.options().client);
-    // A certificate that came through a pipe cannot be read again. One lane is only slower.
-    if (!client) return;
-    lanes_.push_back({std::make_unique<Session>(session_.options(), std::move(*client)),
-                      env_->start_executor("import")});
+    auto session =
+        std::make_unique<Session>(session_.options(), session_.environment(), session_.access());
+    session->spread_load();
+    lanes_.push_back({std::move(session), session_.environment().start_executor("import")});
   }
 }
 

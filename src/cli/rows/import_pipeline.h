@@ -10,7 +10,7 @@
 
 #include "cli/rows/import_batch.h"
 #include "cli/session.h"
-#include "env/posix/posix_env.h"
+#include "env/executor.h"
 
 namespace multiraft::cli {
 
@@ -48,7 +48,6 @@ class ImportPipeline {
 
   Session& session_;
   const Progress progress_;
-  const std::unique_ptr<env::Environment> env_ = env::make_posix_environment();
   std::vector<Lane> lanes_;
   std::deque<Flight> flights_;  ///< The oldest first.
   uint64_t started_ = 0;

@@ -1,0 +1,291 @@
+#include "client/attempt.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "client/fields.h"
+#include "client/problem.h"
+
+namespace multiraft::client {
+namespace {
+
+constexpr const char* kRequestIdField = "X-Request-Id";
+constexpr const char* kClusterField = "Multiraft-Cluster";
+constexpr const char* kTimeoutField = "Multiraft-Timeout";
+constexpr const char* kAuthorizationField = "Authorization";
+
+Access with_cluster_pin(Access access) {
+  if (!access.cluster) access.cluster = std::make_shared<ClusterPin>("", access.endpoints);
+  return access;
+}
+
+/// Leaves time for the response, so that a rejection arrives while the client still listens.
+std::string node_timeout_ms(int64_t left_ns) {
+  const int64_t left_ms = left_ns / env::kMillisecond;
+  const int64_t margin_ms = std::min(std::clamp<int64_t>(left_ms / 10, 50, 500), left_ms / 2);
+  return std::to_string(std::max<int64_t>(left_ms - margin_ms, 1));
+}
+
+/// A node sends these refusals before it has taken the id from the request.
+bool is_refusal_of_head(const Response& response) {
+  const std::string_view code = problem_code(response);
+  return code == "malformed_http" || code == "target_too_long" || code == "header_too_large" ||
+         code == "bad_expectation" || code == "timeout" || code == "too_many_connections";
+}
+
+}  // namespace
+
+AttemptContext::AttemptContext(env::Environment& environment, env::Executor& thread, Access way,
+                               Times limits)
+    : env(environment),
+      executor(thread),
+      access(with_cluster_pin(std::move(way))),
+      times(limits),
+      id_prefix_(std::to_string(environment.random_u64()) + "-") {}
+
+AddressState& AttemptContext::state_of(const env::Address& address) {
+  // Redirects can name any number of addresses.
+  constexpr size_t kStatesMax = 1'024;
+  if (states_.size() > kStatesMax) states_.clear();
+  return states_[{address.host, address.port}];
+}
+
+std::string AttemptContext::next_request_id() { return id_prefix_ + std::to_string(++ids_); }
+
+Attempt::Attempt(AttemptContext& context, env::Address address, Request request, Kind kind,
+                 env::MonotonicTime deadline)
+    : context_(context),
+      address_(std::move(address)),
+      kind_(kind),
+      deadline_(deadline),
+      started_at_(context.env.clock().now()),
+      request_(std::move(request)),
+      is_read_(changes_nothing(request_)) {}
+
+Attempt::~Attempt() { cancel_timer(); }
+
+void Attempt::cancel_timer() {
+  if (timer_ != 0) context_.executor.cancel(std::exchange(timer_, 0));
+}
+
+void Attempt::start(Link idle, Events events) {
+  events_ = std::move(events);
+  if (const auto& files = context_.access.credentials.files) credentials_ = files->current();
+  if (idle.connection && idle.connection->is_open() && !idle.connection->is_outdated() &&
+      idle.address == address_ && idle.tls == credentials_.tls) {
+    link_ = std::move(idle);
+    return send_request();
+  }
+  // A node of 0.3.0 ignores Multiraft-Cluster, and would apply a write for any cluster. We do not
+  // ask on every connection, because behind a proxy each request may reach a frozen node.
+  if (kind_ == Kind::kProbe || !context_.access.cluster->is_given() ||
+      context_.state_of(address_).has_our_cluster) {
+    return send_request();
+  }
+  exchange(make_get("/livez"), &Attempt::on_liveness);
+}
+
+std::optional<env::MonotonicTime> Attempt::silent_since() const {
+  return link_.connection ? link_.connection->silent_since() : connecting_since_;
+}
+
+void Attempt::exchange(Request request, Handler handler) {
+  if (!link_.connection || !link_.connection->is_open()) {
+    return connect(std::move(request), handler);
+  }
+  sent_at_ = context_.env.clock().now();
+  const int64_t left_ns = std::max<int64_t>(deadline_ - sent_at_, 1);
+  request_id_ = has_field(request, kRequestIdField) ? "" : context_.next_request_id();
+  add_missing_field(request, kRequestIdField, request_id_);
+  BodySink sink;
+  if (handler == &Attempt::on_response) {
+    is_sent_ = true;
+    // A stream may last longer than the call's timeout, which only limits the wait for its head.
+    if (events_.sink) {
+      sink = [this](std::string_view bytes) { return take_bytes(bytes); };
+    } else {
+      add_missing_field(request, kTimeoutField, node_timeout_ms(left_ns));
+    }
+  }
+  link_.connection->exchange(
+      std::move(request), std::move(sink), {left_ns, context_.times.silence_ns},
+      [this, handler](Result<Response> response) { (this->*handler)(std::move(response)); });
+  if (events_.on_sent) events_.on_sent();
+}
+
+void Attempt::connect(Request request, Handler handler) {
+  link_ = {};
+  connecting_since_ = context_.env.clock().now();
+  // The network's own limit does not include the lookup of the name.
+  timer_ = context_.executor.run_at(deadline_, [this] {
+    timer_ = 0;
+    fail_unsent("no connection was made in time; if the host is a name, check the name servers");
+  });
+  auto on_connected = [this, request = std::move(request),
+                       handler](Result<std::unique_ptr<env::Stream>> stream) mutable {
+    cancel_timer();
+    if (!stream) return fail_unsent(stream.status().message());
+    const env::Address host{address_.host.empty() ? "localhost" : address_.host, address_.port};
+    link_ = {std::make_unique<Connection>(context_.env, context_.executor, std::move(*stream),
+                                          host.to_string()),
+             address_, credentials_.tls};
+    exchange(std::move(request), handler);
+  };
+  env::Network& network = credentials_.tls ? *credentials_.tls : context_.env.network();
+  network.connect(context_.executor, address_, context_.times.connect_ns,
+                  if_alive(lifetime_, std::move(on_connected)));
+}
+
+void Attempt::on_liveness(Result<Response> response) {
+  if (!response || response->status >= 500) return fail_confirmation(response);
+  context_.state_of(address_).note_response(*response, context_.env.clock().now() - sent_at_);
+  if (const std::string_view id = response->field(kClusterField); !id.empty()) {
+    return accept_cluster(id) ? send_request() : fail_in_other_cluster();
+  }
+  Request request = make_get("/v1/cluster");
+  for (const Field& field : request_.fields) {
+    if (has_name(field, kAuthorizationField)) request.fields.push_back(field);
+  }
+  authorize(request);
+  exchange(std::move(request), &Attempt::on_cluster_document);
+}
+
+void Attempt::on_cluster_document(Result<Response> response) {
+  const std::string_view id = response ? cluster_id_in(*response) : "";
+  if (id.empty()) return fail_confirmation(response);
+  return accept_cluster(id) ? send_request() : fail_in_other_cluster();
+}
+
+void Attempt::fail_confirmation(const Result<Response>& response) {
+  if (!response) {
+    is_transient_ = response.status().code() == StatusCode::kUnknownOutcome &&
+                    !link_.connection->has_bad_response();
+    return fail_unsent(response.status().message());
+  }
+  is_transient_ = response->status >= 500;
+  const bool is_denied = response->status == 401 || response->status == 403;
+  fail_unsent("cannot confirm its cluster id: " + describe_refusal(*response) +
+              (is_denied ? "; upgrade the node, or use credentials with the role monitor" : ""));
+}
+
+void Attempt::send_request() {
+  authorize(request_);
+  if (kind_ != Kind::kProbe) {
+    add_missing_field(request_, kClusterField, context_.access.cluster->id());
+  }
+  exchange(std::move(request_), &Attempt::on_response);
+}
+
+void Attempt::authorize(Request& request) const {
+  if (kind_ != Kind::kAuthenticated) {
+    std::erase_if(request.fields,
+                  [](const Field& field) { return has_name(field, kAuthorizationField); });
+    return;
+  }
+  const std::string& token =
+      credentials_.token.empty() ? context_.access.credentials.token : credentials_.token;
+  if (!token.empty()) add_missing_field(request, kAuthorizationField, "Bearer " + token);
+}
+
+bool Attempt::take_bytes(std::string_view bytes) {
+  const Response& head = link_.connection->head();
+  if (origin_of(head) != Origin::kOurs) return false;
+  has_delivered_ = true;
+  return events_.sink(head, bytes);
+}
+
+void Attempt::on_response(Result<Response> response) {
+  if (response.status().code() == StatusCode::kUnavailable) {
+    return fail_unsent(response.status().message());
+  }
+  if (!response) {
+    is_transient_ = !link_.connection->has_bad_response();
+    if (has_delivered_ || link_.connection->has_sent_all()) return finish(std::move(response));
+    return fail_unsent(response.status().message() + ", while the request was still being sent");
+  }
+  const Origin origin = origin_of(*response);
+  if (origin == Origin::kOtherCluster) return fail_in_other_cluster();
+  if (origin == Origin::kOtherRequest) {
+    held_ = std::move(*response);
+    link_ = {};
+    return exchange(make_get("/livez"), &Attempt::on_id_probe);
+  }
+  // The duration of a stream says nothing about the usual response time.
+  if (!has_delivered_) {
+    context_.state_of(address_).note_response(*response, context_.env.clock().now() - sent_at_);
+  }
+  should_repeat_ = response->status == 401 && have_credentials_changed();
+  response->endpoint = address_.to_string();
+  finish(std::move(response));
+}
+
+/// The probe is the only request on its connection, so another id there is the work of a proxy.
+void Attempt::on_id_probe(Result<Response> response) {
+  const bool is_replaced = response && has_other_id(*response);
+  if (is_replaced) context_.state_of(address_).replaces_request_ids = true;
+  const bool lacks_body = events_.sink && held_->status / 100 == 2;
+  if (is_replaced && !lacks_body) {
+    origin_.reset();
+    return on_response(std::move(*held_));
+  }
+  is_transient_ = true;
+  should_repeat_ = is_replaced && is_read_;
+  finish(Status(StatusCode::kUnknownOutcome,
+                "the response belongs to another request; check any proxy before the node"));
+}
+
+Attempt::Origin Attempt::origin_of(const Response& head) {
+  if (origin_) return *origin_;
+  AddressState& state = context_.state_of(address_);
+  if (has_other_id(head)) {
+    if (!state.replaces_request_ids && !is_refusal_of_head(head)) {
+      return origin_.emplace(Origin::kOtherRequest);
+    }
+  } else if (!request_id_.empty() && !head.field(kRequestIdField).empty()) {
+    state.replaces_request_ids = false;
+  }
+  const std::string_view id = head.field(kClusterField);
+  return origin_.emplace(id.empty() || accept_cluster(id) ? Origin::kOurs : Origin::kOtherCluster);
+}
+
+/// A proxy may add an id of its own to that of the node.
+bool Attempt::has_other_id(const Response& head) const {
+  if (request_id_.empty() || head.field(kRequestIdField).empty()) return false;
+  return std::ranges::none_of(head.fields, [this](const Field& field) {
+    return has_name(field, kRequestIdField) && field.value == request_id_;
+  });
+}
+
+bool Attempt::accept_cluster(std::string_view id) {
+  const bool is_ours = context_.access.cluster->accept(id, address_, context_.env.clock().now());
+  context_.state_of(address_).has_our_cluster = is_ours;
+  if (!is_ours) other_cluster_ = id;
+  return is_ours;
+}
+
+bool Attempt::have_credentials_changed() const {
+  const std::shared_ptr<CredentialFiles>& files = context_.access.credentials.files;
+  return files && files->reload() != credentials_;
+}
+
+void Attempt::fail_unsent(const std::string& why) {
+  // Here only the probe is unsent, and the request has had a response that cannot be trusted.
+  if (held_) return on_id_probe(Status(StatusCode::kUnavailable, why));
+  context_.state_of(address_).has_our_cluster = false;
+  should_repeat_ = have_credentials_changed();
+  finish(Status(StatusCode::kUnavailable, why));
+}
+
+void Attempt::fail_in_other_cluster() {
+  finish(Status(StatusCode::kWrongNode, "it belongs to cluster " + other_cluster_ + ", not to " +
+                                            context_.access.cluster->id()));
+}
+
+void Attempt::finish(Result<Response> result) {
+  cancel_timer();
+  lifetime_.end();
+  if (!result) link_ = {};
+  std::exchange(events_.done, nullptr)(std::move(result));
+}
+
+}  // namespace multiraft::client

@@ -1,0 +1,49 @@
+#pragma once
+// Decides when a silent attempt is joined by another one. Silence alone does not tell a frozen node
+// from a slow request, so it asks the address with a probe.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+
+#include "client/attempt.h"
+
+namespace multiraft::client {
+
+/// Watches one attempt at a time. Used on the executor's thread.
+class HedgeTimer {
+ public:
+  struct Subject {
+    const Attempt* attempt = nullptr;
+    uint32_t earlier_hedges = 0;  ///< Of the same call. Each one doubles a short delay.
+    bool is_heavy = false;        ///< A second copy is costly, as of an upload or a backup.
+  };
+
+  /// `on_due` is told whether the address is down. If it returns false, it is called again later.
+  HedgeTimer(AttemptContext& context, std::function<bool(bool is_down)> on_due);
+  ~HedgeTimer() { stop(); }
+  HedgeTimer(const HedgeTimer&) = delete;
+  HedgeTimer& operator=(const HedgeTimer&) = delete;
+
+  /// The attempt must exist until stop() or the next watch().
+  void watch(Subject subject);
+  void stop();
+  /// Call it when the attempt sends something.
+  void reconsider();
+
+ private:
+  int64_t patience_ns();
+  bool needs_probe();
+  void start_probe();
+  void check();
+  void check_at(env::MonotonicTime when);
+
+  AttemptContext& context_;
+  const std::function<bool(bool)> on_due_;
+  Subject subject_;
+  std::unique_ptr<Attempt> probe_;  ///< It stays after its end, because one probe is enough.
+  bool is_down_ = false;
+  env::TimerId timer_ = 0;
+};
+
+}  // namespace multiraft::client
