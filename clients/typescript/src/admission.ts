@@ -8,6 +8,8 @@ const OPEN_ATTEMPTS_MAX = 512;
 const LANE_SLOTS = 8;
 /** An attempt that has waited this long gives its slot back. */
 const SLOT_MS = 500;
+/** A slot of a lane serves one rejection in this time, even if the node rejects at once. */
+const REJECTION_MS = 250;
 
 interface Lane {
   slots: Slots;
@@ -38,7 +40,7 @@ export class Admission {
 export class Ticket {
   #lane: Lane;
   #laneName?: string;
-  readonly #slot: Claim;
+  #slot: Claim;
   readonly #upload?: Claim;
 
   constructor(private readonly admission: Admission, bodyBytes: number, onGranted: () => void) {
@@ -74,8 +76,14 @@ export class Ticket {
     return Infinity;
   }
 
-  /** Moves to the lane of the group or range that a response names. */
-  enterLane(reply: Reply) {
+  /** Gives the slot back after a 503 or 504, and moves to the lane that the response names. */
+  enterLane(reply: Reply, elapsedMs: number) {
+    if (this.isHeld && this.#laneName !== undefined && elapsedMs < REJECTION_MS) {
+      const [{ slots }, used] = [this.#lane, this.#slot];
+      this.#slot = { ...used, isHeld: false };
+      setTimeout(() => slots.release(used), Math.ceil(REJECTION_MS - elapsedMs)).unref();
+    }
+    this.release();
     // The id of a range is followed by its version.
     const range = headerOf(reply, "multiraft-range")?.split(";")[0];
     const name = headerOf(reply, "multiraft-group") ?? range ?? "";

@@ -288,8 +288,11 @@ export class Call {
     if (!this.#hasGivenUp && (reply.status || !isExplained)) this.#reason = problem;
     this.#lastFailure = { attempt, reply };
     this.#noteTried(reply.address);
-    this.#ticket?.release();
-    if (reply.status === 503 || reply.status === 504) this.#ticket?.enterLane(reply);
+    if (reply.status === 503 || reply.status === 504) {
+      this.#ticket?.enterLane(reply, reply.endedAt - attempt.startedAt);
+    } else {
+      this.#ticket?.release();
+    }
     const retryAfterMs = (Number(headerOf(reply, "retry-after")) || 0) * 1000;
     this.#sendAt = reply.endedAt + retryAfterMs + backoffMs(this.#failures++);
   }

@@ -53,6 +53,16 @@ test("the retries for a group without a majority share eight slots", async (t) =
   await Promise.all(writes);
 });
 
+test("many calls that are rejected at once share a low rate of retries", async (t) => {
+  const node = await startNode(t, { handle: (response) => refuse(response, 503, "no_owner") });
+  const db = connect(t, node);
+  const began = performance.now();
+  startCalls(200, () => db.get("a"));
+  await eventually(() => node.requests.length >= 300);
+  const retries = node.requests.length - 200;
+  assert.ok(retries <= 8 + 40 * (performance.now() - began) / 1000, `${retries} retries`);
+});
+
 test("uploads that the operating system has accepted at once are not sent again", async (t) => {
   const node = await startNode(t, {
     async handle(response, request) {
