@@ -20,6 +20,11 @@ struct Deadline {
   int64_t wait_ns = 5 * env::kSecond;
   /// The time at which its sender gives up, if that is known.
   std::optional<env::MonotonicTime> at{};
+  /// The sender still listens at `at`, and wants to hear by then that nothing was applied. So the
+  /// time also limits the waits for a leader and for other nodes.
+  bool is_firm = false;
+  /// The request fails if its group has had no leader for this long.
+  std::optional<int64_t> leader_wait_ns{};
 };
 
 /// Memory is charged until the last copy of this is destroyed.
@@ -56,8 +61,21 @@ class Account {
   /// The time at which a wait that begins now must fail.
   env::MonotonicTime wait_until(env::MonotonicTime now) const {
     const env::MonotonicTime limit = now + state_->deadline.wait_ns;
-    return std::min(limit, state_->deadline.at.value_or(limit));
+    return is_lifted() ? limit : std::min(limit, state_->deadline.at.value_or(limit));
   }
+  /// The time of a firm deadline.
+  std::optional<env::MonotonicTime> due() const {
+    return state_->deadline.is_firm && !is_lifted() ? state_->deadline.at : std::nullopt;
+  }
+  bool is_due(env::MonotonicTime time) const {
+    const std::optional<env::MonotonicTime> at = due();
+    return at && *at <= time;
+  }
+  std::optional<int64_t> leader_wait_ns() const {
+    return is_lifted() ? std::nullopt : state_->deadline.leader_wait_ns;
+  }
+  /// The response has begun. Its body is a stream, to which the deadline does not apply.
+  void lift_deadline() const { state_->is_lifted.store(true, std::memory_order_relaxed); }
   /// Nobody waits for the response any more. Queues drop the request, and a running read stops. A
   /// write that was proposed is not affected.
   void end() const { state_->has_ended.store(true, std::memory_order_relaxed); }
@@ -72,7 +90,10 @@ class Account {
     const std::shared_ptr<MemoryBudget> memory;
     const Deadline deadline;
     std::atomic<bool> has_ended{false};
+    std::atomic<bool> is_lifted{false};
   };
+
+  bool is_lifted() const { return state_->is_lifted.load(std::memory_order_relaxed); }
 
   std::shared_ptr<State> state_;
 };

@@ -23,7 +23,7 @@ class Accounts {
   Accounts(std::shared_ptr<Tenants> tenants, std::shared_ptr<Supply> memory);
 
   /// For a client without credentials, or for the program that embeds the node.
-  Account for_client() const { return {anonymous_, {}}; }
+  Account for_client(Deadline deadline = {}) const { return {anonymous_, deadline}; }
   Account for_user(std::string_view name, Deadline deadline = {});
   /// For a request that another node has forwarded. `tenant` is its name_for_peer() there.
   Account for_peer(Deadline deadline = {}, std::string_view tenant = {});

@@ -23,6 +23,12 @@ constexpr int64_t kStartsAveraged = 64;
 /// A queue that has not moved for this long waits for its group, and not for the CPU.
 constexpr int64_t kQueueStallNs = 250 * env::kMillisecond;
 
+Status waited_too_long() {
+  return {StatusCode::kOverloaded,
+          "the write has waited too long behind earlier writes to this group, and was not applied: "
+          "retry in a moment, and send fewer writes at once"};
+}
+
 }  // namespace
 
 WriteWindows::Slot::Slot(std::shared_ptr<Window> window, Cost cost, bool may_read,
@@ -72,6 +78,12 @@ std::optional<WriteWindows::Slot> WriteWindows::try_enter(const Account& account
   return Slot(window, write.cost, write.may_read, clock_.now());
 }
 
+bool WriteWindows::is_full(const Account& account, GroupId group) const {
+  const Key key{account.tenant().id(), group};
+  const auto window = windows_.find(key);
+  return waiting_.contains(key) || (window != windows_.end() && !window->second->has_room());
+}
+
 bool WriteWindows::has_memory(Key key, size_t bytes) const {
   const auto queue = waiting_.find(key);
   const size_t own = bytes + (queue == waiting_.end() ? 0 : queue->second.bytes);
@@ -119,8 +131,12 @@ void WriteWindows::enqueue(const Account& account, const Write& write, Start sta
             {});
     });
   }
-  MR_COVERAGE("admission: write waits for its window");
   const env::MonotonicTime now = clock_.now();
+  if (account.is_due(now + kWindowTickNs)) {
+    account.tenant().count_denial(Resource::kWrites);
+    return executor_.defer([start = std::move(start)]() mutable { start(waited_too_long(), {}); });
+  }
+  MR_COVERAGE("admission: write waits for its window");
   const int64_t wait_ns = std::min(kWaitNsMax, (account.wait_until(now) - now) / 2);
   Queue& queue = waiting_[key];
   queue.writes.push_back(
@@ -150,9 +166,28 @@ Status WriteWindows::check(const Waiting& waiting) const {
   if (waiting.account.has_ended()) return nobody_waits();
   if (clock_.now() < waiting.deadline) return Status::ok();
   waiting.account.tenant().count_denial(Resource::kWrites);
-  return {StatusCode::kOverloaded,
-          "the write has waited too long behind earlier writes to this group, and was not applied: "
-          "retry in a moment, and send fewer writes at once"};
+  return waited_too_long();
+}
+
+/// advance() looks only at the first write of a queue, and later ones may be due before it.
+void WriteWindows::refuse_due(Key key) {
+  const auto queue = waiting_.find(key);
+  if (queue == waiting_.end()) return;
+  const env::MonotonicTime next_tick = clock_.now() + kWindowTickNs;
+  std::list<Waiting>& writes = queue->second.writes;
+  std::list<Waiting> refused;
+  for (auto next = writes.begin(); next != writes.end();) {
+    const auto each = next++;
+    if (!each->account.is_due(next_tick)) continue;
+    queue->second.bytes -= each->bytes;
+    waiting_bytes_ -= each->bytes;
+    refused.splice(refused.end(), writes, each);
+  }
+  if (writes.empty()) waiting_.erase(queue);
+  for (Waiting& each : refused) {
+    each.account.tenant().count_denial(Resource::kWrites);
+    each.start(waited_too_long(), {});
+  }
 }
 
 void WriteWindows::advance(Key key) {
@@ -175,7 +210,10 @@ void WriteWindows::advance_all() {
   std::vector<Key> keys;
   keys.reserve(waiting_.size());
   for (const auto& each : waiting_) keys.push_back(each.first);
-  for (const Key& key : keys) advance(key);
+  for (const Key& key : keys) {
+    advance(key);
+    refuse_due(key);
+  }
 }
 
 void WriteWindows::schedule_tick() {

@@ -83,6 +83,8 @@ class WriteWindows {
     }
     enqueue(account, write, std::move(start));
   }
+  /// True if a write would have to wait.
+  bool is_full(const Account& account, GroupId group) const;
   /// Fails if the tenant sends writes so much faster than the group applies them that another one
   /// would be refused. Ask before parsing a large request, or the worker spends its time on writes
   /// that it then drops. Without a group, this must hold for all ranges that the tenant writes to.
@@ -129,6 +131,7 @@ class WriteWindows {
   Status check(const Waiting& waiting) const;
   void advance(Key key);
   void advance_all();
+  void refuse_due(Key key);
   void schedule_tick();
 
   env::Executor& executor_;

@@ -54,6 +54,24 @@ class WriteWindowsTest : public ::testing::Test {
   std::vector<StatusCode> refusals_;
 };
 
+TEST_F(WriteWindowsTest, FirmDeadline_IsKeptBehindPatientWrites) {
+  write(noisy_, "abc");
+  const auto due_in = [this](int64_t ms) {
+    return testing::new_account(
+        tenants_.of_user("noisy"),
+        {.at = env_.clock().now() + ms * env::kMillisecond, .is_firm = true});
+  };
+  write(due_in(20), "x");
+  write(due_in(320), "y");
+  env_.advance(19 * env::kMillisecond);
+  EXPECT_EQ(refusals_.size(), 1U);
+  env_.advance(300 * env::kMillisecond);
+  EXPECT_EQ(refusals_.size(), 2U);
+  finish_oldest();
+  finish_oldest();
+  EXPECT_EQ(started_, "abc");
+}
+
 TEST_F(WriteWindowsTest, FullWindow_DelaysNoOtherTenantOrGroup_AndKeepsTheOrder) {
   write(noisy_, "abcd");
   write(quiet_, "Q");

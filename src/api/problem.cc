@@ -112,6 +112,26 @@ Problem unknown_host() {
               "use an IP address, or add the name in the Host header to -allowed_hosts");
 }
 
+Problem wrong_cluster(std::string_view own) {
+  return make(421, "wrong_cluster", "The node belongs to another cluster",
+              "this node belongs to cluster " + std::string(own) +
+                  ", and the Multiraft-Cluster header names another one: check the address");
+}
+
+Problem no_cluster_yet() {
+  return problem_by_code({StatusCode::kUnavailable,
+                          "this node has not joined a cluster yet: ask another node, or try again"},
+                         /*retry_is_safe=*/true);
+}
+
+Problem timed_out(bool changes_something) {
+  return status_problem(
+      {changes_something ? StatusCode::kUnknownOutcome : StatusCode::kUnavailable,
+       "the node was still working on the request when its Multiraft-Timeout passed: allow more "
+       "time, or see /v1/health"},
+      NodeId(), !changes_something);
+}
+
 Problem unauthenticated(std::string detail) {
   return make(401, "unauthenticated", "The request has no valid credentials", std::move(detail));
 }
@@ -158,8 +178,16 @@ Problem idempotency_key_reused() {
 
 Problem history_compacted() {
   return make(410, "compacted", "The history does not go back that far",
-              "this node no longer has the changes after the given index: read the keys again and "
-              "watch from the index of that response");
+              "this node no longer has the changes after the given index, or the group has never "
+              "reached that index: read the keys again and watch from the index of that response");
+}
+
+Problem other_history() {
+  Problem problem = history_compacted();
+  problem.detail =
+      "the position comes from another cluster, or from an earlier group with this id: start a "
+      "watch without it, and read the keys again";
+  return problem;
 }
 
 Problem range_is_no_group(GroupId range) {
@@ -220,7 +248,7 @@ Problem status_problem(const service::Error& error, NodeId leader, bool retry_is
   }
   Problem problem = problem_by_code(error, retry_is_safe);
   problem.outcome_unknown = problem.status == 500 || problem.status == 504;
-  if (!error.reason.empty()) problem.code = error.reason;
+  if (!error.reason.empty() && error.reason != service::kNoLeader) problem.code = error.reason;
   if (error.reason == "idempotency_key_expired") {
     problem.title = "The group no longer remembers the idempotency key";
     problem.retryable = false;

@@ -36,6 +36,12 @@ Problem cross_site(std::string_view origin, std::string_view host);
 Problem unsupported_encoding();
 /// The Host field has a name that -allowed_hosts does not list.
 Problem unknown_host();
+/// The request names another cluster than `own`.
+Problem wrong_cluster(std::string_view own);
+/// The request names a cluster, and this node has none yet.
+Problem no_cluster_yet();
+/// The Multiraft-Timeout has passed while the node was still working on the request.
+Problem timed_out(bool changes_something);
 Problem unauthenticated(std::string detail);
 Problem forbidden(std::string detail);
 Problem no_such_key();
@@ -46,6 +52,8 @@ Problem value_too_large();
 Problem precondition_failed(std::string_view etag);
 Problem idempotency_key_reused();
 Problem history_compacted();
+/// The position of a watch names a history that is not the present one.
+Problem other_history();
 /// The client has used the number of a range as that of a group.
 Problem range_is_no_group(GroupId range);
 /// This node does not know which range has the key.

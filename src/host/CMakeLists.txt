@@ -1,5 +1,5 @@
 mr_module(host
-  PUBLIC compaction.h listener.h log_retention.h node_host.h options.h results.h stats.h
+  PUBLIC compaction.h listener.h log_retention.h node_host.h options.h patience.h results.h stats.h
          succession.h disk/disk_guard.h snapshot/snapshot_file.h worker/worker_count.h
   SOURCES compaction.cc log_retention.cc node_host.cc stats.cc disk/disk_guard.cc
           disk/disk_stall_detector.cc disk/log_disk.cc replica/admission.cc
@@ -15,6 +15,7 @@ mr_module(host
           worker/worker_count.cc worker/worker_elections.cc worker/worker_messages.cc
           worker/worker_replicas.cc worker/worker_requests.cc worker/worker_snapshots.cc
           worker/worker_takeovers.cc request_gate.cc replica/replica_log.cc
+          replica/replica_patience.cc
   DEPS mr_raft mr_log mr_transport mr_env mr_base
   PRIVATE_DEPS mr_admission mr_wire mr_nodes)
 
@@ -43,5 +44,5 @@ mr_test(host_test REBINDS_PORTS
 # Whole hosts on simulated machines, whose processes end and start again.
 mr_test(host_restart_test
   SOURCES failover_test.cc gathering_test.cc hibernation_test.cc restart_test.cc split_test.cc
-          sweep_test.cc busy_worker_test.cc
+          sweep_test.cc busy_worker_test.cc patience_test.cc
   DEPS mr_host_testing)

@@ -56,10 +56,18 @@ class NodeHostImpl final : public NodeHost {
   }
 
   void write(GroupId group, SharedBytes command, env::Executor& reply_on,
-             Callback<void(WriteResult)> done) override;
-  void read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) override;
+             Callback<void(WriteResult)> done) override {
+    write_within({}, group, std::move(command), reply_on, std::move(done));
+  }
+  void read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) override {
+    read_within({}, group, mode, std::move(done));
+  }
+  void write_within(const Patience& patience, GroupId group, SharedBytes command,
+                    env::Executor& reply_on, Callback<void(WriteResult)> done) override;
+  void read_within(const Patience& patience, GroupId group, ReadMode mode,
+                   Callback<void(ReadPermit)> done) override;
   void inspect(GroupId group, Callback<void(ReadPermit)> done) override {
-    on_owner(group, &Worker::read, group, ReadMode::kLocal, std::move(done),
+    on_owner(group, &Worker::read, Patience(), group, ReadMode::kLocal, std::move(done),
              /*is_inspection=*/true);
   }
   void serve_until(env::MonotonicTime until, const std::vector<GroupId>& barred) override {
@@ -105,7 +113,12 @@ class NodeHostImpl final : public NodeHost {
   }
   void stats(env::Executor& reply_on, Callback<void(HostStats)> done) override;
   void ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
-           env::Executor& reply_on, Callback<void(Result<SharedBytes>)> done) override;
+           env::Executor& reply_on, Callback<void(Result<SharedBytes>)> done) override {
+    ask_within({}, node, kind, std::move(payload), timeout_ns, reply_on, std::move(done));
+  }
+  void ask_within(PeerPatience patience, NodeId node, wire::RequestKind kind, SharedBytes payload,
+                  int64_t timeout_ns, env::Executor& reply_on,
+                  Callback<void(Result<SharedBytes>)> done) override;
   bool is_silent(uint32_t worker, NodeId node) const override {
     return node_.workers[worker]->is_silent(node);
   }
@@ -155,9 +168,16 @@ class NodeHostImpl final : public NodeHost {
           gather(std::move(sum), visit, std::move(done), index + 1);
         });
   }
-  void pass_write(GroupId group, SharedBytes command, env::Executor& reply_on,
-                  Callback<void(WriteResult)> done);
-  void pass_read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done);
+  /// A closed gate usually opens within an election timeout. After that it counts as no leader.
+  env::MonotonicTime gate_deadline(const Patience& patience) const {
+    return patience.ends_without_leader(node_.env.clock().now() + node_.options.election_ns);
+  }
+  void pass_write(const Patience& patience, GroupId group, SharedBytes command,
+                  env::Executor& reply_on, Callback<void(WriteResult)> done);
+  void pass_read(const Patience& patience, GroupId group, ReadMode mode,
+                 Callback<void(ReadPermit)> done) {
+    on_owner(group, &Worker::read, patience, group, mode, std::move(done), /*is_inspection=*/false);
+  }
   Status open_workers();
   std::optional<int64_t> longest_stall_ns(std::optional<env::MonotonicTime> (Worker::*since)()
                                               const) const;
@@ -330,8 +350,8 @@ void NodeHostImpl::stop() {
 
 // -- Data.
 
-void NodeHostImpl::write(GroupId group, SharedBytes command, env::Executor& reply_on,
-                         Callback<void(WriteResult)> done) {
+void NodeHostImpl::write_within(const Patience& patience, GroupId group, SharedBytes command,
+                                env::Executor& reply_on, Callback<void(WriteResult)> done) {
   auto refuse = [&](Status why) {
     env::posted_to(reply_on, std::move(done))(WriteResult::failure(std::move(why)));
   };
@@ -348,47 +368,46 @@ void NodeHostImpl::write(GroupId group, SharedBytes command, env::Executor& repl
   }
   // The command stays in memory for long, so it must not keep a large receive buffer alive.
   command = std::move(command).trimmed();
-  if (gate_->passes(group)) return pass_write(group, std::move(command), reply_on, std::move(done));
+  if (gate_->passes(group)) {
+    return pass_write(patience, group, std::move(command), reply_on, std::move(done));
+  }
   const size_t bytes = command.size();
-  gate_->wait(group, bytes,
-              [this, group, command = std::move(command), &reply_on,
+  gate_->wait(group, bytes, gate_deadline(patience),
+              [this, patience, group, command = std::move(command), &reply_on,
                done = std::move(done)](const Status& admitted) mutable {
-                if (admitted)
-                  return pass_write(group, std::move(command), reply_on, std::move(done));
+                if (admitted) {
+                  return pass_write(patience, group, std::move(command), reply_on, std::move(done));
+                }
                 env::posted_to(reply_on, std::move(done))(WriteResult::failure(admitted));
               });
 }
 
-void NodeHostImpl::pass_write(GroupId group, SharedBytes command, env::Executor& reply_on,
-                              Callback<void(WriteResult)> done) {
+void NodeHostImpl::pass_write(const Patience& patience, GroupId group, SharedBytes command,
+                              env::Executor& reply_on, Callback<void(WriteResult)> done) {
   const uint32_t checksum =
       raft::payload_checksum(raft::group_checksum_seed(group), command.view());
   Worker& worker = node_.owner_of(group);
   if (&reply_on == &worker.executor() && reply_on.in_executor()) {
-    worker.write(group, std::move(command), checksum, std::move(done));
-    return;
+    return worker.write(patience, group, std::move(command), checksum, std::move(done));
   }
-  worker.executor().post([&worker, group, command = std::move(command), checksum, &reply_on,
-                          done = std::move(done)]() mutable {
-    worker.write(group, std::move(command), checksum, env::posted_to(reply_on, std::move(done)));
+  worker.executor().post([&worker, patience, group, command = std::move(command), checksum,
+                          &reply_on, done = std::move(done)]() mutable {
+    worker.write(patience, group, std::move(command), checksum,
+                 env::posted_to(reply_on, std::move(done)));
   });
 }
 
-void NodeHostImpl::read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) {
-  if (gate_->passes(group)) return pass_read(group, mode, std::move(done));
+void NodeHostImpl::read_within(const Patience& patience, GroupId group, ReadMode mode,
+                               Callback<void(ReadPermit)> done) {
+  if (gate_->passes(group)) return pass_read(patience, group, mode, std::move(done));
   gate_->wait(
-      group, 0, [this, group, mode, done = std::move(done)](const Status& admitted) mutable {
-        if (admitted) return pass_read(group, mode, std::move(done));
+      group, 0, gate_deadline(patience),
+      [this, patience, group, mode, done = std::move(done)](const Status& admitted) mutable {
+        if (admitted) return pass_read(patience, group, mode, std::move(done));
         ReadPermit permit;
         permit.status = admitted;
         env::posted_to(node_.owner_of(group).executor(), std::move(done))(std::move(permit));
       });
-}
-
-void NodeHostImpl::pass_read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) {
-  on_owner(group, [group, mode, done = std::move(done)](Worker& worker) mutable {
-    worker.read(group, mode, std::move(done), /*is_inspection=*/false);
-  });
 }
 
 // -- Membership, leadership, status.
@@ -425,17 +444,18 @@ void NodeHostImpl::stats(env::Executor& reply_on, Callback<void(HostStats)> done
   gather(HostStats(), visit, env::posted_to(reply_on, std::move(done)));
 }
 
-void NodeHostImpl::ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
-                       env::Executor& reply_on, Callback<void(Result<SharedBytes>)> done) {
+void NodeHostImpl::ask_within(PeerPatience patience, NodeId node, wire::RequestKind kind,
+                              SharedBytes payload, int64_t timeout_ns, env::Executor& reply_on,
+                              Callback<void(Result<SharedBytes>)> done) {
   if (kind == wire::RequestKind::kKeys && reply_on.in_executor()) {
     // These carry the load of clients, which must not all go through one worker.
     for (const auto& worker : node_.workers) {
       if (&worker->executor() != &reply_on) continue;
-      return worker->ask(node, kind, std::move(payload), timeout_ns,
+      return worker->ask(patience, node, kind, std::move(payload), timeout_ns,
                          env::posted_to(reply_on, std::move(done)));
     }
   }
-  on_owner(GroupId{}, &Worker::ask, node, kind, std::move(payload), timeout_ns,
+  on_owner(GroupId{}, &Worker::ask, patience, node, kind, std::move(payload), timeout_ns,
            env::posted_to(reply_on, std::move(done)));
 }
 

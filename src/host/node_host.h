@@ -27,6 +27,7 @@
 #include "host/disk/disk_guard.h"
 #include "host/listener.h"
 #include "host/options.h"
+#include "host/patience.h"
 #include "host/results.h"
 #include "host/stats.h"
 #include "multiraft/bytes.h"
@@ -85,6 +86,15 @@ class NodeHost {
   /// Finds the read index as `mode` says and waits until it is applied. Then calls `done` on the
   /// thread of the GROUP'S worker, where the state machine may be read.
   virtual void read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done) = 0;
+  /// Like write() and read(), for a client that may be less patient.
+  virtual void write_within(const Patience&, GroupId group, SharedBytes command,
+                            env::Executor& reply_on, Callback<void(WriteResult)> done) {
+    write(group, std::move(command), reply_on, std::move(done));
+  }
+  virtual void read_within(const Patience&, GroupId group, ReadMode mode,
+                           Callback<void(ReadPermit)> done) {
+    read(group, mode, std::move(done));
+  }
   /// Like a read with ReadMode::kLocal, for the node's own housekeeping: see serve_until().
   /// It does not make a follower that applies in sweeps catch up.
   virtual void inspect(GroupId group, Callback<void(ReadPermit)> done) {
@@ -148,6 +158,12 @@ class NodeHost {
   /// kKeys uses the connection of the worker whose executor is `reply_on`.
   virtual void ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
                    env::Executor& reply_on, Callback<void(Result<SharedBytes>)> done) = 0;
+  /// The same, and tells the node how long the request may wait there.
+  virtual void ask_within(PeerPatience, NodeId node, wire::RequestKind kind, SharedBytes payload,
+                          int64_t timeout_ns, env::Executor& reply_on,
+                          Callback<void(Result<SharedBytes>)> done) {
+    ask(node, kind, std::move(payload), timeout_ns, reply_on, std::move(done));
+  }
   /// True if no pulse of the node has arrived for an election timeout. On the thread of `worker`.
   virtual bool is_silent(uint32_t /*worker*/, NodeId) const { return false; }
 

@@ -30,13 +30,18 @@ bool RequestGate::passes(GroupId group) const {
   return !group || clock_.now().ns < passes_until_ns_.load(std::memory_order_acquire);
 }
 
-void RequestGate::wait(GroupId group, size_t bytes, Waiter waiter) {
+void RequestGate::wait(GroupId group, size_t bytes, env::MonotonicTime until, Waiter waiter) {
   Status verdict = gate_is_closed();
   {
     const MutexLock lock(mutex_);
     if (clock_.now() < until_) {
       verdict = verdict_at_gate(barred_, group);
     } else if (!stopped_ && waiting_.size() < kGateRequestsMax && waiting_bytes_ < kGateBytesMax) {
+      if (until < clock_.now() + patience_ns_) {
+        timers_.post([this, until, number = first_number_ + waiting_.size()] {
+          timers_.run_at(until, [this, number] { refuse_early(number); });
+        });
+      }
       waiting_.push_back({group, std::move(waiter)});
       waiting_bytes_ += bytes;
       if (std::exchange(has_timer_, true)) return;
@@ -76,7 +81,19 @@ void RequestGate::stop() {
 
 std::vector<RequestGate::Waiting> RequestGate::take_waiting() {
   waiting_bytes_ = 0;
+  first_number_ += waiting_.size();
+  std::erase_if(waiting_, [](const Waiting& each) { return !each.waiter; });
   return std::exchange(waiting_, {});
+}
+
+void RequestGate::refuse_early(uint64_t number) {
+  Waiter waiter;
+  {
+    const MutexLock lock(mutex_);
+    if (number < first_number_) return;
+    waiter = std::exchange(waiting_[number - first_number_].waiter, nullptr);
+  }
+  waiter(gate_is_closed());
 }
 
 void RequestGate::refuse_waiting() {

@@ -27,8 +27,8 @@ class RequestGate {
   /// True if the request may go on. Otherwise it has to go through wait(). Takes no lock.
   bool passes(GroupId group) const;
   /// Calls `waiter` once, now or later and on any thread: ok if the request may go on, else
-  /// kUnavailable. `bytes`: the memory that it keeps meanwhile.
-  void wait(GroupId group, size_t bytes, Waiter waiter);
+  /// kUnavailable. `bytes`: the memory that it keeps meanwhile. It waits no longer than `until`.
+  void wait(GroupId group, size_t bytes, env::MonotonicTime until, Waiter waiter);
 
   /// Lets requests pass until that time, except those for the `barred` groups (ascending), which
   /// are refused. A time in the past closes the gate.
@@ -39,10 +39,12 @@ class RequestGate {
  private:
   struct Waiting {
     GroupId group;
-    Waiter waiter;
+    Waiter waiter;  ///< Null: it was refused early.
   };
   std::vector<Waiting> take_waiting() MR_REQUIRES(mutex_);
   void refuse_waiting();
+  /// `number` counts all requests that have ever waited.
+  void refuse_early(uint64_t number);
 
   env::Clock& clock_;
   env::Executor& timers_;
@@ -53,6 +55,7 @@ class RequestGate {
   env::MonotonicTime until_ MR_GUARDED_BY(mutex_){INT64_MAX};
   std::vector<GroupId> barred_ MR_GUARDED_BY(mutex_);
   std::vector<Waiting> waiting_ MR_GUARDED_BY(mutex_);
+  uint64_t first_number_ MR_GUARDED_BY(mutex_) = 0;  ///< That of the first in `waiting_`.
   size_t waiting_bytes_ MR_GUARDED_BY(mutex_) = 0;
   bool has_timer_ MR_GUARDED_BY(mutex_) = false;
   bool stopped_ MR_GUARDED_BY(mutex_) = false;

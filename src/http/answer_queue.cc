@@ -37,6 +37,29 @@ void AnswerQueue::pop() {
   oldest->response.stream.reset();  // It may itself refer to the exchange.
 }
 
+void AnswerQueue::replace(Exchange& late, Exchange& substitute) {
+  Exchange** link = &first_;
+  while (*link != &late) link = &(*link)->next_;
+  *link = &substitute;
+  if (last_ == &late) last_ = &substitute;
+  substitute.next_ = late.next_;
+  substitute.safe_ = late.safe_;
+  ++substitute.references_;
+  ExchangePtr released;
+  released.exchange_ = &late;
+  late.connection_ = nullptr;
+  if (late.state) late.state->on_abandoned();
+}
+
+Exchange* AnswerQueue::first_due() const {
+  Exchange* earliest = nullptr;
+  for (Exchange* each = first_; each != nullptr; each = each->next_) {
+    const env::MonotonicTime limit = earliest != nullptr ? earliest->due_ : kNeverDue;
+    if (!each->finished_ && each->due_ < limit) earliest = each;
+  }
+  return earliest;
+}
+
 bool AnswerQueue::is_streaming() const {
   return first_ != nullptr && first_->finished_ && first_->response.stream != nullptr;
 }

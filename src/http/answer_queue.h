@@ -27,6 +27,10 @@ class AnswerQueue {
   void finish_interim(Exchange& exchange);
   /// The oldest answer was sent, or nobody will read it.
   void pop();
+  /// Abandons an exchange that is not finished, and gives its place to another one.
+  void replace(Exchange& late, Exchange& substitute);
+  /// The unfinished exchange with the earliest Exchange::respond_by(); null if none has that.
+  Exchange* first_due() const;
   /// `bytes` bytes of finished answers were sent.
   void written(size_t bytes) { unsent_bytes_ -= bytes; }
 

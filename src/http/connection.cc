@@ -427,7 +427,38 @@ std::optional<env::MonotonicTime> Connection::stalled_since() const {
   return since_;
 }
 
+/// Most requests are answered long before their time. They cost no timer, because sweep() starts
+/// one only when the time is near.
+void Connection::time_out_at(env::MonotonicTime time) {
+  if (time >= due_timer_at_ || time > set_.recent_now() + set_.sweep_horizon_ns()) return;
+  if (due_timer_ != 0) set_.executor().cancel(due_timer_);
+  due_timer_at_ = time;
+  due_timer_ = set_.executor().run_at(time, [this] {
+    due_timer_ = 0;
+    due_timer_at_ = kNeverDue;
+    time_out_late_exchanges();
+  });
+}
+
+void Connection::time_out_late_exchanges() {
+  // Finishing an exchange may start other requests or close the connection.
+  while (Exchange* const late = answers_.first_due()) {
+    if (late->due_ > set_.now()) return time_out_at(late->due_);
+    const ExchangePtr substitute = set_.exchanges().take();
+    substitute->connection_ = this;
+    substitute->started_ = late->started_;
+    substitute->method = late->method;
+    substitute->http11_ = late->http11_;
+    substitute->request_id = late->request_id;
+    substitute->route = late->route;
+    set_.handler().time_out(*late, *substitute);
+    answers_.replace(*late, *substitute);
+    substitute->finish();
+  }
+}
+
 void Connection::sweep(env::MonotonicTime now) {
+  if (const Exchange* const next = answers_.first_due()) time_out_at(next->due_);
   const Limits& limits = set_.limits();
   if (writing_) {
     if (now < write_deadline_) return;

@@ -90,6 +90,8 @@ class Connection {
   void resume();
   /// Checks the timeouts.
   void sweep(env::MonotonicTime now);
+  /// An exchange must be finished by this time.
+  void time_out_at(env::MonotonicTime time);
   /// Closes the connection at once if no request is in progress, otherwise after the answers.
   void stop();
   /// Ends endless streams, because the server will stop soon.
@@ -166,6 +168,8 @@ class Connection {
   ExchangePtr enqueue(bool safe);
   void describe(Exchange& exchange) const;
 
+  void time_out_late_exchanges();
+
   /// The memory of an answer that no MemoryBudget counts.
   static size_t backlog_of(const Response& response);
   void count_backlog();
@@ -218,6 +222,8 @@ class Connection {
   size_t window_bytes_ = 0;   ///< Size of the body at the start of the window.
   env::MonotonicTime write_began_;
   env::MonotonicTime write_deadline_;
+  env::TimerId due_timer_ = 0;
+  env::MonotonicTime due_timer_at_ = kNeverDue;
 };
 
 }  // namespace multiraft::http

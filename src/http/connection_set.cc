@@ -47,6 +47,7 @@ std::string format_date(int64_t unix_second) {
 ConnectionSet::ConnectionSet(Config config, env::Executor& executor, env::Clock& clock,
                              Handler& handler, AccessStats& stats)
     : config_(std::move(config)),
+      sweep_horizon_ns_(2 * sweep_interval(config_.limits)),
       executor_(executor),
       clock_(clock),
       handler_(handler),

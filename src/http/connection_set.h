@@ -42,6 +42,11 @@ class Handler {
   /// Fills the response to a request that is not handled. `head` is null if there is none.
   virtual void refuse(Exchange& exchange, const RequestHead* head, ProtocolError error,
                       std::string_view detail) = 0;
+  /// Fills the response of `substitute`, which takes the place of an exchange whose
+  /// Exchange::respond_by() has passed. The fields that come from the request are already copied.
+  virtual void time_out(Exchange& /*late*/, Exchange& substitute) {
+    substitute.response.status = 504;
+  }
 };
 
 /// Timeouts and limits.
@@ -103,6 +108,9 @@ class ConnectionSet {
   bool needs_tls(const RequestHead& head) const {
     return config_.needs_tls != nullptr && config_.needs_tls(head);
   }
+  env::Executor& executor() { return executor_; }
+  /// Each connection is swept at least once in this time.
+  int64_t sweep_horizon_ns() const { return sweep_horizon_ns_; }
   Handler& handler() { return handler_; }
   AccessStats& stats() { return stats_; }
   ExchangePool& exchanges() { return *exchanges_; }
@@ -135,6 +143,7 @@ class ConnectionSet {
   void report_if_stopped();
 
   const Config config_;
+  const int64_t sweep_horizon_ns_;
   env::Executor& executor_;
   env::Clock& clock_;
   Handler& handler_;

@@ -18,6 +18,12 @@ void Exchange::finish() {
   if (connection_ != nullptr) connection_->exchange_finished(*this);
 }
 
+void Exchange::respond_by(env::MonotonicTime time) {
+  MR_ASSERT(connection_ != nullptr);
+  due_ = time;
+  connection_->time_out_at(time);
+}
+
 void Exchange::resume() {
   if (connection_ != nullptr) connection_->resume();
 }
@@ -85,6 +91,7 @@ void ExchangePool::give_back(Exchange* exchange) {
   clear_for_reuse(exchange->request_id, kReusedTextBytesMax);
   exchange->method = Method::kOther;
   exchange->route = 0;
+  exchange->due_ = kNeverDue;
   if (exchange->state) exchange->state->clear();
   exchange->response.clear();
   exchange->held_bytes_ = 0;

@@ -21,6 +21,8 @@ class ExchangePool;
 /// Longer strings are freed before an exchange is reused.
 inline constexpr size_t kReusedTextBytesMax = 1024;
 
+inline constexpr env::MonotonicTime kNeverDue{INT64_MAX};
+
 /// Data that a handler keeps for a request until it is answered. Reused with its exchange, so that
 /// a request needs no allocation for it.
 class HandlerState {
@@ -52,6 +54,11 @@ class Exchange {
 
   /// Sends the response, once. It must not be changed afterwards. A body stream follows it.
   void finish();
+  /// If finish() has not been called by then, this exchange is abandoned, and the client gets the
+  /// response of Handler::time_out() instead. Not when abandoned.
+  void respond_by(env::MonotonicTime time);
+  /// When the request was complete.
+  env::MonotonicTime started() const { return started_; }
   /// The body stream has more data. Call it after finish(), and never from BodyStream::next().
   void resume();
   /// True if the client is gone: nobody will see the response, and the server may be gone, too.
@@ -90,6 +97,7 @@ class Exchange {
   bool head_sent_ = false;  ///< For an answer with a stream.
   bool http11_ = true;
   env::MonotonicTime started_;
+  env::MonotonicTime due_ = kNeverDue;
   std::shared_ptr<MemoryBudget> share_;
   size_t held_bytes_ = 0;
   std::shared_ptr<const MemoryCharge> held_;

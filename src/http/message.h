@@ -48,6 +48,10 @@ struct RequestHead {
   std::string_view origin;          ///< The page that caused the request; or empty.
   std::string_view sec_fetch_site;  ///< "cross-site" and so on, set by browsers.
   std::string_view authorization;
+  std::string_view cluster;                     ///< Multiraft-Cluster
+  std::string_view history;                     ///< Multiraft-History
+  std::optional<std::string_view> timeout;      ///< Multiraft-Timeout
+  std::optional<std::string_view> leader_wait;  ///< Multiraft-Leader-Wait
   // -- Set by a node that forwards the request.
   std::string_view on_behalf_of;   ///< Multiraft-User
   std::string_view forwarded_for;  ///< Multiraft-Forwarded-For

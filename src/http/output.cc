@@ -208,6 +208,7 @@ void Connection::begin_discard() {
 void Connection::die() {
   if (state_ == State::kDead) return;
   state_ = State::kDead;
+  if (due_timer_ != 0) set_.executor().cancel(std::exchange(due_timer_, 0));
   stream_->close();
   count_backlog();
   // The kernel may still use the memory of the batch until the connection is destroyed.

@@ -202,6 +202,10 @@ class Parser final : public http::basic_parser<true> {
     if (boost::beast::iequals(name, "Last-Event-ID")) head_.last_event_id = value;
     if (boost::beast::iequals(name, "Multiraft-User")) head_.on_behalf_of = value;
     if (boost::beast::iequals(name, "Multiraft-Forwarded-For")) head_.forwarded_for = value;
+    if (boost::beast::iequals(name, "Multiraft-Cluster")) head_.cluster = value;
+    if (boost::beast::iequals(name, "Multiraft-History")) head_.history = value;
+    if (boost::beast::iequals(name, "Multiraft-Timeout")) head_.timeout = value;
+    if (boost::beast::iequals(name, "Multiraft-Leader-Wait")) head_.leader_wait = value;
     if (boost::beast::iequals(name, "Idempotency-Key")) {
       if (head_.idempotency_key) return refuse("more than one Idempotency-Key header", error);
       head_.idempotency_key = value;

@@ -33,7 +33,8 @@ class Batch : public std::enable_shared_from_this<Batch> {
 
   void start() {
     if (operations_.empty()) return done_({});
-    Part all{std::vector<size_t>(operations_.size()), Retry(scope_.ranges.options.patience_ns)};
+    Part all{std::vector<size_t>(operations_.size()),
+             scope_.ranges.retry_for(scope_.caller.account)};
     for (size_t i = 0; i < all.places.size(); ++i) all.places[i] = i;
     divide(all);
   }

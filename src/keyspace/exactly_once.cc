@@ -34,7 +34,7 @@ class StampedWrite {
         caller_(std::move(caller)),
         request_(std::move(request)),
         done_(std::move(done)),
-        retry_(ranges.options.patience_ns) {}
+        retry_(ranges.retry_for(caller_.account)) {}
 
   static void send(std::unique_ptr<StampedWrite> write, kv::WallTime first_attempt) {
     StampedWrite& self = *write;

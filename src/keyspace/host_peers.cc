@@ -21,8 +21,13 @@ std::string HostPeers::host_of(NodeId node) const {
 
 void HostPeers::ask(NodeId node, SharedBytes request, int64_t timeout_ns,
                     Callback<void(Result<SharedBytes>)> done) {
-  host_.ask(node, wire::RequestKind::kKeys, std::move(request), timeout_ns, host_.executor(worker_),
-            std::move(done));
+  ask_within({}, node, std::move(request), timeout_ns, std::move(done));
+}
+
+void HostPeers::ask_within(host::PeerPatience patience, NodeId node, SharedBytes request,
+                           int64_t timeout_ns, Callback<void(Result<SharedBytes>)> done) {
+  host_.ask_within(patience, node, wire::RequestKind::kKeys, std::move(request), timeout_ns,
+                   host_.executor(worker_), std::move(done));
 }
 
 }  // namespace multiraft::keyspace

@@ -26,6 +26,8 @@ class HostPeers final : public Peers {
   std::string host_of(NodeId node) const override;
   void ask(NodeId node, SharedBytes request, int64_t timeout_ns,
            Callback<void(Result<SharedBytes>)> done) override;
+  void ask_within(host::PeerPatience patience, NodeId node, SharedBytes request, int64_t timeout_ns,
+                  Callback<void(Result<SharedBytes>)> done) override;
 
  private:
   host::NodeHost& host_;

@@ -16,12 +16,23 @@ Status no_room_for_answer() {
           "too many bytes of responses are waiting to be sent: try again after a moment"};
 }
 
+admission::Deadline deadline_of(host::PeerPatience patience, env::MonotonicTime now) {
+  admission::Deadline deadline{.is_firm = patience.timeout_ms != 0};
+  deadline.at =
+      now + (deadline.is_firm ? patience.timeout_ms * env::kMillisecond : kRemoteTimeoutNs);
+  if (patience.leader_wait_ms != 0) {
+    deadline.leader_wait_ns = patience.leader_wait_ms * env::kMillisecond;
+  }
+  return deadline;
+}
+
 }  // namespace
 
-void PeerServer::serve(NodeId from, const SharedBytes& request, Done done) {
+void PeerServer::serve(NodeId from, const SharedBytes& request, host::PeerPatience patience,
+                       Done done) {
   Result<RangeRequest> decoded = decode_request(request);
   if (!decoded) return done(decoded.status());
-  const admission::Deadline deadline{.at = ranges_.clock.now() + kRemoteTimeoutNs};
+  const admission::Deadline deadline = deadline_of(patience, ranges_.clock.now());
   const bool reads =
       decoded->kind == RangeRequest::Kind::kRead || decoded->kind == RangeRequest::Kind::kScan;
   Forwarded forwarded{from, ranges_.accounts->for_peer(deadline, decoded->tenant),

@@ -23,7 +23,7 @@ class PeerServer {
 
   explicit PeerServer(RangeCaller& ranges) : ranges_(ranges), pacer_(ranges) {}
 
-  void serve(NodeId from, const SharedBytes& request, Done done);
+  void serve(NodeId from, const SharedBytes& request, host::PeerPatience patience, Done done);
   /// Call it after RangeCaller::stop().
   void stop() { pacer_.stop(); }
 

@@ -3,8 +3,10 @@
 
 #include <cstdint>
 #include <string>
+#include <utility>
 
 #include "base/task.h"
+#include "host/patience.h"
 #include "multiraft/bytes.h"
 #include "multiraft/status.h"
 #include "multiraft/types.h"
@@ -30,6 +32,11 @@ class Peers {
   /// kUnknownOutcome: the connection broke, or no answer came in time.
   virtual void ask(NodeId node, SharedBytes request, int64_t timeout_ns,
                    Callback<void(Result<SharedBytes>)> done) = 0;
+  /// The same, and tells the node how long the request may wait there. Nodes of 0.3.0 ignore that.
+  virtual void ask_within(host::PeerPatience, NodeId node, SharedBytes request, int64_t timeout_ns,
+                          Callback<void(Result<SharedBytes>)> done) {
+    ask(node, std::move(request), timeout_ns, std::move(done));
+  }
 };
 
 inline constexpr int64_t kSilenceLookNs = 50'000'000;

@@ -1,5 +1,6 @@
 #include "keyspace/range_caller.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 #include <vector>
@@ -14,6 +15,10 @@ namespace multiraft::keyspace {
 namespace {
 
 using Kind = RangeRequest::Kind;
+
+/// Another node must respond this long before the deadline, or a quarter of the remaining time if
+/// that is less. Otherwise its refusal would arrive too late, and leave the outcome unknown.
+constexpr int64_t kReturnTripNs = 500 * env::kMillisecond;
 
 bool changes_something(const RangeRequest& request) {
   if (request.kind == Kind::kTransaction) return request.writes || !request.token.empty();
@@ -53,17 +58,14 @@ bool charge_answer(const std::shared_ptr<MemoryBudget>& budget, RangeAnswer& ans
   return scanned == nullptr || take(scanned->charge);
 }
 
-/// Like RemoteRanges::execute(), on the connection that also carries Raft's messages. The other end
-/// is Router::serve().
-void execute_on_wire(Peers& peers, NodeId node, const RangeRequest& request,
-                     std::string_view tenant, Callback<void(Result<RangeReply>)> done) {
-  peers.ask(node, encode_request(request, tenant), kRemoteTimeoutNs,
-            [kind = request.kind, done = std::move(done)](Result<SharedBytes> bytes) mutable {
-              if (!bytes) return done(bytes.status());
-              // A value waits for its client, and must not keep a whole frame alive.
-              if (kind != Kind::kWrite) *bytes = std::move(*bytes).trimmed();
-              done(decode_reply(kind, *bytes));
-            });
+/// For host::PeerPatience, in which 0 means that there is no limit.
+uint32_t whole_ms(int64_t ns) {
+  return static_cast<uint32_t>(std::clamp<int64_t>(ns / env::kMillisecond, 1, UINT32_MAX));
+}
+
+service::Error timed_out_error() {
+  return {StatusCode::kUnavailable,
+          "the time limit of the request has passed before it could be executed: try again"};
 }
 
 service::Error stopping_error() {
@@ -84,7 +86,11 @@ struct RangeCaller::Call {
   Retry retry;
   /// An attempt may have been applied, or may still be.
   bool in_doubt = false;
+  /// When it first went to other nodes, if the caller limits its wait for a leader.
+  std::optional<env::MonotonicTime> forwarded_at{};
   // -- The present round.
+  bool was_refused = false;   ///< A member has responded.
+  bool lacks_leader = false;  ///< A member has waited long enough for a leader.
   service::KeyRange range{};
   MemberChoice members{};
   NodeId asked{};
@@ -96,8 +102,14 @@ RangeCaller::RangeCaller(const RouterContext& context, const RouterOptions& the_
 
 RangeCaller::~RangeCaller() = default;
 
-void RangeCaller::call(const Caller& caller, RangeRequest request, Repeat repeat, Done done) {
+Retry RangeCaller::retry_for(const admission::Account& account) const {
   Retry retry(options.patience_ns);
+  if (const std::optional<env::MonotonicTime> due = account.due()) retry.limit_to(*due);
+  return retry;
+}
+
+void RangeCaller::call(const Caller& caller, RangeRequest request, Repeat repeat, Done done) {
+  Retry retry = retry_for(caller.account);
   // Otherwise a write that has waited for the whole request timeout would wait once more.
   if (request.is_stamped()) (void)retry.has_time(clock.now());
   begin_round(CallPtr(new Call{caller, std::move(request), repeat, std::move(done), retry}));
@@ -111,6 +123,9 @@ void RangeCaller::begin_round(CallPtr call) {
   std::optional<service::KeyRange> range = find_range(service.ranges(), call->request);
   call->range = std::move(range).value_or(service::KeyRange());
   if (!call->range.id) return fail(std::move(call), no_owner_error());
+  if (const auto due = call->caller.account.due(); due && *due <= clock.now()) {
+    return fail(std::move(call), timed_out_error());
+  }
   // A transaction with an idempotency key still goes to the range, which may have applied it before
   // a split and then has its response.
   if (crosses(call->range, call->request) && call->request.token.empty()) {
@@ -170,6 +185,10 @@ void RangeCaller::forward(CallPtr call, const std::vector<service::MemberAddress
   }
   forwards.add();
   (void)call->retry.has_time(clock.now());
+  if (!call->forwarded_at && call->caller.account.leader_wait_ns()) {
+    call->forwarded_at = clock.now();
+  }
+  call->was_refused = call->lacks_leader = false;
   call->members.clear();
   call->members.add(members);
   ask_next(std::move(call));
@@ -178,7 +197,10 @@ void RangeCaller::forward(CallPtr call, const std::vector<service::MemberAddress
 void RangeCaller::ask_next(CallPtr call) {
   if (lifetime_.ended()) return fail(std::move(call), stopping_error());
   const std::optional<service::MemberAddress> member = call->members.next(peers);
-  if (!member) return end_round(std::move(call));
+  if (!member) return end_members(std::move(call));
+  if (const auto due = call->caller.account.due(); due && *due <= clock.now()) {
+    return fail(std::move(call), timed_out_error());
+  }
   // Steps and routed requests for explicit groups exist only once all nodes are upgraded, even if
   // the registry here does not show it yet.
   const bool has_wire = call->request.kind == Kind::kStep || call->request.group ||
@@ -206,7 +228,7 @@ void RangeCaller::send(CallPtr call, const service::MemberAddress& member, bool 
   load.bytes += call->request.command.size();
   call->asked = member.node;
   const uint64_t id = next_id_++;
-  const Call& sent = *waiting_.emplace_hint(waiting_.end(), id, std::move(call))->second;
+  Call& sent = *waiting_.emplace_hint(waiting_.end(), id, std::move(call))->second;
   look_for_silence_later();
   auto done = if_alive(lifetime_, [this, id](Result<RangeReply> reply) {
     CallPtr answered = take_waiting(id);
@@ -217,15 +239,40 @@ void RangeCaller::send(CallPtr call, const service::MemberAddress& member, bool 
   });
   const auto execute = [&](const RangeRequest& request) {
     if (!has_wire) return fallback_->execute(member, sent.range, request, std::move(done));
-    std::string_view tenant = accounts->name_for_peer(sent.caller.account);
-    if (!tenant.empty() && peers.cluster_version() < kv::kStampsVersion) tenant = {};
-    execute_on_wire(peers, member.node, request, tenant, std::move(done));
+    ask_on_wire(sent, request, std::move(done));
   };
   const std::string border = border_within(sent.range, sent.request);
   if (border.empty()) return execute(sent.request);
   RangeRequest part = sent.request;
   part.span = span_up_to(border, std::move(part.span));
   execute(part);
+}
+
+/// Like RemoteRanges::execute(), on the connection that also carries Raft's messages. The other end
+/// is Router::serve().
+void RangeCaller::ask_on_wire(Call& call, const RangeRequest& request,
+                              Callback<void(Result<RangeReply>)> done) {
+  const admission::Account& account = call.caller.account;
+  std::string_view tenant = accounts->name_for_peer(account);
+  if (!tenant.empty() && peers.cluster_version() < kv::kStampsVersion) tenant = {};
+  host::PeerPatience patience;
+  if (const auto wait_ns = account.leader_wait_ns()) patience.leader_wait_ms = whole_ms(*wait_ns);
+  int64_t timeout_ns = kRemoteTimeoutNs;
+  if (const std::optional<env::MonotonicTime> due = account.due()) {
+    const env::MonotonicTime now = clock.now();
+    timeout_ns = std::min(timeout_ns, *due - now);
+    patience.timeout_ms = whole_ms(timeout_ns - std::min(timeout_ns / 4, kReturnTripNs));
+    // An attempt that began later would have no time for its own refusal.
+    call.retry.limit_to(now + patience.timeout_ms * env::kMillisecond);
+  }
+  peers.ask_within(
+      patience, call.asked, encode_request(request, tenant), timeout_ns,
+      [kind = request.kind, done = std::move(done)](Result<SharedBytes> bytes) mutable {
+        if (!bytes) return done(bytes.status());
+        // A value waits for its client, and must not keep a whole frame alive.
+        if (kind != Kind::kWrite) *bytes = std::move(*bytes).trimmed();
+        done(decode_reply(kind, *bytes));
+      });
 }
 
 RangeCaller::CallPtr RangeCaller::take_waiting(uint64_t id) {
@@ -255,6 +302,8 @@ void RangeCaller::answered_there(CallPtr call, RangeReply reply) {
       error.reason == service::kRestoring) {
     return finish(std::move(call), std::move(reply));
   }
+  call->was_refused = true;
+  call->lacks_leader = call->lacks_leader || error.reason == service::kNoLeader;
   if (error.reason == service::kAtLeader) {
     routes_.prefer(call->range.id, error.leader);
   } else {
@@ -340,6 +389,18 @@ void RangeCaller::refused(CallPtr call, RangeReply reply) {
   MR_COVERAGE("request is served again: its range has moved");
   call->failure = std::move(reply);
   end_round(std::move(call));
+}
+
+/// One member without a leader may only be partitioned, so the others were asked as well. If none
+/// can be reached, this node has to measure the wait for a leader itself.
+void RangeCaller::end_members(CallPtr call) {
+  const std::optional<int64_t> wait_ns = call->caller.account.leader_wait_ns();
+  const bool is_unreachable = wait_ns && call->forwarded_at && !call->was_refused &&
+                              clock.now() - *call->forwarded_at >= *wait_ns;
+  if (!is_unreachable && !(wait_ns && call->lacks_leader)) return end_round(std::move(call));
+  routes_.forget(call->range.id);
+  std::string detail = "group " + to_string(call->range.id) + std::string(host::kLeaderlessText);
+  fail(std::move(call), {StatusCode::kUnavailable, std::move(detail), {}, service::kNoLeader});
 }
 
 void RangeCaller::end_round(CallPtr call) {

@@ -37,6 +37,8 @@ class RangeCaller : public RouterContext {
 
   /// A write of a client goes through call_once() (exactly_once.h) instead.
   void call(const Caller& caller, RangeRequest request, Repeat repeat, Done done);
+  /// For the attempts of a request, which end at its deadline.
+  Retry retry_for(const admission::Account& account) const;
   /// Runs `task` after the next pause of `retry`, or at stop(). False if it is time to give up.
   bool pause(Retry& retry, Task task);
   /// Runs `task` after this time, or at stop().
@@ -65,6 +67,8 @@ class RangeCaller : public RouterContext {
   void forward(CallPtr call, const std::vector<service::MemberAddress>& members);
   void ask_next(CallPtr call);
   void send(CallPtr call, const service::MemberAddress& member, bool has_wire);
+  void ask_on_wire(Call& call, const RangeRequest& request,
+                   Callback<void(Result<RangeReply>)> done);
   /// Null if the call has been given up.
   CallPtr take_waiting(uint64_t id);
   void answered_there(CallPtr call, RangeReply reply);
@@ -73,6 +77,8 @@ class RangeCaller : public RouterContext {
   static bool may_resend(const Call& call, const service::Error& error);
   void resend(CallPtr call, RangeReply reply);
   void refused(CallPtr call, RangeReply reply);
+  /// No member has served the call, and none is left to ask.
+  void end_members(CallPtr call);
   void end_round(CallPtr call);
   void look_for_silence_later();
   void leave_silent_nodes();

@@ -10,7 +10,8 @@ namespace multiraft::keyspace {
 std::string_view known_reason(std::string_view name) {
   for (const std::string_view known :
        {service::kRangeMoved, service::kAtLeader, kNoOwner, kCrossRange, kIdempotencyKeyExpired,
-        std::string_view("too_stale"), service::kRangeTooLarge, service::kRestoring}) {
+        std::string_view("too_stale"), service::kRangeTooLarge, service::kRestoring,
+        service::kNoLeader}) {
     if (name == known) return known;
   }
   return {};

@@ -1,6 +1,7 @@
 #pragma once
 // The one rule for repeating a request, or a part of one, that has not reached its range.
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 
@@ -23,11 +24,15 @@ class Retry {
   /// succeeds at once never reads the clock.
   bool has_time(env::MonotonicTime now) {
     if (!deadline_) deadline_ = now + patience_ns_;
-    return now < *deadline_;
+    return now < *deadline_ && now < limit_;
   }
+  /// No attempt begins from this time on, whatever the progress.
+  void limit_to(env::MonotonicTime time) { limit_ = std::min(limit_, time); }
   /// Call this after a failure: the pause before the next attempt, or nullopt to give up.
   std::optional<int64_t> next_pause_ns(env::MonotonicTime now) {
-    return has_time(now) ? std::optional(backoff_.next_ns()) : std::nullopt;
+    if (!has_time(now)) return std::nullopt;
+    const int64_t pause_ns = backoff_.next_ns();
+    return now + pause_ns < limit_ ? std::optional(pause_ns) : std::nullopt;
   }
   /// A part has succeeded: the next one gets all the patience again.
   void progress() {
@@ -39,6 +44,7 @@ class Retry {
   int64_t patience_ns_;
   Backoff backoff_{kFirstPauseNs, kLongestPauseNs};
   std::optional<env::MonotonicTime> deadline_;
+  env::MonotonicTime limit_{INT64_MAX};
 };
 
 }  // namespace multiraft::keyspace

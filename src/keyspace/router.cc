@@ -23,7 +23,7 @@ Router::Router(service::Service& service, Peers& peers, env::Executor& executor,
       ranges_(std::make_unique<RangeCaller>(context_, options)),
       groups_(*ranges_),
       server_(std::make_unique<PeerServer>(*ranges_)),
-      watches_(std::make_unique<Watches>(context_, options.random)),
+      watches_(std::make_unique<Watches>(context_, options.random, ranges_.get())),
       own_scheduler_(options.scheduler == nullptr
                          ? std::make_unique<admission::Scheduler>(executor, clock)
                          : nullptr) {}
@@ -73,14 +73,14 @@ void Router::start_sweeper(Task on_look) {
 }
 
 void Router::serve(NodeId from, const SharedBytes& request,
-                   Callback<void(Result<SharedBytes>)> done) {
+                   Callback<void(Result<SharedBytes>)> done, host::PeerPatience patience) {
   if (request.view().starts_with(static_cast<char>(kPollOperation))) {
     return watches_->serve(from, request, std::move(done));
   }
   if (Transactions* shared = ranges_->options.transactions; shared && is_question(request)) {
     return done(answer_question(*shared, wall_time_of(clock()), request));
   }
-  server_->serve(from, request, std::move(done));
+  server_->serve(from, request, patience, std::move(done));
 }
 
 void Router::set_fallback(RemoteRanges* fallback) {

@@ -15,6 +15,9 @@
 // Other nodes trust the parts that they get. A request for several ranges stops between two of them
 // if its account has ended.
 //
+// The account of a caller may limit how long a request waits (admission::Deadline). The error then
+// names the range that the request has waited for.
+//
 // If Caller::forwarded is set, no other node is asked: a range that is not here gives kWrongNode
 // with its members, and one that has moved gives service::kRangeMoved at once.
 
@@ -169,7 +172,8 @@ class Router {
   // -- For the node.
 
   /// Answers what the router of another node has sent with Peers::ask().
-  void serve(NodeId from, const SharedBytes& request, Callback<void(Result<SharedBytes>)> done);
+  void serve(NodeId from, const SharedBytes& request, Callback<void(Result<SharedBytes>)> done,
+             host::PeerPatience patience = {});
   /// The way to other nodes below kKeysOnWireVersion. Without one such requests get kUnsupported.
   /// It must live until it is replaced; null is allowed.
   void set_fallback(RemoteRanges* fallback);

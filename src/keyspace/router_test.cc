@@ -65,6 +65,13 @@ class RouterTest : public ::testing::Test {
           });
     }
 
+    void ask_within(host::PeerPatience patience, NodeId node, SharedBytes request,
+                    int64_t timeout_ns, Callback<void(Result<SharedBytes>)> done) override {
+      test.told_ = patience;
+      test.awaited_ns_ = timeout_ns;
+      ask(node, std::move(request), timeout_ns, std::move(done));
+    }
+
     RouterTest& test;
     Link link = Link::kWorks;
     rest::FakeCluster cluster;
@@ -163,7 +170,75 @@ class RouterTest : public ::testing::Test {
   uint32_t cluster_version_ = kKeysOnWireVersion;
   std::set<uint64_t> silent_;
   std::vector<uint64_t> asked_;
+  // -- Of the last request to another node.
+  host::PeerPatience told_;
+  int64_t awaited_ns_ = 0;
 };
+
+class HurriedRouterTest : public RouterTest {
+ protected:
+  static constexpr int64_t kLeaderWaitNs = 250 * env::kMillisecond;
+
+  Written put_within(const admission::Deadline& deadline) {
+    const env::MonotonicTime began = env_.clock().now();
+    Written written = await<Written>([&](auto done) {
+      gateway().write(Caller::unrestricted(gateway().accounts().for_client(deadline)), "k",
+                      kv::encode_put("k", "v"), done);
+    });
+    took_ns_ = env_.clock().now() - began;
+    return written;
+  }
+  void lose_leader(uint64_t id) {
+    node(id).cluster.fail_with(
+        service::Error{StatusCode::kUnavailable, "no leader", {}, service::kNoLeader});
+  }
+
+  int64_t took_ns_ = 0;
+};
+
+TEST_F(HurriedRouterTest, MembersWithoutALeader_AreAskedOnce_AndTheRangeIsNamed) {
+  add_range(kRange, "", "", {2, 3});
+  lose_leader(2);
+  EXPECT_TRUE(put_within({.leader_wait_ns = kLeaderWaitNs}).is_ok());
+  EXPECT_EQ(told_.leader_wait_ms, 250U);
+  lose_leader(3);
+  asked_.clear();
+  const Written refused = put_within({.leader_wait_ns = kLeaderWaitNs});
+  EXPECT_EQ(refused.error().reason, service::kNoLeader);
+  EXPECT_EQ(refused.range.id, GroupId(kRange));
+  EXPECT_THAT(asked_, ElementsAre(2, 3));
+}
+
+TEST_F(HurriedRouterTest, UnreachableMembers_CountAsNoLeader) {
+  add_range(kRange, "", "", {2, 3});
+  silent_.insert(2);
+  node(3).link = Link::kRefuses;
+  EXPECT_EQ(put_within({.leader_wait_ns = kLeaderWaitNs}).error().reason, service::kNoLeader);
+  EXPECT_GE(took_ns_, kLeaderWaitNs);
+  EXPECT_LE(took_ns_, kLeaderWaitNs + Retry::kLongestPauseNs);
+}
+
+TEST_F(HurriedRouterTest, SlowSplit_IsNotTakenForAMissingLeader) {
+  add_range(kRange, "", "", {2});
+  node(2).cluster.fail_with(service::range_moved());
+  after(env::kSecond, [this] { node(2).cluster.fail_with(std::nullopt); });
+  EXPECT_TRUE(put_within({.leader_wait_ns = kLeaderWaitNs}).is_ok());
+}
+
+TEST_F(HurriedRouterTest, Deadline_EndsTheRetries_AndIsEarlierOnTheOtherNode) {
+  add_range(kRange, "", "", {2});
+  const auto in = [this](int64_t ms) {
+    return admission::Deadline{.at = env_.clock().now() + ms * env::kMillisecond, .is_firm = true};
+  };
+  EXPECT_EQ(code_of(put_within(in(0))), StatusCode::kUnavailable);
+  EXPECT_TRUE(asked_.empty());
+  EXPECT_TRUE(put_within(in(400)).is_ok());
+  EXPECT_EQ(awaited_ns_, 400 * env::kMillisecond);
+  EXPECT_EQ(told_.timeout_ms, 300U);
+  node(2).cluster.fail_with(service::range_moved());
+  EXPECT_EQ(code_of(put_within(in(400))), StatusCode::kUnavailable);
+  EXPECT_LE(took_ns_, 300 * env::kMillisecond);
+}
 
 TEST_F(RouterTest, KeyOfAnotherNode_IsWrittenAndRead) {
   add_range(kRange, "", "", {2, 3});

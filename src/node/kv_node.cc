@@ -222,11 +222,12 @@ void KvNode::start_services(uint64_t buffer_bytes) {
       [this] { routers_[0]->start_sweeper([this] { context_.kept_views->drop_unused(); }); });
 }
 
-void KvNode::serve_keys(NodeId from, const SharedBytes& request,
+void KvNode::serve_keys(NodeId from, const SharedBytes& request, host::PeerPatience patience,
                         Callback<void(Result<SharedBytes>)> done) {
   if (!serves_keys_) return done(Status(StatusCode::kUnavailable, "it is still starting"));
   for (const auto& router : routers_) {
-    if (router->executor().in_executor()) return router->serve(from, request, std::move(done));
+    if (!router->executor().in_executor()) continue;
+    return router->serve(from, request, std::move(done), patience);
   }
   MR_UNREACHABLE("requests of other nodes arrive on workers");
 }

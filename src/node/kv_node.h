@@ -130,7 +130,7 @@ class KvNode {
   void stop_upkeep();
   void start_services(uint64_t buffer_bytes);
   void start_expiry();
-  void serve_keys(NodeId from, const SharedBytes& request,
+  void serve_keys(NodeId from, const SharedBytes& request, host::PeerPatience patience,
                   Callback<void(Result<SharedBytes>)> done);
   void destroy_host();
 

@@ -52,7 +52,7 @@ class Node::HostReports final : public host::HostListener {
   void on_request(NodeId from, wire::Request request,
                   Callback<void(StatusCode, SharedBytes)> respond) override {
     if (request.kind == wire::RequestKind::kKeys) {
-      serve_keys(from, std::move(request.payload), std::move(respond));
+      serve_keys(from, std::move(request), std::move(respond));
     } else if (ReportExchange::is_query(request.payload.view())) {
       node_.report_exchange_->on_request(from, request.payload.view(), std::move(respond));
     } else if (nodes::gossip::is_exchange(request.payload)) {
@@ -85,12 +85,12 @@ class Node::HostReports final : public host::HostListener {
   void on_fatal(const Status& status) override { controller_.on_fatal(status); }
 
  private:
-  void serve_keys(NodeId from, SharedBytes request,
+  void serve_keys(NodeId from, wire::Request request,
                   Callback<void(StatusCode, SharedBytes)> respond) {
     if (!serve_keys_) {
       return respond(StatusCode::kUnavailable, SharedBytes::copy_of("it does not serve keys"));
     }
-    serve_keys_(from, std::move(request),
+    serve_keys_(from, std::move(request.payload), {request.timeout_ms, request.leader_wait_ms},
                 [respond = std::move(respond)](Result<SharedBytes> reply) mutable {
                   if (reply) return respond(StatusCode::kOk, std::move(*reply));
                   respond(reply.status().code(), SharedBytes::copy_of(reply.status().message()));

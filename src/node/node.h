@@ -51,8 +51,8 @@ class NodeListener : public cluster::ControllerListener {
 };
 
 /// Answers a request for keys from another node (wire::RequestKind::kKeys), on a worker's thread.
-using KeyServer =
-    std::function<void(NodeId from, SharedBytes, Callback<void(Result<SharedBytes>)>)>;
+using KeyServer = std::function<void(NodeId from, SharedBytes, host::PeerPatience,
+                                     Callback<void(Result<SharedBytes>)>)>;
 
 /// Events of host::HostListener, for a part of the node that lives beside its replicas.
 struct ReplicaEvents {

@@ -9,7 +9,7 @@ mr_module(rest
           placement_handlers.cc routes/match.cc routes/openapi.cc routes/table.cc
           watch/watch_handler.cc watch/event_reader.cc watch/http_parts.cc routes/schema.cc
           console_handler.cc traffic_history.cc traffic_handler.cc restore_handlers.cc
-          answers.cc charged_text.cc safeguards.cc
+          answers.cc charged_text.cc safeguards.cc time_limits.cc
           access/audit_log.cc access/authenticator.cc access/gate.cc access/audited_body.cc
           access/user_handler.cc
           access/revocation_handler.cc
@@ -26,7 +26,7 @@ mr_testing(mr_rest_testing
 
 mr_test(rest_test REBINDS_PORTS
   SOURCES accept_test.cc admin_test.cc etag_test.cc forwarder_test.cc http_server_test.cc
-          keyspace_test.cc report_test.cc
+          keyspace_test.cc report_test.cc client_headers_test.cc
           redirect_test.cc request_state_test.cc
           rest_server_test.cc v1_keys_test.cc watch/position_text_test.cc watch_test.cc
           routes/document_test.cc routes/match_test.cc watch/event_reader_test.cc

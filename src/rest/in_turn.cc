@@ -113,6 +113,7 @@ void respond_in_turn(http::ExchangePtr exchange, const ResponseSize& size,
 
 std::unique_ptr<http::BodyStream> stream_in_turn(http::Exchange& exchange,
                                                  std::unique_ptr<http::BodyStream> stream) {
+  state_of(exchange).account->lift_deadline();
   return std::make_unique<ScheduledStream>(exchange, std::move(stream));
 }
 

@@ -15,6 +15,15 @@ constexpr uint64_t kRetryAfterSeconds = 1;
 /// Status codes that ask the client to come back later (RFC 9110 10.2.3).
 bool has_retry_after(uint16_t status) { return status == 429 || status == 503; }
 
+/// An election or a split is over in much less than a second. Clients that have asked for an early
+/// refusal would lose that time.
+void add_retry_after(http::Exchange& exchange, const api::Problem& problem) {
+  const bool is_brief = problem.code == "unavailable" || problem.code == service::kRangeMoved ||
+                        problem.code == "too_stale";
+  if (!has_retry_after(problem.status) || (is_brief && state_of(exchange).is_impatient)) return;
+  exchange.response.add_header("Retry-After", kRetryAfterSeconds);
+}
+
 /// An EventSource gives up for good after any status but 200, and comes back after a stream that
 /// ends. So it gets a passing problem as the only event of one.
 void turn_into_event(http::Response& response) {
@@ -48,6 +57,7 @@ void RequestState::clear() {
   is_forwarded = false;
   first_attempt_ms = 0;
   is_retry = false;
+  is_impatient = false;
   account.reset();
   group.reset();
   term = {};
@@ -88,9 +98,7 @@ void add_range(http::Exchange& exchange, const service::KeyRange& range) {
 
 void fill_problem(http::Exchange& exchange, const api::Problem& problem) {
   if (state_of(exchange).is_retry && api::denies_earlier_attempts(problem)) {
-    if (has_retry_after(problem.status)) {
-      exchange.response.add_header("Retry-After", kRetryAfterSeconds);
-    }
+    add_retry_after(exchange, problem);
     return fill_problem(exchange, api::refusal_of_retry(problem));
   }
   http::Response& response = exchange.response;
@@ -100,7 +108,7 @@ void fill_problem(http::Exchange& exchange, const api::Problem& problem) {
       problem, {!http::is_safe(exchange.method), state_of(exchange).group, exchange.request_id});
   response.value = SharedBytes();
   response.tail = {};
-  if (has_retry_after(problem.status)) response.add_header("Retry-After", kRetryAfterSeconds);
+  add_retry_after(exchange, problem);
   const RequestState& state = state_of(exchange);
   if (problem.status >= 500 && state.failures != nullptr && !exchange.is_abandoned()) {
     log_failure(exchange, state, problem);

@@ -27,6 +27,8 @@ struct RequestState final : http::HandlerState {
   bool is_forwarded = false;               ///< As in Caller.
   uint64_t first_attempt_ms = 0;           ///< As in Caller.
   bool is_retry = false;  ///< The client says that an earlier attempt may have been applied.
+  /// The client has limited its wait, so it paces its retries itself.
+  bool is_impatient = false;
   std::optional<admission::Account> account;  ///< Opened once the user is known.
   std::optional<GroupId> group;
   Term term;                       ///< The group's term, if the service has reported it.

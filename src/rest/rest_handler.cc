@@ -5,6 +5,7 @@
 #include "rest/accept.h"
 #include "rest/request_cost.h"
 #include "rest/safeguards.h"
+#include "rest/time_limits.h"
 
 namespace multiraft::rest {
 namespace {
@@ -65,6 +66,7 @@ bool RestHandler::is_probe(const http::RequestHead& head) {
 
 void RestHandler::handle(http::ExchangePtr exchange, const http::RequestHead& head,
                          std::string_view body) {
+  add_cluster(*exchange);
   RouteMatch path = match_route(head.method, head.target);
   RequestState& state = state_of(*exchange);
   // The 503 of a node that is not ready is an answer to the probe, not a failure.
@@ -157,7 +159,7 @@ void RestHandler::call_handler(http::ExchangePtr exchange, const RouteMatch& pat
 
 bool RestHandler::wants_body(const http::RequestHead& head) {
   return match_route(head.method, head.target).is_found() && hosts_.allows(head.host) &&
-         !hosts_.is_cross_site(head, /*is_tls=*/gate_.has_value());
+         !check_cluster(head) && !hosts_.is_cross_site(head, /*is_tls=*/gate_.has_value());
 }
 
 bool RestHandler::admits_sender(const http::RequestHead& head, const env::Peer& peer) {
@@ -166,10 +168,33 @@ bool RestHandler::admits_sender(const http::RequestHead& head, const env::Peer& 
   return path.is_found() && !gate_->judge(path, head, peer).problem;
 }
 
+std::string_view RestHandler::cluster() {
+  if (!cluster_.empty()) return cluster_;
+  if (const ClusterId id = context_.service.cluster()) {
+    cluster_ = to_string(id);
+    cluster_header_ = "Multiraft-Cluster: " + cluster_ + "\r\n";
+  }
+  return cluster_;
+}
+
+void RestHandler::add_cluster(http::Exchange& exchange) {
+  if (!cluster().empty()) exchange.response.headers.append(cluster_header_);
+}
+
+std::optional<api::Problem> RestHandler::check_cluster(const http::RequestHead& head) {
+  if (head.cluster.empty() || head.cluster == cluster()) return std::nullopt;
+  return cluster_.empty() ? api::no_cluster_yet() : api::wrong_cluster(cluster_);
+}
+
 std::optional<api::Problem> RestHandler::admit(http::Exchange& exchange, const RouteMatch& path,
                                                const http::RequestHead& head) {
   const Family family = path.family();
   exchange.route = static_cast<size_t>(family.counted_as);
+  if (auto problem = check_cluster(head)) {
+    // An earlier attempt of a retry may have reached the right cluster.
+    (void)take_retry_fields(head, state_of(exchange));
+    return problem;
+  }
   if (!hosts_.allows(head.host)) return api::unknown_host();
   if (path.has_group) state_of(exchange).group = path.group;
   if (path.has_group) exchange.response.add_header("Multiraft-Group", path.group.value);
@@ -191,7 +216,9 @@ std::optional<api::Problem> RestHandler::admit(http::Exchange& exchange, const R
       path.route->path.ends_with("/watch") && accepts_events(head.accept);
   state_of(exchange).is_unrestricted = !gate_;
   if (auto problem = gate_ ? gate_->admit(exchange, path, head) : std::nullopt) return problem;
-  open_account(exchange);
+  admission::Deadline deadline;
+  if (auto problem = take_time_limits(head, family, exchange, deadline)) return problem;
+  open_account(exchange, deadline);
   if (is_range_group(path.group) && family.subject == Subject::kGroupKeys) {
     return api::range_is_no_group(path.group);
   }
@@ -211,15 +238,17 @@ std::optional<api::Problem> RestHandler::admit(http::Exchange& exchange, const R
   return std::nullopt;
 }
 
-void RestHandler::open_account(http::Exchange& exchange) {
+void RestHandler::open_account(http::Exchange& exchange, const admission::Deadline& deadline) {
   RequestState& state = state_of(exchange);
   admission::Accounts& accounts = context_.router.accounts();
-  state.account = state.user ? accounts.for_user(state.user->name) : accounts.for_client();
+  state.account =
+      state.user ? accounts.for_user(state.user->name, deadline) : accounts.for_client(deadline);
   exchange.charge_to(state.account->memory());
 }
 
 void RestHandler::refuse(http::Exchange& exchange, const http::RequestHead* head,
                          http::ProtocolError error, std::string_view detail) {
+  add_cluster(exchange);
   if (head != nullptr && error == http::ProtocolError::kTooManyConnections) {
     // This refusal must stay cheap, so the request is not examined any further.
     (void)take_retry_fields(*head, state_of(exchange));
@@ -234,6 +263,10 @@ void RestHandler::refuse(http::Exchange& exchange, const http::RequestHead* head
     }
   }
   fill_problem(exchange, api::protocol_problem(error, detail));
+}
+
+void RestHandler::time_out(http::Exchange& late, http::Exchange& substitute) {
+  fill_timed_out(late, substitute);
 }
 
 }  // namespace multiraft::rest

@@ -2,6 +2,7 @@
 // Admits the requests of the HTTP interface, and passes each to the handler of its route.
 
 #include <optional>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -35,12 +36,18 @@ class RestHandler final : public http::Handler {
               std::string_view body) override;
   void refuse(http::Exchange& exchange, const http::RequestHead* head, http::ProtocolError error,
               std::string_view detail) override;
+  void time_out(http::Exchange& late, http::Exchange& substitute) override;
 
  private:
   /// Why the route does not accept the request, if it does not.
   std::optional<api::Problem> admit(http::Exchange& exchange, const RouteMatch& path,
                                     const http::RequestHead& head);
-  void open_account(http::Exchange& exchange);
+  /// The id of this node's cluster; empty while it has none.
+  std::string_view cluster();
+  void add_cluster(http::Exchange& exchange);
+  /// Refuses a request that names a cluster other than this node's.
+  std::optional<api::Problem> check_cluster(const http::RequestHead& head);
+  void open_account(http::Exchange& exchange, const admission::Deadline& deadline);
   /// Calls the handler of an admitted request, now or in its turn. `forwards`: if its group is
   /// not here, the request is sent to a member.
   void dispatch(http::ExchangePtr exchange, const RouteMatch& path, const http::RequestHead& head,
@@ -53,7 +60,9 @@ class RestHandler final : public http::Handler {
   Context context_;
   LimitedLog failures_{context_.env, /*lines_per_window=*/10};
   const http::HostNames hosts_{context_.options.advertised_host, context_.options.allowed_hosts};
-  std::optional<Gate> gate_;  ///< Only on a secure node.
+  std::string cluster_;
+  std::string cluster_header_;  ///< The whole line.
+  std::optional<Gate> gate_;    ///< Only on a secure node.
   api::Query query_;  ///< The current request's query. A member, so that its memory is reused.
 };
 

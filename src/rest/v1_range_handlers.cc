@@ -73,7 +73,8 @@ void scan_keyspace(Call& call, service::ScanQuery query, const service::ReadOpti
   if (counts) {
     // A count is not the state of any one range.
     done = [done = std::move(done)](keyspace::Routed<service::ScanAnswer> reply) mutable {
-      done({{std::move(reply.result), {}}, {}});
+      service::KeyRange failed = reply.is_ok() ? service::KeyRange() : std::move(reply.range);
+      done({{std::move(reply.result), {}}, std::move(failed)});
     };
   }
   call.context.router.scan(call.caller, std::move(query), options, std::move(done));
@@ -83,6 +84,7 @@ void erase_keyspace(Call& call, KeyBounds bounds, std::string_view token) {
   auto done = [exchange =
                    std::move(call.exchange)](const keyspace::Routed<keyspace::EraseAnswer>& reply) {
     if (exchange->is_abandoned()) return;
+    if (!reply.is_ok()) add_range(*exchange, reply.range);
     if (reply.is_ok()) {
       on_written(*exchange, {{reply.value().code, reply.value().replayed, {}}});
     } else if (const service::Error& error = reply.error();

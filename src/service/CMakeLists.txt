@@ -1,6 +1,6 @@
 mr_module(service
   PUBLIC administration.h authorization.h event_watch.h group_backup.h group_finder.h
-         admitted_write.h leader_gauge.h leader_transfer.h
+         admitted_write.h leader_gauge.h leader_transfer.h patience.h
          node_administration.h node_service.h range_directory.h range_hints.h
          registry_ranges.h health/problem.h health/health.h health/health_monitor.h
          service.h watch/change_history.h watch/watch.h watch/watch_feed.h
@@ -15,7 +15,7 @@ mr_module(service
           watch/contact_probe.cc authorization.cc store_roles.cc admitted_write.cc restore_gate.cc
           fresh_health.cc node_writes.cc
           txn/kept_views.cc txn/lock_queue.cc txn/lock_wait.cc txn/node_locks.cc node_borders.cc
-          forgotten_stores.cc
+          forgotten_stores.cc patience.cc
   DEPS mr_admission mr_auth mr_cluster mr_registry mr_host mr_nodes mr_kv mr_env mr_base)
 
 mr_test(service_test

@@ -6,6 +6,7 @@
 
 #include "admission/write_windows.h"
 #include "host/node_host.h"
+#include "service/patience.h"
 
 namespace multiraft::service {
 
@@ -20,22 +21,35 @@ void write_admitted(host::NodeHost& host, admission::WriteWindows& windows, env:
                     const admission::Account& account, GroupId group, SharedBytes command,
                     Done done) {
   const admission::WriteWindows::Write write = measure_command(group, command);
-  if (write.cost == 0) return host.write(group, std::move(command), executor, std::move(done));
+  if (write.cost == 0) {
+    return host.write_within(patience_of(account), group, std::move(command), executor,
+                             std::move(done));
+  }
   auto start = [&host, &windows, &executor, account, group, command = std::move(command),
                 done = std::move(done)](const Status& status,
                                         admission::WriteWindows::Slot slot) mutable {
     if (!status) return done(host::WriteResult::failure(status));
-    host.write(group, std::move(command), executor,
-               [&windows, account = std::move(account), slot = std::move(slot),
-                done = std::move(done)](host::WriteResult result) mutable {
-                 if (result.status.code() == StatusCode::kOverloaded) {
-                   account.tenant().count_denial(admission::Resource::kWrites);
-                 }
-                 windows.finish(std::move(slot), result.result.data.size());
-                 done(std::move(result));
-               });
+    const host::Patience patience = patience_of(account);
+    host.write_within(patience, group, std::move(command), executor,
+                      [&windows, account = std::move(account), slot = std::move(slot),
+                       done = std::move(done)](host::WriteResult result) mutable {
+                        if (result.status.code() == StatusCode::kOverloaded) {
+                          account.tenant().count_denial(admission::Resource::kWrites);
+                        }
+                        windows.finish(std::move(slot), result.result.data.size());
+                        done(std::move(result));
+                      });
   };
-  windows.run(account, write, std::move(start));
+  if (!account.leader_wait_ns() || !windows.is_full(account, group)) {
+    return windows.run(account, write, std::move(start));
+  }
+  // The window may be full of writes that are willing to wait longer for a leader.
+  Callback<void(host::ReadPermit)> enter =
+      [&windows, account, write, start = std::move(start)](const host::ReadPermit& permit) mutable {
+        if (!permit.status) return start(permit.status, {});
+        windows.run(account, write, std::move(start));
+      };
+  await_leader(host, account, group, env::posted_to(executor, std::move(enter)));
 }
 
 }  // namespace multiraft::service

@@ -8,6 +8,7 @@
 #include "base/range_groups.h"
 #include "base/task.h"
 #include "env/executor.h"
+#include "host/patience.h"
 #include "multiraft/types.h"
 #include "registry/types.h"
 #include "service/service.h"
@@ -38,7 +39,8 @@ class GroupFinder {
   void refuse(Subject subject, GroupId group, const Status& status, Callback<void(Reply<T>)> done,
               const Position& position = {}) {
     if (status.code() != StatusCode::kNotFound) {
-      return done({Error{status.code(), status.message()}, position});
+      const std::string_view reason = host::is_leaderless(status) ? kNoLeader : "";
+      return done({Error{status.code(), status.message(), {}, reason}, position});
     }
     find(group, [subject, group, done = std::move(done)](Error error) mutable {
       // A range may be merged into another just after a request has found it in the index.

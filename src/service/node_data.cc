@@ -13,6 +13,7 @@
 #include "service/authorization.h"
 #include "service/index_wait.h"
 #include "service/node_service.h"
+#include "service/patience.h"
 #include "service/replies.h"
 #include "service/restore_gate.h"
 #include "service/store_guard.h"
@@ -83,8 +84,9 @@ template void NodeService::refuse_moved<WriteAnswer>(GroupId, const Position&, W
 // -- Choosing the state to read.
 
 void NodeServiceContext::read_trusted(GroupId group, host::ReadMode mode,
-                                      Callback<void(host::ReadPermit)> done) const {
-  if (!has_wrong_state(group)) return host->read(group, mode, std::move(done));
+                                      Callback<void(host::ReadPermit)> done,
+                                      const host::Patience& patience) const {
+  if (!has_wrong_state(group)) return host->read_within(patience, group, mode, std::move(done));
   host->executor(host->worker_of(group)).post([done = std::move(done)]() mutable {
     host::ReadPermit refusal;
     refusal.status = Status(StatusCode::kNotFound, "the replica here differs from the majority");
@@ -92,62 +94,72 @@ void NodeServiceContext::read_trusted(GroupId group, host::ReadMode mode,
   });
 }
 
-void NodeService::permit(GroupId group, const ReadOptions& options, PermitDone done) {
+void NodeService::permit(const host::Patience& patience, GroupId group, const ReadOptions& options,
+                         PermitDone done) {
   if (options.consistency == Consistency::kLocal &&
       (options.staleness_ns_max || options.min_index)) {
-    return permit_recent(group, options, std::move(done));
+    return permit_recent(patience, group, options, std::move(done));
   }
-  context_.read_trusted(group, options.consistency, std::move(done));
+  context_.read_trusted(group, options.consistency, std::move(done), patience);
 }
 
 template <class IsClosed>
-void NodeService::permit_open(GroupId group, const ReadOptions& options, IsClosed is_closed,
-                              PermitDone done) {
-  auto check = [this, group, options, is_closed = std::move(is_closed),
+void NodeService::permit_open(const host::Patience& patience, GroupId group,
+                              const ReadOptions& options, IsClosed is_closed, PermitDone done) {
+  auto check = [this, patience, group, options, is_closed = std::move(is_closed),
                 done = std::move(done)](const host::ReadPermit& permit) mutable {
     if (!is_closed(restore_mark_of(group, permit))) return done(permit);
-    reopen_group(context_, executor_, group,
-                 [this, group, options, is_closed, done = std::move(done)](bool is_open) mutable {
-                   if (is_open) return permit_open(group, options, is_closed, std::move(done));
-                   host::ReadPermit refusal;
-                   refusal.status = closed_keys_status();
-                   done(std::move(refusal));
-                 });
+    reopen_group(
+        context_, executor_, group,
+        [this, patience, group, options, is_closed, done = std::move(done)](bool is_open) mutable {
+          if (is_open) {
+            return permit_open(patience, group, options, is_closed, std::move(done));
+          }
+          host::ReadPermit refusal;
+          refusal.status = closed_keys_status();
+          done(std::move(refusal));
+        });
   };
-  permit(group, options, std::move(check));
+  permit(patience, group, options, std::move(check));
 }
 
-void NodeService::permit_recent(GroupId group, const ReadOptions& options, PermitDone done) {
+void NodeService::permit_recent(const host::Patience& patience, GroupId group,
+                                const ReadOptions& options, PermitDone done) {
   const env::MonotonicTime now = context_.clock->now();
-  const auto served = [this, group, options](const host::ReadPermit& permit, PermitDone to) {
+  const auto served = [this, patience, group, options](const host::ReadPermit& permit,
+                                                       PermitDone to) {
     if (permit.status && revision_of(group, permit).value < options.min_index.value) {
-      return await_index(group, options, permit, std::move(to));
+      return await_index(patience, group, options, permit, std::move(to));
     }
     to(permit);
   };
-  context_.read_trusted(group, host::ReadMode::kLocal,
-                        [this, group, options, now, served,
-                         done = std::move(done)](const host::ReadPermit& permit) mutable {
-                          const bool recent = !options.staleness_ns_max ||
-                                              permit.current_at >= now + -*options.staleness_ns_max;
-                          if (recent || !permit.status) return served(permit, std::move(done));
-                          // Nothing was heard of the leader for too long, or this replica leads but
-                          // was not confirmed recently.
-                          context_.host->read(group, host::ReadMode::kLinearizable,
-                                              [served, done = std::move(done)](
-                                                  const host::ReadPermit& confirmed) mutable {
-                                                served(confirmed, std::move(done));
-                                              });
-                        });
+  context_.read_trusted(
+      group, host::ReadMode::kLocal,
+      [this, patience, group, options, now, served,
+       done = std::move(done)](const host::ReadPermit& permit) mutable {
+        const bool recent =
+            !options.staleness_ns_max || permit.current_at >= now + -*options.staleness_ns_max;
+        if (recent || !permit.status) return served(permit, std::move(done));
+        // Nothing was heard of the leader for too long, or this replica leads but
+        // was not confirmed recently.
+        context_.host->read_within(
+            patience, group, host::ReadMode::kLinearizable,
+            [served, done = std::move(done)](const host::ReadPermit& confirmed) mutable {
+              served(confirmed, std::move(done));
+            });
+      },
+      patience);
 }
 
-void NodeService::await_index(GroupId group, const ReadOptions& options,
-                              const host::ReadPermit& permit, PermitDone done) {
+void NodeService::await_index(const host::Patience& patience, GroupId group,
+                              const ReadOptions& options, const host::ReadPermit& permit,
+                              PermitDone done) {
   MR_COVERAGE("service: read waits for its index");
   std::shared_ptr<GroupFeed> feed = context_.watch_feed->open(group, revision_of(group, permit));
-  on(executor_, [this, group, options, feed = std::move(feed), done = std::move(done)]() mutable {
+  on(executor_, [this, patience, group, options, feed = std::move(feed),
+                 done = std::move(done)]() mutable {
     wait_for_index(std::move(feed), kv::Revision(options.min_index.value), executor_,
-                   context_.clock->now() + kReadTimeoutNs,
+                   std::min(context_.clock->now() + kReadTimeoutNs, patience.deadline),
                    [this, group, options, done = std::move(done)](bool reached) mutable {
                      if (reached) {
                        return context_.host->read(group, host::ReadMode::kLocal, std::move(done));
@@ -265,7 +277,8 @@ void NodeService::read(const Caller& caller, GroupId group, std::string key,
 
 void NodeService::read_key(Account account, GroupId group, std::string key,
                            const ReadOptions& options, Callback<void(Reply<ReadAnswer>)> done) {
-  permit(group, options,
+  const host::Patience patience = patience_of(account);
+  permit(patience, group, options,
          [this, account = std::move(account), group, options, key = std::move(key),
           done = std::move(done)](const host::ReadPermit& permit) mutable {
            if (restore_mark_of(group, permit).closes_key(key)) {
@@ -326,7 +339,7 @@ void NodeService::measure_group(GroupId group, Callback<void(Reply<GroupInfo>)> 
           done(std::move(reply));
         });
       };
-  permit(group, Consistency::kLocal,
+  permit({}, group, Consistency::kLocal,
          [this, group, measured = std::move(measured)](const host::ReadPermit& permit) mutable {
            if (!permit.status)
              return answer<uint64_t>(group, {}, permit.status, std::move(measured));
@@ -390,8 +403,9 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
   PermitDone read =
       reading(caller.account, group, options, cheap ? Effort::kSomeKeys : Effort::kPoolOnly,
               std::move(fetch), std::move(done));
-  if (!awaited) return permit_open(group, options, std::move(is_closed), std::move(read));
-  permit_open(group, options, std::move(is_closed),
+  const host::Patience patience = patience_of(caller.account);
+  if (!awaited) return permit_open(patience, group, options, std::move(is_closed), std::move(read));
+  permit_open(patience, group, options, std::move(is_closed),
               [this, account = caller.account, group, span = std::move(*awaited),
                read = std::move(read)](const host::ReadPermit& permit) mutable {
                 if (!permit.status) return read(permit);
@@ -440,7 +454,7 @@ void NodeService::read_transaction(const Caller& caller, GroupId group, SharedBy
   };
   const ReadOptions options = Consistency::kLinearizable;
   permit_open(
-      group, options, std::move(is_closed),
+      patience_of(caller.account), group, options, std::move(is_closed),
       reading<WriteAnswer>(caller.account, group, options, Effort::kSomeKeys, std::move(fetch),
                            [charge, done = std::move(done)](Reply<WriteAnswer> reply) mutable {
                              done(std::move(reply));

@@ -289,14 +289,19 @@ void NodeService::list_nodes(Callback<void(Reply<std::vector<NodeInfo>>)> done) 
   done({std::move(nodes)});
 }
 
+/// After a restart the view may be empty until group 0 has a leader again. After -force_new_cluster
+/// it has the id of the former cluster for a moment.
+ClusterId NodeService::cluster() const {
+  return context_.stored_cluster ? context_.stored_cluster : context_.controller->view()->cluster();
+}
+
 void NodeService::cluster_info(Callback<void(Reply<ClusterInfo>)> done) {
   context_.host->status(
       registry::kRegistryGroup, executor_,
       [this, done = std::move(done)](const Result<host::ReplicaStatus>& status) mutable {
         const auto view = context_.controller->view();
         ClusterInfo info;
-        // After a restart the view may be empty until group 0 has a leader again.
-        info.id = view->empty() ? context_.stored_cluster : view->cluster();
+        info.id = cluster();
         info.node = context_.node;
         info.version = context_.program_version;
         info.versions = kSupportedVersions;

@@ -86,8 +86,8 @@ struct NodeServiceContext {
   bool is_node_dead(NodeId other) const;
   /// Like NodeHost::read(), but a replica whose state is known to be wrong counts as missing, so
   /// that the request goes to another member.
-  void read_trusted(GroupId group, host::ReadMode mode,
-                    Callback<void(host::ReadPermit)> done) const;
+  void read_trusted(GroupId group, host::ReadMode mode, Callback<void(host::ReadPermit)> done,
+                    const host::Patience& patience = {}) const;
 };
 
 class NodeService final : public Service {
@@ -96,6 +96,8 @@ class NodeService final : public Service {
       : context_(context), executor_(executor), ranges_(context.controller, context.clock) {}
 
   NodeId node() const override { return context_.node; }
+  ClusterId cluster() const override;
+  std::string history_of(GroupId group) const override;
   const RangeDirectory& ranges() const override { return ranges_; }
   Administration& administration() override { return administration_; }
   std::vector<MemberAddress> members_of(GroupId group) const override;
@@ -127,7 +129,7 @@ class NodeService final : public Service {
   void metrics(Callback<void(std::string)> done) override;
 
   /// Lets a command wait for its keys in the LockQueue of the range's leader.
-  void write_in_turn(admission::Account account, GroupId range, SharedBytes command,
+  void write_in_turn(const admission::Account& account, GroupId range, SharedBytes command,
                      Callback<void(Reply<WriteAnswer>)> done);
 
  private:
@@ -150,14 +152,17 @@ class NodeService final : public Service {
   void keep_view(GroupId range, uint64_t cut, Reply<WriteAnswer> reply, WriteDone done);
 
   /// `done` is called on the thread of the group's worker.
-  void permit(GroupId group, const ReadOptions& options, PermitDone done);
+  void permit(const host::Patience& patience, GroupId group, const ReadOptions& options,
+              PermitDone done);
   /// Like permit(), but fails if `is_closed(mark)` holds for the group's kv::RestoreMark.
   template <class IsClosed>
-  void permit_open(GroupId group, const ReadOptions& options, IsClosed is_closed, PermitDone done);
-  void permit_recent(GroupId group, const ReadOptions& options, PermitDone done);
+  void permit_open(const host::Patience& patience, GroupId group, const ReadOptions& options,
+                   IsClosed is_closed, PermitDone done);
+  void permit_recent(const host::Patience& patience, GroupId group, const ReadOptions& options,
+                     PermitDone done);
   /// The state here has not reached the index yet: asks again when it has.
-  void await_index(GroupId group, const ReadOptions& options, const host::ReadPermit& permit,
-                   PermitDone done);
+  void await_index(const host::Patience& patience, GroupId group, const ReadOptions& options,
+                   const host::ReadPermit& permit, PermitDone done);
   /// Returns a callback that reads the state with a permit, or reports why there is none.
   /// `fetch(account, reader, tier)` returns a Result<T>. It is called again with kAny, perhaps
   /// several times, if the worker cannot read the data.
@@ -187,10 +192,12 @@ class NodeService final : public Service {
   /// Makes hints of the borders of the range and of its latest descendants here, at most `more` of
   /// them, and adds them to the text of `error`.
   void learn_borders(GroupId range, int more, Error error, Callback<void(Error)> done);
-  void find_watch(GroupId group, WatchRequest request, Task wake, WatchDone done);
+  /// `mode` is kLocal, unless the position is ahead of the replica here.
+  void find_watch(const host::Patience& patience, host::ReadMode mode, GroupId group,
+                  WatchRequest request, Task wake, WatchDone done);
   /// On the thread of the group's worker.
-  void start_watch(GroupId group, const host::ReadPermit& permit, WatchRequest request, Task wake,
-                   WatchDone done);
+  void start_watch(const host::Patience& patience, host::ReadMode mode, GroupId group,
+                   const host::ReadPermit& permit, WatchRequest request, Task wake, WatchDone done);
   /// The explicit groups of a node.
   struct NodeGroups {
     std::set<GroupId> all;

@@ -210,6 +210,19 @@ TEST_F(NodeServiceReadsTest, Watch_SeesWhatIsWritten) {
   EXPECT_EQ(batch.changes[1].value, "2");
 }
 
+TEST_F(NodeServiceReadsTest, Watch_FromTheFuture_HasNoHistory) {
+  put("a", "1");
+  const auto watch_from = [this](std::optional<kv::Revision> from) {
+    return ask<WatchAnswer>([&](auto done) {
+      service_->watch(
+          caller_, kGroup, {"a", false, from}, [] {}, done);
+    });
+  };
+  const kv::Revision present(watch_from(std::nullopt).position.index.value);
+  EXPECT_NE(watch_from(present).value().watch, nullptr);
+  EXPECT_EQ(watch_from(present + 1).value().watch, nullptr);
+}
+
 class NodeServiceHintsTest : public NodeServiceReadsTest {
  protected:
   static constexpr GroupId kParent = kFirstRangeGroup;

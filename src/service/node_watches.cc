@@ -1,12 +1,17 @@
 // The part of NodeService that starts watches.
 
+#include <array>
+#include <charconv>
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/field_codec.h"
 #include "base/range_groups.h"
 #include "kv/reader_of.h"
+#include "kv/snapshot_format.h"
 #include "service/authorization.h"
 #include "service/node_service.h"
+#include "service/patience.h"
 #include "service/replies.h"
 #include "service/restore_gate.h"
 #include "service/store_guard.h"
@@ -68,6 +73,22 @@ std::vector<MemberAddress> NodeService::members_of(GroupId group) const {
   return members;
 }
 
+/// Serials are never reused, so the founders tell a group from an earlier one with the same id.
+std::string NodeService::history_of(GroupId group) const {
+  const ClusterId id = cluster();
+  if (!id) return {};
+  ReplicaId founder;
+  if (!is_range_group(group)) {
+    const auto view = context_.controller->view();
+    const registry::GroupRecord* const record = view->group(group);
+    if (record == nullptr) return {};
+    if (!record->founders.empty()) founder = record->founders.front();
+  }
+  std::array<char, 16> digits{};
+  const uint64_t name = kv::crc64(encode_fields(id, founder));
+  return {digits.data(), std::to_chars(digits.data(), digits.data() + digits.size(), name, 16).ptr};
+}
+
 void NodeService::watch(const Caller& caller, GroupId group, WatchRequest request, Task wake,
                         WatchDone done) {
   if (Refusal refused =
@@ -81,34 +102,41 @@ void NodeService::watch(const Caller& caller, GroupId group, WatchRequest reques
     };
     return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
   }
-  find_watch(group, std::move(request), std::move(wake), std::move(done));
+  find_watch(patience_of(caller.account), host::ReadMode::kLocal, group, std::move(request),
+             std::move(wake), std::move(done));
 }
 
-void NodeService::find_watch(GroupId group, WatchRequest request, Task wake, WatchDone done) {
+void NodeService::find_watch(const host::Patience& patience, host::ReadMode mode, GroupId group,
+                             WatchRequest request, Task wake, WatchDone done) {
   // Any member can serve a watch: what it has not applied yet will come later.
   context_.read_trusted(
-      group, host::ReadMode::kLocal,
-      [this, group, request = std::move(request), wake = std::move(wake),
+      group, mode,
+      [this, patience, mode, group, request = std::move(request), wake = std::move(wake),
        done = std::move(done)](const host::ReadPermit& permit) mutable {
         if (restore_mark_of(group, permit).closes_span(request.key, request.keys_end())) {
-          auto retry = [this, group, request, wake = std::move(wake)](WatchDone reply) mutable {
-            find_watch(group, std::move(request), std::move(wake), std::move(reply));
+          auto retry = [this, patience, mode, group, request,
+                        wake = std::move(wake)](WatchDone reply) mutable {
+            find_watch(patience, mode, group, std::move(request), std::move(wake),
+                       std::move(reply));
           };
           return reopen_or_refuse(context_, executor_, group, std::move(done), std::move(retry));
         }
         if (permit.status) {
-          return start_watch(group, permit, std::move(request), std::move(wake), std::move(done));
+          return start_watch(patience, mode, group, permit, std::move(request), std::move(wake),
+                             std::move(done));
         }
         // The parent is not here, so neither is its history.
         if (request.split_at) return reply_on(executor_, std::move(done), {WatchAnswer()});
         on(executor_, [this, group, status = permit.status, done = std::move(done)]() mutable {
           finder_.refuse(GroupFinder::kKeys, group, status, std::move(done));
         });
-      });
+      },
+      patience);
 }
 
-void NodeService::start_watch(GroupId group, const host::ReadPermit& permit, WatchRequest request,
-                              Task wake, WatchDone done) {
+void NodeService::start_watch(const host::Patience& patience, host::ReadMode mode, GroupId group,
+                              const host::ReadPermit& permit, WatchRequest request, Task wake,
+                              WatchDone done) {
   // A parent only hands out what it has, and ends. Without the registry, a missing history would
   // be taken for that of all members.
   const bool lacks_registry = context_.controller && context_.controller->view()->empty();
@@ -123,11 +151,19 @@ void NodeService::start_watch(GroupId group, const host::ReadPermit& permit, Wat
   }
   const kv::Revision revision = range.revision_at(permit.applied_index);
   std::shared_ptr<GroupFeed> feed = context_.watch_feed->open(group, revision);
+  // A parent has all earlier changes of the keys only once it has applied the split.
+  const bool fits = request.split_at ? range.version > 0 && !range.contains(request.key)
+                                     : range.owns(request.key, request.keys_end());
+  if (is_range_group(group) && !fits) return reply_on(executor_, std::move(done), {range_moved()});
+  if (!request.split_at && request.from > revision) {
+    // This replica may only lag. But a position that is still ahead after a linearizable read comes
+    // from another history, and waiting for it would skip all changes until then.
+    if (mode != host::ReadMode::kLocal)
+      return reply_on(executor_, std::move(done), {WatchAnswer()});
+    return find_watch(patience, host::ReadMode::kLinearizable, group, std::move(request),
+                      std::move(wake), std::move(done));
+  }
   if (is_range_group(group)) {
-    // A parent has all earlier changes of the keys only once it has applied the split.
-    const bool fits = request.split_at ? range.version > 0 && !range.contains(request.key)
-                                       : range.owns(request.key, request.keys_end());
-    if (!fits) return reply_on(executor_, std::move(done), {range_moved()});
     const std::shared_ptr<GroupFeed> own = feed;
     feed = feed_for(own, request);
     // Too high if the range has absorbed another one since; its parent knows better.
@@ -138,7 +174,8 @@ void NodeService::start_watch(GroupId group, const host::ReadPermit& permit, Wat
       if (const GroupId parent = parent_of(view->ranges(), group, range.start)) {
         request.split_at = born;
         request.split_to = group;
-        return find_watch(parent, std::move(request), std::move(wake), std::move(done));
+        return find_watch(patience, host::ReadMode::kLocal, parent, std::move(request),
+                          std::move(wake), std::move(done));
       }
     }
     request.is_whole = [reader, version = range.version] {

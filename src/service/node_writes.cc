@@ -107,7 +107,7 @@ void NodeService::propose(const Account& account, GroupId group, SharedBytes com
         if (result.status && result.result.code == static_cast<uint64_t>(kv::ResultCode::kLocked) &&
             !kv::step_kind(kept.view())) {
           MR_COVERAGE("service: write meets a lock");
-          return write_in_turn(std::move(payer), group, std::move(kept), std::move(done));
+          return write_in_turn(payer, group, std::move(kept), std::move(done));
         }
         if (met_closed_key(result)) {
           return reopen_or_refuse(context_, executor_, group, std::move(done),

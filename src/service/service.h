@@ -65,6 +65,9 @@ inline constexpr std::string_view kRangeTooLarge = "range_too_large";
 inline constexpr std::string_view kRestoring = "restoring";
 /// With kWrongNode: the range is here, but the request must wait for locked keys at its leader.
 inline constexpr std::string_view kAtLeader = "at_leader";
+/// With kUnavailable: the group has had no leader for as long as the caller lets a request wait for
+/// one. Nothing was applied. Clients do not see this reason.
+inline constexpr std::string_view kNoLeader = "no_leader";
 
 /// The borders of the range have changed since the request was sent.
 inline Error range_moved() {
@@ -135,7 +138,7 @@ struct ScanAnswer {
 };
 
 struct WatchAnswer {
-  std::unique_ptr<Watch> watch;  ///< Null: the history does not begin early enough.
+  std::unique_ptr<Watch> watch;  ///< Null: the history does not contain the position.
 };
 
 struct MemberInfo {
@@ -236,6 +239,11 @@ class Service {
   virtual Administration& administration() = 0;
 
   virtual NodeId node() const = 0;
+  /// 0 until this node has founded or joined a cluster. It does not change afterwards.
+  virtual ClusterId cluster() const { return {}; }
+  /// Names the history to which the revisions of an explicit group or a range belong. All ranges of
+  /// a cluster have the same. Empty if this node does not know it.
+  virtual std::string history_of(GroupId) const { return {}; }
   /// The ranges of the sharded keyspace. Each range is a group: pass its number to the calls below.
   virtual const RangeDirectory& ranges() const = 0;
   /// The nodes with a replica of the group, by this node's copy of the registry, whether they are

@@ -107,7 +107,7 @@ void BatchEncoder::add(const Request& request) {
   record.size = static_cast<uint32_t>(request.payload.size());
   record.id = request.id;
   record.group = request.group.value;
-  record.checksum = request.checksum;
+  record.checksum = request.kind == RequestKind::kKeys ? request.leader_wait_ms : request.checksum;
   record.timeout_ms = request.timeout_ms;
   std::memcpy(grow(sizeof record), &record, sizeof record);
   add_payload(request.payload);

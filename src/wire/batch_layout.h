@@ -57,7 +57,7 @@ struct RequestRecord {
   uint32_t size;
   uint64_t id;
   uint64_t group;
-  uint32_t checksum;
+  uint32_t checksum;  ///< In a request for keys: Request::leader_wait_ms.
   uint32_t timeout_ms;
 };
 struct ResponseRecord {

@@ -138,7 +138,9 @@ BatchReader::Item BatchReader::read_request() {
   request_.id = record.id;
   request_.kind = static_cast<RequestKind>(record.kind);
   request_.group = GroupId(record.group);
-  request_.checksum = record.checksum;
+  const bool is_for_keys = request_.kind == RequestKind::kKeys;
+  request_.checksum = is_for_keys ? 0 : record.checksum;
+  request_.leader_wait_ms = is_for_keys ? record.checksum : 0;
   request_.timeout_ms = record.timeout_ms;
   request_.payload = take(record.size);
   return Item::kRequest;

@@ -26,7 +26,8 @@ bool same(const GroupMessage& a, const GroupMessage& b) {
 }
 bool same(const Request& a, const Request& b) {
   return a.id == b.id && a.kind == b.kind && a.group == b.group && a.payload == b.payload &&
-         a.checksum == b.checksum && a.timeout_ms == b.timeout_ms;
+         a.checksum == b.checksum && a.timeout_ms == b.timeout_ms &&
+         a.leader_wait_ms == b.leader_wait_ms;
 }
 bool same(const Response& a, const Response& b) {
   return a.id == b.id && a.code == b.code && a.payload == b.payload && a.asker == b.asker;
@@ -132,13 +133,16 @@ GroupMessage any_message() {
 
 Record any_record() {
   switch (*rc::gen::inRange(0, 4)) {
-    case 0:
-      return Request{any_u64(),
-                     static_cast<RequestKind>(*rc::gen::inRange(1, 5)),
-                     GroupId(any_u64()),
-                     any_bytes(),
-                     *rc::gen::arbitrary<uint32_t>(),
-                     *rc::gen::arbitrary<uint32_t>()};
+    case 0: {
+      Request request{any_u64(),
+                      static_cast<RequestKind>(*rc::gen::inRange(1, 5)),
+                      GroupId(any_u64()),
+                      any_bytes(),
+                      *rc::gen::arbitrary<uint32_t>(),
+                      *rc::gen::arbitrary<uint32_t>()};
+      if (request.kind == RequestKind::kKeys) std::swap(request.checksum, request.leader_wait_ms);
+      return request;
+    }
     case 1:
       return Response{any_u64(), static_cast<StatusCode>(*rc::gen::inRange(0, 16)), any_bytes(),
                       any_u64()};
@@ -306,6 +310,21 @@ TEST(Batch, RequestAndResponse_Encoded_GoldenBytes) {
             "02 02 00 00 01 00 00 00 07 00 00 00 00 00 00 00 08 00 00 00 00 00 00 00 "
             "73 00 00 00 74 00 00 00 71 "
             "03 08 00 00 01 00 00 00 07 00 00 00 00 00 00 00 09 00 00 00 00 00 00 00 72");
+}
+
+TEST(Batch, RequestForKeys_HasItsLeaderWaitWhereOlderNodesIgnoreIt) {
+  const Request request{.id = 7,
+                        .kind = RequestKind::kKeys,
+                        .group = {},
+                        .payload = {},
+                        .timeout_ms = 0x74,
+                        .leader_wait_ms = 0x75};
+  const std::string frame = encode_all({request});
+  EXPECT_TRUE(to_hex(frame).ends_with("75 00 00 00 74 00 00 00"));
+  std::vector<Record> decoded;
+  ASSERT_TRUE(
+      decode_all(SharedBytes::copy_of(payload_of(frame, FrameKind::kBatch)), decoded).is_ok());
+  EXPECT_TRUE(same(decoded.at(0), Record(request)));
 }
 
 std::string batch_with_durable(uint64_t sequence) {

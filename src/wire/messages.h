@@ -35,6 +35,8 @@ struct Request {
   uint32_t checksum = 0;
   /// How long the sender will wait for the response; 0: it does not say.
   uint32_t timeout_ms = 0;
+  /// For kKeys: the request fails if its group has had no leader for this long; 0: it does not say.
+  uint32_t leader_wait_ms = 0;
 };
 struct Response {
   uint64_t id = 0;

@@ -21,9 +21,11 @@ class Event:
 class Events:
     """One connection. Iterate over it, or take() the next change. Without a group: the keyspace."""
 
-    def __init__(self, node, query="", group=1, last_event_id=None, timeout=20):
+    def __init__(self, node, query="", group=1, last_event_id=None, timeout=20, headers=None):
         self.connection = http_client.connect(node.address, node.api_port, timeout=timeout)
-        headers = {} if last_event_id is None else {"Last-Event-ID": str(last_event_id)}
+        headers = dict(headers or {})
+        if last_event_id is not None:
+            headers["Last-Event-ID"] = str(last_event_id)
         path = "/v1/watch" if group is None else f"/v1/groups/{group}/watch"
         self.connection.request("GET", path + query, headers=headers)
         self.response = self.connection.getresponse()

@@ -45,6 +45,9 @@ void LeaderHints::ask(GroupId group, const registry::GroupRecord& record) {
   for (const registry::MemberRecord& m : record.members) {
     if (m.replica.node() != context_.self && !m.leaving) members.push_back(m.replica.node());
   }
+  // If the group has lost its majority, each request would otherwise wait for the silent members.
+  const uint32_t worker = context_.host.worker_of(registry::kRegistryGroup);
+  std::erase_if(members, [&](NodeId node) { return context_.host.is_silent(worker, node); });
   // Prefer nodes that were heard from recently, since the others may be dead.
   const auto heard = [this](NodeId node) {
     const nodes::Contact contact = context_.host.transport().contact(node);

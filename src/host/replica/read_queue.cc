@@ -99,12 +99,22 @@ std::vector<PendingRead> ReadQueue::take_late(env::MonotonicTime now, int64_t ro
     MR_COVERAGE("read round repeated");
     append(gathered_, take_round(rounds_.front().id));
   }
-  const auto is_late = [&](const PendingRead& read) { return read.deadline <= now; };
-  std::vector<PendingRead> late = take_if(gathered_, is_late);
-  for (RoundUnderWay& round : rounds_) append(late, take_if(round.reads, is_late));
+  return take_matching([&](const PendingRead& read) { return read.deadline <= now; });
+}
+
+std::vector<PendingRead> ReadQueue::take_matching(
+    absl::FunctionRef<bool(const PendingRead&)> matches) {
+  std::vector<PendingRead> taken = take_if(gathered_, matches);
+  for (RoundUnderWay& round : rounds_) append(taken, take_if(round.reads, matches));
   std::erase_if(rounds_, [](const RoundUnderWay& round) { return round.reads.empty(); });
-  for (Waiting& waiting : waiting_) append(late, take_if(waiting.reads, is_late));
-  return late;
+  for (Waiting& waiting : waiting_) append(taken, take_if(waiting.reads, matches));
+  return taken;
+}
+
+void ReadQueue::for_each(absl::FunctionRef<void(const PendingRead&)> visit) const {
+  std::ranges::for_each(gathered_, visit);
+  for (const RoundUnderWay& round : rounds_) std::ranges::for_each(round.reads, visit);
+  for (const Waiting& waiting : waiting_) std::ranges::for_each(waiting.reads, visit);
 }
 
 }  // namespace multiraft::host

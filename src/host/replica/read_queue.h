@@ -7,6 +7,8 @@
 //
 // A round confirms that the leader still leads, and serves all reads collected before it began.
 
+#include <absl/functional/function_ref.h>
+
 #include <list>
 #include <optional>
 #include <vector>
@@ -57,6 +59,9 @@ class ReadQueue {
   /// Removes and returns reads past their deadline. A round that is not answered for
   /// `round_timeout_ns` is given up (lost messages, a paused leader); its reads join the next one.
   std::vector<PendingRead> take_late(env::MonotonicTime now, int64_t round_timeout_ns);
+  /// Removes and returns the reads that match, wherever they wait.
+  std::vector<PendingRead> take_matching(absl::FunctionRef<bool(const PendingRead&)> matches);
+  void for_each(absl::FunctionRef<void(const PendingRead&)> visit) const;
 
  private:
   struct RoundUnderWay {

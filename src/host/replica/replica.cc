@@ -12,6 +12,8 @@ namespace {
 
 /// After this many rounds of processing one replica, the turn goes on to the next.
 constexpr int kReadyRoundsPerTurn = 4;
+/// A new or restarted replica, such as one that a split has created, usually has a leader by then.
+constexpr int64_t kStartInElections = 2;
 
 }  // namespace
 
@@ -21,6 +23,7 @@ Replica::Replica(ReplicaContext& services, log::GroupLog& log,
       log_(log),
       state_machine_(std::move(state_machine)),
       core_logger_(services, log.group()),
+      leaderless_since_(services.now() + kStartInElections * services.options().election_ns),
       account_(services.admission().open_account()),
       reads_(services.random_u64() >> 1),
       log_cutter_(services, log, *state_machine_, outgoing_) {}
@@ -364,6 +367,10 @@ void Replica::handle_soft_state(const raft::SoftState& state) {
   services_.leadership_changed(*this, leader_before);
   announced_.term = core_->term();
   if (state.leader != leader_before) write_pace_.begin(services_.now());
+  if (state.leader != leader_before && state.leader == raft::kNoReplica) {
+    leaderless_since_ = services_.now();
+    expire_impatient_at(next_give_up());
+  }
   if (conf_change_ && state.role != raft::Role::kLeader && conf_change_->term != core_->term()) {
     // Now another leader decides whether the entry survives.
     end_conf_change(
@@ -413,6 +420,7 @@ void Replica::expire_applied(env::MonotonicTime now) {
 }
 
 void Replica::expire(env::MonotonicTime now) {
+  expire_impatient();
   writes_.expire(now, no_leader_text());
   expire_applied(now);
   // A late answer is ignored, so with a short limit no round would ever succeed on a slow network.

@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "host/replica/alarm.h"
 #include "host/replica/append_tracker.h"
 #include "host/replica/apply_pace.h"
 #include "host/replica/apply_queue.h"
@@ -262,6 +263,14 @@ class Replica {
   void fail_reads(std::vector<PendingRead> reads, const Status& why);
   void expire(env::MonotonicTime now);
   void expire_applied(env::MonotonicTime now);
+  // -- Requests with a Patience (replica_patience.cc).
+  bool is_leaderless() const;
+  /// When the request ends if the leader stays as it is.
+  env::MonotonicTime gives_up_at(const Patience& patience, bool is_proposed = false) const;
+  env::MonotonicTime next_give_up() const;
+  void expire_impatient_at(env::MonotonicTime time);
+  void expire_impatient();
+
   void handle_disk_stall();
   bool only_voter() const;
   /// True if the log may be cut now.
@@ -298,6 +307,10 @@ class Replica {
     bool yielded = false;      ///< During a disk stall: leadership was offered to another member.
   };
   Announced announced_;
+  /// Since when it has known no leader. A replica that has just started is given time to learn of
+  /// one, so this may be in the future.
+  env::MonotonicTime leaderless_since_;
+  Alarm alarm_;
 
   std::shared_ptr<Admission::Account> account_;
   WritePace write_pace_;  ///< For writes that were proposed here.

@@ -220,6 +220,7 @@ void Replica::read(ReadMode mode, PendingRead read) {
   read.ticket = std::move(*ticket);
   // Without a lease, as in group 0, the core confirms by a round of messages.
   read.mode = mode == ReadMode::kLease ? raft::ReadMode::kLease : raft::ReadMode::kConfirmed;
+  expire_impatient_at(gives_up_at(read.patience));
   reads_.add(std::move(read));
   services_.activate(*this);
 }

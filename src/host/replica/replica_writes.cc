@@ -19,6 +19,7 @@ void Replica::write(PendingWrite write) {
   auto ticket = services_.admission().admit_write(account_, write.command.size());
   if (!ticket) return write.done(WriteResult::failure(ticket.status()));
   write.ticket = std::move(*ticket);
+  expire_impatient_at(gives_up_at(write.patience));
   writes_.add(std::move(write));
   services_.activate(*this);
 }
@@ -45,6 +46,7 @@ bool Replica::is_vital(const PendingWrite& write) const {
 
 void Replica::write_again(PendingWrite write) {
   if (refuse_if_stopped(write)) return;
+  expire_impatient_at(gives_up_at(write.patience));
   // Not activated: the next tick or leader change tries again. Otherwise two nodes that each
   // believe the other leads would send a write back and forth at full speed.
   writes_.add(std::move(write));
@@ -114,6 +116,8 @@ void Replica::propose_admin(Term term, PendingWrite write) {
 }
 
 void Replica::propose_gathered() {
+  // A write must not be proposed after its deadline just because the timer is late.
+  if (alarm_.at() != Patience::kNever && alarm_.at() <= services_.now()) expire_impatient();
   const ReplicaId leader = core_->leader();
   if (leader == raft::kNoReplica) return;
   if (core_->role() != raft::Role::kLeader) {

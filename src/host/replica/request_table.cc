@@ -16,18 +16,28 @@ uint64_t RequestTable::add_write(GroupId group, NodeId node, PendingWrite write)
   pending.node = node;
   pending.group = group;
   pending.deadline = write.deadline;
+  pending.is_punctual = write.deadline == write.patience.deadline;
   pending.write = std::move(write);
   return id;
 }
 
 uint64_t RequestTable::add_request(NodeId node, env::MonotonicTime deadline,
-                                   Callback<void(Result<SharedBytes>)> done) {
+                                   Callback<void(Result<SharedBytes>)> done, bool is_punctual) {
   const uint64_t id = next_id_++;
   Pending& pending = pending_[id];
   pending.node = node;
   pending.deadline = deadline;
+  pending.is_punctual = is_punctual;
   pending.question = std::move(done);
   return id;
+}
+
+env::MonotonicTime RequestTable::next_punctual_deadline() const {
+  env::MonotonicTime next = Patience::kNever;
+  for (const auto& [id, pending] : pending_) {
+    if (pending.is_punctual) next = std::min(next, pending.deadline);
+  }
+  return next;
 }
 
 void RequestTable::not_sent(uint64_t id) {

@@ -43,7 +43,9 @@ class RequestTable {
 
   uint64_t add_write(GroupId group, NodeId node, PendingWrite write);
   uint64_t add_request(NodeId node, env::MonotonicTime deadline,
-                       Callback<void(Result<SharedBytes>)> done);
+                       Callback<void(Result<SharedBytes>)> done, bool is_punctual = false);
+  /// The earliest deadline that a client has set; Patience::kNever if there is none.
+  env::MonotonicTime next_punctual_deadline() const;
   /// The request was not sent after all. A write is tried again.
   void not_sent(uint64_t id);
   /// The same, but the caller gets the error `why`.
@@ -75,6 +77,7 @@ class RequestTable {
     NodeId node;
     GroupId group;
     env::MonotonicTime deadline;
+    bool is_punctual = false;
     std::optional<env::MonotonicTime> replaced_at;
     std::optional<PendingWrite> write;
     Callback<void(Result<SharedBytes>)> question;

@@ -8,6 +8,7 @@
 
 #include "base/task.h"
 #include "env/clock.h"
+#include "host/patience.h"
 #include "host/replica/admission.h"
 #include "host/results.h"
 #include "multiraft/bytes.h"
@@ -28,6 +29,7 @@ struct PendingWrite {
   /// True if another node forwarded it: it is proposed here or refused, but never forwarded again.
   bool forwarded = false;
   Admission::Ticket ticket;
+  Patience patience = {};
 };
 
 struct PendingRead {
@@ -36,6 +38,7 @@ struct PendingRead {
   Callback<void(ReadPermit)> done;
   Admission::Ticket ticket = {};
   bool is_inspection = false;  ///< See NodeHost::inspect().
+  Patience patience = {};
 };
 
 /// Removes and returns the requests that match. These and the others keep their order.

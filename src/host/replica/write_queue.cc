@@ -154,7 +154,11 @@ void WriteQueue::expire(env::MonotonicTime now, std::string_view no_leader_text)
     answer(write, write.forwarded ? StatusCode::kNotLeader : StatusCode::kUnavailable,
            no_leader_text);
   }
-  for (PendingWrite& write : take_if(proposed_, late)) {
+  give_up_proposed_if(late);
+}
+
+void WriteQueue::give_up_proposed_if(absl::FunctionRef<bool(const PendingWrite&)> is_late) {
+  for (PendingWrite& write : take_if(proposed_, is_late)) {
     answer(write, StatusCode::kUnknownOutcome, kUnknownText);
   }
 }

@@ -2,6 +2,8 @@
 // The writes of one replica's clients, from arrival to answer. Knows which of them can be answered
 // with "applied", "certainly not applied" or only "unknown" (docs/guarantees.md, "Writes").
 
+#include <absl/functional/function_ref.h>
+
 #include <deque>
 #include <string_view>
 #include <utility>
@@ -71,6 +73,14 @@ class WriteQueue {
 
   /// Answers writes past their deadline: waiting ones were not applied, proposed ones are unknown.
   void expire(env::MonotonicTime now, std::string_view no_leader_text);
+  /// Removes and returns the waiting writes for which `is_late(write)` holds.
+  template <class IsLate>
+  std::vector<PendingWrite> take_waiting_if(IsLate is_late) {
+    return take_if(waiting_, is_late);
+  }
+  /// Answers "unknown" to the proposed writes for which it holds.
+  void give_up_proposed_if(absl::FunctionRef<bool(const PendingWrite&)> is_late);
+  const std::deque<PendingWrite>& all_proposed() const { return proposed_; }
   /// The replica ends. Waiting writes get `not_applied`; proposed ones are unknown.
   void fail_all(const Status& not_applied);
 

@@ -58,9 +58,10 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   // -- What the host is asked for (node_host.h). Answers to writes and reads come at the end of a
   // -- turn; the other ones may come in the middle of a replica, or within the call.
   /// `checksum` is raft::payload_checksum() of the command.
-  void write(GroupId group, SharedBytes command, uint32_t checksum,
+  void write(const Patience& patience, GroupId group, SharedBytes command, uint32_t checksum,
              Callback<void(WriteResult)> done);
-  void read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done, bool is_inspection);
+  void read(const Patience& patience, GroupId group, ReadMode mode, Callback<void(ReadPermit)> done,
+            bool is_inspection);
   void change_membership(GroupId group, Term term, raft::ConfChange change,
                          Callback<void(Status)> done);
   void propose_admin(GroupId group, Term term, SharedBytes command, uint32_t checksum,
@@ -77,8 +78,8 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   void list(std::vector<ReplicaStatus>& out) const;
   /// Transfers leaderships away. Returns how many replicas still lead or have work in progress.
   size_t transfer_leadership_away();
-  void ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
-           Callback<void(Result<SharedBytes>)> done);
+  void ask(PeerPatience patience, NodeId node, wire::RequestKind kind, SharedBytes payload,
+           int64_t timeout_ns, Callback<void(Result<SharedBytes>)> done);
   /// The counters of this worker, without those of the transport.
   HostStats stats();
   void take_progress(ProgressChanges& out) { replicas_.take_progress(out); }
@@ -247,6 +248,8 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   void tick();
   /// Ends the requests to other nodes that are overdue, or that wait for a former leader.
   void end_hopeless_requests();
+  /// Calls that function at this time, if no tick comes before.
+  void end_requests_at(env::MonotonicTime deadline);
 
   // Messages.
   void deliver(NodeId from, wire::GroupMessage message);
@@ -276,9 +279,10 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   void destroy_later(GroupId group, ReplicaId replica, Callback<void(Status)> done);
 
   // Requests.
-  void write_now(GroupId group, SharedBytes command, uint32_t checksum,
+  void write_now(const Patience& patience, GroupId group, SharedBytes command, uint32_t checksum,
                  Callback<void(WriteResult)> done);
-  void read_now(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done, bool is_inspection);
+  void read_now(const Patience& patience, GroupId group, ReadMode mode,
+                Callback<void(ReadPermit)> done, bool is_inspection);
 
   // Replicas created by splits.
   /// True if a split is creating the replica of the group, which does not exist yet.
@@ -345,6 +349,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   std::vector<std::vector<Mail>> mail_;  ///< For other workers; sent at the end of a batch.
   ArrivalCheck arrival_;
   RequestTable requests_;
+  Alarm requests_alarm_;
   Answers answers_;
   CoreLog core_log_;
   Counts counts_;

@@ -186,6 +186,8 @@ void Worker::forward(GroupId group, NodeId leader, PendingWrite write) {
   request.group = group;
   request.payload = write.command;
   request.checksum = write.checksum;
+  write.deadline = std::min(write.deadline, write.patience.deadline);
+  end_requests_at(write.patience.deadline);
   request.timeout_ms = static_cast<uint32_t>(
       std::clamp<int64_t>((write.deadline - now()) / env::kMillisecond, 1, UINT32_MAX));
   const uint64_t id = requests_.add_write(group, leader, std::move(write));
@@ -217,6 +219,15 @@ void Worker::end_hopeless_requests() {
     return leader ? Leader::kReplaced : Leader::kUnchanged;
   };
   requests_.leave_former_leaders(now(), options().election_ns, state_of_leader, take_back);
+  end_requests_at(std::max(requests_.next_punctual_deadline(), now() + Alarm::kIntervalNsMin));
+}
+
+void Worker::end_requests_at(env::MonotonicTime deadline) {
+  if (deadline == Patience::kNever) return;
+  if (!requests_alarm_.set(deadline, now(), options().heartbeat_ns)) return;
+  executor_.run_at(deadline, if_alive(open_, [this, deadline] {
+                     if (requests_alarm_.ring(deadline)) end_hopeless_requests();
+                   }));
 }
 
 bool Worker::is_silent(NodeId node) const {

@@ -17,17 +17,19 @@ Status no_replica(StatusCode code) { return {code, "this node has no replica of 
 
 }  // namespace
 
-void Worker::write(GroupId group, SharedBytes command, uint32_t checksum,
+void Worker::write(const Patience& patience, GroupId group, SharedBytes command, uint32_t checksum,
                    Callback<void(WriteResult)> done) {
-  if (!is_unborn(group)) return write_now(group, std::move(command), checksum, std::move(done));
-  hold_until_born(group, [this, group, command = std::move(command), checksum,
+  if (!is_unborn(group)) {
+    return write_now(patience, group, std::move(command), checksum, std::move(done));
+  }
+  hold_until_born(group, [this, patience, group, command = std::move(command), checksum,
                           done = std::move(done)]() mutable {
-    write_now(group, std::move(command), checksum, std::move(done));
+    write_now(patience, group, std::move(command), checksum, std::move(done));
   });
 }
 
-void Worker::write_now(GroupId group, SharedBytes command, uint32_t checksum,
-                       Callback<void(WriteResult)> done) {
+void Worker::write_now(const Patience& patience, GroupId group, SharedBytes command,
+                       uint32_t checksum, Callback<void(WriteResult)> done) {
   Replica* const replica = replicas_.find(group);
   if (!replica) {
     return answer(
@@ -38,22 +40,24 @@ void Worker::write_now(GroupId group, SharedBytes command, uint32_t checksum,
   write.command = std::move(command);
   write.checksum = checksum;
   write.deadline = now() + options().request_timeout_ns;
+  write.patience = patience;
   write.done = [this, done = std::move(done)](WriteResult result) mutable {
     answer(Answers::Write{std::move(done), std::move(result)});
   };
   replica->write(std::move(write));
 }
 
-void Worker::read(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done,
-                  bool is_inspection) {
-  if (!is_unborn(group)) return read_now(group, mode, std::move(done), is_inspection);
-  hold_until_born(group, [this, group, mode, is_inspection, done = std::move(done)]() mutable {
-    read_now(group, mode, std::move(done), is_inspection);
-  });
+void Worker::read(const Patience& patience, GroupId group, ReadMode mode,
+                  Callback<void(ReadPermit)> done, bool is_inspection) {
+  if (!is_unborn(group)) return read_now(patience, group, mode, std::move(done), is_inspection);
+  hold_until_born(group,
+                  [this, patience, group, mode, is_inspection, done = std::move(done)]() mutable {
+                    read_now(patience, group, mode, std::move(done), is_inspection);
+                  });
 }
 
-void Worker::read_now(GroupId group, ReadMode mode, Callback<void(ReadPermit)> done,
-                      bool is_inspection) {
+void Worker::read_now(const Patience& patience, GroupId group, ReadMode mode,
+                      Callback<void(ReadPermit)> done, bool is_inspection) {
   Replica* const replica = replicas_.find(group);
   if (!replica) {
     ReadPermit permit;
@@ -63,6 +67,7 @@ void Worker::read_now(GroupId group, ReadMode mode, Callback<void(ReadPermit)> d
   ++counts_.sums.reads;
   PendingRead read;
   read.is_inspection = is_inspection;
+  read.patience = patience;
   read.deadline = now() + options().request_timeout_ns;
   read.done = [this, group, id = replica->replica(),
                done = std::move(done)](ReadPermit permit) mutable {
@@ -167,10 +172,15 @@ size_t Worker::transfer_leadership_away() {
   return busy;
 }
 
-void Worker::ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
-                 Callback<void(Result<SharedBytes>)> done) {
-  const uint64_t id = requests_.add_request(node, now() + timeout_ns, std::move(done));
+void Worker::ask(PeerPatience patience, NodeId node, wire::RequestKind kind, SharedBytes payload,
+                 int64_t timeout_ns, Callback<void(Result<SharedBytes>)> done) {
+  const env::MonotonicTime deadline = now() + timeout_ns;
+  const bool is_punctual = patience.timeout_ms != 0;
+  const uint64_t id = requests_.add_request(node, deadline, std::move(done), is_punctual);
+  if (is_punctual) end_requests_at(deadline);
   wire::Request request;
+  request.timeout_ms = patience.timeout_ms;
+  request.leader_wait_ms = patience.leader_wait_ms;
   request.id = id;
   request.kind = kind;
   request.payload = std::move(payload);

@@ -53,7 +53,7 @@ Attempt::Attempt(RangeCaller& ranges, std::shared_ptr<Plan> plan, Transactions::
       plan_(std::move(plan)),
       running_(std::move(running)),
       in_order_(in_order),
-      retry_(ranges.options.patience_ns),
+      retry_(ranges.retry_for(plan_->account)),
       then_(plan_->transaction.then.size()),
       otherwise_(plan_->transaction.otherwise.size()),
       read_memory_(plan_->account.memory()) {}
@@ -192,9 +192,14 @@ void Attempt::refused(Piece piece, const RangeReply& reply) {
     ++under_way_;
     return;
   }
-  // The step may have been applied despite the error, so the abort must cover its keys.
-  if (id_) parts_.push_back(span_of(piece));
-  if (end_ == End::kLocked) error_ = error;
+  // The step may have been applied despite the error, so the abort must cover its keys. A range
+  // without a leader is left out, because an abort that waits for it keeps this attempt running. If
+  // an earlier copy of the step has left a lock there, the sweeper removes it.
+  if (id_ && error.reason != service::kNoLeader) parts_.push_back(span_of(piece));
+  if (end_ == End::kLocked) {
+    error_ = error;
+    failed_range_ = reply.range;
+  }
   end_with(End::kError);
 }
 

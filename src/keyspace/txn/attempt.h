@@ -58,6 +58,8 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   /// Where it may have locks. After kLocked each has its revision.
   const std::vector<kv::TxnPart>& parts() const { return parts_; }
   const service::Error& error() const { return error_; }
+  /// The range that has returned error(), if one has.
+  const service::KeyRange& failed_range() const { return failed_range_; }
   /// After kLocked: the answer for the client, without its revision.
   kv::Outcome take_outcome();
 
@@ -92,6 +94,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   bool is_sending_ = false;
   End end_ = End::kLocked;
   service::Error error_;
+  service::KeyRange failed_range_;
 
   std::vector<kv::TxnPart> parts_;
   bool succeeded_ = true;

@@ -31,7 +31,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
         shared_(*ranges.options.transactions),
         plan_(std::move(plan)),
         done_(std::move(done)),
-        retry_(ranges.options.patience_ns) {}
+        retry_(ranges.retry_for(caller.account)) {}
 
   void start() {
     MR_ASSERT_MSG(!is_unsure_, "a new attempt after a commit with an unknown outcome");
@@ -55,6 +55,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   void locked(Attempt::End end) {
     if (end == Attempt::End::kLocked) return decide();
     const service::Error error = attempt_->error();
+    failed_range_ = attempt_->failed_range();
     release(nullptr);
     if (end == Attempt::End::kTooLarge) return refuse_size();
     if (end == Attempt::End::kFenced) {
@@ -114,7 +115,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
       release(nullptr);
       return refuse_size();
     }
-    commit_retry_ = Retry(ranges_.options.patience_ns);
+    commit_retry_ = ranges_.retry_for(plan_->account);
     send_commit();
   }
 
@@ -135,14 +136,19 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     send_step(ranges_, plan_->account, plan_->home, commit_,
               [self = shared_from_this()](RangeReply reply) {
                 reply.is_ok() ? self->commit_answered(std::move(reply))
-                              : self->commit_failed(reply.error());
+                              : self->commit_failed(reply);
               });
   }
 
-  void commit_failed(const service::Error& error) {
+  void commit_failed(const RangeReply& reply) {
+    const service::Error& error = reply.error();
+    failed_range_ = reply.range;
     is_unsure_ = is_unsure_ || leaves_doubt(error);
     // Resending the commit is safe: a range that has applied it returns the stored decision.
-    if (ranges_.pause(commit_retry_, [self = shared_from_this()] { self->send_commit(); })) return;
+    if (error.reason != service::kNoLeader &&
+        ranges_.pause(commit_retry_, [self = shared_from_this()] { self->send_commit(); })) {
+      return;
+    }
     // The abort cannot undo a commit. If one was applied, settle() completes the transaction.
     release(nullptr);
     fail(error);
@@ -228,7 +234,9 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     if (is_unsure_) {
       error = {StatusCode::kUnknownOutcome, "the transaction may have committed; " + error.detail};
     }
-    done_(failed_reply(std::move(error)));
+    RangeReply reply = failed_reply(std::move(error));
+    reply.range = std::move(failed_range_);
+    done_(std::move(reply));
   }
 
   RangeCaller& ranges_;
@@ -243,7 +251,8 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   kv::Outcome outcome_;
   SharedBytes commit_;
   Retry commit_retry_;
-  bool is_unsure_ = false;  ///< A commit has got no answer.
+  service::KeyRange failed_range_;  ///< The last one that has returned an error.
+  bool is_unsure_ = false;          ///< A commit has got no answer.
 };
 
 bool is_too_large(const RangeReply& reply) {

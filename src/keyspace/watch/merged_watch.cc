@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "keyspace/range_caller.h"
 
 namespace multiraft::keyspace {
 namespace {
@@ -84,9 +85,9 @@ void MergedWatch::answer_if_open() {
   MR_ASSERT(!opening.empty());
   std::unique_ptr<ChangeStream> self = std::move(opening.mapped());
   Watches::Done done = std::exchange(done_, nullptr);
-  if (error_) return done({*error_});
+  if (error_) return done({{*error_}, failed_range_});
   wake_soon();
-  done({std::move(self)});
+  done({{std::move(self)}});
 }
 
 // -- Finding a member.
@@ -121,7 +122,14 @@ void MergedWatch::later(int64_t pause_ns, void (MergedWatch::*step)(PartAt), Par
 
 void MergedWatch::look_up(PartAt at) {
   at->second.range = group_;
-  if (group_) return begin_round(at);
+  if (group_) {
+    // The group may have been deleted and created again while this part had no member.
+    std::string history = hub_->service.history_of(group_);
+    if (!history.empty() && !history_.empty() && history != history_)
+      return fail(history_is_gone());
+    if (history_.empty()) history_ = std::move(history);
+    return begin_round(at);
+  }
   while (at != parts_.end()) {
     Part& part = at->second;
     const std::optional<service::KeyRange> range = hub_->service.ranges().find(at->first);
@@ -196,8 +204,33 @@ void MergedWatch::ask(PartAt at, const service::MemberAddress& member) {
   wake_soon();
 }
 
+/// A member that refuses a part does not say why, and after a split the refusals soon end. A read
+/// tells the cases apart, because it fails once the range has had no leader for too long.
+void MergedWatch::check_leader(const std::string& key) {
+  if (hub_->ranges == nullptr || hub_->is_stopped || std::exchange(is_checking_leader_, true))
+    return;
+  RangeRequest read{.kind = RangeRequest::Kind::kScan,
+                    .span = {.start = key, .end = key + '\0', .items_max = 1, .keys_only = true},
+                    .group = group_};
+  hub_->ranges->call(
+      caller_, std::move(read), RangeCaller::repeat_for(caller_),
+      if_alive(lifetime_, [this](RangeReply reply) {
+        is_checking_leader_ = false;
+        if (!done_ || error_ || reply.is_ok()) return;
+        const service::Error& error = reply.error();
+        if (error.code != StatusCode::kUnavailable || error.reason == service::kRangeMoved) {
+          return;
+        }
+        failed_range_ = std::move(reply.range);
+        fail(error);
+      }));
+}
+
 void MergedWatch::pause(PartAt at) {
   Part& part = at->second;
+  if (done_ && part.without_history == 0 && caller_.account.leader_wait_ns()) {
+    check_leader(at->first);
+  }
   if (const std::optional<int64_t> pause_ns = part.retry.next_pause_ns(hub_->clock.now())) {
     return later(*pause_ns, &MergedWatch::look_up, at);
   }

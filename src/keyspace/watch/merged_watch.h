@@ -78,6 +78,7 @@ class MergedWatch final : public ChangeStream {
   void ask_next(PartAt at);
   void ask(PartAt at, const service::MemberAddress& member);
   void pause(PartAt at);
+  void check_leader(const std::string& key);
   void end_attempt(Part& part);
   /// The attempt is over, although the part is not.
   void interrupted(PartAt at);
@@ -99,6 +100,7 @@ class MergedWatch final : public ChangeStream {
   Task wake_;
   Watches::Done done_;  ///< Null once it was called.
   GroupId group_;
+  std::string history_;  ///< Of that explicit group, once it is known.
   size_t ranges_max_ = 0;
   Parts parts_;
   std::map<PartId, PartAt> attempts_;
@@ -112,7 +114,9 @@ class MergedWatch final : public ChangeStream {
   env::MonotonicTime next_report_{INT64_MIN};
   bool will_report_ = false;
   bool will_wake_ = false;
+  bool is_checking_leader_ = false;
   std::optional<service::Error> error_;
+  service::KeyRange failed_range_;
   Lifetime lifetime_;
 };
 

@@ -52,9 +52,11 @@ void WatchHub::look_for_silence() {
   after(kSilenceLookNs, if_alive(weak_from_this(), [this] { look_for_silence(); }));
 }
 
-Watches::Watches(const RouterContext& context, uint64_t random)
+Watches::Watches(const RouterContext& context, uint64_t random, RangeCaller* ranges)
     : hub_(std::make_shared<WatchHub>(context, random)),
-      server_(std::make_unique<PollServer>(*hub_)) {}
+      server_(std::make_unique<PollServer>(*hub_)) {
+  hub_->ranges = ranges;
+}
 
 Watches::~Watches() {
   hub_->is_stopped = true;
@@ -64,7 +66,7 @@ Watches::~Watches() {
 void Watches::open(const Caller& caller, WatchSpec spec, Task wake, Done done) {
   const auth::Interval keys{auth::Role::kReader, spec.start, spec.end};
   if (auto refused = service::authorize(caller, spec.group ? spec.group : kFirstRangeGroup, keys)) {
-    return done({*refused});
+    return done({{*refused}});
   }
   auto watch = std::make_unique<MergedWatch>(hub_, service::authorized(caller), std::move(wake),
                                              std::move(done));

@@ -20,6 +20,7 @@
 namespace multiraft::keyspace {
 
 class PollServer;
+class RangeCaller;
 struct WatchHub;
 
 /// For the keys from each border up to the next one, the revision through which their changes were
@@ -28,7 +29,8 @@ struct WatchHub;
 using WatchPosition = std::map<std::string, kv::Revision>;
 
 // -- Values of service::Error::reason.
-/// kNotFound: no member has the changes after the position any more. Read the keys again.
+/// kNotFound: no member has the changes after the position any more, or the position is from
+/// another history. Read the keys again.
 inline constexpr std::string_view kCompacted = "compacted";
 /// kConflict: the keys are in more than WatchSpec::ranges_max ranges.
 inline constexpr std::string_view kTooManyRanges = "too_many_ranges";
@@ -71,11 +73,13 @@ class ChangeStream {
 
 class Watches {
  public:
-  using Done = Callback<void(service::Reply<std::unique_ptr<ChangeStream>>)>;
+  /// An error names a range if that one cannot be watched now.
+  using Done = Callback<void(Routed<std::unique_ptr<ChangeStream>>)>;
 
   /// Watched ranges and answers of other nodes are counted in the budget. `random` must differ
-  /// between workers, nodes and processes.
-  Watches(const RouterContext& context, uint64_t random);
+  /// between workers, nodes and processes. Without `ranges`, a caller cannot limit its wait for a
+  /// leader.
+  Watches(const RouterContext& context, uint64_t random, RangeCaller* ranges = nullptr);
   ~Watches();
 
   /// `done` comes once all ranges are being watched, so that no later write is missed. Then `wake`

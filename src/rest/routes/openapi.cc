@@ -27,8 +27,8 @@ namespace json = boost::json;
 
 /// Any answer may have these header fields.
 constexpr std::string_view kFieldsOfAnswers =
-    "X-Request-Id Multiraft-Served-By Multiraft-Group Multiraft-Range Multiraft-Term "
-    "Multiraft-Index Multiraft-Leader Multiraft-Time";
+    "X-Request-Id Multiraft-Served-By Multiraft-Cluster Multiraft-Group Multiraft-Range "
+    "Multiraft-Term Multiraft-Index Multiraft-Leader Multiraft-Time";
 constexpr std::string_view kFieldsOfProblems =
     "Allow ETag Idempotency-Replayed Location Retry-After WWW-Authenticate";
 
@@ -151,6 +151,12 @@ class OpenApiWriter {
     if (route.remembers_idempotency_key()) {
       each_word("Idempotency-Key Idempotency-Time Idempotency-Retry",
                 [&](std::string_view name) { add(name, "header"); });
+    }
+    add("Multiraft-Cluster", "header");
+    add("Multiraft-Timeout", "header");
+    if (route.family.subject != Subject::kCluster &&
+        route.family.counted_as != RouteClass::kManagement) {
+      add("Multiraft-Leader-Wait", "header");
     }
     each_word(reads, [&](std::string_view name) { add(name, "header"); });
     return list;

@@ -73,7 +73,7 @@ std::span<const Route> all_routes() {
        "200 422", "Runs a transaction: compares keys, then reads and writes", run_transaction,
        Guard::kIdempotencyKey},
       {kGet, "/v1/groups/{group}/watch", kReader, kGroupWatch, Body::kNone,
-       "key key_base64 prefix prefix_base64 from_index", Body::kEvents, "200 410",
+       "key key_base64 prefix prefix_base64 from_index with_history", Body::kEvents, "200 410",
        "Streams changes as server-sent events", watch_group},
 
       {kGet, "/v1/kv/{key:rest}", kReader, kKeyspace, Body::kNone, kKeyReadQuery,
@@ -92,7 +92,8 @@ std::span<const Route> all_routes() {
       {kPost, "/v1/batch", kReader, kKeyspace, Body::kJsonValues, "", Body::kJson, "200",
        "Runs several operations, atomically per range", run_batch},
       {kGet, "/v1/watch", kReader, kKeyspaceWatch, Body::kNone,
-       "key key_base64 prefix prefix_base64 start start_base64 end end_base64 from_index confirm",
+       "key key_base64 prefix prefix_base64 start start_base64 end end_base64 from_index confirm "
+       "with_history",
        Body::kEvents, "200 409 410", "Streams changes of keys of the sharded keyspace", watch_keys},
       {kGet, "/v1/ranges", kMonitor, kLists, Body::kNone,
        "key key_base64 start start_base64 node limit page_token", Body::kJson, "200",

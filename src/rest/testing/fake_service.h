@@ -11,6 +11,7 @@
 
 #include "base/assert.h"
 #include "base/mutex.h"
+#include "base/range_groups.h"
 #include "env/env.h"
 #include "kv/kv_engine.h"
 #include "rest/rest_server.h"
@@ -144,6 +145,10 @@ class FakeService final : public service::Service, service::RangeDirectory {
         administration_(cluster, env, executor, executor_) {}
 
   NodeId node() const override { return NodeId(7); }
+  ClusterId cluster() const override { return ClusterId(77); }
+  std::string history_of(GroupId group) const override {
+    return is_range_group(group) ? "keys" : "group" + to_string(group);
+  }
   const service::RangeDirectory& ranges() const override { return *this; }
   service::Administration& administration() override { return administration_; }
   std::vector<service::MemberAddress> members_of(GroupId group) const override;

@@ -38,26 +38,26 @@ void append_event(TextWriter& writer, const kv::Change& change) {
   out += "}\n\n";
 }
 
-void append_id(std::string& out, std::string_view id) {
-  out.append("id: ").append(id).append("\n");
+void append_id(std::string& out, std::string_view prefix, std::string_view id) {
+  out.append("id: ").append(prefix).append(id).append("\n");
 }
 
-http::BodyPiece progress_event(std::string_view id) {
+http::BodyPiece progress_event(std::string_view id_prefix, std::string_view id) {
   std::string text;
-  append_id(text, id);
+  append_id(text, id_prefix, id);
   return {SharedBytes::copy_of(text.append(kProgressEvent)), nullptr};
 }
 
 /// A client resumes after the id of the last event that it got, so only the last change of an entry
 /// may have the entry's index. The others get the index before it, and not none: multiraftctl and
 /// the nodes of cluster version 2 skip a change without an id.
-void append_numbered_events(TextWriter& out, std::span<const kv::Change> changes,
-                            bool is_last_complete = true) {
+void append_numbered_events(TextWriter& out, std::string_view id_prefix,
+                            std::span<const kv::Change> changes, bool is_last_complete = true) {
   for (size_t i = 0; i < changes.size(); ++i) {
     const uint64_t index = changes[i].revision.value;
     const bool ends_entry =
         i + 1 < changes.size() ? changes[i + 1].revision.value != index : is_last_complete;
-    append_id(out.text(), std::to_string(ends_entry ? index : index - 1));
+    append_id(out.text(), id_prefix, std::to_string(ends_entry ? index : index - 1));
     append_event(out, changes[i]);
   }
 }
@@ -73,17 +73,19 @@ void send_events(http::Exchange& exchange, std::unique_ptr<http::BodyStream> eve
 }
 
 const http::BodyPiece* LastEvent::find_or_make(const service::Watch::Batch& batch,
+                                               std::string_view id_prefix,
                                                const std::shared_ptr<MemoryBudget>& budget) {
   const kv::Change& change = batch.changes.front();
   const std::shared_ptr<const void>& owner = batch.owners.front();
   const bool same_owner = !owner_.owner_before(owner) && !owner.owner_before(owner_);
-  if (same_owner && change_ == change.key.data()) return &event_;
+  if (same_owner && change_ == change.key.data() && id_prefix_ == id_prefix) return &event_;
   if (change.key.size() + change.value.size() > kKeptEventBytesMax) return nullptr;
   std::optional<http::BodyPiece> event = make_charged_text(
-      budget, [&](TextWriter& out) { append_numbered_events(out, batch.changes); });
+      budget, [&](TextWriter& out) { append_numbered_events(out, id_prefix, batch.changes); });
   if (!event) return nullptr;
   event_ = std::move(*event);
   owner_ = owner;
+  id_prefix_ = id_prefix;
   change_ = change.key.data();
   return &event_;
 }
@@ -100,22 +102,22 @@ http::BodyStream::State WatchStream::next(size_t bytes_max, bool closing,
   }
   const bool goes_on = !closing && state == service::Watch::State::kOpen;
   if (batch.changes.size() == 1 && !batch.progress && goes_on) {
-    if (const http::BodyPiece* event = last_->find_or_make(batch, budget_)) {
+    if (const http::BodyPiece* event = last_->find_or_make(batch, id_prefix_, budget_)) {
       pieces.push_back(*event);
       return State::kOpen;
     }
   }
   std::optional<http::BodyPiece> events = make_charged_text(budget_, [&](TextWriter& out) {
-    append_numbered_events(out, batch.changes, !batch.ends_within_entry);
+    append_numbered_events(out, id_prefix_, batch.changes, !batch.ends_within_entry);
     if (!batch.progress) return;
     // Without an id the client keeps its old position.
-    if (batch.through) append_id(out.text(), to_string(*batch.through));
+    if (batch.through) append_id(out.text(), id_prefix_, to_string(*batch.through));
     out.text() += kProgressEvent;
   });
   if (!events) {
     MR_COVERAGE("watch ended: too many bytes wait for other clients");
     state = service::Watch::State::kLagging;
-    if (position_before) pieces.push_back(progress_event(to_string(*position_before)));
+    if (position_before) pieces.push_back(progress_event(id_prefix_, to_string(*position_before)));
   } else if (!events->bytes.empty()) {
     pieces.push_back(std::move(*events));
   }
@@ -130,7 +132,8 @@ void MergedStream::write_batch(TextWriter& out) {
   std::string id;
   if (is_one_range_) {
     const kv::Revision through = changes_->position().begin()->second;
-    append_numbered_events(out, changes, changes.empty() || changes.back().revision <= through);
+    append_numbered_events(out, id_prefix_, changes,
+                           changes.empty() || changes.back().revision <= through);
     id = to_string(through);
   } else {
     for (const kv::Change& change : changes) append_event(out, change);
@@ -139,7 +142,7 @@ void MergedStream::write_batch(TextWriter& out) {
   // The client could not send it back. It learns the reason when it connects again.
   is_last_batch_ |= id.size() > kPositionBytesMax;
   if (batch_->progress && id.size() <= kPositionBytesMax) {
-    append_id(out.text(), id);
+    append_id(out.text(), id_prefix_, id);
     out.text() += kProgressEvent;
   }
 }
@@ -150,8 +153,8 @@ http::BodyStream::State MergedStream::next(size_t bytes_max, bool closing,
   if (std::exchange(is_new_, false)) {
     // After a break a client without a position would begin again, and miss what lies between.
     const keyspace::WatchPosition position = changes_->position();
-    pieces.push_back(progress_event(is_one_range_ ? to_string(position.begin()->second)
-                                                  : position_text(position)));
+    pieces.push_back(progress_event(
+        id_prefix_, is_one_range_ ? to_string(position.begin()->second) : position_text(position)));
   }
   if (closing) changes_->report_position();
   if (!batch_) is_last_batch_ = changes_->next(bytes_max, batch_.emplace()).has_value();

@@ -4,6 +4,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -29,6 +30,7 @@ class LastEvent {
   /// The event for the only change of a batch. Null if it is not worth keeping, or if there is no
   /// memory for it.
   const http::BodyPiece* find_or_make(const service::Watch::Batch& batch,
+                                      std::string_view id_prefix,
                                       const std::shared_ptr<MemoryBudget>& budget);
 
  private:
@@ -36,16 +38,21 @@ class LastEvent {
   /// one as long as this exists.
   std::weak_ptr<const void> owner_;
   const char* change_ = nullptr;  ///< Start of the change.
+  std::string id_prefix_;
   http::BodyPiece event_;
 };
 
 /// The changes of a replica here.
 class WatchStream final : public http::BodyStream {
  public:
-  /// Events are counted in `budget` until the client has received them.
+  /// Events are counted in `budget` until the client has received them. Each id begins with
+  /// `id_prefix`.
   WatchStream(std::unique_ptr<service::Watch> watch, std::shared_ptr<MemoryBudget> budget,
-              std::shared_ptr<LastEvent> last)
-      : watch_(std::move(watch)), budget_(std::move(budget)), last_(std::move(last)) {}
+              std::shared_ptr<LastEvent> last, std::string id_prefix)
+      : watch_(std::move(watch)),
+        budget_(std::move(budget)),
+        last_(std::move(last)),
+        id_prefix_(std::move(id_prefix)) {}
 
   State next(size_t bytes_max, bool closing, std::vector<http::BodyPiece>& pieces) override;
 
@@ -53,6 +60,7 @@ class WatchStream final : public http::BodyStream {
   const std::unique_ptr<service::Watch> watch_;
   const std::shared_ptr<MemoryBudget> budget_;
   const std::shared_ptr<LastEvent> last_;
+  const std::string id_prefix_;
 };
 
 /// The changes of any ranges, on any nodes.
@@ -62,10 +70,11 @@ class MergedStream final : public http::BodyStream {
   /// id, which is the position. `exchange` owns the stream. `is_new`: the client has no position
   /// yet, and gets one before anything else.
   MergedStream(std::unique_ptr<keyspace::ChangeStream> changes, bool is_one_range, bool is_new,
-               http::Exchange& exchange, Forwarder& timer)
+               std::string id_prefix, http::Exchange& exchange, Forwarder& timer)
       : changes_(std::move(changes)),
         is_one_range_(is_one_range),
         is_new_(is_new),
+        id_prefix_(std::move(id_prefix)),
         exchange_(exchange),
         timer_(timer) {}
 
@@ -77,6 +86,7 @@ class MergedStream final : public http::BodyStream {
   const std::unique_ptr<keyspace::ChangeStream> changes_;
   const bool is_one_range_;
   bool is_new_;
+  const std::string id_prefix_;
   http::Exchange& exchange_;
   Forwarder& timer_;
   std::optional<keyspace::ChangeBatch> batch_;  ///< It waits for memory.

@@ -13,6 +13,9 @@
 namespace multiraft::rest {
 namespace {
 
+/// Follows the name of the history in an id. No position contains it.
+constexpr char kHistoryEnd = ':';
+
 std::string take_watch(const api::Query& query, service::WatchRequest& request) {
   std::optional<std::string> key, prefix;
   std::string wrong = query.take_bytes("key", key);
@@ -60,8 +63,8 @@ api::Problem watch_problem(service::Error error, bool is_one_range) {
     api::Problem problem = api::history_compacted();
     if (!is_one_range) {
       problem.detail =
-          "no member has the changes after this position any more: start a watch without "
-          "Last-Event-ID, and then read the keys again";
+          "no member has the changes after this position any more, or it comes from another "
+          "history: start a watch without Last-Event-ID, and then read the keys again";
     }
     return problem;
   }
@@ -82,33 +85,70 @@ Task resumer_of(http::Exchange& exchange) {
 
 }  // namespace
 
+bool WatchHandler::take_request(Call& call, service::WatchRequest& request, History& history,
+                                std::string_view& last_id) {
+  std::string wrong = take_watch(call.query, request);
+  if (wrong.empty()) wrong = call.query.take_flag("with_history", history.in_ids);
+  if (!wrong.empty()) {
+    refuse_watch(*call.exchange, api::bad_request(std::move(wrong)));
+    return false;
+  }
+  history.group = call.path.has_group ? call.path.group : kFirstRangeGroup;
+  // A client that reconnects repeats its request and sends the last event that it has received.
+  last_id = call.head.last_event_id;
+  if (!last_id.empty() || request.from) history.named = call.head.history;
+  const size_t end = last_id.find(kHistoryEnd);
+  if (end == std::string_view::npos) return true;
+  history.named = last_id.substr(0, end);
+  last_id.remove_prefix(end + 1);
+  if (!history.named.empty() && !last_id.empty()) return true;
+  refuse_watch(*call.exchange, not_an_event_id());
+  return false;
+}
+
+std::optional<std::string> WatchHandler::confirm_history(http::Exchange& exchange,
+                                                         const History& history) {
+  const std::string name = service_.history_of(history.group);
+  if (name.empty() && (history.in_ids || !history.named.empty())) {
+    fail_(exchange,
+          {StatusCode::kUnavailable,
+           "the registry on this node does not know the group yet: try again, or ask another node"},
+          NodeId());
+    return std::nullopt;
+  }
+  if (!history.named.empty() && history.named != name) {
+    fill_problem(exchange, api::other_history());
+    return std::nullopt;
+  }
+  if (!name.empty()) exchange.response.add_header("Multiraft-History", name);
+  return history.in_ids ? name + kHistoryEnd : std::string();
+}
+
 void WatchHandler::group(Call& call) {
   service::WatchRequest request;
-  if (std::string wrong = take_watch(call.query, request); !wrong.empty()) {
-    return refuse_watch(*call.exchange, api::bad_request(std::move(wrong)));
-  }
-  // A client that reconnects repeats its request and sends the last event that it has received.
-  if (!call.head.last_event_id.empty() &&
-      !api::parse_number(call.head.last_event_id, request.from.emplace().value)) {
+  History history;
+  std::string_view last_id;
+  if (!take_request(call, request, history, last_id)) return;
+  if (!last_id.empty() && !api::parse_number(last_id, request.from.emplace().value)) {
     return refuse_watch(*call.exchange, not_an_event_id());
   }
-  watch_replica(call, call.path.group, std::move(request));
+  watch_replica(call, call.path.group, std::move(request), std::move(history));
 }
 
 void WatchHandler::keys(Call& call) {
   http::Exchange& exchange = *call.exchange;
   service::WatchRequest request;
-  if (std::string wrong = take_watch(call.query, request); !wrong.empty()) {
-    return refuse_watch(exchange, api::bad_request(std::move(wrong)));
-  }
+  History history;
+  std::string_view last_id;
+  if (!take_request(call, request, history, last_id)) return;
   keyspace::WatchSpec spec{request.key, request.keys_end(), {}, kPositionRangesMax, {}};
   // Before the lookup below, whose result shows in the answer.
   const auth::Interval watched{auth::Role::kReader, spec.start, spec.end};
   if (const service::Refusal refusal = service::authorize(call.caller, kFirstRangeGroup, watched)) {
     return refuse_watch(exchange, api::forbidden(refusal->detail));
   }
-  if (!call.head.last_event_id.empty()) {
-    auto last = parse_position(call.head.last_event_id, spec.start, spec.end);
+  if (!last_id.empty()) {
+    auto last = parse_position(last_id, spec.start, spec.end);
     if (!last) return refuse_watch(exchange, not_an_event_id());
     spec.from = std::move(*last);
     request.from = spec.from.begin()->second;
@@ -119,7 +159,7 @@ void WatchHandler::keys(Call& call) {
       (range->end.empty() || (!spec.end.empty() && spec.end <= range->end))) {
     exchange.response.add_header("Multiraft-Range",
                                  to_string(range->id) + ";" + std::to_string(range->version));
-    return watch_replica(call, range->id, std::move(request));
+    return watch_replica(call, range->id, std::move(request), std::move(history));
   }
   // The index of an answer of one range says nothing about the others.
   if (request.confirm || (request.from && spec.from.empty())) {
@@ -129,10 +169,11 @@ void WatchHandler::keys(Call& call) {
             "\"from_index\" and \"confirm\" are for keys of one range. For several, start the "
             "watch without them and then read the keys; Last-Event-ID continues it"));
   }
-  watch_anywhere(std::move(call.exchange), call.caller, std::move(spec));
+  watch_anywhere(std::move(call.exchange), call.caller, std::move(spec), std::move(history));
 }
 
-void WatchHandler::watch_replica(Call& call, GroupId group, service::WatchRequest request) {
+void WatchHandler::watch_replica(Call& call, GroupId group, service::WatchRequest request,
+                                 History history) {
   const bool is_range = is_range_group(group);
   keyspace::WatchSpec spec{request.key, request.keys_end(), {}, 1, is_range ? GroupId() : group};
   if (request.from) spec.from[spec.start] = *request.from;
@@ -142,6 +183,7 @@ void WatchHandler::watch_replica(Call& call, GroupId group, service::WatchReques
   service_.watch(
       call.caller, group, std::move(request), std::move(wake),
       [this, asks_others, redirects, caller = call.caller, spec = std::move(spec),
+       history = std::move(history),
        exchange = std::move(call.exchange)](service::Reply<service::WatchAnswer> reply) mutable {
         if (exchange->is_abandoned()) return;
         // A replica that has just moved here has no history yet, and one that is cut off gets no
@@ -153,7 +195,7 @@ void WatchHandler::watch_replica(Call& call, GroupId group, service::WatchReques
                                 reply.error().code == StatusCode::kUnavailable;
         const bool is_closed = !reply.is_ok() && reply.error().reason == service::kRestoring;
         if (is_elsewhere && asks_others && !is_closed) {
-          return watch_anywhere(std::move(exchange), caller, std::move(spec));
+          return watch_anywhere(std::move(exchange), caller, std::move(spec), std::move(history));
         }
         add_position(*exchange, reply.position);
         if (!reply.is_ok()) {
@@ -161,33 +203,40 @@ void WatchHandler::watch_replica(Call& call, GroupId group, service::WatchReques
         } else if (auto& watch = std::get<service::WatchAnswer>(reply.result).watch; !watch) {
           MR_COVERAGE("watch refused: history gone");
           fill_problem(*exchange, api::history_compacted());
-        } else {
-          send_events(*exchange, std::make_unique<WatchStream>(std::move(watch), exchange->budget(),
-                                                               last_event_));
+        } else if (std::optional<std::string> id_prefix = confirm_history(*exchange, history)) {
+          send_events(*exchange, std::make_unique<WatchStream>(
+                                     std::move(watch), exchange->budget(),
+                                     history.in_ids ? last_event_with_history_ : last_event_,
+                                     std::move(*id_prefix)));
         }
         exchange->finish();
       });
 }
 
 void WatchHandler::watch_anywhere(http::ExchangePtr exchange, const Caller& caller,
-                                  keyspace::WatchSpec spec) {
+                                  keyspace::WatchSpec spec, History history) {
   const bool is_one_range = spec.ranges_max == 1;
   const bool is_new = spec.from.empty();
   Task wake = resumer_of(*exchange);
-  watches_.open(caller, std::move(spec), std::move(wake),
-                [this, is_one_range, is_new, exchange = std::move(exchange)](
-                    service::Reply<std::unique_ptr<keyspace::ChangeStream>> reply) mutable {
-                  if (exchange->is_abandoned()) return;
-                  if (!reply.is_ok())
-                    return refuse_watch(*exchange, watch_problem(reply.error(), is_one_range));
-                  if (position_text(reply.value()->position()).size() > kPositionBytesMax) {
-                    return refuse_watch(*exchange, position_too_long());
-                  }
-                  send_events(*exchange, std::make_unique<MergedStream>(
-                                             std::get<0>(std::move(reply.result)), is_one_range,
-                                             is_new, *exchange, forwarder_));
-                  exchange->finish();
-                });
+  watches_.open(
+      caller, std::move(spec), std::move(wake),
+      [this, is_one_range, is_new, history = std::move(history), exchange = std::move(exchange)](
+          keyspace::Routed<std::unique_ptr<keyspace::ChangeStream>> reply) mutable {
+        if (exchange->is_abandoned()) return;
+        if (!reply.is_ok()) {
+          if (!is_one_range) add_range(*exchange, reply.range);
+          return refuse_watch(*exchange, watch_problem(reply.error(), is_one_range));
+        }
+        if (position_text(reply.value()->position()).size() > kPositionBytesMax) {
+          return refuse_watch(*exchange, position_too_long());
+        }
+        if (std::optional<std::string> id_prefix = confirm_history(*exchange, history)) {
+          send_events(*exchange, std::make_unique<MergedStream>(
+                                     std::get<0>(std::move(reply.result)), is_one_range, is_new,
+                                     std::move(*id_prefix), *exchange, forwarder_));
+        }
+        exchange->finish();
+      });
 }
 
 }  // namespace multiraft::rest

@@ -3,6 +3,9 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
 
 #include "keyspace/watch/watches.h"
 #include "rest/forwarder.h"
@@ -26,15 +29,31 @@ class WatchHandler {
   void keys(Call& call);
 
  private:
+  /// What a request says about the history of its positions.
+  struct History {
+    GroupId group;        ///< Any range stands for the sharded keyspace.
+    std::string named;    ///< That of the client's position; empty if it names none.
+    bool in_ids = false;  ///< The ids of events begin with the name.
+  };
+
+  /// Reads the query. If it is wrong, answers and returns false. `last_id` gets Last-Event-ID
+  /// without its history.
+  static bool take_request(Call& call, service::WatchRequest& request, History& history,
+                           std::string_view& last_id);
+  /// Call it once the watch is open. Names the history in the response, and returns the prefix for
+  /// ids. If the position is from another history, fills in that problem and returns nullopt.
+  std::optional<std::string> confirm_history(http::Exchange& exchange, const History& history);
   /// Watches the replica here, or else one on another node.
-  void watch_replica(Call& call, GroupId group, service::WatchRequest request);
-  void watch_anywhere(http::ExchangePtr exchange, const Caller& caller, keyspace::WatchSpec spec);
+  void watch_replica(Call& call, GroupId group, service::WatchRequest request, History history);
+  void watch_anywhere(http::ExchangePtr exchange, const Caller& caller, keyspace::WatchSpec spec,
+                      History history);
 
   service::Service& service_;
   keyspace::Watches& watches_;
   Forwarder& forwarder_;
   const Fail fail_;
   const std::shared_ptr<LastEvent> last_event_ = std::make_shared<LastEvent>();
+  const std::shared_ptr<LastEvent> last_event_with_history_ = std::make_shared<LastEvent>();
 };
 
 }  // namespace multiraft::rest

@@ -252,6 +252,8 @@ bool LockQueue::look_at(GroupId group, Range& range, Place place, bool is_frozen
     host::WriteResult refusal;
     refusal.result.code = static_cast<uint64_t>(kv::ResultCode::kLocked);
     answer(range, place, std::move(refusal));
+  } else if (place->account.is_due(clock_.now() + kLockTickNs)) {
+    answer(range, place, not_proposed(still_locked(group)));
   } else {
     place->has_waited = true;
     return true;
@@ -270,7 +272,8 @@ void LockQueue::look_at_reads(Range& range, bool is_frozen) {
     const kv::TxnTable& locks = *read.reader->transactions();
     Status status;
     if (!is_frozen && locks.changes_through(read.start, read.end, read.through)) {
-      if (!is_stopped_ && now < read.deadline && !read.account.has_ended()) return false;
+      const bool has_time = now < read.deadline && !read.account.is_due(now + kLockTickNs);
+      if (!is_stopped_ && has_time && !read.account.has_ended()) return false;
       status = is_stopped_ ? queue_stopped() : still_locked(locks.group());
     }
     --waiting_;

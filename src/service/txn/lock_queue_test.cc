@@ -104,6 +104,18 @@ TEST_F(LockQueueTest, LocksOfTheReplicas_CountAgainstTheBudget) {
   EXPECT_EQ(proposed_, 0U);
 }
 
+TEST_F(LockQueueTest, Waiters_AreRefusedBeforeTheirFirmDeadline_ButFreeKeysAreNot) {
+  const admission::Account account = admission::testing::new_account(
+      admission::Tenants().anonymous(),
+      {.at = env_.clock().now() + 130 * env::kMillisecond, .is_firm = true});
+  write(account, step_for({"stuck"}));
+  read_stuck(account, 1);
+  env_.advance(129 * env::kMillisecond);
+  EXPECT_EQ(ended_[StatusCode::kUnavailable], 2U);
+  write(account, step_for({"free"}));
+  EXPECT_EQ(proposed_, 1U);
+}
+
 TEST_F(LockQueueTest, Expiry_WaitsForItsLockedKey) {
   const std::vector<kv::ExpiringKey> expiring{{kv::WallTime(1), "stuck"}};
   write(account_, kv::encode_expire(expiring));

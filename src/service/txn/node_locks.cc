@@ -14,9 +14,9 @@
 
 namespace multiraft::service {
 
-void NodeService::write_in_turn(Account account, GroupId range, SharedBytes command,
+void NodeService::write_in_turn(const Account& account, GroupId range, SharedBytes command,
                                 WriteDone done) {
-  auto enqueue = [this, account = std::move(account), range, command = std::move(command),
+  auto enqueue = [this, account, range, command = std::move(command),
                   done = std::move(done)](const host::ReadPermit& permit) mutable {
     // Without a leader the queue here will do: the host waits for one.
     const NodeId leader = permit.leader.node();
@@ -53,7 +53,7 @@ void NodeService::write_in_turn(Account account, GroupId range, SharedBytes comm
     };
     context_.admission->scheduler(worker).run(account, size, std::move(join));
   };
-  context_.host->read(range, host::ReadMode::kLocal, std::move(enqueue));
+  await_leader(*context_.host, account, range, std::move(enqueue));
 }
 
 /// Only the log gives it one moment at which none of its keys is locked.
@@ -65,7 +65,7 @@ NodeService::WriteDone NodeService::or_through_log(Account account, GroupId rang
       return done(std::move(reply));
     }
     write_in_turn(
-        std::move(account), range, std::move(command),
+        account, range, std::move(command),
         [done = std::move(done)](Reply<WriteAnswer> logged) mutable {
           Error* const error = std::get_if<Error>(&logged.result);
           if (error != nullptr && error->code == StatusCode::kUnknownOutcome) {

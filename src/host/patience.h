@@ -1,0 +1,45 @@
+#pragma once
+// How long a client lets its request wait, if that is less than HostOptions::request_timeout_ns.
+
+#include <cstdint>
+#include <string_view>
+
+#include "env/clock.h"
+#include "multiraft/status.h"
+
+namespace multiraft::host {
+
+struct Patience {
+  static constexpr env::MonotonicTime kNever{INT64_MAX};
+  static constexpr int64_t kForever = INT64_MAX;
+
+  /// The request ends at this time, and not only at the following tick. A write that has not been
+  /// proposed or sent to the leader by then never will be.
+  env::MonotonicTime deadline = kNever;
+  /// The request ends once the replica has known no leader for this long. That includes the time
+  /// before the request arrived, so that a long outage costs no waiting at all.
+  int64_t leader_wait_ns = kForever;
+
+  /// When the request ends if there is no leader from `since` on.
+  env::MonotonicTime ends_without_leader(env::MonotonicTime since) const {
+    if (leader_wait_ns == kForever || deadline < since + leader_wait_ns) return deadline;
+    return since + leader_wait_ns;
+  }
+};
+
+/// The same for a request to another node, whose clock differs. 0: there is no such limit.
+struct PeerPatience {
+  uint32_t timeout_ms = 0;
+  uint32_t leader_wait_ms = 0;
+};
+
+/// Follows the name of the group in the error for Patience::leader_wait_ns.
+inline constexpr std::string_view kLeaderlessText =
+    " has no leader: an election is in progress, or a majority of its voters is not reachable. Try "
+    "again";
+
+inline bool is_leaderless(const Status& status) {
+  return status.code() == StatusCode::kUnavailable && status.message().ends_with(kLeaderlessText);
+}
+
+}  // namespace multiraft::host
