@@ -43,4 +43,27 @@ inline Revision replacement_floor(Revision other, uint64_t now_ms) {
   return std::max(revision_by_clock(now_ms) + 2 * kRevisionsSkipped, revision_floor(other, now_ms));
 }
 
+// -- For a cluster whose state directories were replaced by copies. Its nodes share nothing but the
+// time of that restore, and each raises the groups that it has.
+
+/// More than a group is written to between a copy and its restore while it is ahead of the clock.
+/// The clock needs 17 minutes for so many revisions.
+inline constexpr uint64_t kCopyStep = uint64_t{1} << 32;
+
+/// The revision by the clock, plus as many steps as are needed to be a step above `last`.
+inline Revision copy_floor(Revision last, uint64_t restored_ms) {
+  const Revision by_clock = revision_by_clock(restored_ms);
+  const uint64_t missing = std::max(last + kCopyStep, by_clock).value - by_clock.value;
+  return by_clock + (missing + kCopyStep - 1) / kCopyStep * kCopyStep;
+}
+
+/// True if the revision is just above a floor of this restore, so that another node has raised it.
+/// Raising it again would put it ahead of the clock, and so above the floor of a later restore.
+inline bool follows_copy_floor(Revision last, uint64_t restored_ms) {
+  // This is less than the clock advances in a second, so the floors of other restores do not count.
+  constexpr uint64_t kWritesSinceMax = uint64_t{1} << 18;
+  const Revision by_clock = revision_by_clock(restored_ms);
+  return last > by_clock && (last.value - by_clock.value) % kCopyStep < kWritesSinceMax;
+}
+
 }  // namespace multiraft::kv

@@ -49,6 +49,10 @@ ABSL_FLAG(
     "Use it once; the old cluster then rejects this node (docs/operate/disaster-recovery.md)");
 ABSL_FLAG(std::string, restore, "",
           "create a new cluster in an empty state directory, and restore this backup into it");
+ABSL_FLAG(uint64_t, restored_at, 0,
+          "after the state directories were replaced by copies: the current time in seconds since "
+          "1970, the same on all nodes. It raises all revisions once, so that no ETag or watch "
+          "position is issued again (docs/operate/backup.md)");
 ABSL_FLAG(bool, force_new_registry, false,
           "only when most voters of group 0 are permanently lost: create group 0 again on this "
           "node alone. Use it once, on the survivor with the longest log of group 0 "
@@ -415,6 +419,7 @@ Status read_known_nodes(ServerOptions& o) {
   o.force_new_registry = absl::GetFlag(FLAGS_force_new_registry);
   o.force_new_cluster = absl::GetFlag(FLAGS_force_new_cluster);
   o.restore = absl::GetFlag(FLAGS_restore);
+  o.restored_at_s = absl::GetFlag(FLAGS_restored_at);
   o.bootstrap = absl::GetFlag(FLAGS_bootstrap);
   if (o.bootstrap && !o.join.empty()) return usage("-bootstrap and -join cannot be combined");
   if (o.force_new_registry && (o.replace_lost_disk || o.bootstrap)) {
@@ -431,6 +436,9 @@ Status read_known_nodes(ServerOptions& o) {
     return usage(
         "-restore creates a new cluster: it cannot be combined with -join, -force_new_cluster or "
         "-force_new_registry");
+  }
+  if (!o.restore.empty() && o.restored_at_s != 0) {
+    return usage("-restored_at is for copies of state directories: remove it or -restore");
   }
   if (o.replace_lost_disk && o.join.empty()) return usage("-replace_lost_disk needs -join");
   if (!o.replace_disk.empty() && (o.join.empty() || o.replace_lost_disk))

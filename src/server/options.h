@@ -30,7 +30,8 @@ struct ServerOptions {
   std::string replace_disk;
   bool force_new_registry = false;
   bool force_new_cluster = false;
-  std::string restore;  ///< Directory of a backup; empty: none.
+  std::string restore;         ///< Directory of a backup; empty: none.
+  uint64_t restored_at_s = 0;  ///< When the state directory was replaced by a copy; 0: it was not.
   bool bootstrap = false;
   GroupId initial_group{1};
   bool gossip_enabled = true;
