@@ -93,6 +93,10 @@ struct HostOptions {
   /// follower applies in sweeps (replica/apply_pace.h); reads end that by themselves. Called once
   /// per tick, on the group's worker. Null: always. Not called for group 0.
   std::function<bool(GroupId, StateMachine&)> is_awaited;
+  /// The lowest index at which a replica that takes over this state may continue. The lost members
+  /// may have issued revisions far above their indexes. Called on the group's worker. Null: any.
+  /// Not called for group 0.
+  std::function<LogIndex(StateMachine&)> takeover_index_min;
 
   uint64_t worker_buffer_bytes() const {
     return worker_share(buffer_bytes, workers, worker_buffer_bytes_min);

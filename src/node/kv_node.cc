@@ -10,6 +10,8 @@
 #include "cluster/members/leader_fitness.h"
 #include "keyspace/watch/watches.h"
 #include "kv/command.h"
+#include "kv/reader_of.h"
+#include "kv/revision_floor.h"
 #include "service/admitted_write.h"
 #include "service/txn/kept_views.h"
 #include "service/txn/lock_queue.h"
@@ -82,6 +84,14 @@ void KvNode::connect_engine(NodeOptions& options) {
   host.is_vital = &etcd::is_vital;
   host.is_awaited = [this](GroupId group, StateMachine&) {
     return watch_feed_.is_watched(group) || stores_->service_of(group) != nullptr;
+  };
+  // The survivor may have missed a restore, which has raised the group's revisions by the clock.
+  host.takeover_index_min = [this](StateMachine& state) {
+    const kv::RangeDescriptor range = kv::reader_of(state)->descriptor();
+    if (range.kind == kv::RangeDescriptor::Kind::kStore) return LogIndex();
+    const auto now_ms = static_cast<uint64_t>(env_.clock().wall_ns() / env::kMillisecond);
+    const uint64_t revision = kv::revision_by_clock(now_ms).value;
+    return LogIndex(revision - std::min(revision, range.base));
   };
   host.reclaim_space = std::bind_front(&kv::KvEngine::reclaim, engine_.get());
   host.on_propose = std::bind_front(&upkeep::RangeMeter::see_command, &ranges_.meter());

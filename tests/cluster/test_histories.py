@@ -248,6 +248,26 @@ def test_Recovery_FromALaggingCopy_LeavesTheLostWritesBehind(new_cluster: NewClu
     seen.assert_left_behind(cluster[1])
 
 
+@pytest.mark.parametrize("forces_new_cluster", [False, True])
+def test_Recovery_FromACopyThatMissedARestore_LeavesThatRestoreBehind(
+    new_cluster: NewCluster, tmp_path: pathlib.Path, forces_new_cluster: bool
+) -> None:
+    cluster = start_split(new_cluster, 3)
+    ctl(cluster[2], "backup", "save", tmp_path / "backup")
+    cluster[1].kill()
+    write_all(cluster[2])
+    ctl(cluster[2], "backup", "restore", tmp_path / "backup", "--start=x", "--end=y", "--yes")
+    seen = Seen.after_writes(cluster[2])
+    assert max(seen.etags) > 2**40
+    cluster.kill_all()
+    if forces_new_cluster:
+        cluster[1].start(["-force_new_cluster"]).wait_ready()
+    else:
+        eventually(cluster[1].start().is_listening, "node 1 listens")
+        ctl(cluster[1], "unsafe", "recover", "--lost", "2,3", "--yes")
+    seen.assert_left_behind(cluster[1])
+
+
 def test_ForcedRegistry_KeepsTheHistoryOfTheKeys(new_cluster: NewCluster) -> None:
     cluster = new_cluster().start(3)
     node = cluster[1]

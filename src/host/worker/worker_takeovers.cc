@@ -6,6 +6,7 @@
 // After a crash before the last step the old replica is still there, and the controller tries
 // again.
 
+#include <algorithm>
 #include <utility>
 
 #include "base/assert.h"
@@ -72,6 +73,10 @@ void Worker::await_retired(GroupId group) {
     return after(options().heartbeat_ns / 10, group, &Worker::await_retired);
   }
   takeover.log_start.index = former->core().last_index() + kIndexesSkipped;
+  if (const auto& index_min = options().takeover_index_min; index_min && group != GroupId{}) {
+    takeover.log_start.index =
+        std::max(takeover.log_start.index, index_min(former->state_machine()));
+  }
   takeover.log_start.term = former->core().term();
   takeover.log_start.conf_state.voters = {takeover.to};
   // After a crash the state may be ahead of the log. The announcement tells the restart why.
