@@ -7,8 +7,9 @@
 namespace multiraft::server {
 namespace {
 
-/// An older time is probably that of the copy or of an earlier restore, and may be too low.
-constexpr uint64_t kRestoreAgeSecondsMax = 86'400;
+/// An older time is probably that of the copy or of an earlier restore, whose marker is not in the
+/// copy. It would issue the revisions of that restore again.
+constexpr uint64_t kRestoreAgeSecondsMax = 600;
 /// This allows for the difference between two clocks.
 constexpr uint64_t kRestoreAheadSecondsMax = 60;
 constexpr std::string_view kRaisingText = " unfinished\n";
@@ -54,8 +55,8 @@ Result<uint64_t> RestoredCopy::begin(env::FileSystem& fs, const std::string& sta
   if (flag_s > now_s + kRestoreAheadSecondsMax || flag_s + kRestoreAgeSecondsMax < now_s) {
     return Status(StatusCode::kInvalidArgument,
                   "-restored_at=" + std::to_string(flag_s) +
-                      " is in the future or more than a day ago: give the time of the restore in "
-                      "seconds since 1970, which is now " +
+                      " is in the future or more than ten minutes ago: give the present time in "
+                      "seconds since 1970, which is " +
                       std::to_string(now_s));
   }
   MR_RETURN_IF_ERROR(fs.write_file_atomically(path, std::to_string(flag_s).append(kRaisingText)));

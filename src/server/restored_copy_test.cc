@@ -34,7 +34,7 @@ TEST_F(RestoredCopyTest, Flag_ActsUntilItHasFinished_AndAgainWithAnotherTime) {
 }
 
 TEST_F(RestoredCopyTest, TimeThatIsNotRecent_IsRefused_AndChangesNothing) {
-  for (const uint64_t wrong : {uint64_t{1}, kNow - kWeek, kNow + 3'600, kNow * 1'000, UINT64_MAX}) {
+  for (const uint64_t wrong : {uint64_t{1}, kNow - 900, kNow + 3'600, kNow * 1'000, UINT64_MAX}) {
     EXPECT_EQ(begin(wrong).status().code(), StatusCode::kInvalidArgument) << wrong;
   }
   EXPECT_EQ(*begin(0), 0U);
