@@ -22,9 +22,9 @@ service::Error idempotency_key_expired_error() {
       StatusCode::kUnknownOutcome,
       "the group cannot tell whether an earlier attempt was applied, because it does not "
       "remember the idempotency keys from the time of the first attempt. This attempt has "
-      "changed nothing: read the keys to find out what happened. If this was the first attempt, "
-      "its Idempotency-Time is too old or ahead of the cluster's time: take it from the "
-      "Multiraft-Time header",
+      "changed nothing. Send the write again only if applying it twice is harmless or a condition "
+      "prevents that. If this was the first attempt, its Idempotency-Time is too old or ahead of "
+      "the cluster's time: take it from the Multiraft-Time header",
       {},
       kIdempotencyKeyExpired};
 }
