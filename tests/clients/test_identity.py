@@ -125,6 +125,21 @@ def test_NamedCluster_IsTheOnlyOneThatIsUsed(drivers, cluster, stranger, new_pro
     assert keys_of(stranger, prefix) == 0
 
 
+def test_NamedCluster_IsConfirmed_ByNodesWithoutTheHeader(drivers, stranger, new_proxy, prefix):
+    def check(driver):
+        edits = dict(edit_request=as_in_0_3_0, edit_response=as_in_0_3_0)
+        endpoints = [new_proxy(stranger, hides_nodes=False, **edits).address]
+        assert driver.open(endpoints, cluster=id_of(stranger)).get(prefix) is None
+        error = driver.open(endpoints, cluster="12345", timeout=4).failure("put", prefix, b"")
+        assert (error.kind, error.code) == ("Unavailable", "wrong_cluster"), error
+        # A user who may not ask is served.
+        endpoints = [new_proxy(stranger, **edits).address]
+        assert driver.open(endpoints, cluster=id_of(stranger)).get(prefix) is None
+
+    at_once(check, drivers)
+    assert keys_of(stranger, prefix) == 0
+
+
 @pytest.mark.parametrize("version", ["current", "0.3.0"])
 def test_LearnedAddresses_OfAnotherCluster_AreNotUsed(drivers, cluster, stranger, new_proxy, prefix,
                                                       version):

@@ -7,11 +7,13 @@ import pickle
 import subprocess
 import sys
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import fuzz_python
 import multiraft
 import pytest
+from fault_proxy import Fault, problem
 from harness import PORTS, ROOT, eventually
 
 
@@ -147,6 +149,67 @@ def test_AsyncCalls_ManyAtOnce_ShareFewConnections(cluster, prefix, monkeypatch)
     monkeypatch.setattr("multiraft._scope.SLOTS", 4)
     assert sorted(asyncio.run(main())) == list(range(1, 101))
     assert cluster.plan.connections < 50
+
+
+def test_Hedges_OfManySilentWrites_AreLimited(cluster, new_proxy, prefix, monkeypatch):
+    async def attempts_of(calls):
+        async with multiraft.AsyncClient(proxy.address, timeout=90) as db:
+            await db.get(prefix)
+            proxy.plan.script(then=Fault.SILENCE)
+            began = time.monotonic()
+            with pytest.raises(TimeoutError):
+                await asyncio.wait_for(asyncio.gather(*(db.add(prefix) for _ in range(calls))), 1.5)
+            count = len(proxy.plan.key_requests())
+            proxy.plan.script()
+            return count, time.monotonic() - began
+
+    monkeypatch.setattr("multiraft._call.NODE_HEDGE_SECONDS", 0.001)
+    proxy = new_proxy(cluster.nodes[1])
+    assert asyncio.run(attempts_of(1))[0] <= 6
+    count, seconds = asyncio.run(attempts_of(50))
+    assert count <= 50 + 32 + 4 * seconds
+
+
+def test_QueuedWrite_WithLittleTimeLeft_IsNotSent(cluster, new_proxy, prefix, monkeypatch):
+    async def main():
+        async with multiraft.AsyncClient(proxy.address, timeout=90) as db:
+            await db.get(prefix)
+            proxy.plan.script(then=Fault.DELAY)
+            monkeypatch.setattr("multiraft._call.RETRY_SECONDS_MIN", 89.9)
+            return await asyncio.gather(db.add(prefix), db.add(prefix), return_exceptions=True)
+
+    monkeypatch.setattr("multiraft._scope.SLOTS", 1)
+    proxy = new_proxy(cluster.nodes[1])
+    first, second = asyncio.run(main())
+    assert (first, type(second), second.code) == (1, multiraft.Unavailable, "timeout")
+    assert len(proxy.plan.key_requests()) == 1
+
+
+def test_Lane_WhoseNodeRejectsAtOnce_PacesItsRetries(cluster, new_proxy, prefix):
+    async def main():
+        async with multiraft.AsyncClient(proxy.address, timeout=90) as db:
+            began = time.monotonic()
+            calls = asyncio.gather(*(db.add(prefix) for _ in range(200)))
+            await asyncio.sleep(2)
+            assert len(proxy.plan.key_requests()) <= 200 + 100 * (time.monotonic() - began)
+            proxy.plan.script()
+            assert sorted(await calls) == list(range(1, 201))
+
+    proxy = new_proxy(cluster.nodes[1])
+    proxy.plan.script(then=problem(503, "no_leader"))
+    asyncio.run(main())
+
+
+def test_Timeout_AtALiveNode_DoesNotBlameTheEndpoints(cluster, new_proxy, prefix):
+    def blames_the_load():
+        with multiraft.Client(proxy.address, timeout=1) as db:
+            with pytest.raises(multiraft.Unavailable) as raised:
+                db.get(prefix)
+        return raised.value.code == "unreachable" and "check the load" in raised.value.detail
+
+    proxy = new_proxy(cluster.nodes[1])
+    proxy.plan.script(then=Fault.SILENCE)
+    eventually(blames_the_load, "the node responds to its probe, and the call times out")
 
 
 def test_Parsers_WithSplitOrDamagedInput_ReturnResultsOrTheirOwnErrors():

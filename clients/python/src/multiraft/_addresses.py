@@ -53,6 +53,11 @@ class Address:
         ip = self.socket_address[0]
         return self.host_header if ip == self.endpoint.host else f"{self.host_header} at {ip}"
 
+    @property
+    def overdue_seconds(self) -> float:
+        """It rises with the load, so it must be read again before each decision."""
+        return 3 * self.usual_seconds
+
     def hear(self, time: float) -> None:
         self.heard_at, self.suspect_at, self.failure = time, math.inf, None
 

@@ -16,15 +16,17 @@ from ._scope import Scope
 from ._system import backoff, log, now
 from .errors import Error, InvalidRequest, OutcomeUnknown, Unavailable
 
-OPEN_PER_CALL_MAX = 3
+OPEN_PER_CALL_MAX = 6
 OPEN_PER_CLIENT_MAX = 512
 RETRY_SECONDS_MIN = 0.1
-# After this time, an unanswered attempt causes a probe and gives its slot back.
+# After this time, an unanswered attempt causes a probe. If overdue, it gives its slot back.
 SLOW_SECONDS = 0.5
 NODE_HEDGE_SECONDS = 2.0
 PROXY_HEDGE_SECONDS = 0.5
 HEDGE_SECONDS_MIN = 0.01
 LOSS_MEMORY_SECONDS = 30
+LANE_PAUSE_SECONDS_FIRST = 0.1
+LANE_PAUSE_SECONDS_MAX = 0.5
 # A larger body is an upload. It counts for at most the second size, so that several can run.
 SMALL_BODY_BYTES = 64 << 10
 UPLOAD_WEIGHT_MAX = 512 << 10
@@ -42,6 +44,7 @@ class Call:
     _may_retry = True
     _needs_turn = True
     _is_queued = False
+    _was_queued = False
     _needs_address = False
     _needs_new_connection = False
     _retry_at = NEVER
@@ -136,7 +139,7 @@ class Call:
         return self._is_lost or self._request.writes and is_awaited
 
     def _may_start(self, time: float) -> bool:
-        if not (self._retries or self._open):
+        if not (self._retries or self._open or self._was_queued and self._request.writes):
             return self._may_retry
         # Without the time of its first attempt, a late retry could be applied again.
         if not self._time_line and self._request.writes and self._is_in_doubt():
@@ -158,7 +161,7 @@ class Call:
             if gate not in self._gates:
                 self._gates.append(gate)
             if not gate.enter(self, weight):
-                self._is_queued = True
+                self._is_queued = self._was_queued = True
                 return False
         self._needs_turn = self._is_queued = False
         return True
@@ -225,31 +228,46 @@ class Call:
             if connection.was_sent and not is_uploading:
                 self._leave(scope.uploads)
                 has_room = len(scope.attempts) < OPEN_PER_CLIENT_MAX
-                if has_room and time >= attempt.started_at + SLOW_SECONDS - TICK_SECONDS:
+                patience = max(SLOW_SECONDS - TICK_SECONDS, address.overdue_seconds)
+                if has_room and time >= attempt.started_at + patience:
                     self._leave(scope.slots)
 
     def _next_start(self, time: float) -> float:
         if not self._open:
             return self._retry_at
-        if not self._may_start(time):
+        if not (self._may_start(time) and self._has_room_for_hedge(time)):
             return math.inf
         last = self._open[-1]
-        address, silent_since = last.address, last.connection.active_at
-        is_down = address.failure is not None
-        for attempt in self._open[:-1]:
-            silent_since = max(silent_since, attempt.connection.active_at)
-            is_down &= attempt.address.failure is not None
-        if is_down:
+        silent_since = max(attempt.connection.active_at for attempt in self._open)
+        if self._are_addresses_down():
             is_transfer = self._is_upload or last.response.status
             return max(self._retry_at, silent_since + SLOW_SECONDS if is_transfer else NEVER)
         if self._retry_at > last.started_at:
-            return self._retry_at  # The hedge has failed.
+            start_at = self._retry_at  # The hedge has failed.
+        else:
+            start_at = silent_since + self._hedge_delay(last.address, time)
+        if self._request.is_urgent:
+            return start_at
+        overdue_at = silent_since + last.address.overdue_seconds
+        return max(start_at, overdue_at, self.scope.tokens.available_at)
+
+    def _are_addresses_down(self) -> bool:
+        return all(attempt.address.failure for attempt in self._open)
+
+    def _has_room_for_hedge(self, time: float) -> bool:
+        """Replacing an attempt of a write loses its rejection, so there must be a reason."""
+        if len(self._open) < OPEN_PER_CALL_MAX or not self._request.writes or self._is_lost:
+            return True
+        address = self._open[1].address
+        return address.failure is not None or time < address.loses_requests_until
+
+    def _hedge_delay(self, address: Address, time: float) -> float:
         if time < address.loses_requests_until and not self._is_upload:
-            delay = min(max(3 * address.usual_seconds, HEDGE_SECONDS_MIN), PROXY_HEDGE_SECONDS)
+            delay = min(max(address.overdue_seconds, HEDGE_SECONDS_MIN), PROXY_HEDGE_SECONDS)
         else:
             delay = PROXY_HEDGE_SECONDS if address.is_proxy else NODE_HEDGE_SECONDS
         delay *= 1 << min(self._hedges, 16)
-        return silent_since + min(delay, (self._deadline - self._started_at) / 3)
+        return min(delay, (self._deadline - self._started_at) / 3)
 
     def _start(self, address: Address, time: float) -> None:
         scope, request = self.scope, self._request
@@ -258,6 +276,8 @@ class Call:
             return  # It has just changed, so _check_end() has to decide first.
         may_reuse = True
         if self._open:
+            if not (request.is_urgent or self._are_addresses_down()):
+                scope.tokens.take(time)
             self._make_room_for_hedge()
             may_reuse = address not in self._tried
         elif self._needs_new_connection and self._tried.get(address) == max(self._tried.values()):
@@ -343,14 +363,21 @@ class Call:
         """Learns from the attempt that has decided the call."""
         cluster, address = self.scope.cluster, attempt.address
         duration = time - attempt.started_at
-        address.usual_seconds += (duration - address.usual_seconds) / 8
+        if not self._request.is_stream:  # That of a watch may have waited for the application.
+            address.usual_seconds += (duration - address.usual_seconds) / 8
         if address is not cluster.current and cluster.current in self._tried:
             cluster.use(address)
+        has_helped = False
         for loser in self._open:
-            if loser.address is address and duration < (time - loser.connection.active_at) / 2:
-                address.loses_requests_until = time + LOSS_MEMORY_SECONDS
-                if loser.is_reused:  # The other idle connections may lead to the same node.
-                    self.scope.pool.discard_idle(address, loser.started_at)
+            if duration < (time - loser.connection.active_at) / 2:
+                has_helped = True
+                if loser.address is address:
+                    address.loses_requests_until = time + LOSS_MEMORY_SECONDS
+            if loser.is_reused and loser.started_at < attempt.started_at:
+                # The other idle connections may lead to the same node.
+                self.scope.pool.discard_idle(loser.address, loser.started_at)
+        if has_helped:
+            self.scope.tokens.reward()
 
     def _on_failure(self, attempt: Exchange, failure: OSError, time: float) -> None:
         scope, connection, address = self.scope, attempt.connection, attempt.address
@@ -388,10 +415,14 @@ class Call:
         return is_new_token or credentials.tls is not attempt.connection.tls
 
     def _plan_retry(self, time: float, needs_new_connection: bool) -> None:
-        self._retry_at = time + backoff(self._retries)
+        if self._lane in self._gates:
+            # The slot is kept during the pause. A longer one would be felt after an election.
+            pause = backoff(self._retries, LANE_PAUSE_SECONDS_FIRST, LANE_PAUSE_SECONDS_MAX)
+        else:
+            pause = backoff(self._retries)
+        self._retry_at = time + pause
         self._retries += 1
         self._needs_turn, self._needs_new_connection = True, needs_new_connection
-        # The slot of a lane is kept during the pause, so that the lane limits the rate of retries.
         if not self._open:
             self._leave(self.scope.slots)
             self._leave(self.scope.uploads)
@@ -424,4 +455,7 @@ class Call:
         elif has(ssl.SSLError):
             code, advice = "tls", "check that the nodes use TLS and accept the client certificate"
         causes = "; ".join(f"{address}: {failure}" for address, failure in known.items())
+        if cluster.current and not self._failures and not self._are_addresses_down():
+            advice = "raise the timeout, or check the load and the health of the nodes"
+            return Unavailable(f"the cluster is reachable, but slow ({causes}): {advice}", code)
         return Unavailable(f"no node of the cluster responds ({causes}): {advice}", code)

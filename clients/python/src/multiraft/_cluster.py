@@ -7,7 +7,8 @@ import ssl
 import threading
 
 from ._addresses import NEVER, Address, Endpoint
-from ._messages import foreign_response
+from ._http import ResponseParser
+from ._messages import foreign_response, parse_object
 from ._pool import Exchange
 from ._settings import HostPort, parse_endpoint
 from ._system import log
@@ -18,7 +19,10 @@ VOTE_SECONDS = 0.25
 REPLACEMENT_PROBES = 5
 REPLACEMENT_SECONDS = 2
 # With these, a node may refuse a request whose headers it has not read, and close the connection.
-UNREAD_STATUSES = (400, 408, 414, 431)
+UNREAD_CODES = (
+    "malformed_http", "target_too_long", "header_too_large", "bad_expectation", "timeout",
+    "too_many_connections",
+)
 
 
 class WrongCluster(ConnectionError):
@@ -28,6 +32,12 @@ class WrongCluster(ConnectionError):
 CONFIGURATION_ERRORS = (
     ConnectionRefusedError, socket.gaierror, ssl.SSLCertVerificationError, WrongCluster
 )
+
+
+def is_unread_refusal(response: ResponseParser) -> bool:
+    if response.status < 400 or not response.closes:
+        return False
+    return (parse_object(response.peek_body()) or {}).get("code") in UNREAD_CODES
 
 
 class Cluster:
@@ -43,7 +53,7 @@ class Cluster:
         self.learned: list[Endpoint] = []
         self.next_discovery_at = NEVER
         self.discovered_id: str | None = None  # Nodes of 0.3.0 report it only in /v1/cluster.
-        self._is_named = named is not None
+        self.is_named = named is not None
         self._has_been_used = False
         self._first_vote_at = math.inf
 
@@ -94,9 +104,9 @@ class Cluster:
             return foreign_response(response.status)
         address.node = node
         is_mismatch = fields.get("x-request-id", exchange.id) != exchange.id
-        if is_mismatch and response.status in UNREAD_STATUSES and not exchange.is_reused:
-            is_mismatch = not response.closes
-        if is_probe:
+        if is_mismatch and is_unread_refusal(response):
+            pass  # The node has had to make up an id.
+        elif is_probe:
             address.replaces_ids = is_mismatch
         elif is_mismatch and not address.replaces_ids:
             address.suspect_at = time  # The probe shows whether a proxy now replaces all ids.
@@ -118,10 +128,13 @@ class Cluster:
         address.hear(time)
         return None
 
+    def mismatch(self, other: str | None) -> WrongCluster:
+        return WrongCluster(f"it belongs to the cluster {other}, not to {self.id}")
+
     def _reject(self, address: Address, time: float, is_probe: bool) -> OSError:
-        failure = WrongCluster(f"it belongs to the cluster {address.cluster}, not to {self.id}")
+        failure = self.mismatch(address.cluster)
         self.mark_down(address, failure, time)
-        if is_probe and address.is_given and not self._is_named:
+        if is_probe and address.is_given and not self.is_named:
             own_heard_at = max(each.heard_at for each in self.addresses())
             if not address.foreign_probes or address.foreign_since <= own_heard_at:
                 address.foreign_probes, address.foreign_since = 0, time

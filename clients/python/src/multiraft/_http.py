@@ -31,6 +31,9 @@ class ResponseParser:
         self._left = 0  # Of the body or the chunk.
         self._partial_line = b""
 
+    def peek_body(self) -> bytes:
+        return b"".join(self._pieces)
+
     def take_body(self) -> bytes:
         """Returns the part of the body that has arrived since the last call."""
         pieces, self._pieces, self.body_bytes = self._pieces, [], 0

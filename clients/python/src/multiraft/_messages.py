@@ -26,7 +26,7 @@ class Request:
     writes: bool = False
     returns_json: bool = False
     is_stream: bool = False
-    is_urgent: bool = False  # It does not wait for a slot.
+    is_urgent: bool = False  # It waits for neither a slot nor a token.
     replacements: int | None = None  # If set, it fails once Cluster.replacements differs.
     failed_address: Address | None = None  # It prefers any other one.
 

@@ -126,6 +126,8 @@ class Prober:
         wanted.sort(key=lambda each: (bool(each.failure), not each.is_given, each.failed_at))
         busy = sum(errand.is_probe and not errand.is_overdue for errand in self._errands)
         for address in wanted[:max(PROBES_AT_ONCE - busy, 0)]:
+            if len(probes := self._probes_of(address)) >= PROBES_PER_ADDRESS_MAX:
+                self._drop(probes[1])  # The oldest stays, as the link may be slow.
             self._probe(address)
 
     def _wants_probe(self, address: Address, time: float, is_urgent: bool) -> bool:
@@ -137,7 +139,7 @@ class Prober:
         if not self._cluster.is_chosen and not address.failure and address.probed_at > NEVER:
             return False  # It has voted.
         # A proxy may have passed the earlier probes to a frozen node.
-        return len(probes) < PROBES_PER_ADDRESS_MAX and all(each.is_overdue for each in probes)
+        return all(each.is_overdue for each in probes)
 
     def _probes_of(self, address: Address) -> list[Errand]:
         return [e for e in self._errands if e.is_probe and e.exchange.address is address]
@@ -273,10 +275,10 @@ class Prober:
             detail = document_of(exchange).get("detail", "")
             failure = ConnectionError(f"/livez has returned status {status}: {detail}")
             cluster.mark_down(address, failure, time)
-        elif address.is_given or address.cluster and cluster.id:
+        elif address.cluster and cluster.id or address.is_given and not cluster.is_named:
             address.pass_probe(time)
         else:
-            # From the client's network, an advertised address may lead to a different cluster.
+            # A node of 0.3.0 ignores Multiraft-Cluster, and may belong to a different cluster.
             address.is_confirmed &= address is cluster.current
             self._ask(address, "/v1/cluster", True, self._on_confirmation)
 
@@ -284,8 +286,12 @@ class Prober:
         cluster, address = self._cluster, exchange.address
         named = document_of(exchange).get("id")
         address.is_confirmed = named is not None and named == (cluster.id or cluster.discovered_id)
+        # A user without the role monitor cannot ask, and a wrong token is for the call to report.
+        address.is_confirmed |= address.is_given and exchange.response.status in (401, 403)
         if address.is_confirmed:
             address.pass_probe(time)
+        elif address.is_given and is_cluster_id(named):
+            cluster.mark_down(address, cluster.mismatch(named), time)
         else:
             failure = ConnectionError("the node has not confirmed that it belongs to this cluster")
             cluster.mark_down(address, failure, time)

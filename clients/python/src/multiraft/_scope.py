@@ -8,6 +8,7 @@ from ._gate import Gate
 from ._pool import Exchange, Pool
 from ._prober import Prober
 from ._runtime import Runtime
+from ._tokens import Tokens
 
 # Without a limit, gathering thousands of calls would open as many connections.
 SLOTS = 128
@@ -26,6 +27,7 @@ class Scope:
         # In the blocking client, the number of the application's threads is the limit.
         self.slots = None if runtime.is_blocking else Gate(runtime, SLOTS)
         self.uploads = Gate(runtime, UPLOAD_BYTES_MAX)
+        self.tokens = Tokens()
         self._lanes: weakref.WeakValueDictionary[str, Gate] = weakref.WeakValueDictionary()
 
     def lane(self, name: str) -> Gate:

@@ -1,0 +1,115 @@
+"""Slow or refusing nodes: a client adds little load, and keeps track of its rejections."""
+
+import itertools
+import threading
+import time
+
+import pytest
+from driver import REPLY_DEADLINE_S, at_once, outcome
+from fault_proxy import Fault, problem
+from harness import eventually
+
+BURST_CALLS = 300
+SERVICE_S = 0.015
+TOKENS = 32
+TOKENS_PER_S = 4
+FORBIDDEN = problem(403, "forbidden")
+
+
+def as_a_proxy(response):
+    return response.with_header("Via", "1.1 balancer")
+
+
+def test_Burst_AtASlowNode_SucceedsWithFewHedges(drivers, cluster, new_proxy, prefix):
+    def check(driver):
+        def serve_in_order(request):
+            nonlocal free_at
+            if request.is_for("kv|txn"):
+                with lock:
+                    free_at = served_at = max(free_at, time.monotonic()) + SERVICE_S
+                time.sleep(max(served_at - time.monotonic(), 0))
+
+        lock, free_at = threading.Lock(), 0
+        proxy = new_proxy(cluster.nodes[1], choose=serve_in_order, edit_response=as_a_proxy)
+        db, began = driver.open([proxy.address]), time.monotonic()
+        replies = [db.begin("put", db.own(prefix), b"") for _ in range(BURST_CALLS)]
+        assert {outcome(reply) for reply in replies} == {"ok"}, driver.language
+        budget = TOKENS + TOKENS_PER_S * (time.monotonic() - began)
+        # On a busy machine, some hedges overtake their first attempts and earn further tokens.
+        assert len(proxy.plan.key_requests()) <= BURST_CALLS + 2 * budget, driver.language
+
+    at_once(check, drivers)
+
+
+def test_Write_WhoseFourAttemptsAreRejectedLate_IsNotInDoubt(drivers, cluster, new_proxy, prefix):
+    def check(driver):
+        def reject_after_the_fourth(request):
+            if not request.is_for("kv|txn"):
+                return None
+            if len(proxy.plan.key_requests()) >= 4:
+                has_four.set()
+            has_four.wait(REPLY_DEADLINE_S)
+            return FORBIDDEN
+
+        has_four = threading.Event()
+        proxy = new_proxy(cluster.nodes[1], edit_response=as_a_proxy)
+        db = driver.open([proxy.address], timeout=60)
+        db.get(prefix)
+        proxy.plan.requests.clear()
+        proxy.plan.choose = reject_after_the_fourth
+        assert outcome(db.begin("put", prefix, b"")) == "Forbidden", driver.language
+
+    at_once(check, drivers)
+
+
+def test_Address_WhoseFirstThreeProbesAreLost_GetsAFourth(drivers, cluster, new_proxy, prefix):
+    def is_served(driver):
+        def lose_three(request):
+            return Fault.SILENCE if b" /livez " in request.head and next(probes) < 3 else None
+
+        probes = itertools.count()
+        proxy = new_proxy(cluster.nodes[1], choose=lose_three)
+        # The call ends before the first probe expires.
+        return outcome(driver.open([proxy.address], timeout=9.5).begin("get", prefix)) == "ok"
+
+    # A busy machine may need another round.
+    at_once(lambda each: eventually(lambda: is_served(each), f"{each.language} is served"), drivers)
+
+
+@pytest.mark.parametrize("status, code, kind", [
+    (400, "malformed_http", "InvalidRequest"),
+    (414, "target_too_long", "InvalidRequest"),
+    (417, "bad_expectation", "InvalidRequest"),
+    (431, "header_too_large", "InvalidRequest"),
+    # These are retried, and the retry is refused for good.
+    (408, "timeout", "Forbidden"),
+    (503, "too_many_connections", "Forbidden"),
+    # The node has read this request, so the response is that of another one.
+    (400, "bad_request", "OutcomeUnknown"),
+])
+def test_Refusal_WithTheNodesOwnRequestId_CountsIfTheHeadWasUnread(drivers, cluster, new_proxy,
+                                                                   prefix, status, code, kind):
+    def check(driver):
+        proxy = new_proxy(cluster.nodes[1])
+        db = driver.open([proxy.address])
+        db.get(prefix)
+        proxy.plan.script(refusal, then=FORBIDDEN)
+        assert outcome(db.begin("put", prefix, b"")) == kind, driver.language
+
+    refusal = problem(status, code)
+    refusal.headers += "X-Request-Id: made-up-by-the-node\r\nConnection: close\r\n"
+    at_once(check, drivers)
+
+
+def test_Retries_After429_ReuseTheirConnection(drivers, cluster, new_proxy, prefix):
+    def check(driver):
+        proxy = new_proxy(cluster.nodes[1])
+        db = driver.open([proxy.address])
+        db.get(prefix)
+        proxy.plan.script(*[problem(429, "overloaded")] * 6)
+        db.count_to(db.own(prefix), 1)
+        # Discovery or a hedge may have added a connection.
+        connections = {request.connection for request in proxy.plan.key_requests()}
+        assert len(connections) <= 3, driver.language
+
+    at_once(check, drivers)
