@@ -12,10 +12,12 @@ import (
 const (
 	// Without this limit, a burst of calls would open more connections than a node accepts.
 	slotsMax = 128
-	// An attempt that has waited for this long gives its slot back, unless too many are open.
+	// An overdue attempt that has waited for this long gives its slot back, unless too many are open.
 	slotTime        = 500 * time.Millisecond
 	openAttemptsMax = 512
 	laneSlotsMax    = 8
+	// A slot of a lane serves one rejection in this time, even if the node rejects at once.
+	lanePause = 250 * time.Millisecond
 
 	// Uploads share these bytes until the peer has acknowledged them. The largest weight is lower
 	// than the largest value, because one connection alone does not fill a long link.
@@ -80,7 +82,8 @@ func (t *ticket) releaseUnused(a *attempt, now instant) {
 	if !a.isUploading || silence >= uploadStallTime {
 		t.upload.release()
 	}
-	if t.slot.gate == &t.slots && silence >= slotTime && a.wasSent() && t.openAttempts.Load() < openAttemptsMax {
+	isStuck := silence >= slotTime && now >= a.overdueAt() && a.wasSent()
+	if t.slot.gate == &t.slots && isStuck && t.openAttempts.Load() < openAttemptsMax {
 		t.slot.release()
 	}
 }
@@ -89,6 +92,14 @@ func (t *ticket) release() {
 	t.slot.release()
 	t.upload.release()
 	t.isAdmitted = false
+}
+
+// pauseLaneSlot delays the release of a lane's slot, whose attempt has been rejected.
+func (t *ticket) pauseLaneSlot(sentAt instant) {
+	if slot := t.slot; slot.gate != nil && slot.gate != &t.slots {
+		t.slot = permit{}
+		time.AfterFunc(sentAt+lanePause-clock(), slot.release)
+	}
 }
 
 // joinLane moves the call to the lane that a response names.

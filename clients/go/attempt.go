@@ -27,6 +27,7 @@ type request struct {
 	isWrite        bool     // The request gets an idempotency key.
 	isStream       bool     // The body of a successful response is left open.
 	isProbe        bool     // The token is not sent, and the response may have any request id.
+	isRenewal      bool     // Its hedges need neither a token nor an overdue attempt.
 	needsNoSlot    bool
 }
 
@@ -51,6 +52,7 @@ type attempt struct {
 	// Only the goroutine of the call uses these.
 	isUploading bool
 	queuedBytes int
+	uploadTime  time.Duration
 
 	mutex      sync.Mutex
 	connection *connection
@@ -125,6 +127,10 @@ func (a *attempt) write(c *connection) {
 
 func (a *attempt) progress() instant { return instant(a.progressAt.Load()) }
 
+// overdueAt returns when the silence of the attempt becomes unusual for its address. That changes
+// while the attempt waits, because a burst makes the address slower.
+func (a *attempt) overdueAt() instant { return a.progress() + a.to.overdueTime() }
+
 // measureUpload counts acknowledgements as progress, because the kernel accepts an upload long
 // before a slow link has carried it.
 func (a *attempt) measureUpload(now instant) {
@@ -140,6 +146,7 @@ func (a *attempt) measureUpload(now instant) {
 	}
 	// The peer may delay its last acknowledgement.
 	a.queuedBytes, a.isUploading = queued, !isWritten || queued > smallBodyBytesMax/2
+	a.uploadTime = now - a.startedAt
 }
 
 // attach returns false if the attempt has been aborted while it was connecting.

@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	attemptsPerCallMax = 3
+	attemptsPerCallMax = 6
 	retryTimeMin       = 100 * time.Millisecond
 	marginMin          = 50 * time.Millisecond
 	marginMax          = 500 * time.Millisecond
@@ -135,8 +135,12 @@ func (c *call) hasEnded(ctx context.Context) bool {
 func (c *call) advance(ctx context.Context) (wakeAt instant, changed <-chan struct{}) {
 	now := clock()
 	wakeAt, dueAt := c.deadline, c.pausedUntil
+	needsToken := false
 	if len(c.open) > 0 {
-		wakeAt, dueAt = c.review(now), longer(dueAt, c.hedgeTime(now))
+		wakeAt = c.review(now)
+		var hedgeAt instant
+		hedgeAt, needsToken = c.hedgeTime(now)
+		dueAt = longer(dueAt, hedgeAt)
 	}
 	if c.isFailed || c.isTooLate(longer(now, dueAt)) {
 		return wakeAt, nil
@@ -149,6 +153,9 @@ func (c *call) advance(ctx context.Context) (wakeAt instant, changed <-chan stru
 		return wakeAt, nil
 	}
 	if now = clock(); c.isTooLate(now) || c.interruption(ctx) != nil {
+		if len(c.open) == 0 {
+			c.ticket.release()
+		}
 		return wakeAt, nil
 	}
 	way, wait := c.cluster.choose(c.needs(), now)
@@ -160,6 +167,8 @@ func (c *call) advance(ctx context.Context) (wakeAt instant, changed <-chan stru
 		c.explain(wait.reason)
 		c.isFailed = wait.isHopeless
 		return shorter(wakeAt, wait.until), wait.changed
+	case needsToken && !c.cluster.tokens.take(now):
+		// Another call has taken the token meanwhile.
 	case c.makeRoom():
 		c.send(way, now)
 		return shorter(c.review(now), now+way.hedgeDelay), nil
@@ -168,9 +177,12 @@ func (c *call) advance(ctx context.Context) (wakeAt instant, changed <-chan stru
 }
 
 // isTooLate reports whether the response to an attempt would arrive after the call has ended. The
-// first attempt is sent anyway, because the application may have chosen a short timeout.
+// application may have chosen a short timeout, so the first attempt is sent anyway, unless it is a
+// write that has already spent most of its time waiting.
 func (c *call) isTooLate(at instant) bool {
-	return at >= c.deadline || (c.first != nil && c.deadline-at < retryTimeMin)
+	left := c.deadline - at
+	hasWaited := c.first != nil || (c.request.isWrite && at-c.began > left)
+	return left <= 0 || (hasWaited && left < retryTimeMin)
 }
 
 func (c *call) mayBeApplied() bool { return c.request.isWrite && (c.isInDoubt || len(c.open) > 0) }
@@ -215,9 +227,12 @@ func (c *call) send(way route, now instant) {
 			extra = append(extra, "Idempotency-Retry: true\r\n"...)
 		}
 	}
-	// The new connection replaces the one that has failed, so that retries do not fill the pool.
 	if f := c.failed; way.needsNewConnection && f != nil && f.to == way.to && f.connection != nil {
-		c.pool.closeIfIdle(f.connection)
+		if f.status == http.StatusTooManyRequests && len(c.open) == 0 {
+			way.needsNewConnection = false // It would only add to the load.
+		} else {
+			c.pool.closeIfIdle(f.connection) // Otherwise retries would fill the pool.
+		}
 	}
 	if len(c.open) > 0 {
 		c.hedges++
@@ -255,6 +270,10 @@ func (c *call) conclude(a *attempt) bool {
 	if isServed && (len(c.open) > 1 || c.failed != nil) {
 		c.cluster.noteRecovery(c.first, c.open[0], a)
 	}
+	isOutage := a.isFromNode && (a.status == http.StatusServiceUnavailable || a.status == http.StatusGatewayTimeout)
+	if isOutage && len(c.open) == 1 {
+		c.ticket.pauseLaneSlot(a.startedAt)
+	}
 	c.remove(a)
 	if isServed && (a.err == nil || isRemembered(a.err) || !c.request.isWrite) {
 		return true
@@ -268,10 +287,13 @@ func (c *call) conclude(a *attempt) bool {
 	}
 	// Without a time, a retry would be applied again if the group had forgotten its key.
 	c.isFailed = c.isFailed || (c.isInDoubt && c.idempotencyTime == 0)
-	if a.isFromNode && (a.status == http.StatusServiceUnavailable || a.status == http.StatusGatewayTimeout) {
+	now, pause := clock(), backoff(c.failures)
+	if isOutage {
 		c.ticket.joinLane(a.header)
+		// The lane limits the rate, so short pauses are cheap while the outage may be a mere election.
+		pause = shorter(pause, longer(lanePause, (now-c.began)/4))
 	}
-	c.failed, c.pausedUntil = a, clock()+a.retryAfter()+backoff(c.failures)
+	c.failed, c.pausedUntil = a, now+a.retryAfter()+pause
 	c.failures++
 	return false
 }

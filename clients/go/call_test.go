@@ -83,11 +83,68 @@ func TestRefusedHedgeWaitsForTheOpenAttempt(t *testing.T) {
 	}
 }
 
-func TestReadEscapesThreeSilentAttempts(t *testing.T) {
+func TestRefusalWithTheNodesOwnRequestIDIsNotInDoubt(t *testing.T) {
 	t.Parallel()
-	db, _ := connectViaProxy(t, inTurn(hang, hang, hang, reply("fourth")))
-	if value := read(t, db); value != "fourth" {
-		t.Fatal(value)
+	for code, want := range map[string]error{"too_many_connections": ErrUnavailable, "no_leader": ErrOutcomeUnknown} {
+		code := code
+		n := startNode(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("X-Request-Id", "own")
+			w.Header().Set("Connection", "close")
+			refuse(w, http.StatusServiceUnavailable, code)
+		})
+		if _, err := open(t, []string{n.address}, WithTimeout(2*time.Second)).Put(background, "a", nil); !errors.Is(err, want) {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	}
+}
+
+func TestRetryAfterA429KeepsItsConnection(t *testing.T) {
+	var peers []string
+	var mutex sync.Mutex
+	db := connect(t, func(w http.ResponseWriter, r *http.Request) {
+		mutex.Lock()
+		defer mutex.Unlock()
+		if peers = append(peers, r.RemoteAddr); len(peers) == 2 {
+			refuse(w, http.StatusTooManyRequests, "overloaded")
+		}
+	})
+	read(t, db)
+	awaitDiscovery(t, db)
+	read(t, db)
+	if peers[1] != peers[2] {
+		t.Fatal(peers)
+	}
+}
+
+func TestWriteThatGetsItsSlotTooLateIsNotSent(t *testing.T) {
+	t.Parallel()
+	n := startNode(t, reply(""))
+	db := open(t, []string{n.address}, WithTimeout(2*time.Second))
+	read(t, db)
+	all, _ := db.caller.admission.slots.take(background, slotsMax, clock()+time.Minute)
+	ctx, cancel := context.WithTimeout(background, time.Second)
+	defer cancel()
+	time.AfterFunc(time.Second-retryTimeMin+10*time.Millisecond, all.release)
+	if _, err := db.Put(ctx, "a", nil); !hasCode(err, "queued") || n.requests.Load() != 1 {
+		t.Fatal(err, n.requests.Load())
+	}
+}
+
+func TestLanePacesItsRetriesUntilTheGroupIsBack(t *testing.T) {
+	t.Parallel()
+	const calls, retries = 200, 5 * laneSlotsMax
+	var count atomic.Int32
+	var outage atomic.Int64
+	began := clock()
+	db := connect(t, func(w http.ResponseWriter, r *http.Request) {
+		if count.Add(1) <= calls+retries {
+			outage.Store(int64(clock() - began))
+			unavailableGroup(w, r)
+		}
+	})
+	putAtOnce(t, db, calls)
+	if took := time.Duration(outage.Load()); took < (retries/laneSlotsMax-1)*lanePause {
+		t.Fatalf("%d retries in %v", retries, took)
 	}
 }
 

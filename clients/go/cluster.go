@@ -26,6 +26,7 @@ type cluster struct {
 	given    []endpoint
 	discover func() // Reads the list of nodes.
 	epoch    atomic.Uint64
+	tokens   tokens
 
 	mutex     sync.Mutex
 	changed   chan struct{} // Closed when waiting calls should look again. Nil if none waits.

@@ -34,12 +34,12 @@ func TestOneCancelledCallLeadsToAProbe(t *testing.T) {
 	eventually(t, "the client uses the other node", func() bool { return readBriefly(db) != "" })
 }
 
-func TestProbeThatAProxyLosesIsRepeated(t *testing.T) {
+func TestProbesThatAProxyLosesAreRepeated(t *testing.T) {
 	t.Parallel()
 	var count atomic.Int32
 	n := newNode(t, reply(""))
 	n.intercept = func(w http.ResponseWriter, r *http.Request) bool {
-		if count.Add(1) == 1 {
+		if count.Add(1) <= probesPerAddressMax {
 			hang(w, r)
 		}
 		return false
@@ -68,6 +68,43 @@ func TestLearnedAddressIsUsedOnlyInTheSameCluster(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestNamedClusterIsConfirmedWithAnOldNodeIfTheUserMayAsk(t *testing.T) {
+	for _, c := range []struct {
+		named             string
+		mayAsk, isRefused bool
+	}{{"ours", true, false}, {"other", true, true}, {"other", false, false}} {
+		c, n := c, newNode(t, reply(""))
+		n.isOld.Store(true)
+		n.intercept = func(w http.ResponseWriter, r *http.Request) bool {
+			isForbidden := !c.mayAsk && r.URL.Path == "/v1/cluster"
+			if isForbidden {
+				refuse(w, http.StatusForbidden, "forbidden")
+			}
+			return isForbidden
+		}
+		n.Start()
+		_, err := open(t, []string{n.address}, WithCluster(c.named)).Put(background, "a", nil)
+		if hasCode(err, "wrong_cluster") != c.isRefused || (n.requests.Load() == 0) != c.isRefused {
+			t.Errorf("%+v: %v", c, err)
+		}
+	}
+}
+
+func TestReplacementIsFollowedAlthoughAnAddressHasAlwaysBeenSilent(t *testing.T) {
+	n, original := startNode(t, reply("")), lookUp
+	_, port, _ := net.SplitHostPort(n.address)
+	silent, err := net.Listen("tcp", "127.0.0.2:"+port)
+	if err != nil {
+		t.Skip("there is no second loopback address: ", err)
+	}
+	t.Cleanup(func() { lookUp = original; silent.Close() })
+	lookUp = func(context.Context, string) ([]string, error) { return []string{"127.0.0.1", "127.0.0.2"}, nil }
+	db := open(t, []string{"kv.test:" + port})
+	read(t, db)
+	n.cluster.Store("new")
+	read(t, db)
 }
 
 func TestReplacementFailsAScanAndRepeatsATransaction(t *testing.T) {

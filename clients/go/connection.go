@@ -100,8 +100,9 @@ func (c *connection) receive(a *attempt) (isReusable bool, err error) {
 	a.status, a.header, c.allowance = message.StatusCode, message.Header, responseBytesMax
 	id := a.field("X-Request-Id")
 	a.hasOtherID = id != "" && id != a.id
+	mayBeRefusal := message.Close && a.status >= http.StatusBadRequest
 	switch length := message.ContentLength; {
-	case a.hasOtherID && !a.acceptsOtherID:
+	case a.hasOtherID && !a.acceptsOtherID && !mayBeRefusal:
 		return false, nil
 	case a.request.isStream && a.status == http.StatusOK:
 		a.stream = &stream{connection: c, body: message.Body, closed: make(chan struct{})}
@@ -111,6 +112,9 @@ func (c *connection) receive(a *attempt) (isReusable bool, err error) {
 	case length > 0:
 		a.body = make([]byte, length)
 		_, err = io.ReadFull(message.Body, a.body)
+	}
+	if a.hasOtherID && mayBeRefusal && a.isRefusalOfHead() {
+		a.hasOtherID = false
 	}
 	return !message.Close && c.reader.Buffered() == 0, err
 }

@@ -14,7 +14,7 @@ const (
 	// How many addresses are probed at once.
 	probedAddressesMax = 8
 	// A proxy may pass a probe to a frozen node. If no call can proceed without that address, further
-	// probes therefore join the silent one, up to this number.
+	// probes therefore join the silent one, up to this number. They last only for downAfter.
 	probesPerAddressMax = 3
 )
 
@@ -25,6 +25,7 @@ type address struct {
 	socketAddress string
 	isGiven       bool
 	heardAt       atomic.Int64 // The instant at which bytes have last arrived.
+	usualTime     atomic.Int64 // The moving average of its response times.
 
 	// The mutex of the cluster guards the remaining fields.
 	failure            *Error // Not nil while the address is down.
@@ -36,13 +37,19 @@ type address struct {
 
 	probes, failedProbes int // The open ones, and the failures in a row.
 	probedAt, probeDueAt instant
+	hasLongProbe         bool // One of the open probes lasts for probeLifetime.
 	report               report
 	replacesIDs          bool
 
 	node       string // The node that has responded last.
 	isProxy    bool
-	usualTime  time.Duration
 	lossyUntil instant
+}
+
+type probe struct {
+	to     *address
+	began  instant
+	isLong bool
 }
 
 func (a *address) isFresh(now instant) bool { return a.failure == nil && now-a.servedAt < freshness }
@@ -100,12 +107,7 @@ func (c *cluster) observe(a *attempt) {
 		if millis := a.number("Multiraft-Time"); millis > 0 {
 			c.time.update(millis, time.Now())
 		}
-		if took := now - a.startedAt; a.status < 500 && !a.request.isUpload() {
-			if to.usualTime == 0 {
-				to.usualTime = took
-			}
-			to.usualTime += (took - to.usualTime) / 8
-		}
+		to.noteResponseTime(a, now)
 		to.noteSender(&a.response, now)
 		c.markUp(to)
 	}
@@ -166,28 +168,26 @@ func (c *cluster) startProbe(a *address, now instant) {
 	if a.probedAt, a.probeDueAt = now, now+time.Duration(a.probes)*probeAfter; a.probes >= probesPerAddressMax {
 		a.probeDueAt = now + probeLifetime
 	}
-	c.pool.life.spawn(func() { c.probe(a, now) })
+	p := probe{to: a, began: now, isLong: !a.hasLongProbe}
+	a.hasLongProbe = true
+	c.pool.life.spawn(func() { c.runProbe(p) })
 }
 
-// probe runs without the mutex.
-func (c *cluster) probe(to *address, began instant) {
+// runProbe runs without the mutex.
+func (c *cluster) runProbe(p probe) {
+	to := p.to
 	way := route{to: to, needsNewConnection: true, acceptsOtherID: true}
 	livez := &request{method: http.MethodGet, target: "/livez", isProbe: true}
-	a := c.exchange(livez, way, began)
+	a := c.exchange(livez, way, p)
 	if a != nil && c.pool.files.areNewerAfter(a) {
-		a = c.exchange(livez, way, began)
+		a = c.exchange(livez, way, p)
 	}
 	var found report
 	if a != nil && a.err == nil {
 		found = report{id: a.field("Multiraft-Cluster"), timeMillis: a.number("Multiraft-Time"), at: time.Now()}
-		if found.id == "" && !to.isGiven {
-			// From where the client runs, a private address may lead to another cluster.
-			var info struct{ ID string }
-			way = route{to: to, acceptsOtherID: a.hasOtherID}
-			check := c.exchange(&request{method: http.MethodGet, target: "/v1/cluster", result: &info}, way, began)
-			if found.id = info.ID; check == nil || info.ID == "" {
-				a.err = unavailable("unreachable", to.String()+" has not confirmed that it is in this cluster")
-			}
+		// From where the client runs, a learned private address may lead to another cluster.
+		if found.id == "" && (!to.isGiven || c.isNamed) {
+			found.id, a.err = c.askForCluster(p, a.hasOtherID)
 		}
 	}
 
@@ -195,13 +195,14 @@ func (c *cluster) probe(to *address, began instant) {
 	defer c.mutex.Unlock()
 	defer c.wakeCalls()
 	to.probes--
+	to.hasLongProbe = to.hasLongProbe && !p.isLong
 	switch {
 	case a == nil:
 	case a.err == nil:
 		to.replacesIDs = a.hasOtherID
 		to.noteSender(&a.response, clock())
 		c.noteReport(to, found)
-	case to.servedAt < began:
+	case to.servedAt < p.began:
 		c.markDown(to, a.err)
 	}
 	if to.failedProbes++; a != nil && a.err == nil && to.failure == nil {
@@ -210,9 +211,26 @@ func (c *cluster) probe(to *address, began instant) {
 	to.probeDueAt = clock() + doubled(pauseMin/2, to.failedProbes, probePauseMax)
 }
 
+// askForCluster serves for nodes of 0.3.0, whose headers name no cluster. It runs without the mutex.
+func (c *cluster) askForCluster(p probe, acceptsOtherID bool) (id string, err *Error) {
+	var info struct{ ID string }
+	r := &request{method: http.MethodGet, target: "/v1/cluster", result: &info}
+	switch a := c.exchange(r, route{to: p.to, acceptsOtherID: acceptsOtherID}, p); {
+	case a == nil:
+		return "", noResponse(p.to)
+	case info.ID != "":
+		return info.ID, nil
+	case p.to.isGiven && a.err != nil && (a.err.Kind == ErrForbidden || a.err.Kind == ErrUnauthenticated):
+		return "", nil // A user without the role monitor has to trust the given addresses.
+	case a.err != nil && a.err.Kind == ErrUnavailable:
+		return "", a.err
+	}
+	return "", unavailable("unreachable", p.to.String()+" has not confirmed its cluster; check that node")
+}
+
 // exchange sends one request of a probe, and marks the address as down if it stays silent. It
 // returns nil if there was no response. It runs without the mutex.
-func (c *cluster) exchange(r *request, way route, began instant) *attempt {
+func (c *cluster) exchange(r *request, way route, p probe) *attempt {
 	done := make(chan *attempt, 1)
 	a := c.pool.start(r, way, nil, done)
 	defer a.abort(true)
@@ -226,7 +244,7 @@ func (c *cluster) exchange(r *request, way route, began instant) *attempt {
 		case <-c.pool.life.Done():
 			return nil
 		case <-ticker.C:
-			if !c.isProbeNeeded(way.to, began) {
+			if !c.isProbeNeeded(p) {
 				return nil
 			}
 		}
@@ -234,11 +252,12 @@ func (c *cluster) exchange(r *request, way route, began instant) *attempt {
 }
 
 // isProbeNeeded handles a probe that is still unanswered.
-func (c *cluster) isProbeNeeded(a *address, began instant) bool {
+func (c *cluster) isProbeNeeded(p probe) bool {
+	a, began := p.to, p.began
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
 	if instant(a.heardAt.Load()) < began && (a.failure == nil || a.failedAt < began) {
 		c.markDown(a, noResponse(a))
 	}
-	return a.servedAt < began && clock()-began < probeLifetime
+	return p.isLong && a.servedAt < began && clock()-began < probeLifetime
 }

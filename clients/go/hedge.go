@@ -1,6 +1,9 @@
 package multiraft
 
-import "time"
+import (
+	"net/http"
+	"time"
+)
 
 const (
 	nodeHedgeDelay  = 2 * time.Second
@@ -12,11 +15,25 @@ const (
 	eagerHedgeBytesMax = 64 << 10
 )
 
+func (a *address) overdueTime() time.Duration { return 3 * time.Duration(a.usualTime.Load()) }
+
+// noteResponseTime ignores rejections, which may come at once or only at the end of the timeout.
+func (a *address) noteResponseTime(served *attempt, now instant) {
+	if served.status >= http.StatusInternalServerError || (served.err != nil && !isFinal(served.err)) {
+		return
+	}
+	took, usual := int64(now-served.startedAt-served.uploadTime), a.usualTime.Load()
+	if usual == 0 {
+		usual = took
+	}
+	a.usualTime.Store(usual + (took-usual)/8)
+}
+
 // hedgeDelay returns the silence after which a call sends its first hedge.
 func (a *address) hedgeDelay(bodyBytes int, now instant) time.Duration {
 	switch {
 	case now < a.lossyUntil && bodyBytes <= eagerHedgeBytesMax:
-		return longer(hedgeDelayMin, shorter(proxyHedgeDelay, 3*a.usualTime))
+		return longer(hedgeDelayMin, shorter(proxyHedgeDelay, a.overdueTime()))
 	case a.isProxy:
 		return proxyHedgeDelay
 	}
@@ -24,26 +41,26 @@ func (a *address) hedgeDelay(bodyBytes int, now instant) time.Duration {
 }
 
 // hedgeTime returns when the call, which has open attempts, should send another one.
-func (c *call) hedgeTime(now instant) instant {
+func (c *call) hedgeTime(now instant) (at instant, needsToken bool) {
 	newest := c.open[len(c.open)-1]
 	delay, areDown, isLossy := c.cluster.assess(c.open, now)
 	if c.request.isWrite && c.idempotencyTime == 0 && newest.wasSent() {
-		return c.deadline
+		return c.deadline, false
 	}
 	// Abandoning an attempt puts a write in doubt, so that needs a sign that the attempt is lost.
 	if len(c.open) == attemptsPerCallMax && c.request.isWrite && !c.isInDoubt && !areDown && !isLossy {
-		return c.deadline
+		return c.deadline, false
 	}
-	var progressAt instant
+	var progressAt, overdueAt instant
 	for _, a := range c.open {
-		progressAt = longer(progressAt, a.progress())
+		progressAt, overdueAt = longer(progressAt, a.progress()), longer(overdueAt, a.overdueAt())
 	}
 	switch {
 	case areDown && !newest.isUploading:
-		return now
+		return now, false
 	case areDown:
 		// A probe can fail only because this upload fills the link.
-		return progressAt + nodeHedgeDelay
+		return progressAt + nodeHedgeDelay, false
 	case newest.isUploading && now-instant(c.admission.uploadedAt.Load()) < time.Second:
 		// One connection can starve for seconds on a full link, where a second copy would do harm.
 		delay = 4 * nodeHedgeDelay
@@ -51,7 +68,11 @@ func (c *call) hedgeTime(now instant) instant {
 		// A proxy has yet to pass the body on, and a node has yet to replicate it.
 		delay += time.Duration(len(c.request.body)) * time.Second >> 20
 	}
-	return progressAt + doubled(delay, c.hedges, longer(hedgeDelayMin, (c.deadline-c.began)/3))
+	at = progressAt + doubled(delay, c.hedges, longer(hedgeDelayMin, (c.deadline-c.began)/3))
+	if c.request.isRenewal {
+		return at, false
+	}
+	return longer(longer(at, overdueAt), c.cluster.tokens.nextAt()), true
 }
 
 // makeRoom aborts an open attempt if another one cannot be sent beside it. It returns false if that
@@ -66,7 +87,7 @@ func (c *call) makeRoom() bool {
 		c.hedges++
 		c.abandon(a)
 	case len(c.open) == attemptsPerCallMax:
-		// Behind a proxy, all three can be stuck at one frozen node. The oldest stays open, because
+		// Behind a proxy, all of them can be stuck at one frozen node. The oldest stays open, because
 		// it is the first to be served if the request is merely slow.
 		a := c.open[1]
 		if !a.abort(true) {
@@ -98,10 +119,15 @@ func (c *cluster) noteRecovery(first, oldest, served *attempt) {
 	if first.to == c.current && to != c.current && to.failure == nil && !to.isRetired {
 		c.current = to
 	}
-	if oldest != served && oldest.to == to && now-served.startedAt < (now-oldest.progress())/2 {
-		to.lossyUntil = now + lossMemory
-		if oldest.isReused {
-			c.pool.closeIdle(to, oldest.startedAt)
+	if oldest == served {
+		return
+	}
+	if oldest.isReused {
+		c.pool.closeIdle(oldest.to, oldest.startedAt)
+	}
+	if now-served.startedAt < (now-oldest.progress())/2 {
+		if c.tokens.reward(); oldest.to == to {
+			to.lossyUntil = now + lossMemory
 		}
 	}
 }

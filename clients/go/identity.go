@@ -144,8 +144,8 @@ func (c *cluster) isReplacedBy(id string) bool {
 		case !a.isGiven:
 		case r.id == id && r.since > c.confirmedAt && r.count >= replacementReports && a.servedAt-r.since >= replacementTime:
 			agreeing[a.endpoint] = true
-		case r.at.IsZero() && a.failure != nil && a.failure.Code == "unreachable":
-			// A name may have an address at which no node has ever listened, such as ::1 for localhost.
+		case r.at.IsZero() && a.failure != nil:
+			// A name may have an address at which no node has ever responded, such as ::1 for localhost.
 		default:
 			return false
 		}

@@ -50,6 +50,17 @@ func (r *response) retryAfter() time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
+// isRefusalOfHead reports whether a node has refused a request before it could read its id.
+func (r *response) isRefusalOfHead() bool {
+	var problem struct{ Code string }
+	_ = json.Unmarshal(r.body, &problem) // Any other body leaves the code empty.
+	switch problem.Code {
+	case "malformed_http", "target_too_long", "header_too_large", "bad_expectation", "timeout", "too_many_connections":
+		return true
+	}
+	return false
+}
+
 // interpret trusts only a node. The page of a proxy says nothing about a key or a write.
 func (a *attempt) interpret() {
 	switch {

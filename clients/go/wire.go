@@ -61,7 +61,7 @@ type outcome struct {
 
 func (k *Keyspace) execute(ctx context.Context, t transaction) (result outcome, err error) {
 	r := k.request(http.MethodPost, "/txn", "")
-	r.isWrite, r.needsNoSlot, r.result = len(t.Then) > 0, t.isRenewal, &result
+	r.isWrite, r.needsNoSlot, r.isRenewal, r.result = len(t.Then) > 0, t.isRenewal, t.isRenewal, &result
 	r.header = "Content-Type: application/json\r\n"
 	if r.body, err = json.Marshal(t); err == nil {
 		_, err = k.caller.call(ctx, r)
