@@ -40,6 +40,11 @@ export class Address {
     this.isProxy ||= node !== this.#node || "server" in reply.headers || "via" in reply.headers;
   }
 
+  /** An attempt that has been silent for less time is probably just waiting for its turn. */
+  get overdueMs(): number {
+    return 3 * (this.#usualMs ?? 0);
+  }
+
   noteResponseTime(ms: number) {
     this.#usualMs = this.#usualMs === undefined ? ms : this.#usualMs + (ms - this.#usualMs) / 8;
   }
@@ -55,7 +60,7 @@ export class Address {
   /** The silence after which a call sends its first hedge. */
   hedgeMs(bodyBytes: number, now: number): number {
     if (this.losesRequests(now) && bodyBytes <= LOSSY_BODY_BYTES_MAX) {
-      return Math.max(LOSSY_HEDGE_MS_MIN, Math.min(3 * (this.#usualMs ?? 0), PROXY_HEDGE_MS));
+      return Math.max(LOSSY_HEDGE_MS_MIN, Math.min(this.overdueMs, PROXY_HEDGE_MS));
     }
     return this.isProxy ? PROXY_HEDGE_MS : NODE_HEDGE_MS;
   }

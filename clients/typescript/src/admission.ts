@@ -1,3 +1,5 @@
+import type { Attempt } from "./attempt";
+import { Budget } from "./budget";
 import { headerOf, type Reply } from "./request";
 import { type Claim, Slots } from "./slots";
 import { UPLOAD_BYTES_MIN, Uploads, WINDOW_BYTES_MIN } from "./uploads";
@@ -6,7 +8,7 @@ import { UPLOAD_BYTES_MIN, Uploads, WINDOW_BYTES_MIN } from "./uploads";
 const FIRST_SLOTS = 128;
 const OPEN_ATTEMPTS_MAX = 512;
 const LANE_SLOTS = 8;
-/** An attempt that has waited this long gives its slot back. */
+/** An overdue attempt that has waited this long gives its slot back. */
 const SLOT_MS = 500;
 /** A slot of a lane serves one rejection in this time, even if the node rejects at once. */
 const REJECTION_MS = 250;
@@ -19,6 +21,7 @@ interface Lane {
 /** Limits the attempts of a client, so that a group without a majority delays no other calls. */
 export class Admission {
   readonly uploads = new Uploads();
+  readonly budget = new Budget();
   readonly first: Lane = { slots: new Slots(FIRST_SLOTS), window: this.uploads.window };
   openAttempts = 0;
   readonly #lanes = new Map<string, Lane & { calls: number }>();
@@ -36,7 +39,7 @@ export class Admission {
   }
 }
 
-/** The permission of one call to send. A hedge needs none. */
+/** The permission of one call to send. A hedge needs a token of the budget instead. */
 export class Ticket {
   #lane: Lane;
   #laneName?: string;
@@ -65,10 +68,11 @@ export class Ticket {
   }
 
   /** Gives back what an attempt has held for too long. Returns when to call this again. */
-  expire(sentAt: number, now: number): number {
+  expire({ sentAt, address }: Attempt, now: number): number {
     if (!this.isHeld || this.#laneName !== undefined) return Infinity;
     const { uploads, openAttempts } = this.admission;
-    const dueAt = sentAt + SLOT_MS + (this.#upload ? uploads.transitMs : 0);
+    const transitMs = this.#upload ? uploads.transitMs : 0;
+    const dueAt = sentAt + Math.max(SLOT_MS, address.overdueMs) + transitMs;
     if (now < dueAt) return Math.min(dueAt, now + SLOT_MS);
     if (openAttempts >= OPEN_ATTEMPTS_MAX) return now + SLOT_MS;
     if (this.#upload) uploads.noteStall(this.#upload.weight, sentAt);

@@ -14,6 +14,11 @@ const RESPONSE_BYTES_MAX = 128 << 20;
 const INLINE_BYTES = 1024;
 const PIECE_BYTES = 64 << 10;
 const LEADER_WAIT_MS = "250";
+/** A node that refuses a request with one of these codes may not have read the id in its head. */
+const UNREAD_HEAD = [
+  "malformed_http", "target_too_long", "header_too_large", "bad_expectation", "timeout",
+  "too_many_connections",
+];
 
 /** What the attempts of one client share. */
 export class Sender {
@@ -126,7 +131,10 @@ export class Attempt {
     const { address, request } = this;
     const { statusCode: status = 0, headers } = response.on("error", this.#onError);
     const now = (this.activeAt = address.heardAt = performance.now());
-    if (!request.isProbe && !this.#verify(response, now)) return;
+    const hasOtherId = !request.isProbe && this.#hasOtherId(response);
+    const mayBeUnread = status >= 400 && headers.connection?.toLowerCase() === "close";
+    if (hasOtherId && !mayBeUnread) return this.#fail(wrongResponse(address));
+    if (!request.isProbe && !this.#verifyCluster(response, now, hasOtherId)) return;
     if (request.expects === "stream" && status === 200 && isFromNode(headers)) {
       return this.#end({ address, endedAt: now, status, headers, stream: response });
     }
@@ -140,19 +148,23 @@ export class Attempt {
       const body = chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks);
       // A node can refuse a request before it has read the body.
       if (!this.#message.writableEnded) this.connection.socket.destroy();
-      this.#end(interpret(address, request, response, body));
+      const reply = interpret(address, request, response, body);
+      if (!hasOtherId || UNREAD_HEAD.includes(reply.problem!.code)) this.#end(reply);
+      else this.#fail(wrongResponse(address));
     });
   }
 
-  /** Fails the attempt unless the response belongs to this request and to the client's cluster. */
-  #verify(response: IncomingMessage, now: number): boolean {
+  #hasOtherId(response: IncomingMessage): boolean {
+    return (headerOf(response, "x-request-id") ?? this.id) !== this.id && !this.address.replacesIds;
+  }
+
+  /** Fails the attempt unless the response belongs to the client's cluster. */
+  #verifyCluster(response: IncomingMessage, now: number, hasOtherId: boolean): boolean {
     const { address, sender: { identity } } = this;
-    const id = headerOf(response, "x-request-id");
     const clusterId = headerOf(response, "multiraft-cluster");
-    if (id !== undefined && id !== this.id && !address.replacesIds) {
-      this.#fail(wrongResponse(address));
-    } else if (clusterId && !identity.admit(clusterId, now)) {
-      this.#fail(wrongCluster(address, clusterId, identity.id!), response.statusCode !== 421);
+    if (clusterId && !identity.admit(clusterId, now)) {
+      const isInDoubt = hasOtherId || response.statusCode !== 421;
+      this.#fail(wrongCluster(address, clusterId, identity.id!), isInDoubt);
     }
     return !this.#hasEnded;
   }
@@ -175,13 +187,11 @@ export class Attempt {
   }
 }
 
-const OPEN_ATTEMPTS_MAX = 3;
-
 /**
- * Removes and returns the attempt that must give way to a new one, if there are three. Behind a
- * proxy, all three may have gone to a frozen node. The oldest stays, because it is the first to
+ * Removes and returns the attempt that must give way to a new one, if `limit` are open. Behind a
+ * proxy, all of them may have gone to a frozen node. The oldest stays, because it is the first to
  * finish if the link is merely slow.
  */
-export function makeRoom(open: Attempt[]): Attempt | undefined {
-  return open.length >= OPEN_ATTEMPTS_MAX ? open.splice(1, 1)[0] : undefined;
+export function makeRoom(open: Attempt[], limit: number): Attempt | undefined {
+  return open.length >= limit ? open.splice(1, 1)[0] : undefined;
 }

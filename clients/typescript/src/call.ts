@@ -11,6 +11,9 @@ import { afterIo, backoffMs } from "./waiting";
 /** With less time left, the response would probably come after the deadline. */
 const ATTEMPT_MS_MIN = 100;
 const TRIED_ADDRESSES_MAX = 8;
+const OPEN_ATTEMPTS_MAX = 6;
+/** Whether a hedge is due depends on what other calls learn, so it is decided again this often. */
+const REVIEW_MS = 500;
 
 /**
  * A group stores these refusals under the idempotency key, so they hold for all attempts. Any other
@@ -47,6 +50,7 @@ export class Call {
   #sendAt?: number;
   #failures = 0;
   #hedges = 0;
+  #wasQueued = false;
   /** An attempt of the write has ended, and may have been applied. */
   #isInDoubt = false;
   /** The best explanation of the failures so far. */
@@ -130,16 +134,14 @@ export class Call {
   #sendIfDue(now: number): number {
     const cluster = this.#cluster;
     if (!this.#maySend) return Infinity;
+    const isHedge = this.#sendAt === undefined;
     const dueAt = this.#sendAt ?? this.#hedgeAt(now);
-    if (now < dueAt) return dueAt;
-    const isFirst = this.#tried.length + this.#open.length === 0;
-    const halfMs = isFirst ? (this.deadline - this.began) / 2 : Infinity;
-    if (this.deadline - now < Math.min(ATTEMPT_MS_MIN, halfMs)) {
+    if (now < dueAt) return isHedge ? Math.min(dueAt, now + REVIEW_MS) : dueAt;
+    if (this.deadline - now < this.#neededMs) {
       this.#ticket?.release();
       return Infinity;
     }
-    const isHedge = this.#sendAt === undefined;
-    if (!isHedge && this.#ticket?.take() === false) return Infinity;
+    if (!(isHedge ? this.#takeToken() : this.#takeSlot())) return Infinity;
     const route = isHedge ? this.#routeHedge(now) : this.#route(now);
     if (route) {
       if (isHedge) this.#hedges++;
@@ -151,15 +153,46 @@ export class Call {
     return now + SEARCH_MS;
   }
 
+  /** The time that must be left for an attempt. A call with a very short timeout also gets one. */
+  get #neededMs(): number {
+    const isFirst = this.#tried.length + this.#open.length === 0;
+    if (!isFirst || (this.request.isWrite && this.#wasQueued)) return ATTEMPT_MS_MIN;
+    return Math.min(ATTEMPT_MS_MIN, (this.deadline - this.began) / 2);
+  }
+
+  #takeSlot(): boolean {
+    if (this.#ticket?.take() !== false) return true;
+    this.#wasQueued = true;
+    return false;
+  }
+
+  #takeToken(): boolean {
+    return this.limits.isRenewal || this.#isStranded || this.#admission.budget.take(this.#wake);
+  }
+
+  /** All open attempts are at addresses that are down, and there is another address. */
+  get #isStranded(): boolean {
+    return !!this.#cluster.current && this.#open.every(({ address }) => address.problem);
+  }
+
+  /** A write keeps an attempt whose rejection may still show that it was not applied. */
+  #hasRoom(now: number): boolean {
+    if (this.#open.length < OPEN_ATTEMPTS_MAX || !this.request.isWrite) return true;
+    const { address } = this.#open[1]!;
+    return this.#isInDoubt || !!address.problem || address.losesRequests(now);
+  }
+
   #hedgeAt(now: number): number {
-    const { current } = this.#cluster;
-    if (current && this.#open.every(({ address }) => address.problem)) return now;
+    if (this.#isStranded) return now;
+    if (!this.#hasRoom(now)) return Infinity;
     const { address } = this.#open.at(-1)!;
     let activeAt = 0;
     for (const attempt of this.#open) activeAt = Math.max(activeAt, attempt.activeAt);
     const silenceMs = address.hedgeMs(this.#bodyBytes, now) * 2 ** this.#hedges;
     const uploadMs = this.#isUpload ? this.#admission.uploads.allowanceMs(address.isProxy) : 0;
-    return activeAt + Math.min(silenceMs, (this.deadline - this.began) / 3) + uploadMs;
+    const overdueMs = this.limits.isRenewal ? 0 : address.overdueMs;
+    const thirdMs = (this.deadline - this.began) / 3;
+    return activeAt + Math.max(Math.min(silenceMs, thirdMs), overdueMs) + uploadMs;
   }
 
   get #isUpload(): boolean {
@@ -194,7 +227,7 @@ export class Call {
   #send(route: Route, now: number) {
     const { request } = this;
     if (request.isWrite) this.#stamp(now);
-    const surplus = makeRoom(this.#open);
+    const surplus = makeRoom(this.#open, OPEN_ATTEMPTS_MAX);
     if (surplus) this.#abandon(surplus);
     this.#sendAt = undefined;
     const { sender } = this.#cluster;
@@ -232,7 +265,7 @@ export class Call {
   #noteSilence(now: number): number {
     const [oldest] = this.#open;
     if (!oldest) return Infinity;
-    let wakeAt = this.#ticket?.expire(oldest.sentAt, now) ?? Infinity;
+    let wakeAt = this.#ticket?.expire(oldest, now) ?? Infinity;
     for (const attempt of this.#open) {
       if (attempt.isSuspected) continue;
       attempt.isSuspected = now - attempt.activeAt >= SILENCE_MS;
@@ -274,8 +307,10 @@ export class Call {
     const { address, startedAt } = winner;
     if (!this.#isUpload) address.noteResponseTime(now - startedAt);
     this.#cluster.noteRescue(address, this.#tried);
-    for (const lost of this.#open) {
-      if (lost.address !== address || now - startedAt >= (startedAt - lost.activeAt) / 2) continue;
+    const overtaken = this.#open.filter((a) => now - startedAt < (startedAt - a.activeAt) / 2);
+    if (overtaken.length > 0) this.#admission.budget.reward();
+    for (const lost of overtaken) {
+      if (lost.address !== address) continue;
       address.noteLostRequest(now);
       // Behind a TCP load balancer, the other old connections may lead to the same node.
       if (lost.connection.isReused) address.pool.closeIdle(lost.startedAt);
@@ -303,6 +338,7 @@ export class Call {
     clearTimeout(this.#timer);
     while (this.#open.length > 0) this.#abandon(this.#open.pop()!);
     this.#ticket?.close();
+    this.#admission.budget.withdraw(this.#wake);
     this.onEnd(reply, problem);
   }
 }

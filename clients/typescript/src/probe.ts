@@ -14,6 +14,7 @@ const TICK_MS = 250;
 const FIRST_HEDGE_TICKS = 2;
 const OVERDUE_TICKS = 6;
 const TICKS_MAX = 40;
+const OPEN_ATTEMPTS_MAX = 3;
 
 export interface ProbeOwner {
   /** Whether a call is waiting for an address. */
@@ -75,7 +76,7 @@ export class Probe {
   }
 
   #send(request: Request, onEnd: (reply: Reply, attempt: Attempt) => void) {
-    makeRoom(this.#open)?.close();
+    makeRoom(this.#open, OPEN_ATTEMPTS_MAX)?.close();
     const route = { address: this.address, needsNewConnection: request === LIVEZ };
     const now = performance.now();
     const deadline = now + TICKS_MAX * TICK_MS;

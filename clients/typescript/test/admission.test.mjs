@@ -63,6 +63,30 @@ test("many calls that are rejected at once share a low rate of retries", async (
   assert.ok(retries <= 8 + 40 * (performance.now() - began) / 1000, `${retries} retries`);
 });
 
+test("calls that wait in a lane resume when their group has a leader", async (t) => {
+  const node = await startNode(t, { handle: (response) => refuse(response, 503, "no_leader") });
+  const db = connect(t, node);
+  const writes = Array.from({ length: 400 }, () => db.put("a", "1"));
+  await eventually(() => node.requests.length >= 450);
+  node.handle = (response) => response.end();
+  const elected = performance.now();
+  await Promise.all(writes);
+  // At the pace of rejections, these calls would need more than twelve seconds.
+  assert.ok(performance.now() - elected < 8000);
+});
+
+test("a queued write is not sent with less than 100 ms left", async (t) => {
+  const held = [];
+  const node = await startNode(t, { handle: (response) => held.push(response) });
+  const db = connect(t, node, { timeout: 0.1 });
+  await eventually(() => db.get("a").catch(() => held.length > 0));
+  const reads = Array.from({ length: 128 }, () => new AbortController());
+  for (const { signal } of reads) db.get("a", { signal }).catch(() => {});
+  const write = db.put("a", "1");
+  for (const read of reads) read.abort();
+  await assert.rejects(write, { name: "Unavailable", code: "queued" });
+});
+
 test("uploads that the operating system has accepted at once are not sent again", async (t) => {
   const node = await startNode(t, {
     async handle(response, request) {

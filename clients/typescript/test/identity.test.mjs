@@ -16,6 +16,20 @@ test("a response with another request id is discarded with its connection", asyn
   assert.notEqual(node.requests[0].socket, node.requests[1].socket);
 });
 
+for (const [status, code, connection, name] of [
+  [503, "too_many_connections", "close", "Unavailable"],
+  [408, "timeout", "close", "Unavailable"],
+  [431, "header_too_large", "close", "InvalidRequest"],
+  [503, "too_many_connections", "keep-alive", "OutcomeUnknown"],
+  [503, "unavailable", "close", "OutcomeUnknown"],
+]) {
+  test(`${code} with another id and Connection: ${connection} means ${name}`, async (t) => {
+    const headers = { "X-Request-Id": "of the node", "Connection": connection };
+    const node = await startNode(t, { handle: (reply) => refuse(reply, status, code, headers) });
+    await assert.rejects(connect(t, node, { timeout: 2 }).put("a", "1"), { name });
+  });
+}
+
 test("a proxy may replace the id of every request", async (t) => {
   const node = await startNode(t, { headers: { "X-Request-Id": "of the proxy" } });
   assert.equal((await connect(t, node).get("a")).text, "value");
