@@ -30,8 +30,9 @@ class AddressState {
   /// would only wait for the same thing.
   std::optional<int64_t> hedge_after_ns(env::MonotonicTime now) const {
     constexpr int64_t kProxyNs = 500 * env::kMillisecond;
-    if (now < loses_until_) return std::clamp(3 * usual_ns_, 10 * env::kMillisecond, kProxyNs);
-    return is_proxy_ ? std::optional(kProxyNs) : std::nullopt;
+    if (now >= loses_until_ && !is_proxy_) return std::nullopt;
+    // If all requests are slow, a second attempt would only add to the load.
+    return std::max(3 * usual_ns_, now < loses_until_ ? 10 * env::kMillisecond : kProxyNs);
   }
 
  private:

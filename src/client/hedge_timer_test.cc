@@ -74,6 +74,16 @@ TEST_F(HedgeTest, FrozenNodeBehindAProxy_DelaysOnlyOneCallNoticeably) {
   }
 }
 
+TEST_F(HedgeTest, ProxyThatIsAlwaysSlow_SoonGetsEachRequestOnce) {
+  ScriptedServer& proxy = serve_node("proxy", {answer(200)}, 1'200 * env::kMillisecond);
+  proxy.fields = "Server: nginx\r\n";
+  connect_to({"proxy"});
+  for (int calls = 0; calls < 8; ++calls) ASSERT_TRUE(call(get()));
+  const size_t first_requests = proxy.requests.size();
+  for (int calls = 0; calls < 10; ++calls) ASSERT_TRUE(call(get()));
+  EXPECT_EQ(proxy.requests.size(), first_requests + 10);
+}
+
 TEST_F(HedgeTest, SilentProxy_GetsALimitedNumberOfAttempts) {
   ScriptedServer& proxy = serve_node("proxy", {ScriptedServer::kSilence});
   proxy.fields = "Server: nginx\r\n";
