@@ -29,6 +29,7 @@ type request struct {
 	isProbe        bool     // The token is not sent, and the response may have any request id.
 	isRenewal      bool     // Its hedges need neither a token nor an overdue attempt.
 	needsNoSlot    bool
+	timeoutMin     time.Duration // Replaces a shorter timeout of the client.
 }
 
 func (r *request) isUpload() bool { return len(r.body) > smallBodyBytesMax }

@@ -51,7 +51,7 @@ func (c *caller) call(ctx context.Context, r *request) (*attempt, error) {
 	if err := c.interruption(ctx); err != nil {
 		return nil, err
 	}
-	timeout := c.timeout
+	timeout := longer(c.timeout, r.timeoutMin)
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = shorter(timeout, time.Until(deadline))
 	}

@@ -68,10 +68,13 @@ func (c *call) hedgeTime(now instant) (at instant, needsToken bool) {
 		// A proxy has yet to pass the body on, and a node has yet to replicate it.
 		delay += time.Duration(len(c.request.body)) * time.Second >> 20
 	}
-	at = progressAt + doubled(delay, c.hedges, longer(hedgeDelayMin, (c.deadline-c.began)/3))
+	longest := longer(hedgeDelayMin, (c.deadline-c.began)/3)
+	at = progressAt + doubled(delay, c.hedges, longest)
 	if c.request.isRenewal {
 		return at, false
 	}
+	// After a stall, the usual response time may exceed what this call has.
+	overdueAt = shorter(overdueAt, progressAt+longest)
 	return longer(longer(at, overdueAt), c.cluster.tokens.nextAt()), true
 }
 

@@ -12,6 +12,9 @@ import (
 // A node sends an event at least every 10 seconds.
 const watchSilence = 12 * time.Second
 
+// While a member is down, a node needs over five seconds to find that a position is gone.
+const resumeTimeoutMin = 15 * time.Second
+
 // EventType says what has happened to a key.
 type EventType string
 
@@ -226,6 +229,7 @@ func (w *Watcher) connect() error {
 	}
 	if w.position != "" {
 		r.epoch, r.header = w.pinned.epoch, "Last-Event-ID: "+w.position+"\r\n"
+		r.timeoutMin = resumeTimeoutMin
 	}
 	if w.history != "" {
 		r.header += "Multiraft-History: " + w.history + "\r\n"

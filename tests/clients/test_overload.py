@@ -41,6 +41,25 @@ def test_Burst_AtASlowNode_SucceedsWithFewHedges(drivers, cluster, new_proxy, pr
     at_once(check, drivers)
 
 
+def test_Request_ThatIsLostAfterAStall_IsStillHedged(drivers, cluster, new_proxy, prefix):
+    def check(driver):
+        def stall(request):
+            time.sleep(max(stall_ends_at - time.monotonic(), 0))
+
+        proxy = new_proxy(cluster.nodes[1], edit_response=as_a_proxy)
+        db = driver.open([proxy.address], timeout=12)
+        db.get(prefix)
+        # Three times the usual response time is then more than the timeout.
+        stall_ends_at = time.monotonic() + 6
+        proxy.plan.choose = lambda request: stall(request) if request.is_for("kv") else None
+        for reply in [db.begin("get", prefix) for _ in range(24)]:
+            outcome(reply)
+        proxy.plan.script(Fault.SILENCE)
+        assert outcome(db.begin("get", prefix)) == "ok", driver.language
+
+    at_once(check, drivers)
+
+
 def test_Write_WhoseFourAttemptsAreRejectedLate_IsNotInDoubt(drivers, cluster, new_proxy, prefix):
     def check(driver):
         def reject_after_the_fourth(request):

@@ -5,7 +5,7 @@ import time
 
 import pytest
 from driver import at_once
-from fault_proxy import Fault
+from fault_proxy import Fault, problem
 from harness import STEADY
 
 
@@ -110,3 +110,22 @@ def test_Watches_AcrossANewCluster_FailOrReportTheDifference(drivers, node, new_
     write_until(successor, watchers.etag_of_cake, "price/cake", b"wednesday")
     write_until(successor, watchers.position + 10)
     watchers.check_against(successor)
+
+
+def test_Watch_WithAShortTimeout_LearnsThatItsHistoryIsGone(drivers, cluster, new_proxy, prefix):
+    """While a member is down, a node needs five seconds to find that nobody has the changes."""
+
+    def check(driver):
+        def respond_late(request):
+            if not request.header("Last-Event-ID"):
+                return None
+            has_time = int(request.header("Multiraft-Timeout")) > 6000
+            return problem(410, "compacted") if has_time else problem(503, "unavailable")
+
+        proxy = new_proxy(cluster.nodes[1], choose=respond_late)
+        db = driver.open([proxy.address], timeout=5)
+        watch = db.watch(prefix=prefix)
+        proxy.break_connections()
+        assert watch.failure("next", wait=30).kind == "Compacted", driver.language
+
+    at_once(check, drivers)

@@ -192,7 +192,7 @@ export class Call {
     const uploadMs = this.#isUpload ? this.#admission.uploads.allowanceMs(address.isProxy) : 0;
     const overdueMs = this.limits.isRenewal ? 0 : address.overdueMs;
     const thirdMs = (this.deadline - this.began) / 3;
-    return activeAt + Math.max(Math.min(silenceMs, thirdMs), overdueMs) + uploadMs;
+    return activeAt + Math.min(Math.max(silenceMs, overdueMs), thirdMs) + uploadMs;
   }
 
   get #isUpload(): boolean {

@@ -50,7 +50,8 @@ export class Caller {
   async call(request: Request, limits: Limits): Promise<Reply> {
     const { signal, isBackground } = limits;
     const began = performance.now();
-    const deadline = Math.min(limits.deadline ?? Infinity, began + this.timeoutMs);
+    const timeoutMs = Math.max(this.timeoutMs, limits.timeoutMsMin ?? 0);
+    const deadline = Math.min(limits.deadline ?? Infinity, began + timeoutMs);
     let problem = this.interruption(signal) ?? (deadline <= began ? LATE : undefined);
     if (problem) throw toError(problem);
     if (request.isWrite) request.headers["Idempotency-Key"] = randomUUID();

@@ -21,6 +21,8 @@ export interface Request {
 export interface Limits {
   signal?: AbortSignal;
   deadline?: number;
+  /** Replaces a shorter timeout of the client. */
+  timeoutMsMin?: number;
   /** The call continues earlier ones, so it fails once `Identity.era` has another value. */
   era?: number;
   /** The call renews a lock, so it must not wait behind those of the application. */

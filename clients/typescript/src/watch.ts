@@ -10,6 +10,8 @@ import { afterIo, backoffMs, onAbort, sleep } from "./waiting";
 
 /** A node sends an event at least every 10 seconds. */
 const SILENCE_MS = 12_000;
+/** While a member is down, a node needs over five seconds to find that a position is gone. */
+const RESUME_MS_MIN = 15_000;
 
 /** Selects one `key`, a `prefix`, or the keys from `start` to `end`. The default is all keys. */
 export interface WatchOptions extends SpanOptions, CallOptions {
@@ -171,7 +173,9 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
     const request = this.#routes.request("GET", "watch", query, "stream");
     if (position) request.headers["Last-Event-ID"] = position.id;
     if (position?.history) request.headers["Multiraft-History"] = position.history;
-    return this.#routes.caller.call(request, { ...this.#limits, era: this.#era, deadline });
+    const timeoutMsMin = position && RESUME_MS_MIN;
+    const limits = { ...this.#limits, era: this.#era, deadline, timeoutMsMin };
+    return this.#routes.caller.call(request, limits);
   }
 
   /** Reads one connection to its end. The deadline is for its first data. */

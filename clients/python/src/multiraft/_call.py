@@ -248,7 +248,9 @@ class Call:
             start_at = silent_since + self._hedge_delay(last.address, time)
         if self._request.is_urgent:
             return start_at
-        overdue_at = silent_since + last.address.overdue_seconds
+        # After a stall, the usual response time may exceed what this call has.
+        third = (self._deadline - self._started_at) / 3
+        overdue_at = silent_since + min(last.address.overdue_seconds, third)
         return max(start_at, overdue_at, self.scope.tokens.available_at)
 
     def _are_addresses_down(self) -> bool:

@@ -83,7 +83,7 @@ class Settings:
             raise InvalidRequest(f"timeout must be above 0 and at most {TIMEOUT_SECONDS_MAX} s")
 
         if cluster is not None and not is_cluster_id(cluster):
-            raise InvalidRequest("cluster must be the id that /v1/cluster reports")
+            raise InvalidRequest("cluster must be a string with the id that /v1/cluster reports")
         self.cluster = cluster
 
         texts = _entries(endpoints)

@@ -19,6 +19,8 @@ from .errors import Compacted, Error, InvalidRequest, Unavailable
 
 # A node sends an event at least every 10 seconds.
 SILENCE_SECONDS = 12
+# While a member is down, a node needs over five seconds to find that a position is gone.
+RESUME_SECONDS_MIN = 15
 
 
 def fingerprint(etag: int, value: bytes) -> bytes:
@@ -186,11 +188,13 @@ class Watcher:
     def _begin_stream(self, deadline: float) -> Call:
         request = Request("GET", self._keys.target("watch", self._span), is_stream=True)
         request.replacements, request.failed_address = self._keys.replacements, self._failed_address
+        timeout = self._caller.timeout
         if self._position is not None:
+            timeout = max(timeout, RESUME_SECONDS_MIN)
             request.headers["Last-Event-ID"] = self._position
             if self._history is not None:
                 request.headers["Multiraft-History"] = self._history
-        return self._caller.begin(request, min(deadline, now() + self._caller.timeout))
+        return self._caller.begin(request, min(deadline, now() + timeout))
 
     def _disconnect(self) -> None:
         stream, call, self._stream, self._call = self._stream, self._call, None, None
