@@ -40,8 +40,9 @@ class Handler(BaseHTTPRequestHandler):
         elif self.path.startswith("/v1/txn"):
             self.respond(200, b'{"succeeded":true,"index":"1"}')
         elif self.path.startswith("/v1/watch"):
-            time.sleep(node.watch_delay_s)
             is_resumed = "Last-Event-ID" in self.headers
+            if is_resumed and node.may_resume:
+                node.may_resume.wait(DEADLINE_S)
             self.respond(200, EVENT if is_resumed else b"id: 1\n\n", is_stream=True)
         elif "key_base64=bG9jaw" in self.path:
             self.respond(404, b'{"code":"no_such_key"}')
@@ -61,14 +62,14 @@ class Handler(BaseHTTPRequestHandler):
         head += f"X-Request-Id: {self.headers['X-Request-Id']}\r\n\r\n"
         self.wfile.write(head.encode() + body)
         self.close_connection = is_stream
-        if is_stream and not self.server.watch_delay_s:
+        if is_stream and not self.server.may_resume:
             self.rfile.read()
 
 
 class Node(ThreadingHTTPServer):
     request_queue_size = 256
     silent_paths = ()
-    watch_delay_s = 0  # If set, a stream starts late, and ends after its first event.
+    may_resume = None  # If set, a stream ends after its first event, and resuming waits for this.
 
     def __init__(self):
         super().__init__(("127.0.0.1", 0), Handler)
@@ -275,9 +276,18 @@ def test_Exception_OfASignalHandler_AtAnyInstruction_IsNotSwallowed(db, alarm, k
 
 
 def test_Watch_WhoseWaitsAreShorterThanAReconnection_GetsItsEvent(node, db):
-    node.watch_delay_s = 0.2
+    def watch_requests():
+        return sum(path.startswith("/v1/watch") for path in node.requests)
+
+    node.may_resume = threading.Event()
     with db.watch("k") as watch:
         deadline = time.monotonic() + DEADLINE_S
+        while watch_requests() < 2:
+            assert watch.next(wait=0.01) is None and time.monotonic() < deadline
+        # A client that started again after each wait would send a request for each of these.
+        assert [watch.next(wait=0.001) for _ in range(20)] == [None] * 20
+        assert watch_requests() < 10
+        node.may_resume.set()
         while not (event := watch.next(wait=0.01)):
             assert time.monotonic() < deadline
     assert event == multiraft.Event("put", b"k", b"v", 2)
@@ -325,7 +335,7 @@ def test_AsyncLock_WhoseRenewalDoesNotRun_IsLostByTheClock(node, obstacle):
                 for task in asyncio.all_tasks() - {asyncio.current_task()}:
                     task.cancel()
             else:
-                time.sleep(3 * 3 / 5)
+                time.sleep(3 * 3 / 5)  # This is the fault: it blocks the event loop.
                 assert lock.lost.is_set()
             assert await asyncio.wait_for(lock.lost.wait(), DEADLINE_S)
 

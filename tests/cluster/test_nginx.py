@@ -7,11 +7,11 @@ import os
 import shutil
 import socket
 import subprocess
-import time
+import threading
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness import BIN, PORTS, STEADY
+from harness import BIN, PORTS, STEADY, eventually
 from nginx import BLOCK, MISSING, NGINX, SECURE_LINES, only_way_to, running, with_servers
 from tcp_proxy import TcpProxy
 
@@ -126,8 +126,8 @@ def test_Manual_NeverResendsAWrite_ButResendsARead(cluster, of_manual, key):
 
 def test_Manual_GivesUpOnKeysEarly_ButWaitsForLongRequests(cluster, tmp_path):
     def delay(_):
-        time.sleep(1.5)
-        return True
+        held.append(True)
+        return released.wait(60)
 
     def status_of(request):
         connection = http.client.HTTPConnection(address, timeout=60)
@@ -145,10 +145,16 @@ def test_Manual_GivesUpOnKeysEarly_ButWaitsForLongRequests(cluster, tmp_path):
         "DELETE /v1/kv?prefix=slow": 204,
         "DELETE /v1/nodes/1/drain": 200,
     }
+    held, released = [], threading.Event()
     block = BLOCK.replace("proxy_read_timeout 15s", "proxy_read_timeout 200ms")
     with TcpProxy(cluster[1].api_port, lambda: delay) as slow, \
             only_way_to([slow.address], block, tmp_path) as address, ThreadPoolExecutor(8) as pool:
-        assert dict(zip(expected, pool.map(status_of, expected))) == expected
+        # The long requests start first, so they have waited longer than those that time out.
+        long = {each: pool.submit(status_of, each) for each in expected if expected[each] != 504}
+        eventually(lambda: len(held) >= len(long), "the long requests are waiting")
+        statuses = {each: status_of(each) for each in expected if each not in long}
+        released.set()
+        assert statuses | {each: long[each].result() for each in long} == expected
 
 
 def test_Manual_OutlastsAFrozenAndADeadNode(cluster, of_manual):
