@@ -73,7 +73,7 @@ Status CredentialFiles::load_tls() {
 
 Status CredentialFiles::read(const std::string& path) {
   Content& content = contents_[path];
-  // Opening a named pipe again would block until somebody writes to it.
+  // Opening a named pipe again would block until another process writes to it.
   if (content.is_pipe) return Status::ok();
   const auto file = env_.file_system().open(path, env::OpenMode::kRead);
   if (!file) return file.status();

@@ -19,7 +19,8 @@ class HedgeTimer {
     bool is_heavy = false;        ///< A second copy is costly, as of an upload or a backup.
   };
 
-  /// `on_due` is told whether the address is down. If it returns false, it is called again later.
+  /// The argument of `on_due` is true if the address is down. If `on_due` returns false, the timer
+  /// calls it again later.
   HedgeTimer(AttemptContext& context, std::function<bool(bool is_down)> on_due);
   ~HedgeTimer() { stop(); }
   HedgeTimer(const HedgeTimer&) = delete;

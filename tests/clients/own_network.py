@@ -31,12 +31,12 @@ def entered() -> Iterator[bool]:
             PORTS.unused = iter(())  # A reservation counts only in its own namespace.
 
 
-def resolver_wrapper(folder: pathlib.Path) -> list[str]:
+def resolver_wrapper(directory: pathlib.Path) -> list[str]:
     """Returns a command that runs its arguments in a mount namespace, with our name servers."""
     servers = "".join(f"nameserver {address}\n" for address in NAME_SERVERS)
-    (folder / "resolv.conf").write_text(f"{servers}options timeout:{LOOKUP_TIMEOUT_S}\n")
+    (directory / "resolv.conf").write_text(f"{servers}options timeout:{LOOKUP_TIMEOUT_S}\n")
     script = 'mount --bind "$0" /etc/resolv.conf && exec "$@"'
-    return ["unshare", "--mount", "sh", "-c", script, str(folder / "resolv.conf")]
+    return ["unshare", "--mount", "sh", "-c", script, str(directory / "resolv.conf")]
 
 
 class NameServer:

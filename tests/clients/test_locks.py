@@ -9,7 +9,7 @@ from harness import BIN, eventually
 
 
 def wait_expired(cluster, key):
-    """From then on, somebody else can acquire the lock."""
+    """From then on, another client can acquire the lock."""
     path = "/v1/kv/" + key.decode()
     eventually(lambda: cluster.nodes[1].ask("GET", path).status == 404, f"{key} expires")
 

@@ -100,7 +100,7 @@ def test_Address_WhoseFirstThreeProbesAreLost_GetsAFourth(drivers, cluster, new_
     (414, "target_too_long", "InvalidRequest"),
     (417, "bad_expectation", "InvalidRequest"),
     (431, "header_too_large", "InvalidRequest"),
-    # These are retried, and the retry is refused for good.
+    # These are retried, and the retry gets a permanent error.
     (408, "timeout", "Forbidden"),
     (503, "too_many_connections", "Forbidden"),
     # The node has read this request, so the response is that of another one.

@@ -13,29 +13,29 @@ from harness import STEADY, eventually
 VERSIONS = itertools.count()
 
 
-def overwrite(folder, files):
+def overwrite(directory, files):
     for name, contents in files.items():
-        (folder / name).write_bytes(contents)
+        (directory / name).write_bytes(contents)
 
 
-def rename(folder, files):
+def rename(directory, files):
     """All files have the same time of modification, as in a reproducible image."""
     for name, contents in files.items():
-        (folder / "next").write_bytes(contents)
-        os.utime(folder / "next", (1, 1))
-        (folder / "next").rename(folder / name)
+        (directory / "next").write_bytes(contents)
+        os.utime(directory / "next", (1, 1))
+        (directory / "next").rename(directory / name)
 
 
-def relink(folder, files):
+def relink(directory, files):
     """As Kubernetes updates a secret: the files are links that lead through the link ..data."""
-    version = folder / f"..{next(VERSIONS)}"
+    version = directory / f"..{next(VERSIONS)}"
     version.mkdir()
     overwrite(version, files)
-    (folder / "..next").symlink_to(version.name)
-    (folder / "..next").rename(folder / "..data")
+    (directory / "..next").symlink_to(version.name)
+    (directory / "..next").rename(directory / "..data")
     for name in files:
-        if not (folder / name).is_symlink():
-            (folder / name).symlink_to(f"..data/{name}")
+        if not (directory / name).is_symlink():
+            (directory / name).symlink_to(f"..data/{name}")
 
 
 @pytest.fixture(scope="module")
@@ -51,21 +51,21 @@ def node(new_shared_cluster):
 
 def issue(node, user):
     """Returns the files of new credentials, and the id of their token."""
-    folder = node.state_dir.with_name(f"issued-{next(VERSIONS)}")
-    node.security.run("cert", "--user", user, "--out", str(folder))
+    directory = node.state_dir.with_name(f"issued-{next(VERSIONS)}")
+    node.security.run("cert", "--user", user, "--out", str(directory))
     created = node.ask("POST", f"/v1/auth/users/{user}/tokens", {}).json()
     files = {
         "ca.crt": node.security.ca_file.read_bytes(),
         "token": created["token"].encode() + b"\n",
-        "tls.crt": (folder / f"{user}.crt").read_bytes(),
-        "tls.key": (folder / f"{user}.key").read_bytes(),
+        "tls.crt": (directory / f"{user}.crt").read_bytes(),
+        "tls.key": (directory / f"{user}.key").read_bytes(),
     }
     return files, created["id"]
 
 
-def open_clients(drivers, node, folder):
+def open_clients(drivers, node, directory):
     """Returns the clients that use the token, and those that use the certificate."""
-    ca, token, cert, key = (str(folder / n) for n in ("ca.crt", "token", "tls.crt", "tls.key"))
+    ca, token, cert, key = (str(directory / n) for n in ("ca.crt", "token", "tls.crt", "tls.key"))
     endpoints = [f"localhost:{node.api_port}"]
     return ([driver.open(endpoints, ca=ca, token_file=token) for driver in drivers],
             [driver.open(endpoints, ca=ca, cert=cert, key_file=key) for driver in drivers])

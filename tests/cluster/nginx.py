@@ -37,19 +37,19 @@ server {
 
 
 @contextlib.contextmanager
-def running(folder: pathlib.Path, contents: str) -> Iterator[None]:
+def running(directory: pathlib.Path, contents: str) -> Iterator[None]:
     """Runs nginx with these contents of its http block."""
     assert NGINX, MISSING
     kinds = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
-    temporary = "".join(f"{kind}_temp_path {folder}/{kind};" for kind in kinds)
-    (folder / "nginx.conf").write_text(
-        f"daemon off; master_process off; pid {folder}/pid; events {{}}\n"
+    temporary = "".join(f"{kind}_temp_path {directory}/{kind};" for kind in kinds)
+    (directory / "nginx.conf").write_text(
+        f"daemon off; master_process off; pid {directory}/pid; events {{}}\n"
         f"http {{ access_log off; {temporary}\n{contents}\n}}")
-    (folder / "pid").unlink(missing_ok=True)
-    log = folder / "nginx.log"
-    process = launch([NGINX, "-e", log, "-c", folder / "nginx.conf"], log)
+    (directory / "pid").unlink(missing_ok=True)
+    log = directory / "nginx.log"
+    process = launch([NGINX, "-e", log, "-c", directory / "nginx.conf"], log)
     try:
-        eventually(lambda: (folder / "pid").exists() or process.poll(), "nginx listens")
+        eventually(lambda: (directory / "pid").exists() or process.poll(), "nginx listens")
         assert process.poll() is None, log.read_text()
         yield
     finally:
@@ -63,7 +63,7 @@ def with_servers(block: str, addresses: Iterable[str]) -> str:
 
 
 @contextlib.contextmanager
-def only_way_to(addresses: Iterable[str], block: str, folder: pathlib.Path) -> Iterator[str]:
+def only_way_to(addresses: Iterable[str], block: str, directory: pathlib.Path) -> Iterator[str]:
     """Runs a block without TLS, and yields its address. Clients cannot learn those of the nodes."""
     address = f"127.0.0.1:{PORTS.take()}"
     refusal = '{"status":403,"code":"forbidden","detail":"forbidden","outcome":"not_applied"}'
@@ -74,5 +74,5 @@ def only_way_to(addresses: Iterable[str], block: str, folder: pathlib.Path) -> I
             add_header Multiraft-Served-By 1 always;
             return 403 '{refusal}';
         }}""")
-    with running(folder, block):
+    with running(directory, block):
         yield address

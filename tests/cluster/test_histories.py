@@ -84,20 +84,20 @@ def start_split(new_cluster: NewCluster, size: int, *flags: str) -> Cluster:
     return cluster
 
 
-def save_copies(cluster: Cluster, folder: pathlib.Path) -> None:
+def save_copies(cluster: Cluster, directory: pathlib.Path) -> None:
     cluster.kill_all()
     for node in cluster:
-        shutil.copytree(node.state_dir, folder / str(node.id))
+        shutil.copytree(node.state_dir, directory / str(node.id))
     for node in cluster:
         node.start()
     cluster.wait_ready()
 
 
-def put_copies_back(cluster: Cluster, folder: pathlib.Path) -> None:
+def put_copies_back(cluster: Cluster, directory: pathlib.Path) -> None:
     cluster.kill_all()
     for node in cluster:
         shutil.rmtree(node.state_dir)
-        shutil.copytree(folder / str(node.id), node.state_dir)
+        shutil.copytree(directory / str(node.id), node.state_dir)
 
 
 def new_restore_flag() -> str:
