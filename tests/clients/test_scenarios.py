@@ -41,6 +41,18 @@ def test_Conditions_ThatDoNotHold_ChangeNothing(db, prefix):
     assert db.delete(prefix, if_match=new)
 
 
+@pytest.mark.parametrize("reported, ttl", [("0", 1), ("31536002", 31_536_000)])
+def test_Ttl_OfAnItem_IsOneThatAPutAccepts(db, cluster, new_proxy, prefix, reported, ttl):
+    """A node reports 0 until it has deleted an expired key, and the clocks of nodes differ."""
+    db.put(prefix, b"")
+
+    def expiring(response):
+        return response.with_header("Multiraft-Expires-In", reported)
+
+    proxy = new_proxy(cluster.nodes[1], edit_response=expiring)
+    assert db.driver.open([proxy.address]).get(prefix)["ttl"] == ttl
+
+
 def test_Add_KeepsAll64Bits_AndReportsFailures(db, prefix):
     assert db.add(prefix, by=str(2**63 - 1)) == str(2**63 - 1)
     error = db.failure("add", prefix, by="1")

@@ -31,7 +31,10 @@ export function checkInteger(name: string, value: number | undefined, min: numbe
   }
 }
 
-export const checkTtl = (ttl?: number) => checkInteger("ttl (in seconds)", ttl, 1, 31_536_000);
+const TTL_MAX = 31_536_000;
+export const checkTtl = (ttl?: number) => checkInteger("ttl (in seconds)", ttl, 1, TTL_MAX);
+/** The nearest time to live that a put accepts. A node reports 0 for an expired key. */
+export const validTtl = (seconds: number) => Math.min(Math.max(seconds, 1), TTL_MAX);
 
 export function toInt64(name: string, value: number | bigint): bigint {
   if (Number.isSafeInteger(value)) return BigInt(value);

@@ -1,3 +1,4 @@
+import { validTtl } from "./arguments";
 import type { Caller } from "./caller";
 import { Item, type JsonItem } from "./item";
 import { headerOf, type Limits, type Reply, type Request } from "./request";
@@ -50,8 +51,9 @@ export class Routes {
     const request = this.request("GET", "kv", parameter("key", key) + query);
     const reply = await this.caller.call(request, limits);
     if (!reply.body) return null;
-    const ttl = headerOf(reply, "multiraft-expires-in");
-    return new Item(key, reply.body, etagOf(reply), ttl === undefined ? undefined : Number(ttl));
+    const seconds = headerOf(reply, "multiraft-expires-in");
+    const ttl = seconds === undefined ? undefined : validTtl(Number(seconds));
+    return new Item(key, reply.body, etagOf(reply), ttl);
   }
 
   async execute(

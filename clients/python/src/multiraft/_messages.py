@@ -7,7 +7,7 @@ from . import errors
 from ._addresses import Address
 from ._connection import Connection
 from ._system import reraise_if_foreign
-from ._values import Json
+from ._values import TTL_SECONDS_MAX, Json
 
 ERROR_TYPES: dict[int, type[errors.Error]] = {
     401: errors.Unauthenticated,
@@ -53,7 +53,8 @@ class Response:
     @property
     def ttl(self) -> int | None:
         text = self.headers.get("multiraft-expires-in", "")
-        return int(text) if text.isdecimal() else None
+        # A put must accept it, also if the key has just expired.
+        return min(max(int(text), 1), TTL_SECONDS_MAX) if text.isdecimal() else None
 
     @property
     def lane(self) -> str:
