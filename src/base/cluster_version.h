@@ -1,0 +1,80 @@
+#pragma once
+// The table of cluster versions, and the features that each of them enables
+// (docs/adr/0016-the-cluster-version.md).
+//
+// The cluster version is a number in the registry. It limits what nodes store and replicate. It can
+// be as low as 1, because a stopped cluster of any release starts on this binary, and the number
+// rises only once every registered node has run a newer binary. A member that never returns keeps
+// it there until the operator removes that member.
+//
+// The nodes that take part are newer than that number suggests: each one supports
+// kOldestPeerVersion, because older nodes are refused. So a call between nodes needs no gate if the
+// release of kOldestPeerVersion serves it. That release serves requests for ranges, watches and
+// self reports on the connections between nodes at every cluster version, so this binary sends them
+// at versions 1 and 2 as well. A command inside such a request still needs its feature.
+
+#include <cstdint>
+#include <iterator>
+#include <string_view>
+
+namespace multiraft {
+
+struct ClusterVersion {
+  uint32_t number;
+  std::string_view release;  ///< The release that introduced it.
+};
+
+/// To add a version, add a row here and in docs/versions.md.
+inline constexpr ClusterVersion kClusterVersions[] = {
+    {1, "0.1.0 preview"},
+    {2, "0.1.0"},
+    {3, "0.2.0"},
+    {4, "0.3.0"},
+};
+
+inline constexpr uint32_t kFirstClusterVersion = kClusterVersions[0].number;
+inline constexpr uint32_t kNewestClusterVersion = std::end(kClusterVersions)[-1].number;
+/// A running node takes part only if its binary supports this version.
+inline constexpr uint32_t kOldestPeerVersion = 3;
+
+/// The value of a feature is the first cluster version that allows it. A gate in a state machine
+/// stays forever, because old logs are replayed.
+enum class Feature : uint32_t {
+  kRanges = 2,            ///< The sharded keyspace, with its splits and merges.
+  kMemberOperations = 2,  ///< Changes of members as operations, drains, and placement rules.
+
+  kTransactionSteps = 3,      ///< Transactions across ranges, and cuts.
+  kStores = 3,                ///< etcd stores.
+  kUsers = 3,                 ///< Users and their tokens.
+  kComparisons = 3,           ///< The registry records the results of comparisons of replicas.
+  kRecoveryRemovals = 3,      ///< A recovery can remove nodes and replace ranges.
+  kOptionalInitialGroup = 3,  ///< A node joins even if group 1 is full or deleted.
+  kPromotionFirst = 3,        ///< A learner is promoted before a leaving voter is removed.
+
+  kStamps = 4,            ///< Commands with a kv::Stamp, which Idempotency-Time needs.
+  kCounters = 4,          ///< The operation `add`.
+  kGroupRouting = 4,      ///< Requests for explicit groups use the connections between nodes.
+  kTenantNames = 4,       ///< A forwarded request names its tenant.
+  kRefills = 4,           ///< A recovery fills a lost range from a remnant.
+  kRestoreMarks = 4,      ///< A restore closes the keys or the store that it is loading.
+  kRestoreRecords = 4,    ///< The registry records restores.
+  kRevocations = 4,       ///< The registry records the keys of nodes, and revoked keys.
+  kRecoveryMarks = 4,     ///< The registry records which replicas a recovery has discarded.
+  kVoterTargets = 4,      ///< A group regains the voters that it has lost.
+  kFormerPorts = 4,       ///< The registry records the former ports of stores.
+  kEtcdSnapshots = 4,     ///< A store can write snapshots in etcd's format.
+  kRegistrySections = 4,  ///< The registry's snapshot has sections after the users.
+};
+
+constexpr uint32_t version_of(Feature feature) { return static_cast<uint32_t>(feature); }
+
+constexpr bool has_feature(uint64_t cluster_version, Feature feature) {
+  return cluster_version >= version_of(feature);
+}
+
+/// `version` must be in the table.
+constexpr std::string_view release_of(uint32_t version) {
+  return kClusterVersions[version - kFirstClusterVersion].release;
+}
+
+}  // namespace multiraft
