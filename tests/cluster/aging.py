@@ -35,7 +35,7 @@ def write_ballast(node: Node, space: str, keys: list[str], value_bytes: int = 10
             {"put": {"key": key, "value": filler(chance, value_bytes).decode()}}
             for key in keys[first:first + 50]
         ]
-        answer = node.ask("POST", f"{space}/txn", {"then": puts}, again=(*NOT_YET, 429))
+        answer = node.ask("POST", f"{space}/txn", {"then": puts}, again=NOT_YET)
         assert answer.status == 200, answer
 
 
@@ -75,7 +75,7 @@ def cool(node: Node) -> None:
 
     def is_flushed() -> bool:
         for value in (bytes(70_000), b""):  # One fills the write buffer, the next finds it full.
-            response = node.ask("PUT", f"{ballast}/kv/filler", value, again=(*NOT_YET, 429))
+            response = node.ask("PUT", f"{ballast}/kv/filler", value, again=NOT_YET)
             assert response.status == 204, response
         get_json(node, f"{ballast}/kv?count_only=true")  # Opens more files than may stay open.
         return newest_table_file(node) > newest

@@ -90,7 +90,7 @@ def query_of(**parameters: bytes | str | int | None) -> str:
 
 
 def get_json(node: Node, path: str) -> Any:
-    answer = node.ask("GET", path, again=NOT_YET + (429,))
+    answer = node.ask("GET", path, again=NOT_YET)
     assert answer.status == 200, f"node {node.id}, GET {path}: {answer}"
     return answer.json()
 
@@ -101,7 +101,7 @@ def read_items(node: Node, space: str, **parameters: bytes | str | int) -> dict[
     parameters = {"limit": 1000, **parameters}
     while True:
         path = f"{space}/kv?{query_of(**parameters)}"
-        answer = node.ask("GET", path, again=NOT_YET + (429,))
+        answer = node.ask("GET", path, again=NOT_YET)
         assert answer.status == 200, f"node {node.id}, GET {path}: {answer}"
         if parameters.get("consistency") == "local":
             assert answer.headers["Multiraft-Served-By"] == str(node.id), answer

@@ -7,6 +7,7 @@ free, and every wait is for a condition with a deadline that fails the test loud
 import os
 import pathlib
 import random
+import re
 import signal
 import socket
 import subprocess
@@ -32,6 +33,8 @@ STEADY = (f"-election_ms={STEADY_ELECTION_MS}",)
 # Answers of a member during an election, or before it has its replica of a new group.
 NOT_YET = (307, 503, 504)
 
+NOT_A_FOUNDER = re.compile(r"--?(join|force_new_|config)")
+
 
 def eventually(condition, what, deadline_s=PROGRESS_DEADLINE_S):
     """Returns the first true value of condition(); fails after the deadline."""
@@ -44,6 +47,11 @@ def eventually(condition, what, deadline_s=PROGRESS_DEADLINE_S):
         if time.monotonic() > end:
             raise AssertionError(f"not within {deadline_s} s: {what}")
         time.sleep(0.02)
+
+
+def is_overloaded(answer):
+    """A busy machine can cause this refusal for any request, which has then not been applied."""
+    return answer.status == 429 and (not answer.body or b'"overloaded"' in answer.body)
 
 
 def reserve(kind, numbers):
@@ -156,13 +164,18 @@ class Node:
 
     def start(self, extra=()):
         assert self.process is None or self.process.poll() is not None
+        command = self.command() + list(extra)
         if self.light and not self.state_dir.exists():
+            # A founder waits a second for nodes of a cluster whose disk it may have lost. A node
+            # that is started for the first time has lost none.
+            if self.process is None and not any(map(NOT_A_FOUNDER.match, map(str, command))):
+                command.append("-bootstrap")
             # The server keeps a reserve file that it finds, and otherwise writes 256 MiB of zeros.
             # Small disks are mounted at the state directory, so they get a real one.
             self.state_dir.mkdir(parents=True)
             (self.state_dir / "reserve").touch()
         env = {"MULTIRAFT_LOG_SEGMENT_MB": "13"} if self.light else {}  # A flag overrides it.
-        self.process = launch(self.command() + list(extra), self.log_path, {**env, **self.env})
+        self.process = launch(command, self.log_path, {**env, **self.env})
         return self
 
     def is_alive(self):
@@ -236,14 +249,14 @@ class Node:
         return self.request("DELETE", f"/{group}/{http_client.quote(key)}")
 
     def ask(self, method, path, body=None, headers=None, timeout=40, again=(503, 504)):
-        """The first definite answer: repeats the request while an election is in its way.
+        """The first definite response: retries while an election or an overload is in the way.
 
         After a 504 it may have been applied. Pass again=(503,) if applying it twice matters.
         """
         end = time.monotonic() + PROGRESS_DEADLINE_S * SLOWDOWN
         while True:
             answer = self.request(method, path, body, headers, timeout)
-            if answer.status not in again:
+            if answer.status not in again and not is_overloaded(answer):
                 return answer
             assert time.monotonic() < end, f"node {self.id}, {method} {path}: still {answer}"
             print(f"node {self.id}, {method} {path} is repeated after {answer.body[:300]!r}")
@@ -307,7 +320,8 @@ class Cluster:
     """A folder of nodes. close() ends them and removes it.
 
     `light` nodes are cheap to start: their state is in memory if possible, with the smallest log
-    segments and an empty reserve file. Other nodes run on a disk as they would for a user.
+    segments and an empty reserve file, and the first one creates its cluster without waiting. Other
+    nodes run on a disk as they would for a user.
     With `security`, "strict" or "permissive", they share a new security directory.
     """
 

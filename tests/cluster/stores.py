@@ -17,6 +17,8 @@ from harness import BIN, PORTS, eventually
 
 Json = dict[str, Any]
 
+TOO_MANY_REQUESTS = "etcdserver: too many requests"
+
 
 def etcd_host(node_id: int) -> str:
     return f"127.0.0.{10 + node_id}"
@@ -127,11 +129,14 @@ class Store:
             connection.close()
 
     def call(self, path: str, body: Json, node_id: int | None = None) -> Json:
-        """A call that must succeed. It is repeated while the store is unavailable."""
+        """A call that must succeed. It is retried while the store is unavailable or overloaded."""
 
         def definite() -> tuple[int, Json] | None:
-            result = self.post(path, body, node_id)
-            return None if result[0] == 503 else result
+            status, response = self.post(path, body, node_id)
+            # A full quota also has the status 429, but no retry would help.
+            if status == 503 or response.get("message") == TOO_MANY_REQUESTS:
+                return None
+            return status, response
 
         status, answer = eventually(definite, f"an answer to {path}")
         assert status == 200, answer
