@@ -153,7 +153,10 @@ def setting_clusters(new_shared_cluster):
     clusters.wait_compared()
 
 
-@pytest.fixture(params=settings.SETTINGS)
+@pytest.fixture(params=[
+    pytest.param(name, marks=() if name in settings.IN_CI else pytest.mark.long)
+    for name in settings.SETTINGS
+])
 def setting(request, setting_clusters):
     """An empty keyspace in each of the hard settings. Its replicas are compared afterwards."""
     made = settings.Setting(setting_clusters, *settings.SETTINGS[request.param])

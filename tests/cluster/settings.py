@@ -36,6 +36,8 @@ SETTINGS = {
     "empty-ranges": ("empty", SHARDED, "follower"),
     "100-ranges": ("hundred", SHARDED, "outsider"),
 }
+# These need only two of the four clusters. The other settings run in the long checks.
+IN_CI = ("leader", "without-the-group", "without-the-range", "aged-range")
 
 # No border lies between the keys of a test's transaction (from "a" to "none", and "t..."), or
 # between "w1" and "w2", whose changes are expected in order.

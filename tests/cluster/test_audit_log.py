@@ -62,6 +62,7 @@ def test_Certificates_AreLoggedAsHashes_AndKeysNotAtAll(node):
     assert audit(node, "POST", "/v1/groups", body[:-1])[1][0]["body"] == "(not valid JSON)"
 
 
+@pytest.mark.smoke
 def test_Lines_NameTheCredential(node):
     request = ("PUT", "/v1/placement", {"paused": False})
     node.ask("PUT", "/v1/auth/users/ops", {"grants": [{"role": "operator"}]})

@@ -90,6 +90,7 @@ def fill(node, keyspace):
     return items(node, keyspace, "still-")
 
 
+@pytest.mark.smoke
 def test_BackupUnderLoad_RestoresToAConsistentCut(new_cluster, tmp_path):
     source = new_cluster(flags=STEADY).start(3)
     nodes = list(source)
@@ -175,6 +176,7 @@ def test_DamagedBackup_IsNamedByFileAndOffset(backup, tmp_path, damage):
     assert expected in ctl(Nobody, "backup", "verify", copy, status=status)
 
 
+@pytest.mark.smoke
 def test_NewClusterFromABackup_IsReadyOnceAllIsThere(new_cluster, backup):
     cluster = new_cluster()
     node = cluster.add(5).start([f"-restore={backup}"]).wait_ready()

@@ -48,6 +48,7 @@ def slow_client(stack, node, data):
     return client
 
 
+@pytest.mark.smoke
 def test_JsonFarBeyondTheLimits_IsRefusedBeforeItIsBuilt(node):
     before = peak_mib(node)
     many, long = b"0," * 10_000_000 + b"0", b'"' + b"x" * 40_000_000 + b'"'
@@ -73,6 +74,7 @@ def test_LargestAnswers_ArriveWhole(node):
     assert found == list(values.values())
 
 
+@pytest.mark.smoke
 def test_SlowReaders_OfEveryKindOfLargeAnswer_AreRefusedInTime(node):
     get = [{"get": {"key": "k"}}]
     requests = [
@@ -121,6 +123,7 @@ def test_ManyLargeUploadsAtOnce_AreWrittenOrRefused(node):
     assert node.ask("PUT", "/v1/kv/last", value, again=(429, 504)).status == 204
 
 
+@pytest.mark.long
 def test_LargestValue_ReachesManyWatchesThroughAnotherNode(new_cluster):
     cluster = new_cluster(flags=[*STEADY, f"-memory_mb={MEMORY_MIB}"]).start(4)
     members = nodes_of(wait_range(cluster))

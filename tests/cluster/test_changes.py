@@ -175,6 +175,7 @@ def serves(node):
         return False
 
 
+@pytest.mark.smoke
 def test_RollingRestart_WithDrains_WithoutAFailedWrite(new_cluster):
     # An election by timeout can leave a write in doubt, so a busy machine must not cause one.
     cluster = new_cluster(flags=["-election_ms", "2000"]).start(3)
@@ -244,6 +245,7 @@ def test_Lists_ArePagedAndFiltered(cluster):
         change(cluster[2], "DELETE", f"/v1/groups/{group['id']}", status=204)
 
 
+@pytest.mark.smoke
 def test_CommandLine_ChangesMembersAndNodes(new_cluster):
     cluster = start_spread(new_cluster(flags=STEADY), 4, [7])
 

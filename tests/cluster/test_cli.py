@@ -30,6 +30,7 @@ def ctl(cluster):
     return run
 
 
+@pytest.mark.smoke
 def test_Values_ComeBackByteByByte(ctl):
     value = bytes(range(256))
     ctl("put", "cli/bytes", "-", stdin=value)
@@ -40,6 +41,7 @@ def test_Values_ComeBackByteByByte(ctl):
     ctl("get", "cli/text", status=NOT_FOUND)
 
 
+@pytest.mark.smoke
 def test_Conditions_EndWithTheirStatus(ctl):
     ctl("del", "cli/once")
     etag = json.loads(ctl("put", "cli/once", "1", "--if-none-match", "-o", "json"))["etag"]
@@ -49,6 +51,7 @@ def test_Conditions_EndWithTheirStatus(ctl):
     assert ctl("get", "cli/once") == "2"
 
 
+@pytest.mark.smoke
 def test_Scan_GoesThroughAllPages(ctl, cluster):
     for number in range(25):
         assert cluster[1].put(1, f"cli/scan/{number:02}", str(number)).status == 204
@@ -67,6 +70,7 @@ def test_Scan_BetweenBounds_AlsoAsYaml(ctl):
     ctl("scan", "cli/", *bounds, status=USAGE)
 
 
+@pytest.mark.smoke
 def test_Put_WithATtl_SetsTheExpiry(ctl):
     ctl("put", "cli/ttl", "v", "--ttl", "3600")
     assert "\nexpires_at: " in ctl("get", "cli/ttl", "-o", "yaml")
@@ -105,6 +109,7 @@ def test_VersionAndCompletion_NeedNoServer(ctl):
     ctl("completion", "csh", status=USAGE)
 
 
+@pytest.mark.smoke
 def test_Transaction_SaysWhetherItsComparisonsHeld(ctl):
     ctl("put", "cli/txn", "1")
     text = json.dumps(
@@ -117,6 +122,7 @@ def test_Transaction_SaysWhetherItsComparisonsHeld(ctl):
     assert not json.loads(ctl("txn", "-", stdin=text, status=PRECONDITION))["succeeded"]
 
 
+@pytest.mark.smoke
 def test_Watch_PrintsChanges(ctl, cluster, tmp_path):
     with open(tmp_path / "out", "wb") as out:
         watch = subprocess.Popen(
@@ -186,6 +192,7 @@ def test_WithoutAGroup_KeysAreOfTheShardedKeyspace(new_cluster):
     assert ctl("scan", "--keys-only") == "a\nc\n"
 
 
+@pytest.mark.smoke
 def test_ClusterAndNodes_AreShown(ctl):
     assert "nodes" in ctl("cluster", "status")
     assert len(ctl("node", "list").splitlines()) == 4

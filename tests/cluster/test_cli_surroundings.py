@@ -45,6 +45,7 @@ def test_ClusterId_KeepsAWriteFromAnotherCluster(new_cluster: NewCluster, ctl: L
     assert finish(ctl(other, "get", "k"))[0] == NOT_FOUND
 
 
+@pytest.mark.long
 def test_LongCommands_End_WhenTheirClusterIsReplaced(
     new_cluster: NewCluster, ctl: Launcher
 ) -> None:
@@ -65,6 +66,7 @@ def test_LongCommands_End_WhenTheirClusterIsReplaced(
             assert status == UNAVAILABLE and "lead to another cluster" in err
 
 
+@pytest.mark.long
 def test_WriteWithoutAMajority_IsNotInDoubt(new_cluster: NewCluster, ctl: Launcher) -> None:
     cluster = new_cluster().start(3)
     cluster.wait_voters(1, [1, 2, 3])
@@ -76,6 +78,7 @@ def test_WriteWithoutAMajority_IsNotInDoubt(new_cluster: NewCluster, ctl: Launch
     assert finish(ctl(cluster, "-g", "1", "--timeout", "4", "put", "k", "v"))[0] == UNAVAILABLE
 
 
+@pytest.mark.long
 def test_HolderWithoutACommand_ExitsWhileItsRenewalHangs(cluster: Cluster, ctl: Launcher) -> None:
     is_frozen, is_over = threading.Event(), threading.Event()
 

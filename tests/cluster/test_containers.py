@@ -101,6 +101,7 @@ def pods(tmp_path):
         made.kill(*made.running)
 
 
+@pytest.mark.long
 def test_Pods_FormOneCluster_AndKeepItOverRestartsAndLostVolumes(pods):
     pods.start(0, 1)
     pods.wait_for_line(0, f"waiting for {pods.host(2)}")

@@ -59,6 +59,7 @@ def get(key):
     return {"get": {"key": key}}
 
 
+@pytest.mark.smoke
 def test_Add_SeesEarlierOperations(place):
     a, b = place.a, place.b
     assert place.values(add(a, "2"), add(a, -5), get(a), put(b, "x")) == ["2", "-3", "-3", None]
@@ -67,6 +68,7 @@ def test_Add_SeesEarlierOperations(place):
     assert place.results(get(a), get(b)) == [{"found": True, **added} for added in results[1::2]]
 
 
+@pytest.mark.smoke
 def test_Adds_AtTheSameTime_AllCount(place):
     with ThreadPoolExecutor(4) as pool:
         sums = pool.map(lambda _: place.values(add(place.a, 1), add(place.b, -1)), range(20))
@@ -128,6 +130,7 @@ def test_Add_ThatIsMalformed_Gets400(cluster):
         assert cluster[1].request("POST", "/v1/txn", {"then": [operation]}).status == 400
 
 
+@pytest.mark.smoke
 def test_Multiraftctl_PrintsTheSum_OrExitsWith2(cluster):
     def run(*arguments):
         command = [BIN / "multiraftctl", "--endpoints", cluster[2].url, "add", "cli", *arguments]

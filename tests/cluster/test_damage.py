@@ -58,6 +58,7 @@ def check_all(cluster, values):
             assert node.read(1, key).text() == value + "\n", f"{key} at node {node.id}"
 
 
+@pytest.mark.long("cuts1", "cuts2")
 @pytest.mark.parametrize("cuts", [(1, 511, 4096), (17, 512, 4095), (2, 1000, 2048)])
 def test_NewestSegment_CutAtItsEnd_NodeRejoinsAndLosesNothing(new_cluster, cuts):
     cluster = new_cluster(flags=FLAGS).start(3)
@@ -102,6 +103,7 @@ def test_NewestSegment_CutInItsWrittenPart_IsRefused(new_cluster, kept):
     assert node.start().wait_ready().read(1, "key-19").status == 200
 
 
+@pytest.mark.long("513", "4032")
 @pytest.mark.parametrize("cut", [1, 513, 4096 - 64, 4096])
 def test_LastWrite_CutOff_NodeRejoinsAndLosesNothing(new_cluster, cut):
     """The end of what was written, not of the file: what a lost power leaves, or a disk that lied.
@@ -283,6 +285,7 @@ def test_Tool_ReadsTheStateAsWell_AndComparesItWithTheLog(new_cluster):
     assert status == 1 and table.name in out
 
 
+@pytest.mark.smoke
 def test_Tool_AgreesWithWhatTheNodeSays(new_cluster):
     cluster = new_cluster(flags=FLAGS)
     node = cluster.add(1).start().wait_ready()

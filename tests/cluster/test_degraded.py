@@ -4,6 +4,7 @@ import concurrent.futures
 import json
 import subprocess
 
+import pytest
 from harness import BIN, eventually
 from test_lost_majority import FLAGS, ctl, has_registry_leader, reachable
 from test_lost_registry import voters_of
@@ -49,6 +50,7 @@ def test_Transfer_ChoosesAVoter_OrIsRefused(cluster):
     assert former not in [member["id"] for member in shown["members"] if member["leader"]]
 
 
+@pytest.mark.smoke
 def test_DeadNode_ShowsInListsAndHealth_AndChangesAreForcedAndCancelled(new_cluster, tmp_path):
     cluster = start(new_cluster, {7: [1, 3], 8: [1]})
     one = cluster[1]
@@ -103,6 +105,7 @@ def test_Recovery_ThatIsNotCalledFor_IsRefused(new_cluster):
     recovery_says(one, [4, 5], 503, "registry_lost")
 
 
+@pytest.mark.long
 def test_FailedRequests_AreLoggedWithIdGroupAndTerm_ButNotAllOfThem(new_cluster):
     cluster = new_cluster(flags=[*FLAGS, "-workers=1"]).start(2)
     one = cluster[1]

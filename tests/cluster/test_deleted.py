@@ -5,6 +5,7 @@ import contextlib
 import os
 import time
 
+import pytest
 from harness import STEADY, eventually
 from test_placement import send
 from test_ranges import put, ranges_of, wait_range
@@ -63,6 +64,7 @@ def test_PrefixWithLongTimesToLive_IsFreed_AlsoAfterAStopOrAKill(new_cluster):
     wait_freed(before)
 
 
+@pytest.mark.long
 def test_ExpiredKeys_AreFreedOnLeadersAndFollowers(new_cluster):
     cluster = new_cluster(flags=STEADY).start(3)
     wait_range(cluster)

@@ -100,6 +100,7 @@ def test_Node_WithASmallDiskFilledUp_RefusesAndRecoversAfterDeletes(new_cluster)
             node.kill()
 
 
+@pytest.mark.long
 @needs_root
 def test_Cluster_WithSmallDisksOnly_RefusesAndRecoversAfterDeletes(new_cluster):
     cluster = new_cluster()
@@ -125,6 +126,7 @@ def test_Cluster_WithSmallDisksOnly_RefusesAndRecoversAfterDeletes(new_cluster):
             node.kill()
 
 
+@pytest.mark.long
 @needs_root
 def test_Leader_WhoseDiskRunsOutOfInodes_HandsOverAndHealsByItself(new_cluster):
     cluster = new_cluster()

@@ -23,6 +23,7 @@ def paused(nodes, seconds):
             node.signal(signal.SIGCONT)
 
 
+@pytest.mark.long("followers-*")
 @pytest.mark.parametrize(("role", "ttl_s", "pause_s"), [("leader", 2, 2.7), ("followers", 4, 5.5)])
 def test_KeepAlivesThatWaitAtAPausedNode_RenewTheirLeases(new_cluster, role, ttl_s, pause_s):
     # The pause must not cause an election, after which every lease would be extended anyway.
@@ -45,6 +46,7 @@ def test_KeepAlivesThatWaitAtAPausedNode_RenewTheirLeases(new_cluster, role, ttl
     eventually(lambda: "leases" not in store.call("lease/leases", {}), "the leases expire")
 
 
+@pytest.mark.long
 def test_LargeDeletionsInManyStoresAtOnce_AreAllApplied(new_cluster):
     cluster = start_with_stores(new_cluster(flags=STEADY), 1)
     stores = [Store.create(cluster) for _ in range(5)]

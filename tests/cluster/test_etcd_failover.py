@@ -62,6 +62,7 @@ def kept_alive(store, lease, node_id):
         thread.join()
 
 
+@pytest.mark.smoke("killed")
 @pytest.mark.parametrize("fault", ["frozen", "killed"])
 def test_WithoutItsLeader_NoEventIsMissed_AndOnlyTheAbandonedLeaseEnds(nodes, fault):
     store = Store.create(nodes)

@@ -51,6 +51,7 @@ def begin_list(store):
     return connection, response
 
 
+@pytest.mark.long("1-flags0-*")
 @pytest.mark.parametrize("node, flags, keys", [
     (MEMBER, [], list(VALUES)),
     (RELAY, ["--sort-by=VALUE"], sorted(VALUES, key=VALUES.get)),

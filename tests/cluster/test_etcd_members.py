@@ -90,6 +90,7 @@ def test_MovedReplica_LetsRunningCallsFinish_OnBothNodes(nodes):
     assert store.wait([2]).put("key", "moved", 2) >= 4
 
 
+@pytest.mark.long
 def test_LeavingMember_KeepsServing_WhileOnlyAnEmptyReplicaCouldTakeItsClients(new_cluster):
     cluster = new_cluster(flags=["-snapshot_mb_per_s=1"])
     first = stores.add_node(cluster, 1)

@@ -369,6 +369,7 @@ def test_GreedyTenant_MeetsItsLimits_AndItsNeighbourGoesOn(new_cluster):
     greedy.wait()
 
 
+@pytest.mark.long
 def test_Relay_LeavesAFrozenMember_AndEndsWhenTheReplicaComes(new_cluster):
     cluster = stores.start_with_stores(new_cluster(), 4)
     store = Store.create(cluster, [1, 2, 3]).wait([4])
@@ -436,6 +437,7 @@ def test_Tls_AdmitsOnlyTheTenant_OnAMemberAndThroughTheRelay(secure_cluster, tmp
         assert store.get("key", node_id) == b"value"
 
 
+@pytest.mark.long
 def test_PermissiveNode_CountsPlaintextCalls_UntilTheStoreHasACa(new_cluster, tmp_path):
     cluster = stores.start_with_stores(new_cluster(flags=STEADY, security="permissive"), 2)
     plain, tenant = Store.create(cluster, [1]).wait([2]), Tenant(tmp_path / "tenant")

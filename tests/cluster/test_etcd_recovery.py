@@ -4,6 +4,7 @@ import json
 import shutil
 import subprocess
 
+import pytest
 from harness import BIN, PORTS, eventually
 from stores import Store, add_node, b64, start_with_stores
 from test_lost_majority import has_registry_leader, reachable
@@ -33,6 +34,7 @@ def assert_has_jumped(store, former_revision):
     return revision
 
 
+@pytest.mark.smoke
 def test_TheBackupOfACluster_KeepsSettingsKeysAndLeases(new_cluster, tmp_path):
     cluster = start_with_stores(new_cluster(flags=FLAGS), 1)
     store = Store.create(cluster, quota_bytes=50_000_000, progress_s=7)

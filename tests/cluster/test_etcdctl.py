@@ -3,6 +3,7 @@
 import json
 import subprocess
 
+import pytest
 from harness import eventually
 from stores import without_proxy
 
@@ -11,6 +12,7 @@ def as_json(store, *words, nodes=None):
     return json.loads(store.etcdctl(*words, "-w", "json", nodes=nodes))
 
 
+@pytest.mark.smoke
 def test_Keys_Transactions_AndCompaction(store):
     for node, key in enumerate(("a/1", "a/2", "b"), start=1):
         assert store.etcdctl("put", key, f"by {node}", nodes=[node]) == "OK\n"
@@ -27,6 +29,7 @@ def test_Keys_Transactions_AndCompaction(store):
     assert "has been compacted" in store.etcdctl("get", "b", "--rev=4", status=1)
 
 
+@pytest.mark.smoke
 def test_AWatch_SeesThePastAndTheEndOfALease(store):
     lease = store.etcdctl("lease", "grant", "600").split()[1]
     store.etcdctl("put", "k", "leased", f"--lease={lease}")
@@ -41,11 +44,13 @@ def test_AWatch_SeesThePastAndTheEndOfALease(store):
             watch.kill()
 
 
+@pytest.mark.smoke
 def test_ALock_RunsItsCommandAndIsReleased(store):
     assert store.etcdctl("lock", "job", "echo", "held") == "held\n"
     assert store.etcdctl("get", "job/", "--prefix") == ""
 
 
+@pytest.mark.smoke
 def test_Members_Status_AndMoveLeader(store):
     def statuses():
         return [row["Status"] for row in as_json(store, "endpoint", "status")]

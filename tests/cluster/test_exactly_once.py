@@ -89,6 +89,7 @@ def run_with_faults(cluster, network, step, clients=4, kills=3, steps_between=60
     return sum(thread.done for thread in threads)
 
 
+@pytest.mark.long("aged")
 def test_CountersByCompareAndSet_LoseNothing(separate_cluster, stored_cluster):
     cluster, network = stored_cluster(3, make=separate_cluster)
     counters = [f"{KEYS}/counter-{i}" for i in range(2)]
@@ -109,6 +110,7 @@ def test_CountersByCompareAndSet_LoseNothing(separate_cluster, stored_cluster):
     assert total == increments
 
 
+@pytest.mark.long("memory", "aged")
 @pytest.mark.parametrize("storage", STORAGES)
 def test_Bank_KeepsItsTotal(separate_cluster, stored_cluster):
     cluster, network = stored_cluster(3, make=separate_cluster)

@@ -19,6 +19,7 @@ def test_EachNodeKilledInTurn_UnderLoad_LosesNothing(new_cluster):
         load.check(node, cluster.folder)
 
 
+@pytest.mark.smoke
 def test_LeaderKilledAgainAndAgain_UnderLoad_LosesNothing(new_cluster):
     cluster = new_cluster().start(3)
     with Load(cluster) as load:

@@ -140,6 +140,7 @@ def test_KilledNode_IsSuspectedThenDead_AndLiveAfterItsRestart(five, clock):
     clock.expect_within("live again for all", since, HEALED_S)
 
 
+@pytest.mark.long
 @pytest.mark.serial
 def test_StoppedNode_IsDead_UntilItGoesOn(five, clock):
     since = clock.now()
@@ -156,6 +157,7 @@ def test_StoppedNode_IsDead_UntilItGoesOn(five, clock):
     clock.expect_within("live again for all", since, HEALED_S)
 
 
+@pytest.mark.long
 @pytest.mark.serial
 def test_Partition_BothSidesAnswer_AndAgreeOnceItIsOver(five, net, clock):
     create(five, 21, [1, 2])
@@ -294,6 +296,7 @@ def test_Key_IsReplaced_NodeByNode(new_cluster, tmp_path):
             assert refused(node, "wrong_key") == 0
 
 
+@pytest.mark.smoke
 def test_Facts_OfANodeWithItsOwnGossipPort_ReachTheOthers(new_cluster):
     cluster = new_cluster()
     first = cluster.add(1).start().wait_ready()

@@ -100,6 +100,7 @@ def test_GroupThatLosesItsMajority_IsLeaderlessOnNodesWithoutIt(new_cluster):
     eventually(lambda: listed(cluster[1], 7)["state"] == "under_replicated", "a leader again")
 
 
+@pytest.mark.long("-7200")
 @pytest.mark.parametrize("skew_s", [7200, -7200])
 def test_WrongClock_IsReported_AndNothingExpiresEarlyOrLate(new_cluster, tmp_path, skew_s):
     skew_file = tmp_path / "skew"
@@ -167,6 +168,7 @@ def test_DrainedNode_IsHandedNoLeadership(new_cluster):
     assert cluster[2].metric("multiraft_elections_total") > 0
 
 
+@pytest.mark.long
 def test_NodeThatJoinsWithoutGroupOne_GetsItsShareOfSmallRanges(new_cluster):
     cluster = new_cluster(flags=[*QUICK, *STEADY]).start(3)
     borders = {"keys": [f"k{n:02}" for n in range(20)]}

@@ -3,6 +3,7 @@
 import signal
 import uuid
 
+import pytest
 from events import Events
 from harness import eventually
 
@@ -22,6 +23,7 @@ def wait_hibernating(nodes):
         )
 
 
+@pytest.mark.smoke
 def test_NodeFreezes_IdleGroupsElectByThemselves_AndHibernateAgain(new_cluster):
     cluster = new_cluster().start(3)
     one = cluster[1]

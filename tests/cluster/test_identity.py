@@ -69,6 +69,7 @@ def set_client_ca(node, store, pem):
     return node.ask("PATCH", f"/v1/groups/{store}", {"etcd": {"client_ca": pem.decode()}})
 
 
+@pytest.mark.long
 def test_EveryCredential_GetsOnlyWhatTheTableAllows(company):
     member, relay = company.start_node(1), company.start_node(2)
     ca = company.ca

@@ -12,6 +12,7 @@ def company(new_cluster):
     return Company(new_cluster(flags=["-workers=1"], security="strict"))
 
 
+@pytest.mark.long
 def test_RestartedSurvivor_IsRecoveredWithItsOwnCertificate(company, tmp_path):
     own, lost, tenant = company.node_pair(), company.node_pair(), company.ca("tenant")
     node, *others = (company.start_node(*each) for each in enumerate((own, lost, lost), 1))

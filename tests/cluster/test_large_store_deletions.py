@@ -52,6 +52,7 @@ def test_DeletionAndRevocationAtOnce_NeedLittleMemory_AndSurviveACrash(new_clust
     assert peak_mib(node) < 1.25 * MEMORY_MIB
 
 
+@pytest.mark.long
 def test_ModerateDeletionsInManyStores_NeedLittleMemoryTogether(new_cluster):
     cluster = start_with_stores(new_cluster(flags=[*STEADY, f"-memory_mb={MEMORY_MIB}"]), 1)
     stores = [Store.create(cluster) for _ in range(80)]

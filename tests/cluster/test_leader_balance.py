@@ -4,6 +4,7 @@ import os
 import shutil
 import time
 
+import pytest
 from harness import eventually
 from scratch import small_disk
 from test_disk import needs_root
@@ -38,6 +39,7 @@ def test_RestartedNode_GetsItsShareOfLeadersBack_AndADrainedOneNone(new_cluster)
     wait_for_shares(cluster, [6, 0, 6])
 
 
+@pytest.mark.smoke
 def test_DrainWithoutTheBalancer_SpreadsTheGroupsOverTheOtherNodes(new_cluster):
     cluster = new_cluster().start(3)
     create_groups(cluster)

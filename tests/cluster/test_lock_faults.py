@@ -38,6 +38,7 @@ def test_Leftover_KeepsTheLockUntilItHasFinished(cluster, ctl):
     assert (holder.returncode, is_held(cluster, "left")) == (7, False)
 
 
+@pytest.mark.long
 def test_Leftover_IsStoppedByALoss_OrByASignal(cluster, ctl):
     holder = with_leftover(cluster, ctl, "left")
     assert finish(ctl(cluster, "del", "left"))[0] == 0

@@ -30,6 +30,7 @@ read line
 ctl = pytest.fixture(launcher, name="ctl")
 
 
+@pytest.mark.smoke
 def test_the_command_gets_its_words_and_a_growing_token(cluster, ctl):
     script = 'echo $MULTIRAFT_LOCK_TOKEN "$@"; exit 42'
     runs = [finish(ctl(cluster, "lock", "l/../1", "--", "sh", "-c", script, "-", "--ttl", "[a,b]"))
@@ -41,6 +42,7 @@ def test_the_command_gets_its_words_and_a_growing_token(cluster, ctl):
     assert finish(ctl(cluster, "get", "l/../1"))[0] == 3
 
 
+@pytest.mark.smoke
 def test_a_waiter_gives_up_or_follows(cluster, ctl):
     holder = ctl(cluster, "-g", "1", "lock", "l2", "--ttl", "10m")
     assert holder.stdout.readline().strip().isdigit()
@@ -74,6 +76,7 @@ def test_children_end_with_the_lock(cluster, ctl, fault):
     eventually(lambda: not is_running(child), "the child ends")
 
 
+@pytest.mark.long("group-killed-*", "holder-frozen-*")
 @pytest.mark.parametrize("fault, status", [
     ("deleted", 4), ("overwritten", 4), ("holder-killed", -9), ("group-killed", -9),
     ("guard-killed", 4), ("parent-killed", 4), ("holder-frozen", 4),
@@ -145,6 +148,7 @@ def waiter(ctl):
         yield start
 
 
+@pytest.mark.long
 def test_waiters_and_listeners_outlast_an_outage(new_cluster, ctl, waiter):
     cluster = new_cluster().start(1)
     short = ("--timeout", "2")
@@ -165,6 +169,7 @@ def test_waiters_and_listeners_outlast_an_outage(new_cluster, ctl, waiter):
         assert finish(process)[2].count("the cluster is unavailable") == 1
 
 
+@pytest.mark.long
 def test_the_limit_of_wait_also_holds_in_an_outage(new_cluster, ctl, waiter):
     cluster = new_cluster().start(1)
     ctl(cluster, "lock", "w", "--ttl", "1h").stdout.readline()
@@ -173,6 +178,7 @@ def test_the_limit_of_wait_also_holds_in_an_outage(new_cluster, ctl, waiter):
     assert finish(limited)[0] == 5
 
 
+@pytest.mark.smoke
 def test_listeners_learn_each_leader(cluster, ctl):
     listener = ctl(cluster, "elect", "e", "--listen")
     assert listener.stdout.readline() == "\n"

@@ -28,6 +28,7 @@ def runs(request, namespaces):
         yield {page: pool.submit(manual.run, (ROOT / page).read_text()) for page in pages}
 
 
+@pytest.mark.smoke("README.md")
 @pytest.mark.parametrize("page", manual.pages())
 def test_Page_ItsCommands_WorkAsWritten(runs, page):
     if failure := runs[page].result():
@@ -56,12 +57,14 @@ def test_Blocks_ThatAreNotRun_AreFew():
     assert sum(skipped.values()) <= SKIPPED_BLOCKS_MAX, skipped
 
 
+@pytest.mark.smoke
 def test_Reference_OfFlagsMetricsAndVerbs_IsThatOfThePrograms():
     done = subprocess.run([ROOT / "scripts/reference", "--check"], capture_output=True, text=True)
     if done.returncode != 0:
         pytest.fail(done.stdout + done.stderr, pytrace=False)
 
 
+@pytest.mark.smoke
 def test_Reference_HasEveryMetricOfTheSources():
     """A family without samples is not exported, so `scrape` of the script has to cause one."""
     sources = [path for path in ROOT.glob("src/**/*.cc") if not path.stem.endswith("_test")]

@@ -1,5 +1,6 @@
 """Groups and members: made, changed, removed, and asked for at the wrong node."""
 
+import pytest
 from harness import curl, eventually
 
 
@@ -7,6 +8,7 @@ def make_group(node, group, ids):
     return node.ask("PUT", "/mgmt/groups", {"GroupID": group, "IDs": ids})
 
 
+@pytest.mark.smoke
 def test_Group_MadeOnListedNodes_ServesAndIsIdempotent(cluster):
     assert make_group(cluster[2], 20, [1, 2, 3]).status == 200
     cluster.wait_serving(20, [1, 2, 3])
@@ -19,6 +21,7 @@ def test_Group_MadeOnListedNodes_ServesAndIsIdempotent(cluster):
     assert cluster[3].get(20, "from-1").text() == "v\n"
 
 
+@pytest.mark.smoke
 def test_Groups_KeepTheirKeysApart(cluster):
     assert make_group(cluster[1], 21, [1, 2, 3]).status == 200
     cluster.wait_serving(21, [1, 2, 3])
@@ -30,6 +33,7 @@ def test_Groups_KeepTheirKeysApart(cluster):
     assert cluster[2].get(1, "same").text() == "in 1\n"
 
 
+@pytest.mark.smoke
 def test_Group_AskedForAtANodeWithoutIt_IsRedirectedToAMember(cluster):
     assert make_group(cluster[1], 22, [1, 2]).status == 200
     stranger = cluster[3]
@@ -88,6 +92,7 @@ def test_Member_LastVoter_IsNotRemoved(new_cluster):
     assert node.put(1, "k", "v").status == 204
 
 
+@pytest.mark.smoke
 def test_Member_RemovedWhileItLeads_LeavesAndTheGroupGoesOn(new_cluster):
     cluster = new_cluster().start(3)
     leader = cluster.leader()

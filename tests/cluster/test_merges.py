@@ -46,6 +46,7 @@ def started(new_cluster, flags, count=3):
     return cluster
 
 
+@pytest.mark.smoke("rocksdb")
 @pytest.mark.parametrize("engine", ["rocksdb", "memory"])
 def test_Merge_KeepsKeysTagsAndAnswers_AlsoAcrossARestart(new_cluster, engine):
     cluster = started(new_cluster, [*STEADY, f"-engine={engine}"])
@@ -99,6 +100,7 @@ def test_Merge_WithABusyRange_ForgetsNoIdempotencyKey(new_cluster):
     assert read_once("z", "z0") and read_once("a", "a0")
 
 
+@pytest.mark.long
 def test_Merge_ThatCannotBe_SaysWhyAndLeavesBothRangesServing(new_cluster):
     cluster = started(new_cluster, ["-election_ms=1000"])
     node = cluster[1]
@@ -172,6 +174,7 @@ def test_Backup_WhileASavedRangeAbsorbsTheNext_HasEachKeyOnce(new_cluster, tmp_p
     ctl(node, "backup", "verify", tmp_path / "backup")
 
 
+@pytest.mark.smoke
 def test_WatchOfSeveralRanges_MissesNothingAcrossMerges(new_cluster):
     cluster = started(new_cluster, STEADY)
     node = cluster[1]

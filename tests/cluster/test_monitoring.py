@@ -4,6 +4,7 @@ import json
 import re
 import subprocess
 
+import pytest
 from harness import BIN, ROOT, eventually
 from stores import Store, start_with_stores
 
@@ -43,6 +44,7 @@ def test_Alerts_SeeAllRequestsForKeys_AndNameSectionsThatExist(cluster):
         assert f"# {title}\n" in (ROOT / page).read_text(), (page, title)
 
 
+@pytest.mark.smoke
 def test_LatencyHistograms_CountWhatHappens(cluster):
     def count(name):
         total = 0
@@ -65,6 +67,7 @@ def test_LatencyHistograms_CountWhatHappens(cluster):
     eventually(all_have_grown, "each histogram has new samples")
 
 
+@pytest.mark.smoke
 def test_GroupMetrics_HaveALineForEachGroup(cluster):
     leaders = 0
     for node in cluster:
@@ -74,6 +77,7 @@ def test_GroupMetrics_HaveALineForEachGroup(cluster):
     assert leaders == 1
 
 
+@pytest.mark.smoke
 def test_Health_FollowsWhatHappens(new_cluster):
     cluster = new_cluster(flags=[*FAST, "-suspect_s", "1", "-gone_s", "2"]).start(3)
 
@@ -110,6 +114,8 @@ def test_Events_TellOfAFailure_InOrderAndOnce(new_cluster):
     cluster = new_cluster(flags=FAST).start(3)
     before = cluster[1].request("GET", "/v1/events").json()["events"]
     assert [int(e["id"]) for e in before] == list(range(1, len(before) + 1))
+    # The start has used up the rate limit of Raft's log lines, which would hide the election.
+    eventually(lambda: cluster[3].metric("multiraft_uptime_seconds") > 4, "the limit has recovered")
     cluster.leader().kill()
     witness = next(node for node in cluster if node.is_alive())
     last = witness.request("GET", "/v1/events").json()["events"][0]["id"]

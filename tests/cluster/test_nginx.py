@@ -84,6 +84,7 @@ def address_of(node):
     return f"127.0.0.1:{node.api_port}"
 
 
+@pytest.mark.long("manual-group", "naive-*")
 @pytest.mark.parametrize("group", [(), ("-g", "1")], ids=["sharded", "group"])
 @pytest.mark.parametrize("setup", ["manual", "naive"])
 def test_Key_IsNotChangedOnItsWay(cluster, of_manual, naive, setup, group):
@@ -222,6 +223,7 @@ def test_Import_StaysBelowTheDefaultLimitOfNginx(cluster, naive):
     assert proxy.run("scan", "--count", "i/") == b"1500\n"
 
 
+@pytest.mark.long
 def test_WatchAndListener_OutlastThe502OfAnOutage(new_cluster, naive):
     node = new_cluster().start(1)[1]
     proxy = naive(node)

@@ -15,10 +15,12 @@ def document():
     return openapi.document_of(BIN / "multiraft")
 
 
+@pytest.mark.smoke
 def test_a_node_serves_what_the_program_prints(cluster, document):
     assert cluster[1].request("GET", "/openapi.json").json() == document
 
 
+@pytest.mark.smoke
 def test_every_route_is_described(document):
     ids = []
     for path, methods in document["paths"].items():

@@ -4,6 +4,7 @@ import os
 import re
 import shutil
 
+import pytest
 from harness import PORTS, Node, curl, eventually
 from load import Load
 from test_verbs import by_command_line, do
@@ -26,6 +27,7 @@ def registry_members(node):
     return sorted((m["id"], m["type"]) for m in members)
 
 
+@pytest.mark.smoke
 def test_LostDisk_EmptyDirectoryUnderTheSameId_RestoresEveryMembership(new_cluster):
     cluster = new_cluster().start(3)
     groups_on_all(cluster, 4)

@@ -52,7 +52,7 @@ def statuses_of(node, transactions):
 def fill(node, keys):
     for first in range(0, len(keys), 500):
         body = {"then": [put(key) for key in keys[first:first + 500]]}
-        assert node.ask("POST", "/v1/txn", body, again=(429, 503, 504)).status == 200
+        assert node.ask("POST", "/v1/txn", body).status == 200
 
 
 def expect_all_is_released(node):
@@ -69,6 +69,7 @@ def test_DeletionOfManyLongKeys_NeedsLittleMemory(node):
     assert node.request("GET", "/v1/kv?prefix=k/&count_only=true").json()["count"] == 0
 
 
+@pytest.mark.long
 def test_LongKeysThatDifferOnlyAtTheEnd_DoNotStayInMemory(node):
     """The index of a table file cannot shorten such keys."""
     fill(node, [f"{n:06}".rjust(4096, "k") for n in range(40_000)])
@@ -95,6 +96,7 @@ def test_BurstBeyondTheWriteWindow_IsRefused_AndNeverApplied(new_cluster):
     assert {leader.ask("GET", f"/v1/groups/1/kv/{n:02}/0").status for n in refused} == {404}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("home_bytes", [8, 4096])
 def test_ManyTransactionsWithManyLocks_CompleteOrAreRefused(node, home_bytes):
     statuses = statuses_of(
@@ -111,9 +113,10 @@ def test_ManyTransactionsWithManyLocks_CompleteOrAreRefused(node, home_bytes):
     assert statuses[200] <= applied <= statuses[200] + statuses[504], "a refused one was applied"
 
 
+@pytest.mark.long
 def test_ValuesThatWaitingTransactionsHaveRead_AreCharged(node):
     for n in range(200):
-        assert node.ask("PUT", f"/v1/kv/a{n}", b"v" * 4 * MIB, again=(429, 503)).status == 204
+        assert node.ask("PUT", f"/v1/kv/a{n}", b"v" * 4 * MIB, again=(503,)).status == 204
 
     def burst_unless_refused():
         """The node may refuse every write while the engine catches up with the values above."""

@@ -10,8 +10,11 @@ from overload import burst, catalog, testbed
 from overload.shape import Fixed
 
 FLOODS = catalog.floods(testbed.SHORT)
+FLOOD_IN_CI = "all shapes at once, forwarded"
+assert FLOOD_IN_CI in FLOODS
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize(
     "served, cases",
     [(catalog.routes, catalog.REST_CASES), (catalog.grpc_methods, catalog.GRPC_CASES)],
@@ -32,7 +35,9 @@ def bed(new_shared_cluster):
 
 
 @pytest.mark.serial
-@pytest.mark.parametrize("title", FLOODS)
+@pytest.mark.parametrize("title", [
+    pytest.param(title, marks=() if title == FLOOD_IN_CI else pytest.mark.long) for title in FLOODS
+])
 def test_Flood_HarmsNoNode(bed, title):
     result = burst.run(bed, FLOODS[title])
     print(f"peaks {result.peaks_mib} MiB, {result.served} served, {result.refused} refused")

@@ -183,6 +183,7 @@ class Nemesis:
         return eventually(attempt, f"node {node.id} reaches a majority")
 
 
+@pytest.mark.long
 def test_RandomFaults_UnderLoad_LoseNothing(separate_cluster):
     seed = int(os.environ.get("MULTIRAFT_NEMESIS_SEED", random.SystemRandom().randrange(1 << 32)))
     minutes = float(os.environ.get("MULTIRAFT_NEMESIS_MINUTES", SHORT_S / 60))

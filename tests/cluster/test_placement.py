@@ -113,6 +113,7 @@ def test_NodesJoinLeaveAndDie_UnderLoad_ReplicasFollow(new_cluster):
     assert ": leaving_node" in logs
 
 
+@pytest.mark.smoke
 def test_Rules_AreFollowedExplainedAndKept(new_cluster):
     cluster = labelled(new_cluster, "zone=a", "zone=a,disk=ssd", "zone=b", "zone=c")
     one = cluster[1]
@@ -220,6 +221,7 @@ def test_Status_ShowsTheUseOfProcessors(new_cluster):
     assert "CPU%" in ctl(one, "placement", "status")
 
 
+@pytest.mark.long("False")
 @pytest.mark.parametrize("asked", [True, False])
 def test_ExplicitGroup_OnADeadNode_IsRepairedOnlyWhenAsked(new_cluster, asked):
     flags = [*FAST, "-dead_after_s=2", *(["-repair_groups"] if asked else [])]
@@ -272,6 +274,7 @@ def test_Merge_IsExplained(new_cluster):
     )
 
 
+@pytest.mark.long
 def test_SmallRanges_AreMerged_ButNotAtAStickyBorder(new_cluster):
     one = new_cluster(flags=[*FAST, "-merge", "-merge_after_s=1"]).start(3)[1]
     send(one, "POST", "/v1/ranges/split", {"keys": ["m"], "sticky_seconds": 3600})

@@ -127,6 +127,7 @@ def test_IdleWatch_OutlivesItsHistory_AndFollowsASplitAndAMerge(new_cluster):
     keys.close()
 
 
+@pytest.mark.long
 def test_Watch_GoesOnWhileAnyMemberIsFrozen(new_cluster):
     cluster, inside, outside = start(new_cluster)
     split(cluster, inside, ["m"])

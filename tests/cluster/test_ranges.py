@@ -46,6 +46,7 @@ def five(new_shared_cluster):
     return cluster
 
 
+@pytest.mark.smoke
 def test_NewCluster_ServesKeysAtOnce(new_cluster):
     cluster = new_cluster()
     node = cluster.add(1).start().wait_ready()
@@ -55,6 +56,7 @@ def test_NewCluster_ServesKeysAtOnce(new_cluster):
     assert (told["groups"], told["ranges"]) == (1, 1)
 
 
+@pytest.mark.smoke
 def test_NodeWithoutTheRange_ServesIt(five):
     found = wait_range(five)
     assert int(found["id"]) >= FIRST_RANGE
@@ -161,6 +163,7 @@ def split(node, *keys):
     assert all(range_["leader"] for range_ in answer.json()["ranges"])
 
 
+@pytest.mark.smoke
 def test_Ranges_DivideUnderLoad_AndLoseNothing(new_cluster):
     cluster = new_cluster().start(4)
     wait_range(cluster)
@@ -194,6 +197,7 @@ def test_NodesKilledWhileRangesDivide_LoseNothing(new_cluster):
         load.check(node, cluster.folder)
 
 
+@pytest.mark.smoke
 def test_ETagsAndWatches_GoOnAcrossADivision(new_cluster):
     node = new_cluster().add(1).start().wait_ready()
     eventually(lambda: put(node, "x", b"1").status == 204, "the first key")

@@ -10,6 +10,7 @@ import subprocess
 import threading
 import urllib.parse
 
+import pytest
 from contents import bytes_field, bytes_of, etag_of, get_json, read_groups, read_items, read_ranges
 from events import Events
 from harness import BIN, NOT_YET, eventually
@@ -97,6 +98,7 @@ def position_of_watch(node, group, path):
         return watch.take()[0].id
 
 
+@pytest.mark.smoke
 def test_TwoOfThreeAreLost_OneCommandBringsAllBack_AlsoTheSecondTime(new_cluster):
     cluster = start_with_two_ranges(new_cluster)
     one = cluster[1]

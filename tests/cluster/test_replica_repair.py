@@ -54,6 +54,7 @@ def store(cluster, kind):
     return group, path, value
 
 
+@pytest.mark.long("group")
 @pytest.mark.parametrize("kind", ["group", "range"])
 def test_Minority_IsNamedAndReplaced_AsFollowerAndThenAsLeader(new_cluster, kind):
     cluster = new_cluster(flags=[*FLAGS, "-engine=memory"]).start(3)
@@ -71,6 +72,7 @@ def test_Minority_IsNamedAndReplaced_AsFollowerAndThenAsLeader(new_cluster, kind
         cluster.wait_voters(group, [1, 2, 3])
 
 
+@pytest.mark.long("range")
 @pytest.mark.parametrize("kind", ["group", "range"])
 def test_NoMajority_StaysDegraded_UntilTheOperatorKeepsOneCopy(new_cluster, kind):
     cluster = new_cluster(flags=[*STEADY, "-compare_every_s=3", "-engine=memory"]).start(3)
@@ -108,6 +110,7 @@ def test_TwoThatDifferWhileTheThirdIsDown_RaiseTheAlarm_AndItsReturnRepairsThem(
     wait_repaired(cluster, path, value)
 
 
+@pytest.mark.long("range-spare node", "group-*")
 @pytest.mark.parametrize(
     "kind, way_out", [("range", "spare node"), ("range", "node remove"), ("group", "node remove")]
 )
@@ -142,6 +145,7 @@ def test_VoterThatDiesAfterTheVerdict_HoldsNothingUp(new_cluster, kind, way_out)
         eventually(lambda node=node: own_copy(node, path) == value, "the right value", 60)
 
 
+@pytest.mark.smoke
 def test_DamagedTableFile_IsFoundWithoutAReader_AndNoKeyIsLost(new_cluster):
     cluster = new_cluster(flags=FLAGS).start(3)
     values = {f"/v1/groups/1/kv/k{i:03}": os.urandom(500).hex() for i in range(100)}

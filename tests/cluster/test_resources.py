@@ -111,6 +111,7 @@ def test_PipelinesOfLargeReads_LeaveTheNodeResponsive_WithinItsMemory(tmp_path):
         end(process)
 
 
+@pytest.mark.long
 @pytest.mark.serial
 def test_WritesThatWaitForALeader_AreLimitedByTheirBytes(new_cluster):
     cluster = new_cluster(flags=["-workers", "1"])
@@ -131,6 +132,7 @@ def test_WritesThatWaitForALeader_AreLimitedByTheirBytes(new_cluster):
     assert cluster[1].request("GET", "/livez").status == 200
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("through", ["leader", "follower"])
 def test_LargestValues_BetweenSmallWrites_AreNotTakenForAnOverload(new_cluster, through):
     cluster = new_cluster(flags=STEADY).start(3)

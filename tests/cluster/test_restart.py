@@ -73,6 +73,7 @@ def test_Node_RestartedWithState_IgnoresJoin(new_cluster):
     assert [m["id"] for m in two.members(1)] == [1, 2, 3]
 
 
+@pytest.mark.smoke
 def test_Node_AwayForManyWrites_CatchesUp(new_cluster):
     cluster = new_cluster().start(3)
     away = cluster[3]
@@ -85,6 +86,7 @@ def test_Node_AwayForManyWrites_CatchesUp(new_cluster):
         assert away.read(1, f"key-{i}").text() == f"{i}{big}\n"
 
 
+@pytest.mark.long
 def test_Cluster_OnlyAMinorityRuns_AnswersButDoesNotServe(new_cluster):
     cluster = new_cluster().start(3)
     cluster[1].write(1, "key", "value")

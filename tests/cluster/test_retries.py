@@ -80,6 +80,7 @@ def test_LargeResponses_AreDroppedBeforeTheirKeys(node):
     assert node.request("GET", "/v1/kv/last").body == b"8"
 
 
+@pytest.mark.smoke
 def test_WrongClockOfAClient_OnlyCausesRefusals(node):
     headers = first_attempt(node, "future")
     headers["Idempotency-Time"] = str(int(headers["Idempotency-Time"]) + 3_600_000)
@@ -120,6 +121,7 @@ def test_RetryOfAnAppliedWrite_IsNeverCalledNotApplied(new_cluster):
     assert problem_of(retry) == (504, "outcome_unknown", "unknown", True)
 
 
+@pytest.mark.smoke
 def test_TransactionAcrossRanges_IsReplayed_WhileOneOfThemIsDown(lone_range):
     cluster, lone = lone_range
     body = {"then": [{"put": {"key": key, "value": "v"}} for key in ("z", "a")]}
@@ -131,6 +133,7 @@ def test_TransactionAcrossRanges_IsReplayed_WhileOneOfThemIsDown(lone_range):
     assert (retry.status, retry.json()) == (200, first.json())
 
 
+@pytest.mark.long
 def test_PartialBackup_KeepsTheRangeOfAStuckLock(lone_range, new_cluster, tmp_path):
     cluster, lone = lone_range
     member = cluster[1]

@@ -21,6 +21,7 @@ esac
 """
 
 
+@pytest.mark.long("from 0.2.0")
 @pytest.mark.parametrize(
     ("pods", "steps"),
     [

@@ -65,6 +65,7 @@ def test_FrozenNode_ForbidsOtherStopsAtOnce_UntilItContinues(healthy):
             waiting.kill()
 
 
+@pytest.mark.smoke
 def test_DrainedNode_ReservesTheStop(healthy):
     ctl(healthy[1], "node", "drain", "3")
     wait_refusal(healthy[2], 2, "node undrain 3")
@@ -104,6 +105,7 @@ def test_Polling_WakesNoIdleGroup(healthy):
     eventually(polls_without_waking, "the groups hibernate before and after a check")
 
 
+@pytest.mark.long
 def test_VoterThatWaitsForASnapshot_CountsNowhere(new_cluster):
     """Sending the snapshot takes 48 seconds, unless the nodes restart without the limit."""
     slow = "-snapshot_mb_per_s=1"

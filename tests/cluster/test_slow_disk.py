@@ -35,6 +35,7 @@ def restarted(new_shared_cluster):
     return node, store.wait(), disk
 
 
+@pytest.mark.long("keyspace")
 @pytest.mark.skipif(SANITIZED, reason="a sanitizer must be loaded first")
 @pytest.mark.parametrize("kind", ["keyspace", "store"])
 def test_UncachedReads_WaitForTheDiskTogether(restarted, kind):
@@ -42,7 +43,7 @@ def test_UncachedReads_WaitForTheDiskTogether(restarted, kind):
 
     def is_correct(number):
         if kind == "keyspace":
-            return node.ask("GET", f"/v1/kv/{number}", again=(429, 503)).body == value_of(number)
+            return node.ask("GET", f"/v1/kv/{number}", again=(503,)).body == value_of(number)
         return store.get(str(number)) == value_of(number)
 
     disk.set_latency(10)

@@ -58,6 +58,7 @@ def caught_up(node, key, value):
     eventually(done, f"node {node.id} has {key}")
 
 
+@pytest.mark.smoke("0")
 @pytest.mark.parametrize("cuts", [0, 3])
 def test_NewMember_OverConnectionsThatBreak_CatchesUpBySnapshot(new_cluster, cuts):
     """What was sent before a break is not sent again."""

@@ -104,6 +104,7 @@ def expect_same_content(nodes, values):
             assert answer.status == 200 and answer.text() == value + "\n", (node.id, key)
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("engine", ["rocksdb", "memory"])
 def test_Follower_LeftBehindThreeTimesUnderLoad_CatchesUpAndTheLeaderGoesOn(
     new_cluster, engine, tmp_path
@@ -182,6 +183,7 @@ def log_bytes_on_disk(node):
     return total
 
 
+@pytest.mark.long
 def test_Log_OfLargeValues_StaysSmall(new_cluster):
     """64 KiB a value: a number of entries alone would keep 700 MiB."""
     cluster = new_cluster(flags=FLAGS + ["-workers=1"]).start(2)

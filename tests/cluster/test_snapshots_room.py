@@ -2,6 +2,7 @@
 
 import contextlib
 
+import pytest
 from harness import STEADY, eventually
 from scratch import small_disk
 from test_disk import needs_root
@@ -45,6 +46,7 @@ def said(node, text):
     return text in node.log_path.read_text(errors="replace")
 
 
+@pytest.mark.long
 @needs_root
 def test_Snapshot_TooLargeForTheDisk_IsRefused_UntilThereIsRoom(new_cluster):
     cluster = new_cluster(flags=FLAGS)

@@ -127,6 +127,7 @@ def test_Leader_WithAFrozenDisk_IsReplacedAndFollowsWhenItThaws(new_cluster):
         write_until_taken(old, "after", "4")
 
 
+@pytest.mark.long
 @needs_root
 def test_Follower_WithAFrozenDisk_HoldsNobodyUp(new_cluster):
     cluster = new_cluster(flags=STEADY)
@@ -151,6 +152,7 @@ def test_Follower_WithAFrozenDisk_HoldsNobodyUp(new_cluster):
             assert frozen.read(1, f"during-{i}").text() == "y" * 60_000 + "\n"
 
 
+@pytest.mark.long
 @needs_root
 def test_HungEngine_MakesEveryNodeReportDegraded(new_cluster):
     cluster = new_cluster(flags=["-memory_mb=512", "-workers=1"])

@@ -17,6 +17,7 @@ def flags_for(folder, *flags):
     return [f"-state_dir={folder}", "-raft", f":{PORTS.take()}", "-api", f":{PORTS.take()}", *flags]
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize(
     "flags",
     [
@@ -86,6 +87,7 @@ def test_CommandLine_CheckConfig_StartsNothing(tmp_path):
     assert not (tmp_path / "state").exists()
 
 
+@pytest.mark.smoke
 def test_CommandLine_Precedence_IsFlagThenEnvironmentThenFile(tmp_path):
     config = tmp_path / "config"
     config.write_text("id = 0\nengine = memory\n")
@@ -138,6 +140,7 @@ def test_Join_DeadAddress_KeepsTryingUntilAsked(tmp_path):
         process.wait()
 
 
+@pytest.mark.long
 def test_Port_InUse_IsSaid_AndTheStatusIsOneToTryAgainOn(cluster, tmp_path):
     flags = ["-state_dir", str(tmp_path / "state"), "-id", "9", "-raft", f":{PORTS.take()}"]
     status, said = run_to_exit([*flags, "-api", f":{cluster[1].api_port}"])

@@ -118,6 +118,7 @@ def problems(node):
     return [problem["code"] for problem in node.request("GET", "/v1/health").json()["problems"]]
 
 
+@pytest.mark.long
 @pytest.mark.skipif(SANITIZED, reason="sanitizers need memory of their own")
 def test_DeletionOnAFullDisk_WaitsForSpace_AndHarmsNoOtherGroup(new_cluster):
     cluster = new_cluster(flags=[f"-memory_mb={MEMORY_MIB}"])
@@ -141,6 +142,7 @@ def test_DeletionOnAFullDisk_WaitsForSpace_AndHarmsNoOtherGroup(new_cluster):
         full.kill()
 
 
+@pytest.mark.long
 def test_FollowerThatWaits_EndsItsWatches_AndRefusesWrites(new_cluster):
     cluster = new_cluster(flags=[f"-memory_mb={MEMORY_MIB}"])
     _, full = add_three_nodes(cluster)
@@ -204,6 +206,7 @@ def test_FollowerWithoutSpaceForASnapshot_StopsServing(new_cluster):
         full.kill()
 
 
+@pytest.mark.long
 def test_OnlyVoterThatWaits_KeepsTheLeasesThatCouldNotBeRenewed(new_cluster):
     cluster = new_cluster(flags=[f"-memory_mb={MEMORY_MIB}"])
     node = add_node(cluster, 1)

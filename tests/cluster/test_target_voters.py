@@ -11,6 +11,7 @@ def target(node, group):
     return get_json(node, f"/v1/groups/{group}")["target_voters"]
 
 
+@pytest.mark.long("restore")
 @pytest.mark.parametrize("procedure", ["recover", "restore"])
 def test_GroupAndStore_WithOneCopyLeft_GetThreeAgain(new_cluster, tmp_path, procedure):
     cluster = start_with_stores(new_cluster())

@@ -75,6 +75,7 @@ def first_answer(port, certificate=None, version=ssl.TLSVersion.TLSv1_3):
 # --- The directory ---------------------------------------------------------------------------
 
 
+@pytest.mark.smoke
 def test_Init_WritesPrivateFiles_AndNeverOverwrites(tmp_path):
     path = tmp_path / "new" / "security"
     assert ctl("security", "init", path, env={"MULTIRAFTCTL_SECURITY_DIR": path}).returncode == 0
@@ -293,6 +294,7 @@ def test_HalfOpenHandshakes_CauseNoElection_AndLittleMemory(secure):
 # --- Clients ---------------------------------------------------------------------------------
 
 
+@pytest.mark.smoke
 def test_PlainHttp_OnlyReachesTheProbes(secure):
     for path in ("/livez", "/readyz"):
         assert plain_get(secure[1], path) == (200, "ok\n")
@@ -302,6 +304,7 @@ def test_PlainHttp_OnlyReachesTheProbes(secure):
     assert secure[1].request("GET", "/v1/cluster").json()["security"] == "strict"
 
 
+@pytest.mark.smoke
 def test_Curl_WithTokenOrCertificate(secure):
     node, directory = secure[2], secure.security
     trust = ["--cacert", directory.ca_file]

@@ -99,6 +99,7 @@ def served_certificate(node):
     return x509.load_pem_x509_certificate(pem.encode())
 
 
+@pytest.mark.long
 def test_TwoRollingRestarts_SecureAnOpenCluster(new_cluster):
     cluster = new_cluster(flags=[*STEADY, "-suspect_s=1"]).start(3)
     directory = Directory(cluster.folder / "security", BIN)

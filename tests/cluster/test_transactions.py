@@ -35,6 +35,7 @@ def nodes(new_shared_cluster):
     return [outside, *(node for node in cluster if node is not outside)]
 
 
+@pytest.mark.smoke
 def test_BothBranches_AnswerAsInOneRange(nodes):
     for node in nodes:
         written = transact(node, puts("x", "a", "k", value=str(node.id)))["results"]
@@ -59,12 +60,14 @@ def test_BothBranches_AnswerAsInOneRange(nodes):
         assert int(node.request("GET", "/v1/kv/a").headers["Multiraft-Expires-In"]) > 800
 
 
+@pytest.mark.smoke
 def test_CommandLine_RunsATransactionAcrossRanges(nodes, tmp_path):
     (tmp_path / "txn").write_text(json.dumps(puts("a", "z", value="typed")))
     assert json.loads(ctl(nodes[0], "txn", tmp_path / "txn"))["succeeded"]
     assert [nodes[1].request("GET", f"/v1/kv/{key}").body for key in "az"] == [b"typed"] * 2
 
 
+@pytest.mark.smoke
 def test_IdempotencyKey_IsKnownOnBothPaths(nodes):
     once = {"Idempotency-Key": "once"}
     body = puts("s/1", "s/3")
@@ -103,6 +106,7 @@ def test_LargestTransaction_Works_AndLargerReadsAreRefused(nodes):
     eventually(lambda: not any(map(has_transactions, nodes)), "no lock is left")
 
 
+@pytest.mark.smoke
 def test_Watch_ShowsEachValueWithItsEtag(nodes):
     start = transact(nodes[0], puts("w/key", "a"))["results"][0]["put"]["etag"]
     etags = [transact(nodes[0], puts("a", "w/key"))["results"][1]["put"]["etag"] for _ in range(3)]

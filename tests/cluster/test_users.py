@@ -257,6 +257,7 @@ def test_a_range_is_not_a_group(secure):
     assert secure[1].request("GET", f"/v1/groups/{last}/backup", headers=user).status == 403
 
 
+@pytest.mark.smoke
 def test_the_forms_of_credentials(secure):
     node = secure[2]
     set_grants(secure, "ann", [{"role": "monitor"}])
@@ -285,6 +286,7 @@ def test_the_forms_of_credentials(secure):
     assert from_page.headers.get_all("WWW-Authenticate") == ['Bearer realm="multiraft"']
 
 
+@pytest.mark.smoke
 def test_a_change_holds_at_once_on_the_node_that_made_it(secure):
     set_grants(secure, "hasty", [])
     path = "/v1/auth/users/hasty/tokens"
@@ -433,6 +435,7 @@ def test_wrong_requests_about_users(secure):
         assert node.ask(method, f"/v1/auth/users/{path}").json()["code"] == code
 
 
+@pytest.mark.smoke
 def test_the_commands(secure):
     ctl(secure, "user", "set", "cli", r"monitor,writer:sharded:x\x2c:\xff,reader:7")
     assert json.loads(ctl(secure, "user", "show", "cli", "-o", "json"))["grants"] == [

@@ -36,6 +36,7 @@ def code_of(answer):
     return answer.json()["code"]
 
 
+@pytest.mark.smoke("without-the-range")
 def test_Key_IsReadAsBytesOrJson_WithItsETag(node):
     written = put(node, "a/b", "v")
     assert written.status == 204
@@ -54,6 +55,7 @@ def test_Key_IsReadAsBytesOrJson_WithItsETag(node):
     assert node.request("GET", path_of("none")).status == 404
 
 
+@pytest.mark.smoke("without-the-range")
 def test_Conditions_GuardWritesAndRemovals(node):
     first = put(node, "k", "1", If_None_Match="*")
     assert first.status == 204
@@ -72,6 +74,7 @@ def test_Conditions_GuardWritesAndRemovals(node):
     assert (again.status, again.headers["Multiraft-Deleted"]) == (204, "0")
 
 
+@pytest.mark.smoke("without-the-range")
 def test_TimeToLive_EndsTheKey(node):
     began = time.monotonic()
     assert node.request("PUT", f"{path_of('short')}?ttl=1", b"v").status == 204
@@ -85,6 +88,7 @@ def test_TimeToLive_EndsTheKey(node):
     assert node.request("GET", path_of("kept")).status == 200
 
 
+@pytest.mark.smoke("without-the-range")
 def test_Range_IsPaged_AndATokenWorksOnEveryMember(setting, node):
     keys = [f"r{i:03}" for i in range(25)]
     for key in keys:
@@ -108,6 +112,7 @@ def test_Range_IsPaged_AndATokenWorksOnEveryMember(setting, node):
         assert node.request("GET", f"{KEYS}?{query}").status == 400
 
 
+@pytest.mark.long("leader", "without-the-range")
 def test_Page_EndsAt4MiB_ButHoldsOneItem(node):
     for key in ("a", "b", "c"):
         assert node.request("PUT", path_of(key), b"x" * (5 << 20)).status == 204
@@ -117,6 +122,7 @@ def test_Page_EndsAt4MiB_ButHoldsOneItem(node):
     assert [item["key"] for item in page["items"]] == ["b"]
 
 
+@pytest.mark.smoke("without-the-range")
 def test_Range_IsRemovedAtOnce(node):
     for key in ("a1", "a2", "b"):
         put(node, key, "v")
@@ -125,6 +131,7 @@ def test_Range_IsRemovedAtOnce(node):
     assert [item["key"] for item in get_json(node, KEYS)["items"]] == ["b"]
 
 
+@pytest.mark.smoke("without-the-range")
 def test_Transaction_TakesOneBranch(node):
     put(node, "a", "1")
     body = {
@@ -163,6 +170,7 @@ def test_Transaction_HasLimits(node):
     assert status(then=puts(5 << 20, 1)) == 200
 
 
+@pytest.mark.long("leader", "without-the-range")
 def test_LargestKeyAndValue_AreWrittenAndRead(node):
     path = path_of(LARGEST_KEY)
     once = {"Idempotency-Key": f"{time.monotonic_ns()}".ljust(128, "x"), "If-None-Match": "*"}
@@ -176,6 +184,7 @@ def test_LargestKeyAndValue_AreWrittenAndRead(node):
     assert node.request("DELETE", path).headers["Multiraft-Deleted"] == "1"
 
 
+@pytest.mark.long("leader", "without-the-range")
 def test_LargestTransaction_IsApplied(node):
     """1,024 operations, the largest value, and nearly 4 MiB besides."""
     largest = {"key": "k", "value_base64": base64.b64encode(LARGEST_VALUE).decode()}
@@ -196,6 +205,7 @@ def test_TimeToLiveAndIdempotencyKey_HaveLimits(node):
         assert put(node, "k", "v", Idempotency_Key=token).status == status
 
 
+@pytest.mark.smoke("without-the-range")
 def test_IdempotencyKey_BringsTheFirstAnswer_OnEveryMember(setting, node):
     token = f"once-{node.id}-{time.monotonic_ns()}"
     first = put(node, "k", "1", Idempotency_Key=token)
@@ -219,6 +229,7 @@ def test_Bytes_ThatAreNoText_TravelAsBase64(node):
     assert node.request("GET", f"{KEYS}/%00%FF").body == value
 
 
+@pytest.mark.smoke("without-the-range")
 def test_LocalReads_KeepTheirBounds(setting, node):
     written = put(setting.other, "k", "new")
     index = written.headers["ETag"].strip('"')
@@ -229,6 +240,7 @@ def test_LocalReads_KeepTheirBounds(setting, node):
     assert node.request("GET", f"{path_of('k')}?consistency=lease").body == b"new"
 
 
+@pytest.mark.long("aged")
 def test_LocalRead_OfAMemberThatIsCutOff_IsStaleOrRefused(stored_cluster):
     cluster = stored_cluster(3, STEADY)
     node = cluster.followers()[0]
@@ -253,6 +265,7 @@ def test_LocalRead_OfAMemberThatIsCutOff_IsStaleOrRefused(stored_cluster):
     assert (answer.status, code_of(answer)) == (503, "too_stale")
 
 
+@pytest.mark.long("aged")
 def test_EveryKind_SurvivesTheLeader_AndARestartOfAll(stored_cluster):
     cluster = stored_cluster(3, ["-leases"])
     node = cluster[1]
@@ -300,6 +313,7 @@ def test_EveryKind_SurvivesTheLeader_AndARestartOfAll(stored_cluster):
     eventually(lambda: node.request("GET", path_of("short")).status == 404, "the key is gone")
 
 
+@pytest.mark.smoke("rocksdb")
 @pytest.mark.parametrize("storage", STORAGES)
 def test_EveryWrite_IsServedAndRemembered_AfterFailures(stored_cluster):
     cluster = stored_cluster(3)

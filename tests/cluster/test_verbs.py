@@ -92,6 +92,7 @@ def do(cluster, send, steps):
             raise AssertionError(f"{step}: {last}") from error
 
 
+@pytest.mark.long("by_command_line")
 @pytest.mark.parametrize("send", [by_http, by_command_line])
 def test_EveryVerb_OnFiveNodesUnderLoad_WhileOneDies(new_cluster, tmp_path, send):
     cluster = new_cluster(flags=["-election_ms", "500"]).start(5)
@@ -117,6 +118,7 @@ def test_EveryVerb_OnFiveNodesUnderLoad_WhileOneDies(new_cluster, tmp_path, send
     assert json.loads(cluster[1].request("GET", "/v1/ranges").body)["ranges"]
 
 
+@pytest.mark.long("by_http")
 @pytest.mark.parametrize("send", [by_http, by_command_line])
 def test_EveryVerb_OnThreeNodesUnderLoad_WhileOneDies(new_cluster, tmp_path, send):
     cluster = new_cluster(flags=["-election_ms", "500"]).start(3)

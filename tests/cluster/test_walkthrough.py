@@ -28,6 +28,7 @@ def voters(url, group):
     return body
 
 
+@pytest.mark.smoke
 @pytest.mark.real_disk
 def test_Walkthrough_FromOneNodeToTwoGroups_WorksAsWritten(new_cluster):
     cluster = new_cluster()

@@ -13,10 +13,10 @@ from settings import LARGEST_KEY, LARGEST_VALUE, STORAGES, is_largest_value
 KEYS = "/v1/groups/1/kv"
 
 
-def put(node, key, value, again=(503, 504)):
+def put(node, key, value):
     """Exactly one change, also if an election makes it necessary to ask again."""
     once = {"Idempotency-Key": uuid.uuid4().hex}
-    answer = node.ask("PUT", f"{KEYS}/{key}", value.encode(), once, again=again)
+    answer = node.ask("PUT", f"{KEYS}/{key}", value.encode(), once)
     assert answer.status == 204, answer
     return int(answer.headers["ETag"].strip('"'))
 
@@ -62,6 +62,7 @@ def test_Transaction_IsSeenWhole_AtOneIndex(setting, node):
         assert values_of(changes) == ["0", "1", "2"]
 
 
+@pytest.mark.long("leader", "without-the-range")
 def test_LargestChange_IsSeen_AndSoIsTheNext(setting, node):
     with node.watch("?prefix=") as events:
         path = f"{KEYS}/{quote(LARGEST_KEY)}"
@@ -86,23 +87,24 @@ def test_WatchOfTheUnknownPast_IsCompacted(stored_cluster):
     assert b'"compacted"' in events.response.read()
 
 
+@pytest.mark.long("memory", "aged")
 @pytest.mark.parametrize("storage", STORAGES)
 def test_DeletionOfTooManyKeys_EndsTheWatchWithoutAFurtherWrite(stored_cluster):
     node = stored_cluster(1)[1]
-    # These writes can outrun the compactions. Until those catch up, any write may get 429.
-    again = (429, 503, 504)
     for batch in range(101):
         puts = [{"put": {"key": f"m{batch}/{i}", "value": ""}} for i in range(1_000)]
-        response = node.ask("POST", "/v1/groups/1/txn", {"then": puts}, again=again)
+        response = node.ask("POST", "/v1/groups/1/txn", {"then": puts})
         assert response.status == 200, response
     with Events(node, "?key=m0/0") as events:
-        assert node.ask("DELETE", f"{KEYS}?prefix=m", again=again).status == 204
+        assert node.ask("DELETE", f"{KEYS}?prefix=m").status == 204
         assert events.take()[0].kind == "lagging"
     with Events(node, f"?key=m0/0&from_index={index_of(node)}") as events:
-        put(node, "m0/0", "again", again=again)
+        put(node, "m0/0", "again")
         assert values_of(events.take()) == ["again"]
 
 
+@pytest.mark.smoke("rocksdb")
+@pytest.mark.long("aged")
 def test_BrokenWatch_GoesOnElsewhere_AcrossKillsOfEachNode(stored_cluster):
     """A client that only follows Last-Event-ID sees a counter count without a gap."""
     cluster = stored_cluster(3)
@@ -152,6 +154,7 @@ def test_BrokenWatch_GoesOnElsewhere_AcrossKillsOfEachNode(stored_cluster):
     assert seen == list(range(1, count + 1))
 
 
+@pytest.mark.long("aged")
 def test_RestartOfAll_IsBridgedByTheLog(stored_cluster):
     cluster = stored_cluster(3)
     with Events(cluster[1], "?key=k") as events:

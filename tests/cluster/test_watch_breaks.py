@@ -78,6 +78,7 @@ def test_RollingRestart_WatchesOfQuietKeysGoOn(new_cluster, watcher_is_member):
         assert source.take("put")["key"] == QUIET
 
 
+@pytest.mark.long
 def test_NodeThatIsCutOff_EndsItsWatches_AndSaysWhy(separate_cluster):
     cluster, network = separate_cluster(3)
     split(cluster, cluster[1], ["m"])

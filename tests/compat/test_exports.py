@@ -22,6 +22,7 @@ def rows_of(path):
     return [{**row, "expires_at": bool(row.get("expires_at"))} for row in rows]
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("name", FILES)
 @pytest.mark.parametrize("release", releases_with(ARCHIVE), ids=lambda path: path.name)
 def test_Export_IsImportedWhole(cluster, release, name):
@@ -43,6 +44,7 @@ def test_Export_IsImportedWhole(cluster, release, name):
         assert old.items() <= new.items()
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("release", releases_since_0_3(UNFINISHED), ids=lambda path: path.name)
 def test_UnfinishedExport_IsNotImported_AndIsContinued(cluster, release):
     unpack(release / UNFINISHED, cluster.folder)

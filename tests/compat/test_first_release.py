@@ -69,6 +69,7 @@ def own_network(is_isolated):
         pytest.skip("the nodes use their former ports, and a network namespace needs root")
 
 
+@pytest.mark.smoke("*-stopped", "*-killed", "logs-only", "three-nodes")
 @pytest.mark.parametrize("recipe", OLD_RECIPES, ids=lambda recipe: recipe.name)
 def test_FirstRelease_OpensWhole(cluster, recipe):
     expected = unpack(cluster, recipe)

@@ -11,6 +11,7 @@ RELEASES = releases_since_0_3(archive_of(ENGINES[0]))
 REFUSALS = {"forgotten": "idempotency_key_expired", "dropped": "response_expired"}
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("engine", ENGINES)
 @pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 def test_LateRetry_IsRefusedExactlyUpToTheHorizon(cluster, release, engine):

@@ -22,6 +22,7 @@ def tour():
         yield Tour(stack)
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("release", releases_with("interface.txt"), ids=lambda path: path.name)
 def test_Interface_HasLostNothing(tour, release):
     lines = (release / "interface.txt").read_text().splitlines()
@@ -37,6 +38,7 @@ def test_Interface_HasLostNothing(tour, release):
     assert not missing, "\n".join(["these are gone:", *sorted(missing)])
 
 
+@pytest.mark.long("85f7587", "b6a4667")
 @pytest.mark.parametrize("release", releases_with("examples.tar.xz"), ids=lambda path: path.name)
 def test_ExamplesOfTheRelease_CompileWithTodaysHeaders(cluster, release):
     unpack(release / "examples.tar.xz", cluster.folder)

@@ -34,6 +34,7 @@ def check_admitted(node, directory, step):
         assert user_of(node, certificate=directory / age / "admin") == user, age
 
 
+@pytest.mark.smoke("*-0")
 @pytest.mark.parametrize("step", STEPS)
 def test_NodeDirectory_ConnectsNodes_AndAdmitsItsClients(cluster, directory, clock, step):
     node = start(cluster.add(1), clock, directory / f"node-{step}")

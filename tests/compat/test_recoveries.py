@@ -51,6 +51,7 @@ def check_copies(cluster, clock, node):
             assert list(rows) == ([] if copy["group"] == "1" else [{"key": "k", "value": "newest"}])
 
 
+@pytest.mark.smoke("recovery-saved-*")
 @pytest.mark.parametrize("recipe", RECIPES, ids=lambda recipe: recipe.name)
 def test_RecoveredCluster_KeepsCopies_AndRegainsVoters(cluster, is_isolated, release, recipe):
     if not is_isolated:
@@ -74,6 +75,7 @@ def test_RecoveredCluster_KeepsCopies_AndRegainsVoters(cluster, is_isolated, rel
     assert Store(cluster, STORE, PORT, [3]).wait().get("k") == b"old"
 
 
+@pytest.mark.smoke
 def test_Backup_RestoresTargets(cluster, release):
     unpack(release / BACKUP, cluster.folder)
     node = add_store_node(cluster, [f"-restore={cluster.folder / 'backup'}"])

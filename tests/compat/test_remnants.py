@@ -10,6 +10,7 @@ from recoveries import add_nodes, copies_of
 from remnants import ARCHIVE, SURVIVORS, VALUES, values_at
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("release", releases_since_0_3(ARCHIVE), ids=lambda path: path.name)
 def test_RefilledRange_Serves_AndItsRemnantIsReadable(cluster, is_isolated, release):
     if not is_isolated:

@@ -63,6 +63,7 @@ def check_import_is_resumed(cluster, clock, recorded):
         assert store.get("leased") is None
 
 
+@pytest.mark.smoke("*-rocksdb")
 @pytest.mark.parametrize("recipe", RECIPES, ids=lambda recipe: recipe.name)
 @pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 def test_InterruptedRestores_StayClosed_AndAreResumed(cluster, release, recipe):

@@ -32,6 +32,7 @@ def check_certificates(cluster, expected):
         assert store_for(cluster, name).serves(1) == is_admitted, name
 
 
+@pytest.mark.smoke
 def test_StateDirectory_KeepsRevocationsAndFormerPorts(cluster, clock, release):
     unpack(release / STATE, cluster.folder)
     expected = load_expected(cluster.folder)
@@ -50,6 +51,7 @@ def test_StateDirectory_KeepsRevocationsAndFormerPorts(cluster, clock, release):
     eventually(lambda: user_of(node, revoked) == "admin", "the certificate is valid again")
 
 
+@pytest.mark.smoke
 def test_Backup_RestoresRevocations(cluster, clock, release):
     unpack(release / BACKUP, cluster.folder)
     node = start_secure(add_store_node(cluster, []), clock)

@@ -41,6 +41,7 @@ def gossip_counts(node):
     ]
 
 
+@pytest.mark.smoke("*-init", "*-own-ca")
 @pytest.mark.parametrize("layout", LAYOUTS, ids=lambda layout: layout.name)
 def test_Layout_ConnectsNodes_AndAdmitsItsClients(cluster, directory, clock, layout):
     path = directory / layout.name
@@ -77,6 +78,7 @@ def test_Rotation_IsCompletedByTodaysClient(cluster, directory, clock, done):
         assert user_of(node, certificate) == "admin"
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("tenant", TENANTS)
 def test_ClientCaOfAStore_AdmitsItsClients(cluster, directory, clock, tenant):
     start(add_store_node(cluster, []), clock, directory / "init")

@@ -75,12 +75,13 @@ def write_more(node, expected):
 def check_writes_and_restart(cluster, expected):
     write_more(cluster[1], expected)
     cluster.kill_all()
-    start_all(cluster, ["-compare_every_s=2"])
+    start_all(cluster, ["-compare_every_s=1"])
     expected.check(list(cluster)[-1])
     compare_replicas(cluster)
     wait_compared(cluster)
 
 
+@pytest.mark.smoke("rocksdb-killed-*", "memory-stopped-*")
 @pytest.mark.parametrize("recipe", RECIPES, ids=lambda recipe: recipe.name)
 def test_StateDirectories_OpenWhole(cluster, is_isolated, release, recipe):
     if recipe.nodes > 1 and not is_isolated:
@@ -102,6 +103,7 @@ def test_StateDirectories_OpenWhole(cluster, is_isolated, release, recipe):
     check_writes_and_restart(cluster, expected)
 
 
+@pytest.mark.smoke
 def test_Backup_IsRestoredWhole(cluster, release):
     expected = open_archive(release / "backup.tar.xz", cluster)
     backup = cluster.folder / "backup"

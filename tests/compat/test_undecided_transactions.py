@@ -14,6 +14,7 @@ def values_at(node):
     return {key.decode(): item.value.decode() for key, item in read_items(node, SHARDED).items()}
 
 
+@pytest.mark.smoke("*-rocksdb")
 @pytest.mark.parametrize("recipe", RECIPES, ids=lambda recipe: recipe.name)
 @pytest.mark.parametrize("release", RELEASES, ids=lambda path: path.name)
 def test_UnfinishedTransactions_EndAsTheirHomeDecides(cluster, is_isolated, release, recipe):
@@ -56,6 +57,7 @@ def test_UnfinishedTransactions_EndAsTheirHomeDecides(cluster, is_isolated, rele
     assert values_at(home) == {**dict.fromkeys(keys, "writable"), **values_after("pending")}
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("release", releases_since_0_3(PARTIAL_BACKUP), ids=lambda path: path.name)
 def test_PartialBackup_RestoresLockedKeysWithTheirEarlierValues(cluster, release):
     unpack(release / PARTIAL_BACKUP, cluster.folder)

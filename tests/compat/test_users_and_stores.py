@@ -26,6 +26,7 @@ def check_only_the_tenant_is_admitted(store, clock):
     store.tls = admitted
 
 
+@pytest.mark.smoke("secure-rocksdb-*")
 @pytest.mark.parametrize("recipe", RECIPES, ids=lambda recipe: recipe.name)
 def test_StateDirectory_KeepsUsersAndStore(cluster, clock, release, recipe):
     unpack(release / f"{recipe.name}.tar.xz", cluster.folder)
@@ -53,6 +54,7 @@ def test_StateDirectory_KeepsUsersAndStore(cluster, clock, release, recipe):
         check_users(node, users)
 
 
+@pytest.mark.smoke
 def test_Backup_RestoresUsersAndStore(cluster, clock, release):
     unpack(release / BACKUP, cluster.folder)
     expected = load_expected(cluster.folder)
@@ -67,6 +69,7 @@ def test_Backup_RestoresUsersAndStore(cluster, clock, release):
     check_store_writes(store)
 
 
+@pytest.mark.smoke
 def test_SnapshotFile_BecomesAStore(cluster, clock, release):
     unpack(release / SNAPSHOT, cluster.folder)
     store = start_node(cluster, clock, [])
