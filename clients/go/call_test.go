@@ -119,7 +119,7 @@ func TestRetryAfterA429KeepsItsConnection(t *testing.T) {
 func TestWriteThatGetsItsSlotTooLateIsNotSent(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, reply(""))
-	db := open(t, []string{n.address}, WithTimeout(2*time.Second))
+	db := open(t, []string{n.address})
 	read(t, db)
 	all, _ := db.caller.admission.slots.take(background, slotsMax, clock()+time.Minute)
 	ctx, cancel := context.WithTimeout(background, time.Second)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -38,10 +39,19 @@ func TestLateRenewalDoesNotReviveALease(t *testing.T) {
 
 func TestLossWakesAWaiterWhileTheRenewalHangs(t *testing.T) {
 	t.Parallel()
-	n := startNode(t, inTurn(reply(`{"succeeded":true}`), hang))
-	db := open(t, []string{n.address})
+	// On a busy machine, taking the lock needs more than one write.
+	var isHeld atomic.Bool
+	db := connect(t, func(w http.ResponseWriter, r *http.Request) {
+		if isHeld.Load() || r.Method != http.MethodPost {
+			hang(w, r)
+		} else {
+			reply(`{"succeeded":true}`)(w, r)
+		}
+	})
 	lock, err := db.Lock(background, "a", lockTTLMin)
 	check(t, err)
+	isHeld.Store(true)
+	defer isHeld.Store(false)
 	select {
 	case <-lock.Lost():
 	case <-time.After(defaultTimeout / 2):

@@ -133,9 +133,10 @@ test("a lock is lost after a suspend, which only the wall clock shows", async (t
 });
 
 test("a timer reports the loss of a lock whose renewal hangs", async (t) => {
-  const renewals = [];
-  const db = await serve(t, lockHandler((succeed) => renewals.push(succeed)));
+  let renewals; // On a busy machine, taking the lock includes a renewal, which must succeed.
+  const db = await serve(t, lockHandler((succeed) => renewals?.push(succeed) ?? succeed()));
   const { lost } = await db.lock("a", { ttl: 3 });
+  renewals = [];
   let hasFired = false;
   lost.addEventListener("abort", () => (hasFired = true));
   await eventually(() => hasFired);

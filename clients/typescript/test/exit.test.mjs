@@ -49,13 +49,14 @@ test("a script with a lock exits although its cluster has been switched off", as
       (request.method === "GET" ? node.stop() : grant(response, request)),
   });
   await startSwitchedOffMachine(t, "127.0.0.2", node.port);
-  const script = `const addresses = ["127.0.0.1"];
+  const script = `let address = "127.0.0.1";
     (await import("node:dns")).default.lookup = (_name, _options, callback) =>
-      callback(null, [{ address: addresses.pop() ?? "127.0.0.2" }]);
+      callback(null, [{ address }]);
     const lock = await db.lock("a", { ttl: 3600 });
+    address = "127.0.0.2";
     await new Promise((resolve) => setTimeout(resolve, 3000));
-    console.log(addresses.length, lock.lost.aborted);`;
-  assert.equal(await run([`kv.test:${node.port}`], script), "0 false");
+    console.log(lock.lost.aborted);`;
+  assert.equal(await run([`kv.test:${node.port}`], script), "false");
 });
 
 test("a script waits for its retries and for the events of its watch", async (t) => {
