@@ -13,6 +13,9 @@ from proxied_cluster import ProxiedCluster  # noqa: E402
 
 PREFIX_NUMBERS = itertools.count()
 
+# These unit tests need no server. `scripts/check_clients units` runs them by naming the file.
+collect_ignore = ["test_python_surroundings.py"]
+
 
 def cluster_factory(request):
     failed_before = request.session.testsfailed

@@ -92,6 +92,7 @@ def show(result, prefix):
     return text
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("group", [None, 7], ids=["sharded", "group"])
 def test_EveryCall_HasTheResultOfTheTable(db, prefix, group):
     keyspace, first_etag = db.group(group) if group else db, None

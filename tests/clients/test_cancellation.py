@@ -1,5 +1,6 @@
 """A cancelled call must not harm later ones. A driver that cannot cancel passes by waiting."""
 
+import pytest
 from driver import REPLY_DEADLINE_S, at_once, outcome
 from fault_proxy import DELAY_S, Fault
 
@@ -36,6 +37,7 @@ def test_CancelledCalls_GiveTheirSlotsBack(driver, cluster, new_proxy, prefix):
 
 
 # jackc/pgx#1272
+@pytest.mark.smoke
 def test_FirstCall_ThatIsCancelled_DoesNotFailOthers(drivers, cluster, new_proxy, prefix):
     def check(driver):
         proxy = new_proxy(cluster.nodes[1], choose=lambda request: Fault.DELAY)

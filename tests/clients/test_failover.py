@@ -24,6 +24,7 @@ def test_Clients_WithTheSameEndpoints_SpreadOverTheNodes(driver, cluster):
         uses[cluster.address_used_by(driver.open(cluster.endpoints))] += 1
 
 
+@pytest.mark.smoke
 def test_Endpoint_ThatFallsSilent_IsReplacedByALearnedNode(drivers, cluster, new_proxy, prefix):
     def check(driver):
         entrance = new_proxy(cluster.nodes[1], hides_nodes=False)
@@ -36,6 +37,7 @@ def test_Endpoint_ThatFallsSilent_IsReplacedByALearnedNode(drivers, cluster, new
 
 
 # redis/redis-py#2472
+@pytest.mark.smoke
 def test_GivenEndpoint_IsUsedAgain_WhenTheLearnedOnesAreGone(driver, cluster, new_proxy, prefix):
     entrance = new_proxy(cluster.nodes[1], hides_nodes=False)
     db = open_and_discover(driver, entrance, prefix)
@@ -47,6 +49,7 @@ def test_GivenEndpoint_IsUsedAgain_WhenTheLearnedOnesAreGone(driver, cluster, ne
 
 
 # etcd-io/etcd#8673
+@pytest.mark.smoke
 def test_PartitionedNode_ThatReturns503_IsLeft(drivers, cluster, prefix):
     def choose(request):
         return UNAVAILABLE if request.is_for("kv|txn|watch") else None
@@ -58,6 +61,7 @@ def test_PartitionedNode_ThatReturns503_IsLeft(drivers, cluster, prefix):
 
 
 # etcd-io/etcd#7247
+@pytest.mark.smoke
 def test_Watch_Opens_WhileAnyOneEndpointIsSilent(drivers, cluster, prefix):
     def check(case):
         driver, first = case

@@ -146,6 +146,7 @@ def test_Workload_WithKillsFreezesAndSplits_StaysExact(failing_cluster, drivers)
         assert seen == {key: len(sums) for key, sums in workload.sums.items()}
 
 
+@pytest.mark.smoke
 def test_Watch_WhoseHistoryIsGone_FailsOrReportsTheDifference(failing_cluster, drivers):
     def changes(watch, count):
         return sorted((e["key"], e["value"]) for e in (watch.next() for _ in range(count)))

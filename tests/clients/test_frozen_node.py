@@ -35,7 +35,7 @@ def first_node_frozen(cluster):
 
 
 # Both are shorter than the time after which a call hedges, and one than the time before a probe.
-@pytest.mark.parametrize("cancel_after", [0.2, 1])
+@pytest.mark.parametrize("cancel_after", [pytest.param(0.2, marks=pytest.mark.smoke), 1])
 def test_Client_WhoseCallsAreAllCancelled_LeavesTheNode(drivers, cluster, prefix, cancel_after):
     def works(db):
         replies = (db.begin("get", prefix, cancel_after=cancel_after) for _ in range(5))
@@ -78,6 +78,7 @@ def test_Clients_BehindTheNginxOfTheManual_AvoidTheNode(drivers, cluster, prefix
     assert count_behind_nginx(nginx.BLOCK, drivers, cluster, prefix) < 0.1
 
 
+@pytest.mark.long
 @needs_nginx
 def test_Clients_BehindTheNginxOf030_KeepWorking(drivers, cluster, prefix):
     assert count_behind_nginx(nginx.BLOCK_OF_0_3_0, drivers, cluster, prefix) > 0

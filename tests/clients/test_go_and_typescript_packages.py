@@ -54,7 +54,10 @@ def build_typescript(project, package):
     return program, "node main.mjs"
 
 
-@pytest.mark.parametrize("client, build", [("go", build_go), ("typescript", build_typescript)])
+@pytest.mark.parametrize("client, build", [
+    ("go", build_go),
+    pytest.param("typescript", build_typescript, marks=pytest.mark.long),
+])
 def test_Page_WithTheInstalledPackage_PrintsWhatItSays(secure_cluster, tmp_path, client, build):
     checkout, project = tmp_path / "checkout", tmp_path / "project"
     package = checkout / "clients" / client
@@ -80,6 +83,7 @@ def test_Page_WithTheInstalledPackage_PrintsWhatItSays(secure_cluster, tmp_path,
         assert output.splitlines() == re.findall(r"// prints (.*)", program)
 
 
+@pytest.mark.long
 def test_GoProgram_ThatImportsALibrary_BuildsOnceItRepeatsTheReplace(tmp_path):
     checkout, library, program = (tmp_path / name for name in ("checkout", "library", "program"))
     shutil.copytree(ROOT / "clients/go", checkout / "clients/go")

@@ -20,6 +20,7 @@ def keys_of(node, prefix):
 # -- Whose response it is.
 
 
+@pytest.mark.smoke
 def test_Response_OfAnotherRequest_IsDiscardedWithItsConnection(db, cluster, prefix):
     db.put(prefix + b"ada", b"Ada's secret")
     db.put(prefix + b"bob", b"Bob's secret")
@@ -30,6 +31,7 @@ def test_Response_OfAnotherRequest_IsDiscardedWithItsConnection(db, cluster, pre
     assert replayed.connection not in [request.connection for request in retries]
 
 
+@pytest.mark.smoke
 def test_Write_ThatGetsTheResponseOfAnother_ReportsItsOwnOutcome(db, cluster, prefix):
     db.put(prefix, b"first", if_absent=True)
     cluster.plan.script(Fault.REPLAY)
@@ -112,6 +114,7 @@ def test_Backend_OfAnotherCluster_BehindAProxy_IsNeverUsed(drivers, cluster, str
     assert keys_of(stranger, prefix) == 0
 
 
+@pytest.mark.smoke
 def test_NamedCluster_IsTheOnlyOneThatIsUsed(drivers, cluster, stranger, new_proxy, prefix):
     def check(driver):
         others = [new_proxy(stranger).address for _ in range(2)]
@@ -222,6 +225,7 @@ def test_ScanAndTransaction_NeverMixTwoClusters(drivers, cluster, stranger, new_
     at_once(lambda case: case[0](case[1]), itertools.product([scan, transact], drivers))
 
 
+@pytest.mark.smoke
 def test_Nodes_WithoutTheNewHeaders_ServeEveryCall(driver, cluster, new_proxy, prefix):
     entrance = new_proxy(cluster.nodes[1], hides_nodes=False)
     for plan in cluster.plan, entrance.plan:

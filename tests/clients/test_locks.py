@@ -3,6 +3,7 @@
 import signal
 import subprocess
 
+import pytest
 from driver import REPLY_DEADLINE_S, at_once, outcome
 from fault_proxy import Fault
 from harness import BIN, eventually
@@ -14,6 +15,7 @@ def wait_expired(cluster, key):
     eventually(lambda: cluster.nodes[1].ask("GET", path).status == 404, f"{key} expires")
 
 
+@pytest.mark.smoke
 def test_Lock_AndMultiraftctl_ExcludeEachOther(db, cluster, prefix):
     command = [BIN / "multiraftctl", "--endpoints", cluster.nodes[1].url, "lock", prefix]
     lock = db.handle()
@@ -34,6 +36,7 @@ def test_Lock_AndMultiraftctl_ExcludeEachOther(db, cluster, prefix):
     lock.unlock()
 
 
+@pytest.mark.smoke
 def test_Lock_IsRenewed_AndLostWhenOverwritten(drivers, cluster, prefix):
     def overwrite(driver):
         db, key = driver.open(cluster.endpoints), prefix + driver.language.encode()
@@ -99,6 +102,7 @@ def test_Lock_WhoseRenewalsAreConfirmedTooLate_IsNotRevived(drivers, cluster, ne
 
 
 # etcd-io/etcd#22082
+@pytest.mark.smoke
 def test_Unlock_ThatArrivesAgainLater_LeavesTheNextAcquisitionAlone(db, cluster, prefix):
     first, second = db.handle(), db.handle()
     first.lock(prefix, ttl=300)

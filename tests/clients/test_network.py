@@ -188,6 +188,7 @@ def slow_link(node):
     run("ip link set lo mtu 65536")
 
 
+@pytest.mark.long
 def test_Uploads_OnASlowSharedLink_AreSentOnce(drivers, node, slow_link, prefix):
     """They need about ten seconds together, so none is done before an attempt would be hedged."""
     value, count = os.urandom(300_000), 80 // len(drivers)

@@ -120,6 +120,7 @@ def test_Refusal_WithTheNodesOwnRequestId_CountsIfTheHeadWasUnread(drivers, clus
     at_once(check, drivers)
 
 
+@pytest.mark.smoke
 def test_Retries_After429_ReuseTheirConnection(drivers, cluster, new_proxy, prefix):
     def check(driver):
         proxy = new_proxy(cluster.nodes[1])

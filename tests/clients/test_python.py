@@ -32,6 +32,7 @@ def run_python(cluster, *arguments):
     return subprocess.Popen(command, env=environment, stdout=subprocess.PIPE, text=True)
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("name", ["Client", "Transaction", "Watch", "Lock"])
 def test_AsyncClass_HasTheMethodsOfTheBlockingOne(name):
     def methods(kind):
@@ -44,6 +45,7 @@ def test_AsyncClass_HasTheMethodsOfTheBlockingOne(name):
     assert methods(getattr(multiraft, "Async" + name)) == methods(getattr(multiraft, name))
 
 
+@pytest.mark.smoke
 def test_Mistakes_RaiseInvalidRequest_WithoutTheToken(db, cluster):
     async def coroutine(txn):
         txn.put("k", "v")
@@ -90,6 +92,7 @@ def test_Credentials_OfTheEnvironment_GoOnlyToItsEndpoints(secure_node, monkeypa
         db.get("k")
 
 
+@pytest.mark.smoke
 def test_Client_AfterAFork_LeavesConnectionsAndLocksToItsParent(cluster, prefix):
     program = """if True:
         import os, sys, multiraft
@@ -105,6 +108,7 @@ def test_Client_AfterAFork_LeavesConnectionsAndLocksToItsParent(cluster, prefix)
     assert run_python(cluster, "-c", program, prefix).communicate(timeout=90)[0] == "0 41 41 True\n"
 
 
+@pytest.mark.smoke
 def test_Close_EndsWatchesAndWaiters_AndReleasesLocks(db, cluster, prefix):
     db.put(prefix + b"taken", "by another")
     lock = db.lock(prefix + b"lock", ttl=60).acquire()
@@ -123,6 +127,7 @@ def test_Close_EndsWatchesAndWaiters_AndReleasesLocks(db, cluster, prefix):
     assert cluster.nodes[1].ask("GET", f"/v1/kv/{prefix.decode()}lock").status == 404
 
 
+@pytest.mark.smoke
 def test_AsyncCalls_ThatAreCancelled_LoseNothing_AndLeaveNothing(secure_node, prefix):
     async def main():
         security = secure_node.security
@@ -212,6 +217,7 @@ def test_Timeout_AtALiveNode_DoesNotBlameTheEndpoints(cluster, new_proxy, prefix
     eventually(blames_the_load, "the node responds to its probe, and the call times out")
 
 
+@pytest.mark.smoke
 def test_Parsers_WithSplitOrDamagedInput_ReturnResultsOrTheirOwnErrors():
     fuzz_python.fuzz(range(200))
 

@@ -18,6 +18,7 @@ def run(*command, cwd):
     subprocess.run(command, cwd=cwd, check=True)
 
 
+@pytest.mark.long
 def test_Page_WithThePackageFromAWheelAndFromGit_WorksAsWritten(tmp_path):
     if subprocess.run([*manual.unshare(), "true"], capture_output=True).returncode != 0:
         pytest.skip("namespaces need root here")

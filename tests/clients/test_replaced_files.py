@@ -87,7 +87,9 @@ def break_connections(node):
     node.start().wait_ready()
 
 
-@pytest.mark.parametrize("replace", [overwrite, rename, relink])
+@pytest.mark.parametrize("replace", [
+    overwrite, rename, pytest.param(relink, marks=pytest.mark.smoke),
+])
 def test_TokenAndCertificate_ThatAreReplaced_AreUsed(drivers, node, tmp_path, replace):
     files, token_id = issue(node, "ada")
     replace(tmp_path, files)

@@ -85,7 +85,10 @@ def restart(node, meanwhile, flags=()):
     node.start(flags).wait_ready()
 
 
-@pytest.mark.parametrize("is_flagged", [True, False], ids=["as documented", "without the flag"])
+@pytest.mark.parametrize("is_flagged", [
+    pytest.param(True, id="as documented", marks=pytest.mark.smoke),
+    pytest.param(False, id="without the flag"),
+])
 def test_Watches_AcrossARestore_FailOrReportTheDifference(drivers, node, new_proxy, is_flagged):
     def restore():
         shutil.rmtree(node.state_dir)
@@ -112,6 +115,7 @@ def test_Watches_AcrossANewCluster_FailOrReportTheDifference(drivers, node, new_
     watchers.check_against(successor)
 
 
+@pytest.mark.smoke
 def test_Watch_WithAShortTimeout_LearnsThatItsHistoryIsGone(drivers, cluster, new_proxy, prefix):
     """While a member is down, a node needs five seconds to find that nobody has the changes."""
 

@@ -10,6 +10,7 @@ from security import Directory
 # -- Keys.
 
 
+@pytest.mark.smoke
 def test_Keys_OfAnyBytes_RoundTripOnFewConnections(db, cluster, prefix):
     for key in b".", b"..", b"a/../b", b"a+b %2F?#", bytes(range(256)), b"\xfe" * 4096:
         for value in b"", "\ufeffgrün".encode(), b"\xff\0":
@@ -28,6 +29,7 @@ def test_Value_OfTheLargestSize_RoundTrips(db, prefix):
     assert is_equal
 
 
+@pytest.mark.smoke
 def test_Conditions_ThatDoNotHold_ChangeNothing(db, prefix):
     old = db.put(prefix, b"1", if_absent=True)
     new = db.put(prefix, b"2", if_match=old)
@@ -53,6 +55,7 @@ def test_Ttl_OfAnItem_IsOneThatAPutAccepts(db, cluster, new_proxy, prefix, repor
     assert db.driver.open([proxy.address]).get(prefix)["ttl"] == ttl
 
 
+@pytest.mark.smoke
 def test_Add_KeepsAll64Bits_AndReportsFailures(db, prefix):
     assert db.add(prefix, by=str(2**63 - 1)) == str(2**63 - 1)
     error = db.failure("add", prefix, by="1")
@@ -74,6 +77,7 @@ def test_Arguments_BeyondTheLimits_FailBeforeAnythingIsSent(db, cluster):
     assert cluster.plan.key_requests() == []
 
 
+@pytest.mark.smoke
 def test_Scan_OverPagesAndRanges_ReturnsEachKeyOnce(drivers, cluster, prefix):
     keys = [prefix + b"%04d" % n for n in range(1300)]
     cluster.put_all(keys, "v")
@@ -91,6 +95,7 @@ def test_Scan_OverPagesAndRanges_ReturnsEachKeyOnce(drivers, cluster, prefix):
             assert [item["key"] for item in db.scan(**arguments)] == expected, driver.language
 
 
+@pytest.mark.smoke
 def test_Group_ThroughANodeWithoutAReplica_HasItsOwnKeys(db, prefix):
     group = db.group(7)
     watch = group.watch(prefix=prefix)
@@ -107,6 +112,7 @@ def test_Group_ThroughANodeWithoutAReplica_HasItsOwnKeys(db, prefix):
 # -- Retries.
 
 
+@pytest.mark.smoke
 def test_Write_WhateverHappensToAnAttempt_IsAppliedOnce(db, cluster, prefix):
     faults = [Fault.DROP_REQUEST, Fault.DROP_RESPONSE, Fault.CUT_RESPONSE, Fault.REPEAT, Fault.HOLD]
     faults += [Page(502), Page(404), Page(200, forwards=False), problem(429, "overloaded")]
@@ -122,6 +128,7 @@ def test_Write_WhateverHappensToAnAttempt_IsAppliedOnce(db, cluster, prefix):
     assert [item["value"] for item in db.scan(prefix=prefix)] == [b"%d" % len(faults)]
 
 
+@pytest.mark.smoke
 def test_Retries_OfAWriteInDoubt_KeepItsKeyAndTime_AndGetItsVerdict(db, cluster, prefix):
     db.put(prefix, b"text")
     cluster.plan.script(Fault.DROP_RESPONSE, problem(503, "unavailable"))
@@ -132,6 +139,7 @@ def test_Retries_OfAWriteInDoubt_KeepItsKeyAndTime_AndGetItsVerdict(db, cluster,
     assert len(requests) >= 3 and all(stamp)
 
 
+@pytest.mark.smoke
 def test_Attempts_HaveIdsOfTheirOwn_AndTellTheNodeHowLongToWait(db, cluster, prefix):
     cluster.plan.script(Fault.DROP_RESPONSE, problem(503, "unavailable"))
     db.put(prefix, b"")
@@ -143,6 +151,7 @@ def test_Attempts_HaveIdsOfTheirOwn_AndTellTheNodeHowLongToWait(db, cluster, pre
         assert 0 < int(request.header("Multiraft-Timeout")) <= 89_500
 
 
+@pytest.mark.smoke
 def test_Write_InDoubt_IsNeverReportedAsNotApplied(db, cluster, prefix):
     full = problem(507, "no_space")
     cluster.plan.script(then=full)
@@ -153,6 +162,7 @@ def test_Write_InDoubt_IsNeverReportedAsNotApplied(db, cluster, prefix):
         assert db.failure("put", prefix, b"").kind == "OutcomeUnknown"
 
 
+@pytest.mark.smoke
 def test_Write_InDoubtWithoutTheClustersTime_IsNotRetried(db, cluster, prefix):
     old_probe = Page(200, "Multiraft-Served-By: 1\r\n")
     faults = {b"GET /livez": old_probe, b"PUT /v1/kv": Fault.DROP_RESPONSE}
@@ -182,6 +192,7 @@ def test_Write_WhoseHedgeIsRejected_StaysInDoubt(drivers, new_proxy, cluster, pr
     at_once(check, drivers)
 
 
+@pytest.mark.smoke
 def test_Calls_WithoutAResponse_EndAtTheirDeadline(drivers, cluster, prefix):
     cluster.plan.script(then=Fault.SILENCE)
 
@@ -195,6 +206,7 @@ def test_Calls_WithoutAResponse_EndAtTheirDeadline(drivers, cluster, prefix):
     at_once(check, drivers)
 
 
+@pytest.mark.smoke
 def test_Read_NeverTakesThePageOfAProxy_NorFollowsItsRedirect(db, cluster, new_proxy, prefix):
     db.put(prefix, b"the value")
     elsewhere = new_proxy(cluster.nodes[1])
@@ -205,6 +217,7 @@ def test_Read_NeverTakesThePageOfAProxy_NorFollowsItsRedirect(db, cluster, new_p
     assert elsewhere.plan.connections == 0
 
 
+@pytest.mark.smoke
 def test_Address_CaOrToken_ThatIsWrong_IsNamed(driver, secure_node, tmp_path):
     address, ca = f"localhost:{secure_node.api_port}", str(secure_node.security.ca_file)
     grants = [{"role": "writer", "group": "sharded", "prefix": "shop/"}]
@@ -228,6 +241,7 @@ def test_Address_CaOrToken_ThatIsWrong_IsNamed(driver, secure_node, tmp_path):
 # -- Transactions.
 
 
+@pytest.mark.smoke
 def test_Transaction_SeesItsOwnWrites_AndCommitsOnce(db, cluster, prefix):
     get = step("get", prefix)
     steps = [get, step("put", prefix, b"1"), get, step("delete", prefix), get]
@@ -237,6 +251,7 @@ def test_Transaction_SeesItsOwnWrites_AndCommitsOnce(db, cluster, prefix):
     assert db.get(prefix)["value"] == b"2"
 
 
+@pytest.mark.smoke
 def test_Transaction_WhoseReadsHaveChanged_RunsAgain(db, prefix):
     for number, ending in enumerate([[step("put", prefix, b"")], [], [step("abort")]]):
         key = prefix + b"%d" % number
@@ -245,6 +260,7 @@ def test_Transaction_WhoseReadsHaveChanged_RunsAgain(db, prefix):
             assert db.transact(steps=steps) == {"runs": 2, "reads": [value, None]}
 
 
+@pytest.mark.smoke
 def test_Transaction_ThatFails_WritesNothing(db, prefix):
     steps = [step("get", prefix), step("put", prefix, b""), step("abort")]
     assert db.failure("transact", steps=steps).kind == "Aborted"
@@ -254,6 +270,7 @@ def test_Transaction_ThatFails_WritesNothing(db, prefix):
 # -- Watches.
 
 
+@pytest.mark.smoke
 @pytest.mark.parametrize("ranges", [1, 2])
 def test_Watch_CutWithinATransaction_DeliversEachChangeOnce(drivers, cluster, prefix, ranges):
     keys = [prefix + b"%02d" % n for n in range(40)]

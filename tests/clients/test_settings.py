@@ -58,6 +58,7 @@ TABLE = [
      Effect(user="ada")),
     ({**DIRECTORY, "SECURITY_DIR": "{node_directory}"}, Effect(user="admin")),
 ]
+SMOKE = [TABLE[0][0], DIRECTORY]
 
 
 @pytest.fixture(scope="module")
@@ -104,7 +105,10 @@ def row_id(row):
     return ",".join(f"{name}={text}" for name, text in row.items() if SECURE.get(name) != text)
 
 
-@pytest.mark.parametrize("row, effect", TABLE, ids=[row_id(row) for row, _ in TABLE])
+@pytest.mark.parametrize("row, effect", [
+    pytest.param(row, effect, id=row_id(row), marks=[pytest.mark.smoke] if row in SMOKE else [])
+    for row, effect in TABLE
+])
 def test_Variables_HaveTheSameEffectEverywhere(drivers, cluster, names, tmp_path, row, effect):
     def put_with_all(key):
         outcomes = at_once(lambda d: put_with_driver(d, key, d.language.encode()), started)
@@ -134,6 +138,7 @@ def test_Variables_HaveTheSameEffectEverywhere(drivers, cluster, names, tmp_path
             assert effect.timeout_s - 10 < timeout_s <= effect.timeout_s, program
 
 
+@pytest.mark.smoke
 def test_Variables_AreIgnored_ByAClientThatIsGivenEndpoints(drivers, cluster, names, prefix):
     """Otherwise the token of one cluster would be sent to another."""
     settings = {"TOKEN": names["ada"], "GROUP": "7", "CLUSTER_ID": names["other_cluster"]}

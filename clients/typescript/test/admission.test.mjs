@@ -1,16 +1,8 @@
-// Slots, lanes and the window of uploads.
+// Slots and lanes.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect, eventually, refuse, startNode } from "./mock_node.mjs";
-
-const MIB = Buffer.alloc(1 << 20);
-const isForGroup = ({ url }) => url.startsWith("/v1/groups/");
-
-/** Starts calls that end only when the client is closed. */
-function startCalls(count, call) {
-  for (let i = 0; i < count; i++) call().catch(() => {});
-}
+import { connect, eventually, isForGroup, refuse, startCalls, startNode } from "./mock_node.mjs";
 
 test("a burst of calls that get no response starts at most 512 of them", async (t) => {
   const keys = new Set();
@@ -35,8 +27,9 @@ test("the retries for a group without a majority share eight slots", async (t) =
   const rejected = new Set();
   let held = [];
   const node = await startNode(t, {
+    headers: { "Multiraft-Time": "" }, // This rules out hedges, which would look like retries.
     handle(response, request) {
-      const key = request.headers["idempotency-key"];
+      const key = request.url;
       if (!isForGroup(request)) return response.end();
       if (rejected.has(key)) return held ? held.push([key, response]) : response.end();
       rejected.add(key);
@@ -44,7 +37,7 @@ test("the retries for a group without a majority share eight slots", async (t) =
     },
   });
   const db = connect(t, node);
-  const writes = Array.from({ length: 200 }, () => db.group(7).put("a", "1"));
+  const writes = Array.from({ length: 200 }, (_, i) => db.group(7).put(String(i), "1"));
   await eventually(() => rejected.size === 200 && held.length >= 8);
   await db.put("a", "1");
   assert.equal(new Set(held.map(([key]) => key)).size, 8);
@@ -85,42 +78,4 @@ test("a queued write is not sent with less than 100 ms left", async (t) => {
   const write = db.put("a", "1");
   for (const read of reads) read.abort();
   await assert.rejects(write, { name: "Unavailable", code: "queued" });
-});
-
-test("uploads that the operating system has accepted at once are not sent again", async (t) => {
-  const node = await startNode(t, {
-    async handle(response, request) {
-      await sleep(3000);
-      request.resume().on("end", () => response.end());
-    },
-  });
-  const db = connect(t, node);
-  await Promise.all([db.put("a", MIB), db.put("b", MIB)]);
-  assert.equal(node.requests.length, 2);
-});
-
-test("uploads wait for the window without delaying small calls", async (t) => {
-  const node = await startNode(t, {
-    handle: (response, { method }) => method === "GET" && response.end("value"),
-  });
-  const db = connect(t, node);
-  startCalls(130, () => db.put("a", MIB.subarray(0, 400_000)));
-  await db.get("a");
-  assert.ok(node.requests.length < 64, `${node.requests.length} requests`);
-});
-
-test("uploads to a group that does not respond let other uploads pass", async (t) => {
-  const node = await startNode(t, {
-    handle: (response, request) =>
-      request.resume().on("end", () => isForGroup(request) || response.end()),
-  });
-  const db = connect(t, node);
-  startCalls(50, () => db.group(7).put("a", MIB));
-  await db.put("a", MIB, { signal: AbortSignal.timeout(20_000) });
-});
-
-test("a refusal that comes before the end of an upload is its result", async (t) => {
-  const node = await startNode(t, { handle: (response) => refuse(response, 403, "forbidden") });
-  const upload = connect(t, node).put("a", Buffer.alloc(8 << 20));
-  await assert.rejects(upload, { name: "Forbidden" });
 });

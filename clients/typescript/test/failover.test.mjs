@@ -3,10 +3,8 @@ import assert from "node:assert/strict";
 import dns from "node:dns";
 import { test } from "node:test";
 import {
-  blockEventLoop, connect, eventually, refuse, startNode, startNodes,
+  PROXY, blockEventLoop, connect, eventually, refuse, startNode, startNodes,
 } from "./mock_node.mjs";
-
-const PROXY = { Server: "nginx" };
 
 test("clients with the same endpoints start at different nodes", async (t) => {
   const nodes = await startNodes(t, {}, {}, {});
@@ -85,16 +83,16 @@ test("a slow lookup is shared by all calls and clients, and outlives them", asyn
   const clients = [connect(t, named), connect(t, named, { timeout: 0.3 })];
   await assert.rejects(clients[0].get("a", { signal: AbortSignal.timeout(10) }));
   await assert.rejects(clients[1].get("a"), { code: "unreachable", message: /name servers/ });
-  // Nothing listens at the first address.
+  assert.equal(callbacks.length, 1);
+  // Nothing listens at the first address. Any further lookup never ends.
   callbacks[0](null, [{ address: "127.0.0.2" }, { address: "127.0.0.1" }]);
   assert.equal((await clients[0].get("a")).text, "value");
   assert.equal(node.requests[0].headers.host, named.address);
-  assert.equal(callbacks.length, 1);
 });
 
 test("a name is resolved again when its address fails", async (t) => {
   const node = await startNode(t);
-  const db = connect(t, { address: `kv.test:${node.port}` });
+  const db = connect(t, { address: `moved.test:${node.port}` });
   const found = (address) => (_name, _options, callback) => callback(null, [{ address }]);
   const lookup = t.mock.method(dns, "lookup", found("127.0.0.2"));
   await assert.rejects(db.get("a"), { code: "unreachable" });

@@ -1,8 +1,11 @@
 // A server that stands in for a node, and helpers that all tests share.
+// The test files run side by side, so keep each one shorter than about twelve seconds.
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client } from "multiraft";
+
+export const PROXY = { Server: "nginx" };
 
 const clients = new WeakMap();
 
@@ -61,6 +64,16 @@ export function connect(t, nodes, options = {}) {
   const db = new Client([nodes].flat().map(({ address }) => address), { timeout: 60, ...options });
   clients.set(t, [...(clients.get(t) ?? []), db]);
   return db;
+}
+
+export const getAll = (db, count) =>
+  Promise.all(Array.from({ length: count }, (_, i) => db.get(String(i))));
+
+export const isForGroup = ({ url }) => url.startsWith("/v1/groups/");
+
+/** Starts calls that end only when the client is closed. */
+export function startCalls(count, call) {
+  for (let i = 0; i < count; i++) call().catch(() => {});
 }
 
 export async function eventually(condition) {
