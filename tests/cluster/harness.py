@@ -248,12 +248,13 @@ class Node:
     def delete(self, group, key):
         return self.request("DELETE", f"/{group}/{http_client.quote(key)}")
 
-    def ask(self, method, path, body=None, headers=None, timeout=40, again=(503, 504)):
+    def ask(self, method, path, body=None, headers=None, timeout=40, again=(503, 504),
+            deadline_s=PROGRESS_DEADLINE_S):
         """The first definite response: retries while an election or an overload is in the way.
 
         After a 504 it may have been applied. Pass again=(503,) if applying it twice matters.
         """
-        end = time.monotonic() + PROGRESS_DEADLINE_S * SLOWDOWN
+        end = time.monotonic() + deadline_s * SLOWDOWN
         while True:
             answer = self.request(method, path, body, headers, timeout)
             if answer.status not in again and not is_overloaded(answer):

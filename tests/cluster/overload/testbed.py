@@ -157,7 +157,8 @@ class Testbed:
 
     def ask(self, method: str, path: str, body: object = None) -> Any:
         """A request to the leader that must succeed, though not at the first attempt."""
-        answer = self.leader.ask(method, path, body, timeout=60, again=(429, 503, 504))
+        # After a burst, it waits behind writes that take many seconds of CPU time.
+        answer = self.leader.ask(method, path, body, timeout=60, deadline_s=180)
         assert answer.status < 300, answer
         return answer.json() if answer.body.startswith((b"{", b"[")) else None
 
