@@ -35,6 +35,7 @@ class WatchedCluster {
     const service::RangeDirectory& ranges() const override { return *this; }
     std::vector<service::MemberAddress> members_of(GroupId group) const override {
       std::vector<service::MemberAddress> members;
+      if (!knows_members) return members;
       for (const uint64_t id : cluster_.ranges.at(group).members)
         members.push_back({NodeId(id), ""});
       return members;
@@ -136,6 +137,7 @@ class WatchedCluster {
     Watches watches{{*this, *this, *cluster_.executor, cluster_.env.clock(), budget, accounts},
                     id_ << 32U};
     bool opens_watches = true;  ///< False: new watches stay pending.
+    bool knows_members = true;  ///< False: its registry has not heard of the ranges yet.
     size_t polls = 0;           ///< Sent by this node.
     bool is_send_queue_full = false;
     size_t longest_answer = 0;

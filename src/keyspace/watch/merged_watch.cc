@@ -151,7 +151,7 @@ void MergedWatch::look_up(PartAt at) {
 void MergedWatch::begin_round(PartAt at) {
   Part& part = at->second;
   std::vector<service::MemberAddress> members = hub_->service.members_of(part.range);
-  part.members = std::max<size_t>(members.size(), 1);
+  part.members = members.size();
   part.without_history = 0;
   const NodeId here = hub_->service.node();
   // The registry does not know a range yet that a replica here has just split off.
@@ -176,7 +176,7 @@ void MergedWatch::ask_next(PartAt at) {
   if (const auto member = part.choice.next(hub_->peers)) return ask(at, *member);
   // A replica that has just moved has no history yet, while other members may have it. So the
   // history counts as gone only when all members have said so.
-  if (part.without_history >= part.members) return fail(history_is_gone());
+  if (part.members > 0 && part.without_history == part.members) return fail(history_is_gone());
   pause(at);
 }
 
@@ -234,7 +234,7 @@ void MergedWatch::pause(PartAt at) {
   if (const std::optional<int64_t> pause_ns = part.retry.next_pause_ns(hub_->clock.now())) {
     return later(*pause_ns, &MergedWatch::look_up, at);
   }
-  fail(part.without_history > 0
+  fail(part.members > 0 && part.without_history > 0
            ? history_is_gone()
            : watch_unavailable("no member of one of the ranges can be watched now: try again"));
 }

@@ -52,7 +52,7 @@ class MergedWatch final : public ChangeStream {
     // -- The current round over the members of its range.
     GroupId range;
     MemberChoice choice;
-    size_t members = 0;
+    size_t members = 0;  ///< 0: the registry on this node does not know them yet.
     size_t without_history = 0;
     Retry retry;
     // -- The current attempt.

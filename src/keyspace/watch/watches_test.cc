@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/prng.h"
+#include "keyspace/retry.h"
 #include "keyspace/testing/watched_cluster.h"
 #include "keyspace/watch/local_parts.h"
 #include "keyspace/watch/poll_messages.h"
@@ -292,6 +293,22 @@ TEST_F(WatchesTest, HistoryThatOneMemberHas_IsFound_AndOtherwiseCompacted) {
   cluster_.move("k", 3, 2);
   EXPECT_EQ(watch(1, before).failure(), kCompacted);
   EXPECT_EQ(watch(3, before).failure(), kCompacted);
+}
+
+TEST_F(WatchesTest, HistoryOfMembersThatTheRegistryDoesNotListYet_IsNotCompacted) {
+  const WatchPosition before{{"", kv::Revision(10)}};
+  cluster_.put("k", "old");
+  cluster_.move("k", 1, 4);
+  cluster_[4].knows_members = false;
+  Watcher& early = watch(4, before);
+  wait(2 * Retry::kPatienceNs);
+  EXPECT_EQ(early.failure(), status_code_name(StatusCode::kUnavailable));
+
+  Watcher& watcher = watch(4, before);
+  cluster_[4].knows_members = true;
+  wait(env::kSecond);
+  EXPECT_EQ(watcher.failure(), "none");
+  EXPECT_THAT(watcher.values["k"], ElementsAre("old"));
 }
 
 TEST_F(WatchesTest, LostAnswersAndMoves_NeitherLoseNorRepeatAChange) {
