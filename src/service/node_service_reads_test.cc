@@ -1,5 +1,6 @@
 // Reads and watches through the service, on a real host.
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -232,8 +233,11 @@ class NodeServiceHintsTest : public NodeServiceReadsTest {
     create(kParent, 2);
     EXPECT_TRUE(write(kParent, kv::encode_claim("", "")).is_ok());
     EXPECT_TRUE(write(kParent, kv::encode_put("z", "1")).is_ok());
-    const kv::SplitRange split{1, "m", {kChild, {ReplicaId::make(NodeId(1), 3)}, {}}};
-    EXPECT_TRUE(write(kParent, kv::encode_split(split)).is_ok());
+    split(kParent, 1, "m", kChild);
+  }
+  void split(GroupId range, uint64_t version, const std::string& key, GroupId child) {
+    const kv::SplitRange at{version, key, {child, {ReplicaId::make(NodeId(1), ++serial_)}, {}}};
+    EXPECT_TRUE(write(range, kv::encode_split(at)).is_ok());
     scheduler_.advance(env::kSecond);
   }
   Reply<WriteAnswer> write(GroupId group, SharedBytes command) {
@@ -246,6 +250,8 @@ class NodeServiceHintsTest : public NodeServiceReadsTest {
     });
   }
   GroupId range_of(const std::string& key) { return service_->ranges().find(key)->id; }
+
+  uint32_t serial_ = 2;
 };
 
 TEST_F(NodeServiceHintsTest, Write_ByAnOldIndex_IsRefusedOnce_AndThenFindsTheChild) {
@@ -299,6 +305,67 @@ TEST_F(NodeServiceHintsTest, Read_ByAnOldIndex_IsRefusedOnce_AndThenFindsTheChil
   const Reply<ReadAnswer> second = get("z");
   ASSERT_TRUE(second.is_ok());
   EXPECT_EQ(second.value().value->view(), "1");
+}
+
+TEST_F(NodeServiceHintsTest, Watch_FromBeforeSplitsThatTheIndexLacks_ReadsEachAncestor) {
+  constexpr GroupId kGrandchild{kChild.value + 1};
+  ASSERT_TRUE(write(kChild, kv::encode_put("z", "2")).is_ok());
+  split(kChild, 2, "t", kGrandchild);
+  ASSERT_TRUE(write(kGrandchild, kv::encode_put("z", "3")).is_ok());
+
+  kv::Revision position(1);
+  for (const char* value : {"1", "2", "3"}) {
+    const auto reply = ask<WatchAnswer>([&](auto done) {
+      service_->watch(
+          caller_, kGrandchild, {"z", false, position}, [] {}, done);
+    });
+    ASSERT_TRUE(reply.is_ok());
+    ASSERT_NE(reply.value().watch, nullptr) << "the history of " << value << " is not found";
+    Watch::Batch batch;
+    reply.value().watch->next(1'000, batch);
+    ASSERT_THAT(batch.changes, ::testing::ElementsAre(::testing::Field(&kv::Change::value, value)));
+    position = batch.through.value_or(position);
+  }
+}
+
+/// A worker that is busy until the test lets it run the tasks that were posted to it.
+class BusyExecutor final : public env::Executor {
+ public:
+  explicit BusyExecutor(env::Executor& timers) : timers_(timers) {}
+  void catch_up() {
+    timers_.run_and_wait([this] {
+      for (Task& task : std::exchange(posted_, {})) task();
+    });
+  }
+  void post(Task task) override { posted_.push_back(std::move(task)); }
+  void defer(Task task) override { post(std::move(task)); }
+  env::TimerId run_at(env::MonotonicTime when, Task task) override {
+    return timers_.run_at(when, std::move(task));
+  }
+  void cancel(env::TimerId timer) override { timers_.cancel(timer); }
+  bool in_executor() const override { return false; }
+  void stop() override {}
+
+ private:
+  env::Executor& timers_;
+  std::vector<Task> posted_;
+};
+
+TEST_F(NodeServiceHintsTest, NewWatch_WhoseRangeSplitsWhileItStarts_GetsNoPositionOfTheParent) {
+  BusyExecutor busy(worker());
+  NodeService service(context_, busy);
+  std::optional<Reply<WatchAnswer>> reply;
+  worker().run_and_wait([&] {
+    service.watch(
+        caller_, kChild, {"z", false, {}}, [] {},
+        [&](Reply<WatchAnswer> started) { reply = std::move(started); });
+  });
+  split(kChild, 2, "t", GroupId(kChild.value + 1));
+  ASSERT_TRUE(write(kChild, kv::encode_put("n", "1")).is_ok());
+  busy.catch_up();
+  ASSERT_TRUE(reply.has_value());
+  ASSERT_FALSE(reply->is_ok());
+  EXPECT_EQ(reply->error().reason, kRangeMoved);
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <array>
 #include <charconv>
+#include <functional>
 #include <utility>
 
 #include "base/coverage.h"
@@ -20,38 +21,21 @@
 namespace multiraft::service {
 namespace {
 
-/// The range from which this one was split; 0 if there is none. Ids grow with each split, and all
-/// ranges between a parent and its offspring are newer than both. After merges this is only a
-/// guess, which the range has to confirm.
-GroupId parent_of(const registry::RangeMap& ranges, GroupId range, std::string_view start) {
-  while (!start.empty()) {
-    const registry::RangeEntry* before = ranges.find_below(start);
-    if (before == nullptr || before->end != start) break;
-    if (before->group < range) return before->group;
-    start = before->start;
-  }
-  return {};
+/// An empty key is the end of the keyspace, on either side.
+bool ends_by(const std::string& end, const std::string& boundary) {
+  return boundary.empty() || (!end.empty() && end <= boundary);
 }
 
 /// The feed that has the first changes that the request asks for; null if none has all of them.
 /// After a merge that is the feed of the range that had the keys, and the watch ends with it.
 std::shared_ptr<GroupFeed> feed_for(std::shared_ptr<GroupFeed> feed, WatchRequest& request) {
   const std::string end = request.keys_end();
-  const auto ends_by = [&end](const std::string& border) {
-    return border.empty() || (!end.empty() && end <= border);
-  };
-  if (request.split_to) {
-    // The child may have got some of the keys later, by a merge.
-    const std::optional<GroupFeed::Child> child = feed->find_child(request.split_to);
-    if (!child || child->at <= *request.from || !ends_by(child->end)) return nullptr;
-    request.split_at = child->at;
-  }
   while (feed && request.from) {
     const std::optional<GroupFeed::Annex> annex =
         feed->annex_after(*request.from, request.key, end);
     if (!annex) break;
     MR_COVERAGE("service: watch reads the changes from before a merge");
-    feed = request.key >= annex->start && ends_by(annex->end) ? annex->feed : nullptr;
+    feed = request.key >= annex->start && ends_by(end, annex->end) ? annex->feed : nullptr;
     request.split_at = annex->at;
   }
   return feed;
@@ -166,17 +150,17 @@ void NodeService::start_watch(const host::Patience& patience, host::ReadMode mod
   if (is_range_group(group)) {
     const std::shared_ptr<GroupFeed> own = feed;
     feed = feed_for(own, request);
-    // Too high if the range has absorbed another one since; its parent knows better.
-    const kv::Revision born = range.revision_at(kOffspringIndex);
-    if (feed == own && request.from && *request.from < born &&
-        !feed->history().find(*request.from)) {
-      const auto view = context_.controller->view();
-      if (const GroupId parent = parent_of(view->ranges(), group, range.start)) {
-        request.split_at = born;
-        request.split_to = group;
-        return find_watch(patience, host::ReadMode::kLocal, parent, std::move(request),
-                          std::move(wake), std::move(done));
+    // The changes from before a split are in the parent's history. The registry cannot name the
+    // parent, because it learns of a split later than the replicas do.
+    const std::optional<WatchFeed::Origin> origin = context_.watch_feed->origin_of(group);
+    if (feed == own && origin && request.from && *request.from < origin->at) {
+      // The range may have got some of the keys later, by a merge.
+      if (!ends_by(request.keys_end(), origin->end)) {
+        return reply_on(executor_, std::move(done), {WatchAnswer()});
       }
+      request.split_at = origin->at;
+      return find_watch(patience, host::ReadMode::kLocal, origin->parent, std::move(request),
+                        std::move(wake), std::move(done));
     }
     request.is_whole = [reader, version = range.version] {
       return reader->descriptor().version == version;
@@ -188,11 +172,16 @@ void NodeService::start_watch(const host::Patience& patience, host::ReadMode mod
     if (!feed) return done({WatchAnswer(), position});
     const auto probe = std::make_shared<ContactProbe>(*context_.host, group, executor_,
                                                       *context_.clock, std::move(wake));
-    request.is_whole = [probe, has_its_keys = std::move(request.is_whole)] {
+    const bool starts_now = !request.from;
+    const std::function<bool()> has_its_keys = std::move(request.is_whole);
+    request.is_whole = [probe, has_its_keys] {
       return probe->is_in_contact() && (!has_its_keys || has_its_keys());
     };
     WatchAnswer started{Watch::start(std::move(feed), std::move(request), executor_,
                                      *context_.clock, [probe] { probe->wake(); })};
+    // If the range has split since the check above, the watch may start at a revision that the
+    // parent has reached afterwards. That is no position for the keys that have left.
+    if (starts_now && has_its_keys && !has_its_keys()) return done({range_moved()});
     done({std::move(started), position});
   });
 }

@@ -29,7 +29,6 @@ struct WatchRequest {
   /// The keys have left the group by a split or a merge at this revision. The watch delivers their
   /// earlier changes, reports this revision as its progress, and ends.
   std::optional<kv::Revision> split_at = {};
-  GroupId split_to = {};  ///< After a split: the range that has got them.
   /// A slow reader keeps the watch for as long as the history has its next change.
   bool patient = false;
 

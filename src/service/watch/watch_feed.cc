@@ -13,7 +13,7 @@ namespace {
 
 /// Watchers need these for the moment in which they go from one range to the other.
 constexpr size_t kAnnexesMax = 8;
-constexpr size_t kChildrenMax = 1'024;
+constexpr size_t kOriginsMax = 4'096;
 /// No batch has so many entries. A recovery skips more (host/worker/worker_takeovers.cc).
 constexpr uint64_t kBreakRevisions = uint64_t{1} << 31;
 
@@ -41,18 +41,6 @@ std::optional<GroupFeed::Annex> GroupFeed::annex_after(kv::Revision from, std::s
 void GroupFeed::release_annexes() {
   const MutexLock lock(mutex_);
   for (Annex& annex : annexes_) annex.feed.reset();
-}
-
-void GroupFeed::add_child(Child child) {
-  const MutexLock lock(mutex_);
-  if (children_.size() == limit_of("children", kChildrenMax)) children_.erase(children_.begin());
-  children_.push_back(std::move(child));
-}
-
-std::optional<GroupFeed::Child> GroupFeed::find_child(GroupId id) {
-  const MutexLock lock(mutex_);
-  const auto found = std::ranges::find(children_, id, &Child::id);
-  return found == children_.end() ? std::nullopt : std::optional(*found);
 }
 
 Audience& GroupFeed::add(env::Executor& executor, ChangeListener& listener) {
@@ -135,9 +123,18 @@ void WatchFeed::replaced(GroupId group, kv::Revision at) {
   feed->notify();
 }
 
-void WatchFeed::divided(GroupId group, kv::Revision after, GroupId child,
+void WatchFeed::divided(GroupId group, kv::Revision, GroupId child,
                         const kv::RangeDescriptor& born) {
-  open(group, after)->add_child({child, born.end, born.revision_at(kOffspringIndex)});
+  const MutexLock lock(mutex_);
+  origins_[child] = {group, born.end, born.revision_at(kOffspringIndex)};
+  if (origins_.size() > limit_of("origins of ranges", kOriginsMax))
+    origins_.erase(origins_.begin());
+}
+
+std::optional<WatchFeed::Origin> WatchFeed::origin_of(GroupId range) const {
+  const MutexLock lock(mutex_);
+  const auto found = origins_.find(range);
+  return found == origins_.end() ? std::nullopt : std::optional(found->second);
 }
 
 void WatchFeed::absorbed(GroupId group, kv::Revision after, GroupId other,

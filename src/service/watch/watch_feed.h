@@ -7,6 +7,7 @@
 #include <absl/container/flat_hash_map.h>
 
 #include <atomic>
+#include <map>
 #include <memory>
 #include <optional>
 #include <span>
@@ -72,15 +73,6 @@ class GroupFeed {
   std::optional<Annex> annex_after(kv::Revision from, std::string_view start, std::string_view end);
   /// Lets go of the feeds of all annexes, so that they form no chains.
   void release_annexes();
-  /// The keys up to `end` went to this range, whose revisions follow `at`.
-  struct Child {
-    GroupId id;
-    std::string end;
-    kv::Revision at;
-  };
-  void add_child(Child child);
-  /// nullopt unless it is one of the last ranges that were split off.
-  std::optional<Child> find_child(GroupId id);
 
  private:
   std::shared_ptr<Audience> audience_of(env::Executor& executor) MR_REQUIRES(mutex_);
@@ -90,8 +82,7 @@ class GroupFeed {
   std::atomic<size_t> listeners_{0};
   Mutex mutex_;
   std::vector<std::shared_ptr<Audience>> audiences_ MR_GUARDED_BY(mutex_);
-  std::vector<Annex> annexes_ MR_GUARDED_BY(mutex_);  ///< The oldest first, as are the children.
-  std::vector<Child> children_ MR_GUARDED_BY(mutex_);
+  std::vector<Annex> annexes_ MR_GUARDED_BY(mutex_);  ///< The oldest first.
 };
 
 /// The feeds of all groups of a node. Thread-safe; must outlive the engines.
@@ -113,6 +104,14 @@ class WatchFeed final : public kv::ChangeFeed {
 
   /// Must be called on the thread of the group's worker, with the state at `applied`.
   std::shared_ptr<GroupFeed> open(GroupId group, kv::Revision applied);
+  /// A range got its keys, up to `end`, from `parent`. Its own revisions follow `at`.
+  struct Origin {
+    GroupId parent;
+    std::string end;
+    kv::Revision at;
+  };
+  /// nullopt unless one of the last splits that this process has applied created the range.
+  std::optional<Origin> origin_of(GroupId range) const;
   /// True if somebody on this node waits for changes of the group.
   bool is_watched(GroupId group) const;
   /// Memory of all histories.
@@ -124,6 +123,7 @@ class WatchFeed final : public kv::ChangeFeed {
   const std::shared_ptr<HistoryBudget> budget_;
   mutable Mutex mutex_;
   absl::flat_hash_map<GroupId, std::shared_ptr<GroupFeed>> feeds_ MR_GUARDED_BY(mutex_);
+  std::map<GroupId, Origin> origins_ MR_GUARDED_BY(mutex_);  ///< Later ranges have higher ids.
 };
 
 }  // namespace multiraft::service
