@@ -366,20 +366,6 @@ void keyspace_seeds() {
   put("keyspace/corpus/questions", "is_running", 23, one);
   put("keyspace/corpus/questions", "locks", 24, one);
   put("keyspace/corpus/questions", "report", one + key + key + one + one);
-
-  const auto http = [](const char* name, Kind kind, uint16_t status, std::string_view body) {
-    std::string bytes;
-    ByteWriter(bytes).u16(status);
-    put("keyspace/corpus/http_reply", name, static_cast<uint8_t>(static_cast<int>(kind) - 1),
-        bytes.append(body));
-  };
-  http("read", Kind::kRead, 200,
-       R"({"key":"a","value_base64":"/w==","etag":"5","expires_at":"2030-01-02T03:04:05.678Z"})");
-  http("scan", Kind::kScan, 200, R"({"items":[{"key":"a","etag":"5"}],"next_page_token":"YWI"})");
-  http("transaction", Kind::kTransaction, 200,
-       R"({"succeeded":true,"index":"7","results":[{"get":{"found":true,"value":"v"}}]})");
-  http("error", Kind::kWrite, 307,
-       R"({"code":"wrong_node","members":[{"id":2,"api_address":":1"}]})");
 }
 
 void host_seeds() {

@@ -1,12 +1,10 @@
-// The input as a Last-Event-ID, which must survive being printed, and as the events of another
-// node, which must not depend on where the stream is cut.
+// The input as a Last-Event-ID, which must survive being printed.
 
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
 
 #include "base/assert.h"
-#include "rest/watch/event_reader.h"
 #include "rest/watch/position_text.h"
 
 using namespace multiraft;
@@ -18,14 +16,5 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const auto again = rest::parse_position(rest::position_text(*position), "a", "x");
     MR_ASSERT(again && (position->size() == 1 || again == position));
   }
-
-  rest::ReadEvents whole;
-  const bool is_valid = rest::EventReader().feed(text, whole);
-  rest::ReadEvents halves;
-  rest::EventReader reader;
-  MR_ASSERT(is_valid == (reader.feed(text.substr(0, size / 2), halves) &&
-                         reader.feed(text.substr(size / 2), halves)));
-  MR_ASSERT(whole.events == halves.events && whole.through == halves.through &&
-            whole.bytes == halves.bytes);
   return 0;
 }

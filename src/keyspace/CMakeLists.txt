@@ -1,6 +1,6 @@
 mr_module(keyspace
   PUBLIC group_router.h host_peers.h member_choice.h peers.h remote_ranges.h retry.h router.h
-         watch/part_source.h watch/watches.h txn/transactions.h
+         watch/watches.h txn/transactions.h
   SOURCES member_choice.cc batch.cc local_ranges.cc range_caller.cc remote_ranges.cc router.cc
           span_walk.cc split.cc range_codec.cc host_peers.cc answer_pacer.cc
           exactly_once.cc group_router.cc peer_server.cc

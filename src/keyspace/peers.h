@@ -13,10 +13,8 @@
 
 namespace multiraft::keyspace {
 
-/// From this cluster version on, every node answers Peers::ask().
-inline constexpr uint32_t kKeysOnWireVersion = 3;
-
-/// One per worker, used on its thread.
+/// One per worker, used on its thread. Every node that can take part in a cluster serves ask(),
+/// whatever the cluster version is.
 class Peers {
  public:
   virtual ~Peers() = default;

@@ -201,32 +201,21 @@ void RangeCaller::ask_next(CallPtr call) {
   if (const auto due = call->caller.account.due(); due && *due <= clock.now()) {
     return fail(std::move(call), timed_out_error());
   }
-  // Steps and routed requests for explicit groups exist only once all nodes are upgraded, even if
-  // the registry here does not show it yet.
-  const bool has_wire = call->request.kind == Kind::kStep || call->request.group ||
-                        peers.cluster_version() >= kKeysOnWireVersion;
-  if (!has_wire && fallback_ == nullptr) {
-    return fail(std::move(call),
-                {StatusCode::kUnsupported,
-                 "the range is on other nodes, and asking them needs cluster version " +
-                     std::to_string(kKeysOnWireVersion) + ": upgrade all nodes first"});
-  }
   const Load& load = loads_[member->node];
   if (load.requests >= options.requests_per_node_max || load.bytes >= options.bytes_per_node_max) {
     return fail(std::move(call), {StatusCode::kOverloaded,
                                   "too many requests are waiting for node " +
                                       to_string(member->node) + ": try again after a moment"});
   }
-  send(std::move(call), *member, has_wire);
+  send(std::move(call), member->node);
 }
 
-void RangeCaller::send(CallPtr call, const service::MemberAddress& member, bool has_wire) {
+void RangeCaller::send(CallPtr call, NodeId member) {
   MR_ASSERT_MSG(!call->in_doubt || is_idempotent(call->request), "a write could be applied twice");
-  MR_ASSERT(has_wire || fallback_ != nullptr);
-  Load& load = loads_[member.node];
+  Load& load = loads_[member];
   ++load.requests;
   load.bytes += call->request.command.size();
-  call->asked = member.node;
+  call->asked = member;
   const uint64_t id = next_id_++;
   Call& sent = *waiting_.emplace_hint(waiting_.end(), id, std::move(call))->second;
   look_for_silence_later();
@@ -237,19 +226,15 @@ void RangeCaller::send(CallPtr call, const service::MemberAddress& member, bool 
     if (reply) return answered_there(std::move(answered), std::move(*reply));
     lost(std::move(answered), reply.status());
   });
-  const auto execute = [&](const RangeRequest& request) {
-    if (!has_wire) return fallback_->execute(member, sent.range, request, std::move(done));
-    ask_on_wire(sent, request, std::move(done));
-  };
   const std::string border = border_within(sent.range, sent.request);
-  if (border.empty()) return execute(sent.request);
+  if (border.empty()) return ask_on_wire(sent, sent.request, std::move(done));
   RangeRequest part = sent.request;
   part.span = span_up_to(border, std::move(part.span));
-  execute(part);
+  ask_on_wire(sent, part, std::move(done));
 }
 
-/// Like RemoteRanges::execute(), on the connection that also carries Raft's messages. The other end
-/// is Router::serve().
+/// Uses the connection that also carries Raft's messages. The other end is Router::serve(), which
+/// tries the request once and does not forward it.
 void RangeCaller::ask_on_wire(Call& call, const RangeRequest& request,
                               Callback<void(Result<RangeReply>)> done) {
   const admission::Account& account = call.caller.account;

@@ -45,7 +45,6 @@ class RangeCaller : public RouterContext {
   void later(int64_t ns, Task task);
   /// A number that no other router uses, now or after a restart.
   uint64_t new_number() { return options.random + next_id_++; }
-  void set_fallback(RemoteRanges* fallback) { fallback_ = fallback; }
   void stop();
   bool is_stopped() const { return lifetime_.ended(); }
 
@@ -66,13 +65,14 @@ class RangeCaller : public RouterContext {
   void answered_here(CallPtr call, RangeReply reply);
   void forward(CallPtr call, const std::vector<service::MemberAddress>& members);
   void ask_next(CallPtr call);
-  void send(CallPtr call, const service::MemberAddress& member, bool has_wire);
+  void send(CallPtr call, NodeId member);
   void ask_on_wire(Call& call, const RangeRequest& request,
                    Callback<void(Result<RangeReply>)> done);
   /// Null if the call has been given up.
   CallPtr take_waiting(uint64_t id);
   void answered_there(CallPtr call, RangeReply reply);
-  /// The member has not answered. `why` is as RemoteRanges::execute() describes it.
+  /// The member has not responded. `why` is kUnknownOutcome if the request may have arrived, and
+  /// any other code if it has not.
   void lost(CallPtr call, const Status& why);
   static bool may_resend(const Call& call, const service::Error& error);
   void resend(CallPtr call, RangeReply reply);
@@ -86,7 +86,6 @@ class RangeCaller : public RouterContext {
   static void finish(CallPtr call, RangeReply reply);
   static void fail(CallPtr call, service::Error error);
 
-  RemoteRanges* fallback_ = nullptr;
   RouteCache routes_;
   uint64_t next_id_ = 1;
   // -- Ordered, so that a simulation is repeatable.

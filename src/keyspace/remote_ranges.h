@@ -1,5 +1,5 @@
 #pragma once
-// What one range can execute in one step, and the way to a range on another node.
+// What one range can execute in one step, on this node or on another one, and its reply.
 
 #include <cstdint>
 #include <optional>
@@ -7,8 +7,6 @@
 #include <string_view>
 #include <variant>
 
-#include "base/task.h"
-#include "keyspace/watch/part_source.h"
 #include "kv/command.h"
 #include "kv/counter.h"
 #include "service/service.h"
@@ -97,21 +95,6 @@ using RangeAnswer =
 struct RangeReply : Routed<RangeAnswer> {
   /// Where the range ended within the span, in the direction of the request. Empty: it had all.
   std::string border;
-};
-
-/// The way to other nodes below kKeysOnWireVersion. One per worker, used on its thread.
-class RemoteRanges {
- public:
-  virtual ~RemoteRanges() = default;
-
-  /// Lets the member try the request once, without forwarding it. `range` is where this node
-  /// expects the keys, and a span lies within it. `done` comes at most once, possibly during the
-  /// call, with the member's reply, which may be an error. Without one: kUnknownOutcome if the
-  /// request may have arrived, and any other code if it has not. The arguments need not outlive the
-  /// call.
-  virtual void execute(const service::MemberAddress& member, const service::KeyRange& range,
-                       const RangeRequest& request, Callback<void(Result<RangeReply>)> done) = 0;
-  virtual std::unique_ptr<PartSource> watch(const service::MemberAddress& member, Task wake) = 0;
 };
 
 /// Longer than the other node needs to give up.

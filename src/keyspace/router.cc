@@ -83,11 +83,6 @@ void Router::serve(NodeId from, const SharedBytes& request,
   server_->serve(from, request, patience, std::move(done));
 }
 
-void Router::set_fallback(RemoteRanges* fallback) {
-  ranges_->set_fallback(fallback);
-  watches_->set_fallback(fallback);
-}
-
 void Router::stop() {
   if (sweeper_) sweeper_->stop();
   ranges_->stop();

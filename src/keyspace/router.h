@@ -174,9 +174,6 @@ class Router {
   /// Answers what the router of another node has sent with Peers::ask().
   void serve(NodeId from, const SharedBytes& request, Callback<void(Result<SharedBytes>)> done,
              host::PeerPatience patience = {});
-  /// The way to other nodes below kKeysOnWireVersion. Without one such requests get kUnsupported.
-  /// It must live until it is replaced; null is allowed.
-  void set_fallback(RemoteRanges* fallback);
   /// From now on this router ends what dead coordinators have left. `on_look` runs a few times per
   /// second. One router per node, with RouterOptions::transactions.
   void start_sweeper(Task on_look);

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "admission/testing/callers.h"
+#include "base/cluster_version.h"
 #include "base/range_groups.h"
 #include "env/sim/sim_environment.h"
 #include "keyspace/answer_pacer.h"
@@ -167,7 +168,7 @@ class RouterTest : public ::testing::Test {
   Transactions transactions_;
   std::map<uint64_t, std::unique_ptr<TestNode>> nodes_;
   std::vector<service::KeyRange> index_;
-  uint32_t cluster_version_ = kKeysOnWireVersion;
+  uint32_t cluster_version_ = kOldestPeerVersion;
   std::set<uint64_t> silent_;
   std::vector<uint64_t> asked_;
   // -- Of the last request to another node.
@@ -413,11 +414,11 @@ TEST_F(RouterTest, ValueOfAnotherNode_IsCountedInTheBudget) {
   EXPECT_EQ(code_of(get("k")), StatusCode::kOverloaded);
 }
 
-TEST_F(RouterTest, OldCluster_IsNotAskedOnTheWire) {
+TEST_F(RouterTest, OldClusterVersion_IsAskedOnTheWireToo) {
   add_range(kRange, "", "", {2});
-  cluster_version_ = kKeysOnWireVersion - 1;
-  EXPECT_EQ(code_of(put("k")), StatusCode::kUnsupported);
-  EXPECT_THAT(asked_, ElementsAre());
+  cluster_version_ = 2;
+  EXPECT_EQ(code_of(put("k")), StatusCode::kOk);
+  EXPECT_THAT(asked_, ElementsAre(2));
 }
 
 TEST_F(RouterTest, Scan_GetsPastEmptyRanges_AndARetryKeepsItsProgress) {

@@ -1,6 +1,6 @@
 #pragma once
-// Sends HTTP requests to other nodes: those of operators that are not redirected, and those for
-// keys in a cluster with older nodes, which the router cannot reach in its own way.
+// Sends HTTP requests to other nodes: those of operators that are not redirected, and those for the
+// keys of explicit groups until the cluster version lets the router forward them.
 
 #include <cstdint>
 #include <deque>
@@ -34,7 +34,7 @@ std::shared_ptr<client::Request> request_to_forward(const http::RequestHead& hea
                                                     std::string_view request_id);
 
 /// One per worker, used on its thread. Keeps idle connections for a moment, because requests for
-/// the same range often follow each other.
+/// the same group often follow each other.
 class Forwarder {
  public:
   using Done = Callback<void(Result<client::Response>)>;

@@ -538,8 +538,8 @@ TEST(HttpServer_PortInUse_IsSaid, AtTheStart) {
   FakeService service(cluster, env, *executor, true);
   RestOptions options;
   options.listen = {"127.0.0.1", s.server().port()};
-  OldPeers peers;
-  keyspace::Router router(service, peers, *executor, env.clock(),
+  TestLinks links;
+  keyspace::Router router(service, links.add_worker(), *executor, env.clock(),
                           std::make_shared<MemoryBudget>(limits::kMiB));
   const auto second = RestServer::start(options, env, {&router});
   ASSERT_FALSE(second);

@@ -28,14 +28,14 @@ class KeyspaceTest : public ::testing::Test {
   KeyspaceTest() {
     here_.cluster.add_range(kLow, "", "m");
     there_.cluster.add_range(kHigh, "m", "");
-    here_.cluster.add_elsewhere(kHigh, {member(2, there_)});
-    there_.cluster.add_elsewhere(kLow, {member(1, here_)});
+    here_.cluster.add_elsewhere(kHigh, {here_.link(2, there_)});
+    there_.cluster.add_elsewhere(kLow, {there_.link(1, here_)});
     for (TestServer* server : {&here_, &there_}) {
       server->cluster.set_ranges({kLowRange, kHighRange});
     }
   }
-  static service::MemberAddress member(uint64_t id, TestServer& server) {
-    return {NodeId(id), "127.0.0.1:" + std::to_string(server.server().port())};
+  void set_cluster_version(uint32_t version) {
+    for (TestServer* server : {&here_, &there_}) server->links.set_cluster_version(version);
   }
   static std::string code_of(const Answer& answer) {
     return std::string(json::parse(answer.body).at("code").as_string());
@@ -173,7 +173,17 @@ TEST_F(KeyspaceTest, CountAndRemoval_CoverAllRanges) {
   EXPECT_EQ(here_.request("DELETE", "/v1/kv").status, 400);
 }
 
-TEST_F(KeyspaceTest, Transaction_IsForKeysOfOneRange) {
+TEST_F(KeyspaceTest, Transaction_SpansRanges) {
+  const Answer answer = here_.request(
+      "POST", "/v1/txn",
+      R"({"then":[{"put":{"key":"a","value":"1"}},{"put":{"key":"z","value":"2"}}]})");
+  EXPECT_EQ(answer.status, 200) << answer.body;
+  EXPECT_THAT(answer.body, HasSubstr(R"("succeeded":true)"));
+  EXPECT_EQ(here_.cluster.value_of(kLow, "a"), "1");
+}
+
+TEST_F(KeyspaceTest, Transaction_AtClusterVersion2_IsForKeysOfOneRange) {
+  set_cluster_version(2);
   const std::string there = R"({"then":[{"put":{"key":"x","value":"1"}},{"get":{"key":"y"}}]})";
   const Answer answer = here_.request("POST", "/v1/txn", there);
   EXPECT_EQ(answer.status, 200) << answer.body;
@@ -210,7 +220,7 @@ TEST_F(KeyspaceTest, Batch_HasAResultForEachOperation) {
 }
 
 TEST_F(KeyspaceTest, BatchWhoseNodeIsDown_SaysWhatWasNotApplied) {
-  here_.cluster.add_elsewhere(kHigh, {{NodeId(2), "127.0.0.1:1"}});
+  here_.cluster.add_elsewhere(kHigh, {{NodeId(9), ""}});
   const Answer answer =
       here_.request("POST", "/v1/batch",
                     R"({"ops":[{"put":{"key":"a","value":"1"}},{"put":{"key":"z","value":"1"}}]})");
@@ -224,14 +234,14 @@ TEST_F(KeyspaceTest, BatchWhoseNodeIsDown_SaysWhatWasNotApplied) {
 TEST_F(KeyspaceTest, BatchAtANodeThatLacksTheRange_IsSentAgain) {
   TestServer lacking;
   lacking.cluster.set_ranges({kLowRange, kHighRange});
-  lacking.cluster.add_elsewhere(kHigh, {member(2, there_)});
-  here_.cluster.add_elsewhere(kHigh, {member(3, lacking)});
+  lacking.cluster.add_elsewhere(kHigh, {lacking.link(2, there_)});
+  here_.cluster.add_elsewhere(kHigh, {here_.link(3, lacking)});
   lacking.cluster.hold();
   auto asked = std::async(std::launch::async, [this] {
     return here_.request("POST", "/v1/batch", R"({"ops":[{"put":{"key":"z","value":"1"}}]})");
   });
   lacking.cluster.wait_held(1);
-  here_.cluster.add_elsewhere(kHigh, {member(2, there_)});
+  here_.cluster.add_elsewhere(kHigh, {here_.link(2, there_)});
   lacking.cluster.release();
   EXPECT_EQ(json::parse(asked.get().body).at("results").at(0).at("status"), 204);
   EXPECT_EQ(there_.cluster.value_of(kHigh, "z"), "1");
@@ -241,8 +251,8 @@ TEST_F(KeyspaceTest, BatchAtANodeThatLacksTheRange_IsSentAgain) {
 TEST_F(KeyspaceTest, RangeThatNoNodeHasYet_IsUnavailable) {
   TestServer lacking;
   lacking.cluster.set_ranges({kLowRange, kHighRange});
-  lacking.cluster.add_elsewhere(kHigh, {member(1, here_)});
-  here_.cluster.add_elsewhere(kHigh, {member(3, lacking)});
+  lacking.cluster.add_elsewhere(kHigh, {here_.link(1, here_)});
+  here_.cluster.add_elsewhere(kHigh, {here_.link(3, lacking)});
   EXPECT_EQ(here_.request("PUT", "/v1/kv/z", "1").status, 503);
   EXPECT_EQ(here_.request("DELETE", "/v1/kv?prefix=z").status, 503);
   const Answer batch = here_.request("POST", "/v1/batch", R"({"ops":[{"delete":{"key":"z"}}]})");
@@ -274,30 +284,78 @@ TEST_F(KeyspaceTest, WriteWithAnUnknownOutcome_IsNotRepeated) {
 }
 
 TEST_F(KeyspaceTest, WriteWhoseConnectionBreaks_IsNotRepeated) {
-  RestOptions abrupt;
-  abrupt.stop_grace_ns = 0;
-  TestServer owner(abrupt);
-  owner.cluster.add_range(kHigh, "m", "");
-  TestServer gateway({}, /*workers=*/1);
-  gateway.cluster.add_elsewhere(kHigh, {member(2, owner)});
-  for (TestServer* server : {&owner, &gateway}) server->cluster.set_ranges({kHighRange});
-  // The next request uses the same connection. A read would be sent again if that breaks.
-  EXPECT_EQ(gateway.request("PUT", "/v1/kv/z", "1").status, 204);
-  owner.cluster.hold();
-  auto asked =
-      std::async(std::launch::async, [&] { return gateway.request("PUT", "/v1/kv/z", "2"); });
-  owner.cluster.wait_held(1);
-  owner.server().stop();
-  const Answer answer = asked.get();
+  here_.links.lose_responses(1);
+  const Answer answer = here_.request("PUT", "/v1/kv/z", "1");
   EXPECT_EQ(answer.status, 504);
   EXPECT_THAT(answer.body, HasSubstr("passed on"));
+  EXPECT_EQ(there_.cluster.calls().size(), 1u);
+  here_.links.lose_responses(1);
+  EXPECT_EQ(here_.request("GET", "/v1/kv/z").body, "1");
+}
+
+// The cluster version stays at 2 after a stopped cluster of 0.1.0 has been started on this binary,
+// until all of its nodes have returned.
+TEST_F(KeyspaceTest, ClusterVersion2_ServesEveryKeyOnEveryNode) {
+  set_cluster_version(2);
+  auto all = here_.connect();
+  all->send("GET /v1/watch HTTP/1.1\r\nHost: x\r\n\r\n");
+  all->receive_until("progress\ndata: {}\n\n");
+  auto one = here_.connect();
+  one->send("GET /v1/watch?key=z HTTP/1.1\r\nHost: x\r\n\r\n");
+  one->receive_until("progress\ndata: {}\n\n");
+  EXPECT_EQ(here_.request("PUT", "/v1/kv/z", "1", "Idempotency-Key: once\r\n").status, 204);
+  for (TestClient* client : {all.get(), one.get()}) {
+    EXPECT_THAT(client->receive_until("\"etag\""), HasSubstr("\"key\":\"z\""));
+  }
+  EXPECT_EQ(here_.request("GET", "/v1/kv/z").body, "1");
+  put("a");
+  EXPECT_THAT(pages(here_, ""), ElementsAre("a", "|", "z"));
+  EXPECT_EQ(
+      here_.request("POST", "/v1/txn", R"({"then":[{"put":{"key":"y","value":"2"}}]})").status,
+      200);
+  EXPECT_EQ(here_.request("DELETE", "/v1/kv?prefix=z").status, 204);
+  EXPECT_THAT(pages(here_, "start=m"), ElementsAre("y"));
+}
+
+// Below cluster version 3, nodes of 0.2.0 and 0.3.0 forward with these requests.
+TEST_F(KeyspaceTest, RequestsThatOlderNodesForwardOverHttp_AreServed) {
+  set_cluster_version(2);
+  auto watch = there_.connect();
+  watch->send("GET /v1/watch?redirect=1&confirm=true&start_base64=bQ HTTP/1.1\r\nHost: x\r\n\r\n");
+  EXPECT_THAT(watch->receive_until("\r\n"), HasSubstr(" 200 "));
+  const struct {
+    const char* method;
+    const char* target;
+    const char* body;
+    int status;
+    const char* response;
+  } cases[] = {
+      {"PUT", "/v1/kv/z?redirect=1&ttl=60", "1", 204, ""},
+      {"GET", "/v1/kv/z?redirect=1&consistency=local&min_index=0", "", 200, "expires_at"},
+      {"GET", "/v1/kv?redirect=1&start_base64=&page_token=YW0&limit=9&consistency=lease", "", 200,
+       R"("key":"z")"},
+      {"GET", "/v1/kv?redirect=1&start_base64=bQ&count_only=true", "", 200, R"({"count":1})"},
+      {"POST", "/v1/txn?redirect=1",
+       R"({"compare":[],"then":[{"get":{"key_base64":"eg=="}}],"else":[]})", 200, R"("value":"1")"},
+      {"DELETE", "/v1/kv?redirect=1&start_base64=bQ", "", 204, ""},
+      {"POST", "/v1/ranges/split?redirect=1", R"({"keys_base64":["eA=="]})", 200, R"("start":"x")"},
+      {"PUT", "/v1/kv/a?redirect=1", "1", 307, R"("members":[{"id":1,)"},
+  };
+  for (const auto& each : cases) {
+    const Answer answer =
+        there_.request(each.method, each.target, each.body, "Accept: application/json\r\n");
+    EXPECT_EQ(answer.status, each.status) << each.target << answer.body;
+    EXPECT_THAT(answer.body, HasSubstr(each.response)) << each.target;
+  }
+  EXPECT_THAT(watch->receive_until("\"etag\""), HasSubstr("\"key\":\"z\""));
+  EXPECT_EQ(there_.links.requests(), 0u);
 }
 
 TEST_F(KeyspaceTest, ForwardedRequest_IsNotForwardedAgain) {
   TestServer former;
   former.cluster.set_ranges({kLowRange, kHighRange});
-  former.cluster.add_elsewhere(kHigh, {member(2, there_)});
-  here_.cluster.add_elsewhere(kHigh, {member(3, former)});
+  former.cluster.add_elsewhere(kHigh, {former.link(2, there_)});
+  here_.cluster.add_elsewhere(kHigh, {here_.link(3, former)});
   put("z");
   EXPECT_THAT(former.request("GET", "/metrics").body,
               HasSubstr("\nmultiraft_router_forwards_total 0\n"));
@@ -443,8 +501,7 @@ TEST_F(KeyspaceTest, Division_IsMadeWhereTheRangeIsLed) {
   ASSERT_EQ(answer.status, 200) << answer.body;
   EXPECT_THAT(answer.body, HasSubstr(R"("start":"x")"));
   EXPECT_THAT(here_.cluster.calls(), testing::Contains("split " + std::to_string(kLow) + " b"));
-  EXPECT_THAT(there_.cluster.calls(),
-              ElementsAre("split " + std::to_string(kHigh) + " x", testing::StartsWith("group ")));
+  EXPECT_THAT(there_.cluster.calls(), ElementsAre("split " + std::to_string(kHigh) + " x"));
   EXPECT_EQ(here_.request("POST", "/v1/ranges/split", R"({"keys":["m"]})").status, 200);
   EXPECT_EQ(here_.request("POST", "/v1/ranges/split", R"({"key":"m"})").status, 400);
 }

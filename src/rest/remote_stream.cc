@@ -9,7 +9,7 @@ namespace multiraft::rest {
 namespace {
 
 constexpr int64_t kStreamConnectNs = 2 * env::kSecond;
-/// A backup waits for a leader first. A watch sends a sign of life at least every 10 seconds.
+/// A backup waits for a leader first.
 constexpr client::Connection::Limits kStreamLimits{10 * env::kSecond, 12 * env::kSecond,
                                                    limits::kMiB};
 constexpr size_t kUnreadBytesMax = 64 * limits::kKiB;

@@ -1,5 +1,5 @@
 #pragma once
-// The long or endless body of another node's answer, on a connection of its own.
+// The long body of another node's answer, on a connection of its own.
 
 #include <memory>
 #include <string>

@@ -4,6 +4,7 @@
 #include "base/reuse.h"
 #include "rest/access/audit_log.h"
 #include "rest/limited_log.h"
+#include "rest/routes/route.h"
 
 #include <utility>
 
@@ -50,11 +51,21 @@ void log_failure(const http::Exchange& exchange, const RequestState& state,
 
 }  // namespace
 
+Caller RequestState::caller() const {
+  // The router asks no other node on behalf of a forwarded caller. A request about the cluster may
+  // need other nodes for its parts, wherever the request as a whole is executed.
+  const bool is_for_keys = route->family.subject != Subject::kCluster;
+  return {.account = *account,
+          .forwarded = is_for_keys && forwarding != Forwarding::kByRouter,
+          .user = user,
+          .first_attempt_ms = first_attempt_ms,
+          .is_unrestricted = is_unrestricted};
+}
+
 void RequestState::clear() {
   route = nullptr;
   user.reset();
   is_unrestricted = false;
-  is_forwarded = false;
   first_attempt_ms = 0;
   is_retry = false;
   is_impatient = false;
@@ -69,6 +80,7 @@ void RequestState::clear() {
   is_event_source = false;
   clear_for_reuse(key, http::kReusedTextBytesMax);
   scan = {};
+  forwarding = Forwarding::kNone;
   forward.reset();
   audit = nullptr;
   is_admitted = false;

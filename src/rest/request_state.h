@@ -20,11 +20,17 @@ class LimitedLog;
 struct Context;
 struct Route;
 
+/// What this node does with a request whose keys or group are on another node.
+enum class Forwarding : uint8_t {
+  kNone,      ///< The client is redirected.
+  kByRouter,  ///< The router asks a member, on the connection between the nodes.
+  kOverHttp,  ///< RequestState::forward is sent to a member, and its response is passed on.
+};
+
 struct RequestState final : http::HandlerState {
   const Route* route = nullptr;            ///< Null: the request has none.
   std::shared_ptr<const auth::User> user;  ///< As in Caller.
   bool is_unrestricted = false;            ///< As in Caller.
-  bool is_forwarded = false;               ///< As in Caller.
   uint64_t first_attempt_ms = 0;           ///< As in Caller.
   bool is_retry = false;  ///< The client says that an earlier attempt may have been applied.
   /// The client has limited its wait, so it paces its retries itself.
@@ -47,8 +53,8 @@ struct RequestState final : http::HandlerState {
     size_t prefix_bytes = 0;
   };
   Scan scan;
-  /// A copy of a request for a group, for sending it to a member over HTTP. Null: the router
-  /// forwards the request, or the client is redirected.
+  Forwarding forwarding = Forwarding::kNone;
+  /// The copy of the request that is sent to another node over HTTP. Null if there is none.
   std::shared_ptr<client::Request> forward;
   // -- On a secure node (access/gate.h).
   AuditLog* audit = nullptr;  ///< Valid like `failures`.
@@ -58,13 +64,7 @@ struct RequestState final : http::HandlerState {
   std::shared_ptr<void> stream_check;  ///< The gate checks the credentials while this exists.
 
   /// Only for a request that was admitted.
-  Caller caller() const {
-    return {.account = *account,
-            .forwarded = is_forwarded,
-            .user = user,
-            .first_attempt_ms = first_attempt_ms,
-            .is_unrestricted = is_unrestricted};
-  }
+  Caller caller() const;
   void clear() override;
   void on_abandoned() override {
     if (account) account->end();

@@ -20,26 +20,39 @@ size_t bytes_max_of(Body body) {
   return body == Body::kJsonList ? 4 * limits::kMiB : kSmallBodyBytesMax;
 }
 
-/// What the client wants this node to do if the keys are on another node.
-enum class ForwardingMode : uint8_t { kNone, kForward, kRedirect };
+/// What the query asks this node to do if the keys or the group are on another node.
+enum class Preference : uint8_t { kNone, kForward, kRedirect };
 
 /// Removes "forward=1" or "redirect=1" where the route accepts it. Then the query of `path` points
 /// into `rest`, the target without it.
-ForwardingMode take_forwarding_mode(std::string_view target, bool is_secure, RouteMatch& path,
-                                    std::string& rest) {
-  if (path.query.empty()) return ForwardingMode::kNone;
+Preference take_preference(std::string_view target, bool is_secure, RouteMatch& path,
+                           std::string& rest) {
+  if (path.query.empty()) return Preference::kNone;
   const bool is_keyspace = path.family().subject == Subject::kKeyspace;
-  ForwardingMode mode = ForwardingMode::kForward;
+  Preference preference = Preference::kForward;
   if (is_keyspace || !take_parameter(target, "forward=1", rest)) {
     const bool forwards_unasked = is_keyspace || is_secure;
-    if (!forwards_unasked || !take_parameter(target, "redirect=1", rest))
-      return ForwardingMode::kNone;
-    mode = ForwardingMode::kRedirect;
+    if (!forwards_unasked || !take_parameter(target, "redirect=1", rest)) return Preference::kNone;
+    preference = Preference::kRedirect;
   }
   const size_t question = rest.find('?');
   path.query =
       std::string_view(rest).substr(question == std::string::npos ? rest.size() : question + 1);
-  return mode;
+  return preference;
+}
+
+Forwarding choose_forwarding(Preference preference, const RouteMatch& path,
+                             const http::RequestHead& head, const Context& context) {
+  if (preference == Preference::kRedirect) return Forwarding::kNone;
+  const Subject subject = path.family().subject;
+  if (subject == Subject::kKeyspace) return Forwarding::kByRouter;
+  // Clients drop their credentials when they follow a redirect to another node, so a secure node
+  // forwards by default, unless another node has forwarded the request already.
+  const bool is_default =
+      context.options.security != nullptr && path.has_group && head.forwarded_for.empty();
+  if (preference == Preference::kNone && !is_default) return Forwarding::kNone;
+  const bool is_routed = subject == Subject::kGroupKeys && context.router.groups().forwards();
+  return is_routed ? Forwarding::kByRouter : Forwarding::kOverHttp;
 }
 
 /// What a request keeps of its head while it waits: the target, its keys, and the conditions.
@@ -72,32 +85,26 @@ void RestHandler::handle(http::ExchangePtr exchange, const http::RequestHead& he
   // The 503 of a node that is not ready is an answer to the probe, not a failure.
   if (path.family().counted_as != RouteClass::kProbe) state.failures = &failures_;
   std::string target;
-  const ForwardingMode mode = take_forwarding_mode(head.target, gate_.has_value(), path, target);
-  const bool is_keyspace = path.family().subject == Subject::kKeyspace;
-  state.is_forwarded = is_keyspace && mode == ForwardingMode::kRedirect;
-  if (mode == ForwardingMode::kForward) exchange->target = target;
+  const Preference preference = take_preference(head.target, gate_.has_value(), path, target);
+  if (preference == Preference::kForward) exchange->target = target;
   if (const auto problem = admit(*exchange, path, head)) return send_problem(*exchange, *problem);
-  if (!gate_)
-    return dispatch(std::move(exchange), path, head, body, mode == ForwardingMode::kForward);
+  state.forwarding = choose_forwarding(preference, path, head, context_);
+  if (!gate_) return dispatch(std::move(exchange), path, head, body);
 
   gate_->pass(*exchange, head, body);
-  // Clients drop their credentials when they follow a redirect to another node.
-  const bool forwards =
-      mode == ForwardingMode::kForward ||
-      (mode == ForwardingMode::kNone && path.has_group && head.forwarded_for.empty());
   // A node that forwards a request has replaced the key already.
   if (!state.user || !state.forwarded_for.empty() ||
       !is_idempotency_key(head.idempotency_key.value_or(""))) {
-    return dispatch(std::move(exchange), path, head, body, forwards);
+    return dispatch(std::move(exchange), path, head, body);
   }
   const std::string key = auth::key_of_user(state.user->name, *head.idempotency_key);
   http::RequestHead with_own_key = head;
   with_own_key.idempotency_key = key;
-  dispatch(std::move(exchange), path, with_own_key, body, forwards);
+  dispatch(std::move(exchange), path, with_own_key, body);
 }
 
 void RestHandler::dispatch(http::ExchangePtr exchange, const RouteMatch& path,
-                           const http::RequestHead& head, std::string_view body, bool forwards) {
+                           const http::RequestHead& head, std::string_view body) {
   RequestState& state = state_of(*exchange);
   state.context = &context_;
   if (head.idempotency_key) add_time(*exchange);
@@ -109,12 +116,12 @@ void RestHandler::dispatch(http::ExchangePtr exchange, const RouteMatch& path,
   admission::Scheduler& scheduler = context_.router.scheduler();
   if (cost.work == 0 || scheduler.try_run([&] { admission::Meter::count(cost.work); })) {
     if (cost.parsed_bytes > 0 && !hold_bytes(*exchange, cost.parsed_bytes)) return;
-    return call_handler(std::move(exchange), path, head, body, forwards);
+    return call_handler(std::move(exchange), path, head, body);
   }
   auto request = std::make_unique<WaitingRequest>(path, head, body);
   Result<admission::Charge> memory = state.account->charge(request->bytes());
   if (!memory) return send_problem(*exchange, api::overloaded(memory.status().message()));
-  auto resume = [this, cost, forwards, exchange = std::move(exchange), request = std::move(request),
+  auto resume = [this, cost, exchange = std::move(exchange), request = std::move(request),
                  memory = std::move(*memory)](const Status& status) mutable {
     if (exchange->is_abandoned()) return;  // Then this object may be gone, too.
     const RouteMatch& match = request->path();
@@ -125,7 +132,7 @@ void RestHandler::dispatch(http::ExchangePtr exchange, const RouteMatch& path,
     if (cost.parsed_bytes > 0 && !hold_bytes(*exchange, cost.parsed_bytes)) return;
     admission::Meter::count(cost.work);
     (void)parse_query(match);  // admit() has checked it.
-    call_handler(std::move(exchange), match, request->head(), request->body(), forwards);
+    call_handler(std::move(exchange), match, request->head(), request->body());
   };
   scheduler.enqueue(*state.account, cost.queue, std::move(resume));
 }
@@ -138,15 +145,9 @@ std::string RestHandler::parse_query(const RouteMatch& path) {
 }
 
 void RestHandler::call_handler(http::ExchangePtr exchange, const RouteMatch& path,
-                               const http::RequestHead& head, std::string_view body,
-                               bool forwards) {
+                               const http::RequestHead& head, std::string_view body) {
   RequestState& state = state_of(*exchange);
-  if (path.family().subject == Subject::kGroupKeys) {
-    // Only a cluster with older nodes forwards keys over HTTP.
-    state.is_forwarded = !forwards || !context_.router.groups().forwards();
-    forwards = forwards && state.is_forwarded;
-  }
-  if (forwards) {
+  if (state.forwarding == Forwarding::kOverHttp) {
     // The copy counts as memory until the group here, or another node, has taken the request.
     if (!exchange->hold(body.size())) {
       return send_problem(*exchange, api::overloaded("too many bytes of requests are waiting"));
@@ -255,7 +256,7 @@ void RestHandler::refuse(http::Exchange& exchange, const http::RequestHead* head
   } else if (head != nullptr) {
     RouteMatch path = match_route(head->method, head->target);
     std::string target;
-    take_forwarding_mode(head->target, gate_.has_value(), path, target);
+    take_preference(head->target, gate_.has_value(), path, target);
     // If the request is wrong in other ways, report that instead.
     if (const auto problem = admit(exchange, path, *head)) return fill_problem(exchange, *problem);
     if (error == http::ProtocolError::kBodyTooLarge && path.route->takes == Body::kValue) {

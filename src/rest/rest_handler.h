@@ -48,12 +48,11 @@ class RestHandler final : public http::Handler {
   /// Refuses a request that names a cluster other than this node's.
   std::optional<api::Problem> check_cluster(const http::RequestHead& head);
   void open_account(http::Exchange& exchange, const admission::Deadline& deadline);
-  /// Calls the handler of an admitted request, now or in its turn. `forwards`: if its group is
-  /// not here, the request is sent to a member.
+  /// Calls the handler of an admitted request, now or in its turn.
   void dispatch(http::ExchangePtr exchange, const RouteMatch& path, const http::RequestHead& head,
-                std::string_view body, bool forwards);
+                std::string_view body);
   void call_handler(http::ExchangePtr exchange, const RouteMatch& path,
-                    const http::RequestHead& head, std::string_view body, bool forwards);
+                    const http::RequestHead& head, std::string_view body);
   /// Fills `query_`. Returns what is wrong, or an empty string.
   std::string parse_query(const RouteMatch& path);
 

@@ -5,8 +5,8 @@
 #include "base/assert.h"
 #include "http/server.h"
 #include "http/uri.h"
+#include "keyspace/watch/watches.h"
 #include "rest/forwarder.h"
-#include "rest/remote/http_ranges.h"
 #include "rest/rest_handler.h"
 
 namespace multiraft::rest {
@@ -39,9 +39,6 @@ class RestServerImpl final : public RestServer {
     for (keyspace::Router* router : routers_) {
       forwarders_.push_back(
           std::make_unique<Forwarder>(env, router->executor(), options.forward_connections_max));
-      fallbacks_.push_back(std::make_unique<HttpRanges>(*forwarders_.back(), *router));
-      router->executor().post(
-          [router, way = fallbacks_.back().get()] { router->set_fallback(way); });
     }
     for (size_t i = 0; i < routers_.size(); ++i) {
       const auto metrics = [this] { return render_metrics(); };
@@ -87,8 +84,7 @@ class RestServerImpl final : public RestServer {
     if (server_) server_->stop(options_.stop_grace_ns);
     for (size_t i = 0; i < routers_.size(); ++i) {
       routers_[i]->executor().run_and_wait([this, i] {
-        routers_[i]->set_fallback(nullptr);
-        // Watches that are still opening may have sources of the fallback.
+        // Watches that are still opening hold requests of this server.
         routers_[i]->watches().stop();
         forwarders_[i]->stop();
       });
@@ -129,7 +125,6 @@ class RestServerImpl final : public RestServer {
   std::vector<std::unique_ptr<http::AccessStats>> stats_;
   std::unique_ptr<TrafficHistory> traffic_;
   std::vector<std::unique_ptr<Forwarder>> forwarders_;
-  std::vector<std::unique_ptr<HttpRanges>> fallbacks_;
   std::vector<std::unique_ptr<RestHandler>> handlers_;
   std::unique_ptr<http::Server> server_;  ///< The last member: stops first.
 };

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/cluster_version.h"
 #include "base/range_groups.h"
 #include "env/sim/sim_environment.h"
 #include "keyspace/watch/watches.h"
@@ -204,7 +205,7 @@ class WatchedCluster {
   env::SimEnvironment env;
   const std::unique_ptr<env::Executor> executor = env.start_executor("worker");
   std::map<GroupId, Range> ranges;
-  uint32_t version = kKeysOnWireVersion;
+  uint32_t version = kNewestClusterVersion;
   std::set<uint64_t> frozen;  ///< They answer nothing.
   std::set<uint64_t> silent;  ///< The others have noticed that.
   int64_t ns_per_byte = 0;    ///< How long answers travel.

@@ -184,14 +184,7 @@ void MergedWatch::ask(PartAt at, const service::MemberAddress& member) {
   Part& part = at->second;
   MR_ASSERT_MSG(part.attempt == 0, "a part is watched twice");
   if (!sources_.contains(member.node)) {
-    std::unique_ptr<PartSource> source = hub_->connect(*this, member);
-    if (!source && part.without_history > 0) return fail(history_is_gone());
-    if (!source) {
-      return fail({StatusCode::kUnsupported, "watching keys on other nodes needs cluster version " +
-                                                 std::to_string(kKeysOnWireVersion) +
-                                                 ": upgrade all nodes first"});
-    }
-    sources_[member.node].parts = std::move(source);
+    sources_[member.node].parts = hub_->connect(*this, member);
   }
   part.attempt = ++last_attempt_;
   part.node = member.node;

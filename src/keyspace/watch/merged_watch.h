@@ -37,7 +37,6 @@ class MergedWatch final : public ChangeStream {
   // -- For the hub.
   uint64_t number() const { return number_; }
   const Caller& caller() const { return caller_; }
-  bool is_of_keyspace() const { return !group_; }
   /// A source may have updates.
   void wake_soon();
   void stop();

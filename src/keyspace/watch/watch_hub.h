@@ -8,6 +8,7 @@
 
 #include "keyspace/router.h"
 #include "keyspace/watch/held_answers.h"
+#include "keyspace/watch/part_source.h"
 
 namespace multiraft::keyspace {
 
@@ -24,16 +25,14 @@ struct WatchHub : RouterContext, std::enable_shared_from_this<WatchHub> {
   WatchHub(const RouterContext& context, uint64_t random);
   ~WatchHub();
 
-  /// Null if there is no way to the node. Until release(), `watch` is woken if the node is silent.
+  /// Until release(), `watch` is woken if the node is silent.
   std::unique_ptr<PartSource> connect(MergedWatch& watch, const service::MemberAddress& member);
   void release(const MergedWatch& watch, NodeId node);
-  bool uses_node_connections() const { return peers.cluster_version() >= kKeysOnWireVersion; }
 
   bool is_stopped = false;  ///< Nothing is sent any more, and the references may soon dangle.
   /// For watches and sessions. It starts at random, so that those of other workers differ. Maps
   /// are ordered by it and not by address, so that a simulation can be repeated.
   uint64_t next_number;
-  RemoteRanges* fallback = nullptr;
   RangeCaller* ranges = nullptr;
   HeldAnswers answers;
   std::map<uint64_t, MergedWatch*> watches;

@@ -23,16 +23,9 @@ std::unique_ptr<PartSource> WatchHub::connect(MergedWatch& watch,
   if (member.node == service.node()) {
     return std::make_unique<LocalParts>(*this, watch.caller(), std::move(wake));
   }
-  std::unique_ptr<PartSource> source;
-  if (uses_node_connections()) {
-    source = std::make_unique<PolledParts>(*this, member.node, next_number++, std::move(wake));
-  } else if (fallback != nullptr && watch.is_of_keyspace()) {
-    source = fallback->watch(member, std::move(wake));
-  }
-  if (!source) return nullptr;
   users_[member.node][watch.number()] = &watch;
   if (!will_look_) look_for_silence();
-  return source;
+  return std::make_unique<PolledParts>(*this, member.node, next_number++, std::move(wake));
 }
 
 void WatchHub::release(const MergedWatch& watch, NodeId node) {
@@ -79,10 +72,6 @@ void Watches::serve(NodeId from, const SharedBytes& request,
                     Callback<void(Result<SharedBytes>)> done) {
   server_->serve(from, request, std::move(done));
 }
-
-bool Watches::uses_node_connections() const { return hub_->uses_node_connections(); }
-
-void Watches::set_fallback(RemoteRanges* fallback) { hub_->fallback = fallback; }
 
 void Watches::stop() {
   if (std::exchange(hub_->is_stopped, true)) return;

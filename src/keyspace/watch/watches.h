@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "keyspace/router.h"
+#include "kv/change_feed.h"
 
 namespace multiraft::keyspace {
 
@@ -84,17 +85,13 @@ class Watches {
 
   /// `done` comes once all ranges are being watched, so that no later write is missed. Then `wake`
   /// is called whenever next() may have more. Errors: kCompacted, kTooManyRanges; kUnavailable: no
-  /// member of a range answers; kOverloaded; kUnsupported: see set_fallback().
+  /// member of a range answers; kOverloaded.
   void open(const Caller& caller, WatchSpec spec, Task wake, Done done);
 
   // -- For the node.
 
   /// Answers a poll that the watches of another node have sent with Peers::ask().
   void serve(NodeId from, const SharedBytes& request, Callback<void(Result<SharedBytes>)> done);
-  /// True if other nodes are asked with Peers::ask().
-  bool uses_node_connections() const;
-  /// See Router::set_fallback().
-  void set_fallback(RemoteRanges* fallback);
   /// Ends all watches, also those of other nodes, and refuses later ones. Call it before the
   /// executor is destroyed; on any thread once the executor has ended. Idempotent.
   void stop();

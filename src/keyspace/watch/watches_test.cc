@@ -367,11 +367,12 @@ TEST_F(WatchesTest, PollThatReusesTheIdOfAPart_IsNotServedBeforeTheNewPartIsOpen
   EXPECT_EQ(*responses, 1U);
 }
 
-TEST_F(WatchesTest, OldCluster_GetsNoPolls) {
-  cluster_.version = kKeysOnWireVersion - 1;
-  EXPECT_EQ(watch(4).failure(), status_code_name(StatusCode::kUnsupported));
-  EXPECT_EQ(watch(1).failure(), "none");
-  EXPECT_EQ(cluster_[4].polls, 0U);
+TEST_F(WatchesTest, OldestClusterVersion_IsPolledToo) {
+  cluster_.version = kFirstClusterVersion;
+  Watcher& remote = watch(4);
+  cluster_.put("k", "v");
+  wait();
+  EXPECT_THAT(remote.values["k"], ElementsAre("v"));
 }
 
 TEST_F(WatchesTest, NodeThatStops_EndsItsOwnWatches_AndOthersLeaveIt) {

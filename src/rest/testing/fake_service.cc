@@ -329,6 +329,11 @@ std::vector<std::string> FakeCluster::calls() {
   return calls_;
 }
 
+std::vector<uint64_t> FakeCluster::stamps_ms() {
+  MutexLock lock(mutex_);
+  return stamps_ms_;
+}
+
 /// `executor` receives late answers. Null: the answer comes at once, unless calls are held.
 void FakeCluster::run(env::Executor* executor, std::string call, Task answer) {
   {
@@ -419,6 +424,10 @@ void FakeService::write(const Caller&, GroupId group, SharedBytes command,
   MR_ASSERT(kv::decode_command(entry, view) == kv::ResultCode::kApplied);
   std::string call = std::string(name_of(view.kind)) + " " + to_string(group);
   if (!view.key.empty()) call.append(" ").append(view.key);
+  {
+    MutexLock lock(cluster_.mutex_);
+    cluster_.stamps_ms_.push_back(kv::stamp_of(command).value_or(kv::Stamp()).first_attempt.value);
+  }
   answer<service::WriteAnswer>(group, std::move(call), std::move(done),
                                [command, group](FakeCluster& c)
                                    MR_REQUIRES(c.mutex_) -> AnswerOr<service::WriteAnswer> {
@@ -607,10 +616,13 @@ TestServer::TestServer(RestOptions options, size_t workers, bool asynchronous,
     services_.push_back(
         std::make_unique<FakeService>(cluster, *env_, *executors_.back(), asynchronous));
     routers_.push_back(std::make_unique<keyspace::Router>(
-        *services_.back(), peers_, *executors_.back(), env_->clock(), budgets[i],
-        keyspace::RouterOptions{.patience_ns = env::kSecond / 2}));
+        *services_.back(), links.add_worker(), *executors_.back(), env_->clock(), budgets[i],
+        keyspace::RouterOptions{.patience_ns = env::kSecond / 2,
+                                .random = env_->random_u64(),
+                                .transactions = &transactions_}));
     routers.push_back(routers_.back().get());
   }
+  links.open(routers);
   auto server = RestServer::start(options, *env_, routers);
   MR_ASSERT_MSG(server.is_ok(), server.status().message().c_str());
   server_ = std::move(*server);
@@ -619,8 +631,15 @@ TestServer::TestServer(RestOptions options, size_t workers, bool asynchronous,
 TestServer::~TestServer() {
   cluster.release();
   server_.reset();
+  links.close();
+  for (auto& router : routers_) router->executor().run_and_wait([&router] { router->stop(); });
   for (auto& executor : executors_) executor->stop();
   client_executor_->stop();
+}
+
+service::MemberAddress TestServer::link(uint64_t id, TestServer& other) {
+  links.connect(NodeId(id), other.links);
+  return {NodeId(id), "127.0.0.1:" + std::to_string(other.server().port())};
 }
 
 std::unique_ptr<TestClient> TestServer::connect() {

@@ -9,13 +9,14 @@
 #include <utility>
 #include <vector>
 
-#include "base/assert.h"
 #include "base/mutex.h"
 #include "base/range_groups.h"
 #include "env/env.h"
+#include "keyspace/txn/transactions.h"
 #include "kv/kv_engine.h"
 #include "rest/rest_server.h"
 #include "rest/testing/fake_administration.h"
+#include "rest/testing/test_links.h"
 #include "service/service.h"
 #include "service/watch/watch_feed.h"
 
@@ -98,6 +99,8 @@ class FakeCluster {
   std::string value_of(uint64_t group, const std::string& key);
   /// All calls in order: "put 1 key value", "get 1 key linearizable", ...
   std::vector<std::string> calls();
+  /// The time of the first attempt in the stamp of each write, or 0 if it had no stamp.
+  std::vector<uint64_t> stamps_ms();
 
  private:
   friend class FakeAdministration;
@@ -131,6 +134,7 @@ class FakeCluster {
   bool holding_ MR_GUARDED_BY(mutex_) = false;
   std::vector<std::pair<env::Executor*, Task>> held_ MR_GUARDED_BY(mutex_);
   std::vector<std::string> calls_ MR_GUARDED_BY(mutex_);
+  std::vector<uint64_t> stamps_ms_ MR_GUARDED_BY(mutex_);
 };
 
 class FakeService final : public service::Service, service::RangeDirectory {
@@ -202,17 +206,6 @@ class FakeService final : public service::Service, service::RangeDirectory {
   FakeAdministration administration_;
 };
 
-/// The nodes of a cluster that is too old for requests on the wire, so that they go over HTTP.
-class OldPeers final : public keyspace::Peers {
- public:
-  uint32_t cluster_version() const override { return keyspace::kKeysOnWireVersion - 1; }
-  bool is_silent(NodeId) const override { return false; }
-  std::string host_of(NodeId) const override { return "127.0.0.1"; }
-  void ask(NodeId, SharedBytes, int64_t, Callback<void(Result<SharedBytes>)>) override {
-    MR_UNREACHABLE("an old node would close the connection");
-  }
-};
-
 /// A server with its workers, and an executor for a client.
 class TestServer {
  public:
@@ -221,6 +214,9 @@ class TestServer {
   ~TestServer();
 
   FakeCluster cluster;
+  TestLinks links;
+  /// Lets the routers of this server reach `other` as the node `id`, and returns that member.
+  service::MemberAddress link(uint64_t id, TestServer& other);
   RestServer& server() { return *server_; }
   env::Environment& env() { return *env_; }
   const std::shared_ptr<MemoryBudget>& budget(size_t worker) { return routers_[worker]->budget(); }
@@ -234,7 +230,7 @@ class TestServer {
   std::unique_ptr<env::Executor> client_executor_;
   std::vector<std::unique_ptr<env::Executor>> executors_;
   std::vector<std::unique_ptr<FakeService>> services_;
-  OldPeers peers_;
+  keyspace::Transactions transactions_;
   std::vector<std::unique_ptr<keyspace::Router>> routers_;
   std::unique_ptr<RestServer> server_;
 };

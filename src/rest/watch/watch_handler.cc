@@ -177,8 +177,9 @@ void WatchHandler::watch_replica(Call& call, GroupId group, service::WatchReques
   const bool is_range = is_range_group(group);
   keyspace::WatchSpec spec{request.key, request.keys_end(), {}, 1, is_range ? GroupId() : group};
   if (request.from) spec.from[spec.start] = *request.from;
-  const bool asks_others = is_range ? !call.caller.forwarded : watches_.uses_node_connections();
-  const bool redirects = !is_range && call.caller.forwarded && !state_of(*call.exchange).forward;
+  const bool redirects = state_of(*call.exchange).forwarding == Forwarding::kNone;
+  // A member of an explicit group turns to the others even for a client that accepts redirects.
+  const bool asks_others = !is_range || !redirects;
   Task wake = resumer_of(*call.exchange);
   service_.watch(
       call.caller, group, std::move(request), std::move(wake),
