@@ -14,6 +14,21 @@ TEST(PlacementJson, Rule_ComesBackEqual) {
   EXPECT_EQ(parsed, rule);
 }
 
+TEST(PlacementJson, Rule_LosesItsSpaces_AndHasOnlyLabelsThatNodesCanHave) {
+  placement::Rule rule;
+  ASSERT_EQ(
+      parse_rule_body(
+          "r", R"({"voters":1,"constraints":["disk != hdd"],"spread":["zone"," rack"]})", rule),
+      "");
+  const std::string text = rule_text(rule);
+  EXPECT_NE(text.find(R"("constraints":["disk!=hdd"],"spread":["zone","rack"])"), std::string::npos)
+      << text;
+  for (const char* body : {R"({"constraints":["disk=\"ssd\""]})", R"({"leaders":["a b=c"]})",
+                           R"({"spread":["a;b"]})"}) {
+    EXPECT_NE(parse_rule_body("r", body, rule), "") << body;
+  }
+}
+
 TEST(PlacementJson, PauseAndForce_AreSeparateRequests) {
   PlacementChange change;
   EXPECT_EQ(parse_placement_body(R"({"paused":false})", change), "");

@@ -21,4 +21,5 @@ target_compile_definitions(mr_cli PRIVATE MULTIRAFT_VERSION="${MR_VERSION}")
 mr_binary(multiraftctl SOURCES main.cc DEPS mr_cli mr_env_posix)
 mr_test(cli_test
   SOURCES command_line_test.cc event_stream_test.cc node_metrics_test.cc output_test.cc
-  DEPS mr_cli)
+          rows/transfer_test.cc
+  DEPS mr_cli mr_rest_testing)

@@ -91,6 +91,30 @@ TEST(CommandLine, Help_IsNoError) {
   EXPECT_NE(line.text.find("watch"), std::string::npos);
 }
 
+TEST(CommandLine, HelpAndVersion_HaveBothSpellings) {
+  EXPECT_EQ(parse({"help"}).exit, Exit::kOk);
+  EXPECT_EQ(parse({"help"}).text, parse({"--help"}).text);
+  EXPECT_NE(parse({"help", "scan"}).text.find("--keys-only"), std::string::npos);
+  ASSERT_NE(parse({"version"}).command, nullptr);
+  EXPECT_EQ(parse({"--version"}).command, parse({"version"}).command);
+}
+
+TEST(CommandLine, Typo_GetsASuggestion) {
+  const std::pair<std::vector<const char*>, const char*> cases[] = {
+      {{"gte", "a"}, R"(did you mean "get"?)"},
+      {{"-g", "1", "delete", "a"}, R"(did you mean "del"?)"},
+      {{"member", "lst"}, R"(did you mean "list"?)"},
+      {{"scan", "--keysonly"}, R"(did you mean "--keys-only"?)"},
+      {{"--endpoint", "a", "health"}, R"(did you mean "--endpoints"?)"},
+      {{"get", "a", "--timeout", "1500ms"}, "whole seconds"},
+  };
+  for (const auto& [words, message] : cases) {
+    const CommandLine line = parse(words);
+    EXPECT_EQ(line.exit, Exit::kUsage) << message;
+    EXPECT_NE(line.text.find(message), std::string::npos) << line.text;
+  }
+}
+
 TEST(Commands, NamesAreUnique_AndHelpIsASentence) {
   std::set<std::string_view> names;
   for (const Command& command : commands()) {

@@ -134,6 +134,59 @@ TEST_P(RestServerTest, Keys_OfAnyBytes_AreReachable) {
   EXPECT_EQ(s_.cluster.value_of(1, "mgmt/nodes"), "x");
 }
 
+TEST_P(RestServerTest, Keys_InJson_AreTheSameAsPercentEncoded) {
+  const std::pair<std::string, std::string> keys[] = {
+      {"a/b", "a%2Fb"},
+      {"mgmt/nodes", "mgmt%2Fnodes"},
+      {"sp ace", "sp%20ace"},
+      {"%2F", "%252F"},
+      {"?q=1#f", "%3Fq%3D1%23f"},
+      {R"(\u00fc\u20ac\ud83d\ude00)", "%C3%BC%E2%82%AC%F0%9F%98%80"},
+      {R"(\u0000)", "%00"},
+      {".", "."},
+      {"..", ".."}};
+  for (const auto& [in_json, in_path] : keys) {
+    EXPECT_EQ(s_.request("PUT", "/1", put_body(in_json, in_path)).status, 204) << in_path;
+    EXPECT_EQ(s_.request("GET", "/1/" + in_path).body, in_path + "\n");
+    EXPECT_EQ(s_.request("DELETE", "/1/" + in_path).status, 204) << in_path;
+    problem_of(s_.request("GET", "/1/" + in_path), 404, "no_such_key");
+  }
+}
+
+TEST_P(RestServerTest, Key_WithEveryByte_IsAccepted) {
+  constexpr std::string_view kDigits = "0123456789ABCDEF";
+  std::string key;
+  std::string path = "/1/";
+  for (size_t byte = 0; byte < 256; ++byte) {
+    key += static_cast<char>(byte);
+    path += {'%', kDigits[byte / 16], kDigits[byte % 16]};
+  }
+  s_.cluster.apply(1, kv::encode_put(key, "v"));
+  EXPECT_EQ(s_.request("GET", path).body, "v\n");
+  EXPECT_EQ(s_.request("DELETE", path).status, 204);
+  problem_of(s_.request("GET", path), 404, "no_such_key");
+}
+
+TEST_P(RestServerTest, KeyLimit_CountsBytes_HoweverTheyAreWritten) {
+  std::string euros;
+  for (size_t i = 0; i < limits::kKeyBytesMax / 3; ++i) euros += R"(\u20ac)";
+  EXPECT_EQ(s_.request("PUT", "/1", put_body(euros, "v")).status, 204);
+  problem_of(s_.request("PUT", "/1", put_body(euros + R"(\u20ac)", "v")), 413, "key_too_large",
+             "not_applied");
+}
+
+TEST_P(RestServerTest, Values_EmptyOrWithLineEnds_ComeBackUnchanged) {
+  const std::pair<const char*, std::string> values[] = {{"", ""},
+                                                        {R"(\n)", "\n"},
+                                                        {R"(a\r\nb\n)", "a\r\nb\n"},
+                                                        {R"(\u0000)", std::string(1, '\0')},
+                                                        {R"(\ud83d\ude00)", "\U0001f600"}};
+  for (const auto& [in_json, value] : values) {
+    EXPECT_EQ(s_.request("PUT", "/1", put_body("k", in_json)).status, 204) << in_json;
+    EXPECT_EQ(s_.request("GET", "/1/k").body, value + "\n") << in_json;
+  }
+}
+
 TEST_P(RestServerTest, Keys_BadOnes_AreTheClientsFault) {
   for (const char* path : {"/1/%zz", "/1/%4", "/1/%", "/v1/groups/1/kv/%g0"}) {
     problem_of(s_.request("GET", path), 400, "bad_request");
@@ -170,13 +223,71 @@ TEST_P(RestServerTest, Values_ToTheLimit_AndNoFurther) {
 }
 
 TEST_P(RestServerTest, Body_Malformed_Is400AndReachesNobody) {
-  for (const char* body :
-       {"", "{", "[]", "{}", "{\"Key\":\"k\"}", "{\"Key\":1,\"Value\":\"v\"}",
-        "{\"Key\":\"k\",\"Value\":\"v\"} x", "{\"Key\":\"k\",\"Value\":\"\xff\"}"}) {
+  std::string nested;
+  for (int i = 0; i < 10'000; ++i) nested += R"({"a":)";
+  const std::string bodies[] = {"",
+                                "{",
+                                "[]",
+                                "[1]",
+                                "null",
+                                R"("Key")",
+                                "not json",
+                                "{}",
+                                R"({"Key":"k"})",
+                                R"({"Value":"v"})",
+                                R"({"Key":1,"Value":"v"})",
+                                R"({"Key":"k","Value":2})",
+                                R"({"Key":"k","Value":null})",
+                                R"({"Key":["k"],"Value":"v"})",
+                                put_body("k", "v") + " x",
+                                put_body("k", "\xff\xfe"),
+                                put_body("k", R"(\ud800)"),
+                                std::string(50'000, '['),
+                                nested};
+  for (const std::string& body : bodies) {
+    SCOPED_TRACE(body.substr(0, 50));
     problem_of(s_.request("PUT", "/1", body), 400, "bad_request", "not_applied");
     problem_of(s_.request("PUT", "/mgmt/groups", body), 400, "bad_request", "not_applied");
   }
   EXPECT_TRUE(s_.cluster.calls().empty());
+}
+
+TEST_P(RestServerTest, NewGroup_Malformed_Is400AndCreatesNothing) {
+  for (const char* body :
+       {R"({"GroupID":9})", R"({"IDs":[1]})", R"({"GroupID":"9","IDs":[1]})",
+        R"({"GroupID":-9,"IDs":[1]})", R"({"GroupID":9.5,"IDs":[1]})", R"({"GroupID":0,"IDs":[1]})",
+        R"({"GroupID":9,"IDs":[]})", R"({"GroupID":9,"IDs":["1"]})", R"({"GroupID":9,"IDs":[1,1]})",
+        R"({"GroupID":9,"IDs":[0]})", R"({"GroupID":9,"IDs":1})",
+        R"({"GroupID":9,"IDs":[1],"JoinAddr":5})"}) {
+    SCOPED_TRACE(body);
+    problem_of(s_.request("PUT", "/mgmt/groups", body), 400, "bad_request", "not_applied");
+  }
+  EXPECT_TRUE(s_.cluster.calls().empty());
+}
+
+TEST_P(RestServerTest, Json_MayHaveAByteOrderMark_AndUtf16IsNamed) {
+  const std::pair<const char*, std::string> requests[] = {
+      {"/1", put_body("a", "b")},
+      {"/v1/groups/1/txn", R"({"then":[{"put":{"key":"a","value":"b"}}]})"}};
+  for (const auto& [path, text] : requests) {
+    EXPECT_EQ(s_.request("POST", path, "\xef\xbb\xbf" + text).status / 100, 2) << path;
+    std::string little_endian;
+    std::string big_endian;
+    for (const char c : text) {
+      little_endian += {c, '\0'};
+      big_endian += {'\0', c};
+    }
+    for (const std::string& body : {"\xff\xfe" + little_endian, little_endian, big_endian}) {
+      const Answer refused = s_.request("POST", path, body);
+      problem_of(refused, 400, "bad_request", "not_applied");
+      EXPECT_THAT(refused.body, HasSubstr("UTF-16")) << path;
+    }
+  }
+}
+
+TEST_P(RestServerTest, Json_Malformed_IsRefusedWithItsPlace) {
+  EXPECT_THAT(s_.request("POST", "/v1/txn", "{\n\"then\": [,]}").body,
+              HasSubstr("line 2, column 10"));
 }
 
 TEST_P(RestServerTest, Paths_Unknown_Are404) {
@@ -198,6 +309,8 @@ TEST_P(RestServerTest, Methods_NotTaken_Are405WithAllow) {
       {"PATCH", "/1", "PUT, POST"},
       {"PUT", "/1/key", "GET, HEAD, DELETE"},
       {"PATCH", "/1/key", "GET, HEAD, DELETE"},
+      {"POST", "/1/key", "GET, HEAD, DELETE"},
+      {"BREW", "/1/key", "GET, HEAD, DELETE"},
       {"OPTIONS", "/1/key", "GET, HEAD, DELETE"},
       {"POST", "/v1/groups/1/kv/k", "GET, HEAD, PUT, DELETE"},
       {"GET", "/mgmt/groups", "PUT, POST"},
@@ -455,11 +568,6 @@ TEST_P(RestServerTest, PageWhoseHostNameLeadsHere_CannotWrite) {
   for (const char* own : {"127.0.0.1:9090", "[::1]:9090", "localhost:9090", "node1:9090"}) {
     EXPECT_EQ(write(own), 204) << own;
   }
-}
-
-TEST_P(RestServerTest, MethodThatHttpDoesNotKnow_IsTheClientsFault) {
-  EXPECT_EQ(s_.request("BREW", "/1/k").status, 405);
-  EXPECT_EQ(s_.request("PATCH", "/1/k").status, 405);
 }
 
 TEST_P(RestServerTest, SeveralLinesOfACondition_AreOneList) {

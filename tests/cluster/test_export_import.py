@@ -1,10 +1,10 @@
 """multiraftctl export and import, and the other verbs for many keys.
 
+The formats of the files are tested in src/cli/rows/transfer_test.cc.
 MULTIRAFT_EXPORT_KEYS=1000000 makes the round trip that large; -s shows the memory that it took.
 """
 
 import base64
-import csv
 import hashlib
 import json
 import os
@@ -13,7 +13,6 @@ import select
 import signal
 import subprocess
 import threading
-from datetime import datetime, timedelta, timezone
 
 import pytest
 from harness import BIN, STEADY, eventually
@@ -111,119 +110,13 @@ def test_odd_and_largest_keys_survive(node, ctl, form):
     assert digest(node, "") == before
 
 
-def test_no_cell_is_a_formula(ctl):
-    ctl("import", "-", data="\n".join(row(b"=" + t.encode(), t.encode()) for t in ODD).encode())
-    text = ctl("export", "--format", "csv").decode()
-    for delimiter in ",;":
-        cells = [cell.lstrip() for line in csv.reader(text.splitlines(True), delimiter=delimiter)
-                 for cell in line]
-        assert [cell for cell in cells if cell[:1] in tuple("=+-@\uff1d") and cell != "-5"] == []
-
-
+@pytest.mark.smoke
 def test_times_to_live_are_kept(ctl):
     ctl("import", "-", data=b"key,value,ttl,expires_at\na,1,600,\nb,2,,2001-01-01T00:00:00Z\nc,3")
     assert [("expires_at" in each, each["key"]) for each in stored(ctl)] == [
         (True, "a"), (False, "c")]
     ctl("-g", "1", "import", "-", data=ctl("export", "a", "--format", "csv"))
     assert "expires_at" in json.loads(ctl("-g", "1", "export", "a"))
-
-
-def test_rows_before_the_last_of_a_key_expire_with_it(ctl):
-    soon = (datetime.now(timezone.utc) + timedelta(hours=1)).isoformat()
-    data = f"key,value,expires_at\na,1,\nb,1,\na,2,2001-01-01T00:00:00Z\nb,2,{soon}\n"
-    result = json.loads(ctl("import", "-", "-o", "json", data=data.encode()))
-    assert (result["imported"], result["expired"]) == (2, 2)
-    assert [(each["key"], each["value"]) for each in stored(ctl)] == [("b", "2")]
-
-
-EXPORT = b"key,value,expires_at,key_base64,value_base64\n"
-TABLE = 'key,value\na,"x, ""y""\nz"\nÅrhus,€\n'
-
-
-@pytest.mark.parametrize("data, options", [
-    (TABLE.encode("utf-8-sig").replace(b"\n", b"\r\n"), []),
-    (TABLE.encode("utf-16"), []),
-    (TABLE.encode("utf-16-be"), []),
-    (TABLE.encode("cp1252"), ["--encoding", "windows-1252"]),
-    (TABLE.replace("\n", "\r").encode() + b"\x1a", []),
-    ('sep=;\nMy keys;;\n;;\nValue;Note;KEY\n"x, ""y""\nz";;a\n;;\n€;n;Århus'.encode(), []),
-    ('key\tvalue\t\t\na\t"x, ""y""\nz"\t\t\n\nÅrhus\t€\n\n'.encode(), []),
-    ('key, value\na, "x, ""y""\nz"\nÅrhus , €\n'.encode(), []),
-])
-def test_tables_as_people_save_them(ctl, data, options):
-    ctl("import", "-", *options, data=data)
-    assert stored(ctl) == [{"key": "a", "value": 'x, "y"\nz'}, {"key": "Århus", "value": "€"}]
-
-
-@pytest.mark.parametrize("data, message", [
-    (TABLE.encode("cp1252"), "line 4: the text is not UTF-8"),
-    (TABLE.encode() + b"b,1,2\n", "line 5: the row has more cells"),
-    (TABLE.encode() + b'b,"1\nc,2\n', "line 5: a quote is not closed"),
-    (TABLE.encode() + b"b\n", "line 5: the row has no value"),
-    (TABLE.encode() + b",1\n", "line 5: the key is empty"),
-    (TABLE.encode() * 2, "line 5: the header is repeated"),
-    (TABLE.encode() + b"k" * 4097 + b",1\n", "line 5: the key has more than 4096 bytes"),
-    (b"a,1\nb,2\n", "line 1: no line names the columns"),
-    (b"key,value,expires_at\na,1,01/02/2031\n", "line 2: expires_at is"),
-    (EXPORT + b'"a","1",,,\n,\n', "line 3: the input ends within a row"),
-    (EXPORT + b'"a","1",,,\n"b","2"\n', "line 3: the input ends within a row"),
-    (EXPORT + b"a,new,,,YQ==\n", "to use the text in value, empty value_base64"),
-    (b"key,value,expires_at,key_base64\na,1,,\nb,,,\n", "line 3: the value is empty, and the"),
-    (b"PK\3\4....", "save it as CSV"),
-    (b'{"key":"a","value":"1"}\n\n{"key":"b","value":2}', 'line 3: "value" is not a string'),
-    (b'{"key":"a","vaule":"1"}', 'line 1: the field "vaule" is unknown'),
-    (b'[{"key":"a","value":"1"}]', "line 1: this is not one JSON object"),
-    (b'{"key":"a","value":"1","value":"2"}', 'line 1: the field "value" appears twice'),
-    (b"key,value,ttl\ntea,2,60\ncoffee,3,50,\n", "line 3: the row has more cells"),
-    (b"key,value,note\nhosts,mail-1,mail-2,\n", "line 2: the row has more cells"),
-    (b"key,value,\ncoffee,3,50\n", "line 2: the row has more cells"),
-    (b"key,value\n# ports, by service\nport,25\n", "line 2: the line is a comment"),
-    (b"| key | value |\n|-----|-------|\n| a | 1 |\n", "line 2: the line is a ruler"),
-    (b'"key","value"\n"a","1"\n' * 2, "line 3: the header is repeated"),
-    ("key,value\na,1\n".encode("utf-8-sig") * 2, "line 3: a byte order mark"),
-], ids=lambda each: each if isinstance(each, str) else "")
-def test_a_bad_row_is_named_and_nothing_is_written(ctl, data, message):
-    assert message in ctl("import", "-", data=data, status=2)
-    assert stored(ctl) == []
-
-
-def notes_of_import(node, data):
-    done = subprocess.run(command(node, "import", "-"), input=data, capture_output=True, check=True)
-    return done.stderr.decode()
-
-
-@pytest.mark.parametrize("data, pairs, note", [
-    (b'key\tvalue\na\t"blue"\n', {"a": "blue"}, "line 2, and any like it: the quotes around"),
-    (b'key\tvalue\na\t"\nb\t"\n', {"a": "\nb\t"}, "one cell of several lines"),
-    (b"key,value\na,'-Xms1g'\n", {"a": "'-Xms1g'"}, "apostrophe at the start of a cell is stored"),
-    (b"key, value\na, 1 \n", {"a": "1"}, "the spaces around a cell are removed"),
-    (b"key,value\na, 1\n", {"a": " 1"}, "the spaces around a cell are stored"),
-    (b'key,value\na,"1\r\n2"\n', {"a": "1\n2"}, "without its carriage return"),
-    (b"key,value\n//a,1\n", {"//a": "1"}, "looks like a comment"),
-    (b"key,,value\na,x,1\n", {"a": "1"}, "its column has no name"),
-    (b"key,value,ttl\na,1\n", {"a": "1"}, "fewer cells than the header"),
-    (b"key,value\na,1\na,2\n", {"a": "2"}, 'the key "a" appears more than once'),
-    (EXPORT + b'a,"1,,,\nb,2",,,\n', {"a": "1,,,\nb,2"}, "one cell of several lines"),
-    (EXPORT + b"a,\"'-x,y'\",,,\n", {"a": "-x,y'"}, "the apostrophe that export has added"),
-    (EXPORT + b'"a",,,,\n', {"a": ""}, "an empty value is stored"),
-    (b"key,value\na,\n", {"a": ""}, "an empty value is stored"),
-    (b"key,value,expires_at\na,1,\na,2,2001-01-01T00:00:00Z\n", {}, "its last row wins"),
-    (b"key,value\n", {}, "has no rows"),
-    (b"", {}, "has no rows"),
-], ids=lambda each: each if isinstance(each, str) else "")
-def test_a_guess_gets_a_note(node, ctl, data, pairs, note):
-    assert note in notes_of_import(node, data)
-    assert {each["key"]: each["value"] for each in stored(ctl)} == pairs
-
-
-@pytest.mark.parametrize("form", ["csv", "jsonl"])
-def test_an_export_needs_no_note(node, ctl, form):
-    texts = [*filter(None, ODD), "# a", "---", "//", "a\nb,c", " a "]
-    pairs = [(text.encode(), text.encode()) for text in texts] + [(b"key", b"value")]
-    ctl("import", "-", data="\n".join(row(*pair) for pair in pairs).encode())
-    before = digest(node, "")
-    assert notes_of_import(node, ctl("export", "--format", form)) == ""
-    assert digest(node, "") == before
 
 
 @pytest.mark.parametrize("form", ["csv", "jsonl"])
@@ -259,20 +152,6 @@ def test_an_export_that_is_killed_at_a_full_pipe_ends_within_a_row(node, ctl):
     assert "nothing was imported" in ctl("import", "-", data=data, status=2)
 
 
-@pytest.mark.parametrize("name", ["keys.csv", "keys.jsonl"])
-def test_an_export_continues_wherever_it_was_cut(ctl, tmp_path, name):
-    ctl("import", "-", data='key,value\nj,0\nk/1,"Å\n€"\nk/4,2\nk/9,3\nl,4'.encode())
-    path = tmp_path / name
-    ctl("export", "k/", "--file", path)
-    whole = path.read_bytes()
-    assert "exists" in ctl("export", "k/", "--file", path, status=2)
-    assert "not from such an export" in ctl("export", "l", "--file", path, "--continue", status=2)
-    for size in [*range(0, len(whole), 2), len(whole)]:
-        path.write_bytes(whole[:size])
-        ctl("export", "k/", "--file", path, "--continue")
-        assert path.read_bytes() == whole, size
-
-
 def test_an_import_continues_after_it_was_killed(node, ctl, tmp_path):
     path, mark = tmp_path / "keys", tmp_path / "keys.imported"
     path.write_text("".join(rows(30000)))
@@ -293,39 +172,6 @@ def test_an_import_continues_after_it_was_killed(node, ctl, tmp_path):
         result = json.loads(ctl(*words, "--continue", "-o", "json"))
     assert result["before"] > 0 and result["before"] + result["imported"] == 30000
     assert (int(ctl("scan", "--count")), mark.exists()) == (30000, False)
-
-
-@pytest.mark.parametrize("name", ["keys.csv", "keys.jsonl"])
-def test_a_finished_export_is_not_continued_with_stale_rows(ctl, tmp_path, name):
-    path = tmp_path / name
-    ctl("put", "a", "old")
-    ctl("export", "--file", path)
-    whole = path.read_bytes()
-    ctl("import", "-", data=b"key,value\na,new\nb,2\n")
-    assert "looks finished" in ctl("export", "--file", path, "--continue", status=2)
-    with TcpProxy(0, lambda: lambda _: False) as down:
-        ctl("--endpoints", down.address, "--timeout", "1", "export", "--file", path, "--continue",
-            status=5)
-    assert (path.read_bytes(), [*tmp_path.iterdir()]) == (whole, [path])
-    path.rename(f"{path}.partial")  # As the message advises for an export of 0.2.0.
-    ctl("export", "--file", path, "--continue")
-    assert path.read_bytes().startswith(whole) and b'"b"' in path.read_bytes()
-
-
-def test_files_of_the_user_are_not_taken_for_ours(ctl, tmp_path):
-    (tmp_path / "in").write_text("".join(rows(2500)))
-    theirs = [tmp_path / name for name in ("in.imported", "a.partial", "b.partial.source")]
-    for path in theirs:
-        path.write_text("my notes")
-    ctl("import", tmp_path / "in")
-    assert "is not an export" in ctl("export", "--file", tmp_path / "a", status=2)
-    ctl("export", "--file", tmp_path / "b")
-    assert [path.read_text() for path in theirs] == ["my notes"] * 3
-
-
-def test_json_lines_named_csv_get_a_hint(ctl, tmp_path):
-    (tmp_path / "keys.csv").write_text('{"key":"a","value":"1"}\n')
-    assert "--format jsonl" in ctl("import", tmp_path / "keys.csv", status=2)
 
 
 @pytest.mark.parametrize("group", [(), ("-g", "1")], ids=["sharded", "group"])
@@ -381,20 +227,3 @@ def test_an_empty_prefix_asks_first(ctl):
     assert "ALL keys" in ctl("del", "--prefix", "", status=2)
     ctl("del", "--prefix", "a/", "--timeout", "1m")
     assert ctl("scan", "--count") == b"1\n"
-
-
-@pytest.mark.parametrize("words, message", [
-    (["gte", "a"], 'did you mean "get"?'),
-    (["-g", "1", "delete", "a"], 'did you mean "del"?'),
-    (["member", "lst"], 'did you mean "list"?'),
-    (["scan", "--keysonly"], 'did you mean "--keys-only"?'),
-    (["--endpoint", "a", "health"], 'did you mean "--endpoints"?'),
-    (["get", "a", "--timeout", "1500ms"], "whole seconds"),
-])
-def test_typos_get_a_suggestion(ctl, words, message):
-    assert message in ctl(*words, status=2)
-
-
-def test_help_and_version(ctl):
-    assert ctl("help") == ctl("--help") and b"--keys-only" in ctl("help", "scan")
-    assert ctl("--version") == ctl("version")

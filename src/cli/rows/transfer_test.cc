@@ -1,0 +1,330 @@
+// The commands import and export, run within this process against a server with a fake service.
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+#include <unistd.h>
+
+#include <ctime>
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "base/range_groups.h"
+#include "cli/command_line.h"
+#include "cli/session.h"
+#include "kv/command.h"
+#include "rest/testing/fake_service.h"
+
+namespace multiraft::cli {
+namespace {
+
+using std::string_literals::operator""s;
+using testing::HasSubstr;
+using testing::IsEmpty;
+using Pairs = std::map<std::string, std::string>;
+
+const std::string kExportHeader = "key,value,expires_at,key_base64,value_base64\n";
+const std::string kTable = "key,value\na,\"x, \"\"y\"\"\nz\"\nÅrhus,€\n";
+const std::string kTableInWindows1252 = "key,value\na,\"x, \"\"y\"\"\nz\"\n\xc5rhus,\x80\n";
+const std::string kOddTexts[] = {" ",       "=1+1",   "'=1",   "''@x",   "-5",   "-x",     "+1",
+                                 "\t=1",    " =1",    "a;=1",  "a\r\nb", "a\nb", "\"",     ",",
+                                 "'tis",    "\ufeff", "Århus", "\0"s,    "\x1a", "key",    "value",
+                                 "\uff1d1", "\\x41",  "# a",   "---",    "//",   "a\nb,c", " a "};
+
+std::string table_in_utf16(bool is_big_endian) {
+  std::string bytes;
+  for (const char16_t unit : u"key,value\na,\"x, \"\"y\"\"\nz\"\nÅrhus,€\n"s) {
+    const auto high = static_cast<char>(unit >> 8U);
+    const auto low = static_cast<char>(unit & 0xffU);
+    bytes += {is_big_endian ? high : low, is_big_endian ? low : high};
+  }
+  return bytes;
+}
+
+/// Splits a table as a spreadsheet does, for which a quote is special only at the start of a cell.
+std::vector<std::string> spreadsheet_cells(std::string_view text, char delimiter) {
+  std::vector<std::string> cells(1);
+  bool is_at_start = true;
+  bool is_quoted = false;
+  for (size_t i = 0; i < text.size(); ++i) {
+    const bool is_quote = text[i] == '"';
+    const bool ends_cell =
+        !is_quoted && (text[i] == delimiter || text[i] == '\n' || text[i] == '\r');
+    if (ends_cell) {
+      cells.emplace_back();
+    } else if (is_quoted && text.substr(i, 2) == "\"\"") {
+      cells.back() += text[i++];
+    } else if (is_quote && (is_at_start || is_quoted)) {
+      is_quoted = is_at_start;
+    } else {
+      cells.back() += text[i];
+    }
+    is_at_start = ends_cell;
+  }
+  return cells;
+}
+
+class TransferTest : public testing::Test {
+ protected:
+  struct Ended {
+    Exit exit = Exit::kOk;
+    std::string out;
+    std::string err;
+  };
+
+  TransferTest() {
+    server_.cluster.add_range(kFirstRangeGroup.value, "", "");
+    server_.cluster.set_ranges({{kFirstRangeGroup, 1, "", ""}});
+    std::filesystem::create_directories(directory_);
+  }
+  ~TransferTest() override { std::filesystem::remove_all(directory_); }
+
+  Ended ctl(const std::vector<std::string>& words) {
+    const std::string endpoint = "127.0.0.1:" + std::to_string(server_.server().port());
+    std::vector<const char*> argv = {"multiraftctl", "--endpoints", endpoint.c_str()};
+    for (const std::string& word : words) argv.push_back(word.c_str());
+    const CommandLine line = parse_command_line(static_cast<int>(argv.size()), argv.data());
+    if (line.command == nullptr) return {line.exit, {}, line.text};
+    const Session::Options options = *Session::read_options(line.arguments);
+    Session session(options, server_.env(), *client::prepare_access(server_.env(), options.client));
+    testing::internal::CaptureStdout();
+    testing::internal::CaptureStderr();
+    const Exit exit = line.command->run(session, line.arguments);
+    return {exit, testing::internal::GetCapturedStdout(), testing::internal::GetCapturedStderr()};
+  }
+  Ended succeed(const std::vector<std::string>& words) {
+    Ended ended = ctl(words);
+    EXPECT_EQ(ended.exit, Exit::kOk) << ended.err;
+    return ended;
+  }
+  /// Returns the message.
+  std::string refusal_of(const std::vector<std::string>& words) {
+    const Ended ended = ctl(words);
+    EXPECT_EQ(ended.exit, Exit::kUsage) << ended.err;
+    return ended.err;
+  }
+
+  std::string path_of(const std::string& name) const { return (directory_ / name).string(); }
+  /// Returns the path. The default name leaves the format to be guessed, as for standard input.
+  std::string write_file(const std::string& bytes, const std::string& name = "input") const {
+    std::ofstream(path_of(name), std::ios::binary) << bytes;
+    return path_of(name);
+  }
+  std::string read_file(const std::string& name) const {
+    std::ifstream file(path_of(name), std::ios::binary);
+    return {std::istreambuf_iterator<char>(file), {}};
+  }
+
+  void store(const Pairs& pairs) {
+    for (const auto& [key, value] : pairs) {
+      server_.cluster.apply(kFirstRangeGroup.value, kv::encode_put(key, value));
+    }
+  }
+  /// Removes all keys, and returns them.
+  Pairs take_stored() {
+    const json::value page = parse_json(server_.request("GET", "/v1/kv").body);
+    Pairs pairs;
+    for (const json::value& item : page.at("items").as_array()) {
+      pairs[bytes_in(item, "key")] = bytes_in(item, "value");
+    }
+    EXPECT_EQ(server_.request("DELETE", "/v1/kv?prefix=").status, 204);
+    return pairs;
+  }
+
+  rest::TestServer server_;
+  const std::filesystem::path directory_ =
+      testing::TempDir() + "transfer_test_" + std::to_string(getpid());
+};
+
+TEST_F(TransferTest, Tables_AsPeopleSaveThem_AreImported) {
+  const Pairs expected = {{"a", "x, \"y\"\nz"}, {"Århus", "€"}};
+  const std::string tables[] = {
+      "\ufeffkey,value\r\na,\"x, \"\"y\"\"\r\nz\"\r\nÅrhus,€\r\n",
+      "\xff\xfe" + table_in_utf16(/*is_big_endian=*/false),
+      table_in_utf16(/*is_big_endian=*/true),
+      "key,value\ra,\"x, \"\"y\"\"\rz\"\rÅrhus,€\r\x1a",
+      "sep=;\nMy keys;;\n;;\nValue;Note;KEY\n\"x, \"\"y\"\"\nz\";;a\n;;\n€;n;Århus",
+      "key\tvalue\t\t\na\t\"x, \"\"y\"\"\nz\"\t\t\n\nÅrhus\t€\n\n",
+      "key, value\na, \"x, \"\"y\"\"\nz\"\nÅrhus , €\n",
+  };
+  for (const std::string& table : tables) {
+    succeed({"import", write_file(table)});
+    EXPECT_EQ(take_stored(), expected) << table;
+  }
+  succeed({"import", write_file(kTableInWindows1252), "--encoding", "windows-1252"});
+  EXPECT_EQ(take_stored(), expected);
+}
+
+TEST_F(TransferTest, BadRow_IsNamed_AndNothingIsWritten) {
+  const std::pair<std::string, const char*> cases[] = {
+      {kTableInWindows1252, "line 4: the text is not UTF-8"},
+      {kTable + "b,1,2\n", "line 5: the row has more cells"},
+      {kTable + "b,\"1\nc,2\n", "line 5: a quote is not closed"},
+      {kTable + "b\n", "line 5: the row has no value"},
+      {kTable + ",1\n", "line 5: the key is empty"},
+      {kTable + kTable, "line 5: the header is repeated"},
+      {kTable + std::string(4'097, 'k') + ",1\n", "line 5: the key has more than 4096 bytes"},
+      {"a,1\nb,2\n", "line 1: no line names the columns"},
+      {"key,value,expires_at\na,1,01/02/2031\n", "line 2: expires_at is"},
+      {kExportHeader + "\"a\",\"1\",,,\n,\n", "line 3: the input ends within a row"},
+      {kExportHeader + "\"a\",\"1\",,,\n\"b\",\"2\"\n", "line 3: the input ends within a row"},
+      {kExportHeader + "a,new,,,YQ==\n", "to use the text in value, empty value_base64"},
+      {"key,value,expires_at,key_base64\na,1,,\nb,,,\n", "line 3: the value is empty, and the"},
+      {"PK\3\4....", "save it as CSV"},
+      {"{\"key\":\"a\",\"value\":\"1\"}\n\n{\"key\":\"b\",\"value\":2}",
+       R"(line 3: "value" is not a string)"},
+      {R"({"key":"a","vaule":"1"})", R"(line 1: the field "vaule" is unknown)"},
+      {R"([{"key":"a","value":"1"}])", "line 1: this is not one JSON object"},
+      {R"({"key":"a","value":"1","value":"2"})", R"(line 1: the field "value" appears twice)"},
+      {"key,value,ttl\ntea,2,60\ncoffee,3,50,\n", "line 3: the row has more cells"},
+      {"key,value,note\nhosts,mail-1,mail-2,\n", "line 2: the row has more cells"},
+      {"key,value,\ncoffee,3,50\n", "line 2: the row has more cells"},
+      {"key,value\n# ports, by service\nport,25\n", "line 2: the line is a comment"},
+      {"| key | value |\n|-----|-------|\n| a | 1 |\n", "line 2: the line is a ruler"},
+      {"\"key\",\"value\"\n\"a\",\"1\"\n\"key\",\"value\"\n\"a\",\"1\"\n",
+       "line 3: the header is repeated"},
+      {"\ufeffkey,value\na,1\n\ufeffkey,value\na,1\n", "line 3: a byte order mark"},
+  };
+  for (const auto& [input, message] : cases) {
+    EXPECT_THAT(refusal_of({"import", write_file(input)}), HasSubstr(message));
+  }
+  EXPECT_THAT(server_.cluster.calls(), IsEmpty());
+}
+
+TEST_F(TransferTest, JsonLinesNamedCsv_GetAHint) {
+  const std::string path = write_file("{\"key\":\"a\",\"value\":\"1\"}\n", "keys.csv");
+  EXPECT_THAT(refusal_of({"import", path}), HasSubstr("--format jsonl"));
+}
+
+TEST_F(TransferTest, Guess_GetsANote) {
+  const struct {
+    std::string input;
+    const char* key;  ///< Null: nothing is stored.
+    const char* value;
+    const char* note;
+  } cases[] = {
+      {"key\tvalue\na\t\"blue\"\n", "a", "blue", "line 2, and any like it: the quotes around"},
+      {"key\tvalue\na\t\"\nb\t\"\n", "a", "\nb\t", "one cell of several lines"},
+      {"key,value\na,'-Xms1g'\n", "a", "'-Xms1g'", "apostrophe at the start of a cell is stored"},
+      {"key, value\na, 1 \n", "a", "1", "the spaces around a cell are removed"},
+      {"key,value\na, 1\n", "a", " 1", "the spaces around a cell are stored"},
+      {"key,value\na,\"1\r\n2\"\n", "a", "1\n2", "without its carriage return"},
+      {"key,value\n//a,1\n", "//a", "1", "looks like a comment"},
+      {"key,,value\na,x,1\n", "a", "1", "its column has no name"},
+      {"key,value,ttl\na,1\n", "a", "1", "fewer cells than the header"},
+      {"key,value\na,1\na,2\n", "a", "2", R"(the key "a" appears more than once)"},
+      {kExportHeader + "a,\"1,,,\nb,2\",,,\n", "a", "1,,,\nb,2", "one cell of several lines"},
+      {kExportHeader + "a,\"'-x,y'\",,,\n", "a", "-x,y'", "the apostrophe that export has added"},
+      {kExportHeader + "\"a\",,,,\n", "a", "", "an empty value is stored"},
+      {"key,value\na,\n", "a", "", "an empty value is stored"},
+      {"key,value,expires_at\na,1,\na,2,2001-01-01T00:00:00Z\n", nullptr, "", "its last row wins"},
+      {"key,value\n", nullptr, "", "has no rows"},
+      {"", nullptr, "", "has no rows"},
+  };
+  for (const auto& each : cases) {
+    EXPECT_THAT(succeed({"import", write_file(each.input)}).err, HasSubstr(each.note));
+    Pairs expected;
+    if (each.key != nullptr) expected[each.key] = each.value;
+    EXPECT_EQ(take_stored(), expected) << each.input;
+  }
+}
+
+TEST_F(TransferTest, RowsBeforeTheLastOfAKey_ExpireWithIt) {
+  const std::time_t in_an_hour = std::time(nullptr) + 3'600;
+  std::tm fields{};
+  char soon[32];
+  ASSERT_GT(std::strftime(soon, sizeof soon, "%FT%T.5+00:00", gmtime_r(&in_an_hour, &fields)), 0u);
+  const std::string path =
+      write_file("key,value,expires_at\na,1,\nb,1,\na,2,2001-01-01T00:00:00Z\nb,2,"s + soon + "\n");
+  const json::value result = parse_json(succeed({"import", path, "-o", "json"}).out);
+  EXPECT_EQ(result.at("imported"), 2);
+  EXPECT_EQ(result.at("expired"), 2);
+  EXPECT_EQ(take_stored(), (Pairs{{"b", "2"}}));
+}
+
+TEST_F(TransferTest, Export_IsImportedUnchanged_WithoutANote) {
+  Pairs pairs;
+  for (const std::string& text : kOddTexts) pairs[text] = text;
+  pairs["key"] = "value";
+  store(pairs);
+  for (const char* format : {"csv", "jsonl"}) {
+    const std::string path = write_file(succeed({"export", "--format", format}).out);
+    ASSERT_EQ(take_stored(), pairs);
+    EXPECT_EQ(succeed({"import", path}).err, "") << format;
+  }
+  EXPECT_EQ(take_stored(), pairs);
+}
+
+TEST_F(TransferTest, ExportedCell_IsNeverAFormula) {
+  store({{"=", ""}});
+  for (const std::string& text : kOddTexts) store({{"=" + text, text}});
+  const std::string table = succeed({"export", "--format", "csv"}).out;
+  for (const char delimiter : {',', ';'}) {
+    const std::vector<std::string> cells = spreadsheet_cells(table, delimiter);
+    EXPECT_GT(cells.size(), std::size(kOddTexts));
+    for (std::string cell : cells) {
+      cell.erase(0, cell.find_first_not_of(" \t\r\n"));
+      for (const char* start : {"=", "+", "-", "@", "\uff1d"}) {
+        EXPECT_TRUE(!cell.starts_with(start) || cell == "-5") << cell;
+      }
+    }
+  }
+}
+
+TEST_F(TransferTest, Export_ContinuesWhereverItWasCut) {
+  store({{"j", "0"}, {"k/1", "Å\n€"}, {"k/4", "2"}, {"k/9", "3"}, {"l", "4"}});
+  for (const std::string name : {"keys.csv", "keys.jsonl"}) {
+    const std::string path = path_of(name);
+    succeed({"export", "k/", "--file", path});
+    const std::string whole = read_file(name);
+    EXPECT_THAT(whole, HasSubstr("k/9"));
+    EXPECT_THAT(refusal_of({"export", "k/", "--file", path}), HasSubstr("exists"));
+    EXPECT_THAT(refusal_of({"export", "l", "--file", path, "--continue"}),
+                HasSubstr("not from such an export"));
+    for (size_t size = 0; size <= whole.size(); ++size) {
+      succeed({"export", "k/", "--file", write_file(whole.substr(0, size), name), "--continue"});
+      ASSERT_EQ(read_file(name), whole) << size;
+    }
+  }
+}
+
+TEST_F(TransferTest, FinishedExport_IsNotContinuedWithStaleRows) {
+  for (const std::string name : {"keys.csv", "keys.jsonl"}) {
+    const std::string path = path_of(name);
+    store({{"a", "old"}});
+    succeed({"export", "--file", path});
+    const std::string whole = read_file(name);
+    store({{"a", "new"}, {"b", "2"}});
+    EXPECT_THAT(refusal_of({"export", "--file", path, "--continue"}), HasSubstr("looks finished"));
+    server_.cluster.fail_with(service::Error{StatusCode::kUnavailable, "no leader"});
+    EXPECT_EQ(ctl({"--timeout", "1", "export", "--file", path, "--continue"}).exit,
+              Exit::kUnavailable);
+    server_.cluster.fail_with(std::nullopt);
+    EXPECT_EQ(read_file(name), whole);
+    EXPECT_EQ(std::distance(std::filesystem::directory_iterator(directory_), {}), 1);
+    // The message advises this for an export of 0.2.0.
+    std::filesystem::rename(path, path + ".partial");
+    succeed({"export", "--file", path, "--continue"});
+    EXPECT_THAT(read_file(name), testing::AllOf(testing::StartsWith(whole), HasSubstr("\"b\"")));
+    std::filesystem::remove(path);
+    take_stored();
+  }
+}
+
+TEST_F(TransferTest, FilesOfTheUser_AreNotTakenForOurs) {
+  // With several batches, the import would record its progress.
+  std::string table = "key,value\n";
+  for (int i = 0; i < 2'500; ++i) table += std::to_string(i) + ",v\n";
+  const std::string theirs[] = {"input.imported", "a.partial", "b.partial.source"};
+  for (const std::string& name : theirs) write_file("my notes", name);
+  succeed({"import", write_file(table)});
+  EXPECT_THAT(refusal_of({"export", "--file", path_of("a")}), HasSubstr("is not an export"));
+  succeed({"export", "--file", path_of("b")});
+  for (const std::string& name : theirs) EXPECT_EQ(read_file(name), "my notes") << name;
+}
+
+}  // namespace
+}  // namespace multiraft::cli
