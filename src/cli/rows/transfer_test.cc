@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/range_groups.h"
+#include "base/testing/scratch.h"
 #include "cli/command_line.h"
 #include "cli/session.h"
 #include "kv/command.h"
@@ -136,7 +137,7 @@ class TransferTest : public testing::Test {
 
   rest::TestServer server_;
   const std::filesystem::path directory_ =
-      testing::TempDir() + "transfer_test_" + std::to_string(getpid());
+      scratch_directory() / ("transfer_test_" + std::to_string(getpid()));
 };
 
 TEST_F(TransferTest, Tables_AsPeopleSaveThem_AreImported) {
