@@ -3,7 +3,6 @@
 
 #include <cstddef>
 #include <memory>
-#include <utility>
 
 #include "admission/tenants.h"
 #include "base/memory_budget.h"
@@ -40,34 +39,6 @@ class Share final : public MemoryBudget {
   const size_t unreserved_;
   const std::shared_ptr<Tenant> tenant_;
   const Resource resource_;
-};
-
-/// A part of a budget that can grow and shrink, and is returned when this object is destroyed. Used
-/// by one thread at a time.
-class Claim {
- public:
-  explicit Claim(std::shared_ptr<MemoryBudget> budget) : budget_(std::move(budget)) {}
-  Claim(Claim&& other) noexcept
-      : budget_(std::move(other.budget_)), amount_(std::exchange(other.amount_, 0)) {}
-  Claim& operator=(Claim&&) = delete;
-  ~Claim() { shrink_to(0); }
-
-  /// Returns false, and changes nothing, if the budget does not have enough.
-  [[nodiscard]] bool resize(size_t amount) {
-    if (amount <= amount_) {
-      shrink_to(amount);
-    } else if (budget_->take(amount - amount_)) {
-      amount_ = amount;
-    }
-    return amount_ == amount;
-  }
-  void shrink_to(size_t amount) {
-    if (amount < amount_) budget_->give_back(std::exchange(amount_, amount) - amount);
-  }
-
- private:
-  std::shared_ptr<MemoryBudget> budget_;
-  size_t amount_ = 0;
 };
 
 }  // namespace multiraft::admission

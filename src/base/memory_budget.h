@@ -30,25 +30,42 @@ class MemoryBudget {
   std::atomic<size_t> used_{0};
 };
 
-/// Bytes counted in a budget until this is destroyed. Any thread.
+/// A part of a budget that can grow and shrink, and is returned when this object is destroyed. Used
+/// by one thread at a time.
 class MemoryCharge {
  public:
-  /// Null if the budget does not have that many bytes left.
+  /// A charge of a fixed size, which several owners may share on any thread. Null if the budget
+  /// does not have that many bytes left.
   static std::shared_ptr<const MemoryCharge> take(std::shared_ptr<MemoryBudget> budget,
                                                   size_t bytes) {
     if (!budget->take(bytes)) return nullptr;
-    return std::make_shared<const MemoryCharge>(std::move(budget), bytes);
+    auto charge = std::make_shared<MemoryCharge>(std::move(budget));
+    charge->bytes_ = bytes;
+    return charge;
   }
-  /// Used by take(), which has already subtracted `bytes`.
-  MemoryCharge(std::shared_ptr<MemoryBudget> budget, size_t bytes)
-      : budget_(std::move(budget)), bytes_(bytes) {}
-  ~MemoryCharge() { budget_->give_back(bytes_); }
-  MemoryCharge(const MemoryCharge&) = delete;
-  MemoryCharge& operator=(const MemoryCharge&) = delete;
+
+  explicit MemoryCharge(std::shared_ptr<MemoryBudget> budget) : budget_(std::move(budget)) {}
+  MemoryCharge(MemoryCharge&& other) noexcept
+      : budget_(std::move(other.budget_)), bytes_(std::exchange(other.bytes_, 0)) {}
+  MemoryCharge& operator=(MemoryCharge&&) = delete;
+  ~MemoryCharge() { shrink_to(0); }
+
+  /// Returns false, and changes nothing, if the budget does not have enough.
+  [[nodiscard]] bool resize(size_t bytes) {
+    if (bytes <= bytes_) {
+      shrink_to(bytes);
+    } else if (budget_->take(bytes - bytes_)) {
+      bytes_ = bytes;
+    }
+    return bytes_ == bytes;
+  }
+  void shrink_to(size_t bytes) {
+    if (bytes < bytes_) budget_->give_back(std::exchange(bytes_, bytes) - bytes);
+  }
 
  private:
-  const std::shared_ptr<MemoryBudget> budget_;
-  const size_t bytes_;
+  std::shared_ptr<MemoryBudget> budget_;
+  size_t bytes_ = 0;
 };
 
 /// Smaller amounts are not counted: the number of requests is limited as well.

@@ -555,8 +555,8 @@ class Http2Connection final : public Connection,
                                                                             nghttp2_session_del};
   std::vector<char> input_ = std::vector<char>(kSmallReadBytes);
   std::string output_;
-  admission::Claim read_memory_;
-  admission::Claim write_memory_;
+  MemoryCharge read_memory_;
+  MemoryCharge write_memory_;
   const std::unique_ptr<env::Stream> socket_;
 
   env::TimerId stall_timer_ = 0;

@@ -404,7 +404,7 @@ TEST_F(GrpcTest, Pings_AreAllAnswered) {
 TEST_F(GrpcTest, WithoutMemory_LargeMessagesAndNewCallsAreUnavailable) {
   const int32_t answered = ask("/wait", "");
   pass();
-  admission::Claim others(memory_);
+  MemoryCharge others(memory_);
   ASSERT_TRUE(others.resize(40 * kMiB - memory_->used()));
   service_.last->send("short");
   const int32_t refused = ask("/echo", framed("x"));

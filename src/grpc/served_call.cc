@@ -255,7 +255,7 @@ bool ServedCall::has_memory_for(size_t bytes) const {
   const size_t wanted = kPrefixBytes + bytes + kBufferStepBytes;
   const std::shared_ptr<MemoryBudget>& share = context_.account.memory();
   return bytes < kBufferStepBytes / 2 || wanted > share->total() ||
-         admission::Claim(share).resize(wanted);
+         MemoryCharge(share).resize(wanted);
 }
 
 void ServedCall::finish(Code code, std::string_view text) {

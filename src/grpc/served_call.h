@@ -114,7 +114,7 @@ class ServedCall final : public Call, public std::enable_shared_from_this<Served
 
   const CallContext& context_;
   Task wake_;
-  admission::Claim memory_;
+  MemoryCharge memory_;
   std::shared_ptr<CallHandler> handler_;
 
   std::string method_;

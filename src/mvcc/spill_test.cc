@@ -259,7 +259,7 @@ TEST_F(SpillTest, OtherStoresHoldTheMemoryForEffects_OnlyLargeEffectsWait) {
   for (const SharedBytes& payload : {large_put, delete_all_}) {
     if (payload.view() == delete_all_.view()) rocks_.restart();  // The pool must run this one.
     {
-      const kv::EffectBudget::Charge others(rocks_.effect_budget(), kv::EffectBudget::kBytesMax);
+      const MemoryCharge others = rocks_.effect_budget().charge(kv::EffectBudget::kBytesMax);
       run_on_both(put("small", "v"));
       const Command entry{rocks_.machine->applied_index() + 1, rocks_.term, payload.view()};
       StateMachine::Prefetch attempt = rocks_.machine->prefetch({&entry, 1});
@@ -274,7 +274,7 @@ TEST_F(SpillTest, OtherStoresHoldTheMemoryForEffects_OnlyLargeEffectsWait) {
 }
 
 TEST_F(SpillTest, MalformedCommandAtTheEndOfABatch_LeavesNoEffectCharged) {
-  const kv::EffectBudget::Charge others(rocks_.effect_budget(), kv::EffectBudget::kBytesMax - 1);
+  const MemoryCharge others = rocks_.effect_budget().charge(kv::EffectBudget::kBytesMax - 1);
   const SharedBytes valid = put("key", "v");
   const LogIndex first = rocks_.machine->applied_index() + 1;
   const Command entries[] = {{first, rocks_.term, valid.view()},

@@ -217,7 +217,7 @@ class GatewayConnection final : public grpc::Connection,
   void send_answer(std::string message) {
     converter_.print(*route_, std::move(message), [this](Result<std::string> json) {
       if (json && json->size() > 2 * kGatewayOutputBytes &&
-          !admission::Claim(context_.account.memory()).resize(json->size())) {
+          !MemoryCharge(context_.account.memory()).resize(json->size())) {
         json =
             Status(StatusCode::kUnavailable,
                    "this port has too little memory left for the response in JSON: read in pages");
@@ -473,7 +473,7 @@ class GatewayConnection final : public grpc::Connection,
 
   std::string output_;
   std::string written_;  ///< Not empty while a write is under way.
-  admission::Claim output_memory_;
+  MemoryCharge output_memory_;
   const std::unique_ptr<env::Stream> socket_;
 
   bool is_reading_ = false;

@@ -9,7 +9,6 @@
 #include <utility>
 #include <vector>
 
-#include "admission/share.h"
 #include "base/memory_budget.h"
 #include "http/body_buffer.h"
 #include "http/chunks.h"
@@ -57,8 +56,8 @@ class GatewayRequest {
   size_t searched_ = 0;
   bool is_chunked_ = false;
   size_t body_bytes_ = 0;
-  admission::Claim memory_;
-  MemoryBudget unlimited_{SIZE_MAX};  ///< The claim counts the body.
+  MemoryCharge memory_;
+  MemoryBudget unlimited_{SIZE_MAX};  ///< The charge counts the body.
   http::BodyBuffer body_{unlimited_};
   http::ChunkDecoder chunks_;
 };

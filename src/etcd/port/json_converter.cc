@@ -51,7 +51,7 @@ void JsonConverter::convert(std::string input, Work work, Done done, bool is_res
     return done(work(input));
   }
   // This claim is also what limits the thread's queue.
-  admission::Claim claim(memory_);
+  MemoryCharge claim(memory_);
   if (!is_reserved && !claim.resize(input.size())) {
     return done(Status(StatusCode::kUnavailable,
                        "the calls on this port use all the memory that they may have"));

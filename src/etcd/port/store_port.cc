@@ -195,10 +195,10 @@ void StorePort::note_refusal() {
 }
 
 std::optional<StorePort::Ticket> StorePort::take_ticket() {
-  Ticket ticket{admission::Claim(descriptors_), admission::Claim(memory_)};
+  Ticket ticket{MemoryCharge(descriptors_), MemoryCharge(memory_)};
   const size_t bytes = grpc::kConnectionBytes + (tenant_ ? kTlsSessionBytes : 0);
   // Connections leave a third of the memory to their calls.
-  admission::Claim for_calls(memory_);
+  MemoryCharge for_calls(memory_);
   if (!ticket.descriptors.resize(1) || !ticket.memory.resize(bytes) ||
       !for_calls.resize(memory_->used() / 2)) {
     return std::nullopt;

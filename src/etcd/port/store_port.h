@@ -44,8 +44,8 @@ class StorePort {
   enum class Kind : uint8_t { kLocal, kRelayed, kAny };
   /// What a connection uses, from its accept to its end.
   struct Ticket {
-    admission::Claim descriptors;
-    admission::Claim memory;
+    MemoryCharge descriptors;
+    MemoryCharge memory;
   };
   /// A connection whose protocol is not known yet.
   struct Arrival {
@@ -103,7 +103,7 @@ class StorePort {
   CallCounter insecure_calls_;
   GrpcHealth health_;
 
-  admission::Claim listener_descriptor_;
+  MemoryCharge listener_descriptor_;
   std::unique_ptr<env::Listener> listener_;
   std::string problem_;
   std::map<uint64_t, Arrival> arrivals_;

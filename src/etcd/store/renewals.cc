@@ -32,7 +32,7 @@ Renewals::Admission Renewals::renew(int64_t id, Done done) {
 }
 
 Renewals::Admission Renewals::claim_memory() {
-  if (!batch_) batch_.reset(new Batch{admission::Claim(memory_), admission::Claim(reserve_)});
+  if (!batch_) batch_.reset(new Batch{MemoryCharge(memory_), MemoryCharge(reserve_)});
   const size_t reserved = batch_->reserved_renewals;
   if (batch_->memory.resize((ids_.size() - reserved + 1) * kRenewalBytes)) {
     return Admission::kAdmitted;

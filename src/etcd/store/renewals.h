@@ -5,8 +5,8 @@
 #include <memory>
 #include <vector>
 
-#include "admission/share.h"
 #include "base/lifetime.h"
+#include "base/memory_budget.h"
 #include "base/task.h"
 #include "etcd/store/context.h"
 #include "etcd/store/proposals.h"
@@ -37,8 +37,8 @@ class Renewals {
 
  private:
   struct Batch {
-    admission::Claim memory;
-    admission::Claim reserve;
+    MemoryCharge memory;
+    MemoryCharge reserve;
     size_t reserved_renewals = 0;
     std::vector<Done> waiting{};
   };

@@ -212,7 +212,7 @@ class WatchStream final : public Handler, private WatchSink {
   std::map<int64_t, WatcherPtr> watchers_;
   std::optional<WatchTerms> parked_;  ///< A watcher to create when the store is ready.
   /// For a watcher that waits to be created. Its read keeps the stream even if the client has gone.
-  admission::Claim creation_memory_{store().memory()};
+  MemoryCharge creation_memory_{store().memory()};
   int64_t next_id_ = 0;
   int64_t start_revision_max_ = 0;  ///< Of those that exist, or higher.
   bool owes_progress_ = false;

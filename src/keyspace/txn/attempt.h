@@ -100,7 +100,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   bool succeeded_ = true;
   std::vector<kv::OperationResult> then_;
   std::vector<kv::OperationResult> otherwise_;
-  admission::Claim read_memory_;
+  MemoryCharge read_memory_;
   size_t read_bytes_ = 0;
   size_t largest_read_ = 0;
 };

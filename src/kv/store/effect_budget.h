@@ -3,10 +3,13 @@
 // Each effect has a limit of its own, but many stores can compute theirs faster than the engine
 // accepts them.
 
-#include <atomic>
 #include <cstddef>
+#include <cstdint>
+#include <memory>
 
+#include "base/assert.h"
 #include "base/limits.h"
+#include "base/memory_budget.h"
 
 namespace multiraft::kv {
 
@@ -17,27 +20,21 @@ class EffectBudget {
   /// A store may always hold this much, so that a few small writes never wait for other stores.
   static constexpr size_t kBytesAlwaysAllowed = 256 * limits::kKiB;
 
-  /// The memory of one store's effects. The budget must outlive it.
-  class Charge {
-   public:
-    Charge(EffectBudget& budget, size_t bytes) : budget_(budget), bytes_(bytes) {
-      budget_.used_bytes_ += bytes_;
-    }
-    ~Charge() { budget_.used_bytes_ -= bytes_; }
-    Charge(const Charge&) = delete;
-    Charge& operator=(const Charge&) = delete;
-
-   private:
-    EffectBudget& budget_;
-    const size_t bytes_;
-  };
+  /// Counts the effects of one store, even beyond the limit.
+  MemoryCharge charge(size_t bytes) {
+    MemoryCharge charge(used_);
+    const bool is_counted = charge.resize(bytes);
+    MR_ASSERT(is_counted);
+    return charge;
+  }
+  size_t used() const { return used_->used(); }
 
   /// While there is any room, an effect of any size is allowed, because it must be applied somehow.
-  bool has_room() const { return used_bytes_ < kBytesMax; }
+  bool has_room() const { return used() < kBytesMax; }
   bool allows(size_t bytes) const { return bytes <= kBytesAlwaysAllowed || has_room(); }
 
  private:
-  std::atomic<size_t> used_bytes_ = 0;
+  const std::shared_ptr<MemoryBudget> used_ = std::make_shared<MemoryBudget>(SIZE_MAX);
 };
 
 }  // namespace multiraft::kv

@@ -85,7 +85,7 @@ struct StoreRunner::Prepared {
     }
     needs_memory = !is_installed && !budget.allows(bytes);
     if (needs_memory) return items.clear();
-    charge.emplace(budget, bytes);
+    charge.emplace(budget.charge(bytes));
   }
   /// The first command may have any number of changes.
   void run_and_install(const StoreMachine& machine, const StoreInterest& interest,
@@ -163,7 +163,7 @@ struct StoreRunner::Prepared {
   SpillRetries retries;       ///< Of that command, over all of its tasks.
   Status error;               ///< Why a command has no item.
   Status failure;             ///< Stops the node. An installation may have changed the state.
-  std::optional<EffectBudget::Charge> charge;
+  std::optional<MemoryCharge> charge;
   std::atomic<bool> is_ready = false;
 };
 
