@@ -1,9 +1,10 @@
 mr_module(admission
-  PUBLIC account.h accounts.h apply_cost.h caller.h controller.h disk_wait.h fair_queue.h meter.h read_pool.h
-         scheduler.h share.h tenants.h write_windows.h
-  SOURCES accounts.cc read_pool.cc scheduler.cc share.cc tenants.cc write_windows.cc
+  PUBLIC account.h accounts.h apply_cost.h caller.h controller.h disk_wait.h fair_queue.h meter.h
+         parent_budget.h read_pool.h scheduler.h share.h tenants.h write_windows.h
+  SOURCES accounts.cc parent_budget.cc read_pool.cc scheduler.cc share.cc tenants.cc write_windows.cc
   DEPS mr_env mr_base absl::function_ref)
 
 mr_test(admission_test
-  SOURCES read_pool_test.cc scheduler_test.cc share_test.cc write_windows_test.cc
+  SOURCES parent_budget_test.cc read_pool_test.cc scheduler_test.cc share_test.cc
+          write_windows_test.cc
   DEPS mr_admission mr_env_posix mr_env_sim)

@@ -2,15 +2,12 @@
 
 #include <utility>
 
-#include "base/limits.h"
-
 namespace multiraft::admission {
 namespace {
 
 /// The largest request needs almost the whole supply, so a tenant's limit cannot be lower than
 /// that.
 constexpr ShareRule kWithReserve{.reserve_divisor = 16};
-constexpr size_t kBackgroundBytes = 16 * limits::kMiB;
 constexpr size_t kIdleUsersKept = 64;
 
 std::shared_ptr<Share> make_background_share(Tenants& tenants) {

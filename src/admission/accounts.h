@@ -9,8 +9,12 @@
 
 #include "admission/account.h"
 #include "admission/tenants.h"
+#include "base/limits.h"
 
 namespace multiraft::admission {
+
+/// The memory of each background account.
+inline constexpr size_t kBackgroundBytes = 16 * limits::kMiB;
 
 /// For the work that frees what clients hold, such as ending transactions and expiring keys. It has
 /// memory of its own, so that it makes progress while clients use all of theirs.

@@ -1,10 +1,12 @@
 #pragma once
-// The admission control of one node: its tenants, the queues of each worker, and the read pool.
+// The admission control of one node: its tenants, its parent budget, the queues of each worker, and
+// the read pool.
 
 #include <memory>
 #include <vector>
 
 #include "admission/accounts.h"
+#include "admission/parent_budget.h"
 #include "admission/read_pool.h"
 #include "admission/scheduler.h"
 #include "admission/tenants.h"
@@ -19,7 +21,7 @@ class Controller {
   Controller(env::BlockingPool& pool, const env::Clock& clock,
              const std::vector<env::Executor*>& workers,
              size_t write_bytes_per_worker = limits::kPendingWriteBytesPerWorkerMax)
-      : read_pool_(pool, clock, *workers.front()) {
+      : parent_(clock), read_pool_(pool, clock, *workers.front()) {
     for (env::Executor* worker : workers) {
       schedulers_.push_back(std::make_unique<Scheduler>(*worker, clock));
       windows_.push_back(std::make_unique<WriteWindows>(*worker, clock, write_bytes_per_worker));
@@ -28,11 +30,17 @@ class Controller {
 
   const std::shared_ptr<Tenants>& tenants() const { return tenants_; }
   const Account& background() const { return background_; }
+  ParentBudget& parent() { return parent_; }
   ReadPool& read_pool() { return read_pool_; }
   Scheduler& scheduler(size_t worker) const { return *schedulers_[worker]; }
   Scheduler& scheduler_of(const env::Executor& worker) const { return scheduler(index_of(worker)); }
   WriteWindows& windows_of(const env::Executor& worker) const {
     return *windows_[index_of(worker)];
+  }
+  uint64_t waiting_write_bytes() const {
+    uint64_t sum = 0;
+    for (const auto& windows : windows_) sum += windows->waiting_bytes();
+    return sum;
   }
 
  private:
@@ -47,6 +55,7 @@ class Controller {
   const Account background_ = open_background_account(*tenants_);
   std::vector<std::unique_ptr<Scheduler>> schedulers_;
   std::vector<std::unique_ptr<WriteWindows>> windows_;
+  ParentBudget parent_;
   ReadPool read_pool_;
 };
 

@@ -58,6 +58,11 @@ void ReadPool::set_threads_max(size_t threads) {
   threads_max_ = threads;
 }
 
+size_t ReadPool::running() const {
+  const MutexLock lock(mutex_);
+  return running_.size();
+}
+
 void ReadPool::run(Account account, Task read, Callback<void(const Status&)> done, bool continues) {
   const auto added = std::make_shared<Read>(std::move(account), std::move(read), std::move(done));
   added->continues = continues;

@@ -65,6 +65,8 @@ class ReadPool {
 
   /// The number of reads since the start.
   uint64_t count() const { return count_; }
+  /// The number of reads that occupy a thread now.
+  size_t running() const;
 
  private:
   struct Read {

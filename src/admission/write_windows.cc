@@ -89,7 +89,7 @@ bool WriteWindows::has_memory(Key key, size_t bytes) const {
   const size_t own = bytes + (queue == waiting_.end() ? 0 : queue->second.bytes);
   const size_t reserve = own <= bytes_max_ / 64 ? bytes_max_ / 16 : 0;
   return own <= limits::kPendingWriteBytesPerGroupMax &&
-         waiting_bytes_ + bytes <= bytes_max_ + reserve;
+         waiting_bytes() + bytes <= bytes_max_ + reserve;
 }
 
 bool WriteWindows::is_flooded(Key key) const {
@@ -142,7 +142,7 @@ void WriteWindows::enqueue(const Account& account, const Write& write, Start sta
   queue.writes.push_back(
       {account, write.cost, write.may_read, bytes, now + wait_ns, std::move(start)});
   queue.bytes += bytes;
-  waiting_bytes_ += bytes;
+  waiting_bytes_.add(bytes);
   schedule_tick();
 }
 
@@ -180,7 +180,7 @@ void WriteWindows::refuse_due(Key key) {
     const auto each = next++;
     if (!each->account.is_due(next_tick)) continue;
     queue->second.bytes -= each->bytes;
-    waiting_bytes_ -= each->bytes;
+    waiting_bytes_.subtract(each->bytes);
     refused.splice(refused.end(), writes, each);
   }
   if (writes.empty()) waiting_.erase(queue);
@@ -200,7 +200,7 @@ void WriteWindows::advance(Key key) {
     Waiting next = std::move(queue->second.writes.front());
     queue->second.writes.pop_front();
     queue->second.bytes -= next.bytes;
-    waiting_bytes_ -= next.bytes;
+    waiting_bytes_.subtract(next.bytes);
     if (queue->second.writes.empty()) waiting_.erase(queue);
     next.start(status, status ? Slot(window, next.cost, next.may_read, clock_.now()) : Slot());
   }

@@ -12,6 +12,7 @@
 
 #include "admission/account.h"
 #include "admission/meter.h"
+#include "base/counter.h"
 #include "base/lifetime.h"
 #include "base/limits.h"
 #include "base/task.h"
@@ -93,6 +94,8 @@ class WriteWindows {
   void finish(Slot slot, size_t result_bytes = 0);
   /// Refuses the waiting writes. Later ones start at once, and the stopping host refuses them.
   void stop();
+  /// The memory of the waiting writes. Any thread.
+  size_t waiting_bytes() const { return waiting_bytes_.value(); }
 
  private:
   using Key = std::pair<uint64_t, GroupId>;  ///< With the id of the tenant.
@@ -139,7 +142,7 @@ class WriteWindows {
   const size_t bytes_max_;
   std::map<Key, std::shared_ptr<Window>> windows_;
   std::map<Key, Queue> waiting_;  ///< No queue is empty.
-  size_t waiting_bytes_ = 0;
+  Counter waiting_bytes_;
   size_t prune_at_ = 0;
   bool is_tick_scheduled_ = false;
   Lifetime lifetime_;

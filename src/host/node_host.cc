@@ -131,11 +131,17 @@ class NodeHostImpl final : public NodeHost {
   std::optional<int64_t> engine_stalled_ns() const override {
     return longest_stall_ns(&Worker::engine_stalled_since);
   }
-  uint64_t replicas_to_upgrade() const override;
+  uint64_t replicas_to_upgrade() const override { return sum_of(&Worker::replicas_to_upgrade); }
+  uint64_t write_bytes_waiting() const override { return sum_of(&Worker::write_bytes_waiting); }
   const DiskGuard& disk() const override { return *node_.disk; }
 
  private:
   env::MonotonicTime now() const { return node_.env.clock().now(); }
+  uint64_t sum_of(uint64_t (Worker::*count)() const) const {
+    uint64_t sum = 0;
+    for (const auto& worker : node_.workers) sum += ((*worker).*count)();
+    return sum;
+  }
   /// Posts task(worker, args...) to the group's worker. `task` may be a method of Worker.
   template <class F, class... Args>
   void post_to_owner(GroupId group, F task, Args... args) {
@@ -468,12 +474,6 @@ std::optional<int64_t> NodeHostImpl::longest_stall_ns(
     if (began) longest = std::max(longest.value_or(0), now() - *began);
   }
   return longest;
-}
-
-uint64_t NodeHostImpl::replicas_to_upgrade() const {
-  uint64_t sum = 0;
-  for (const auto& worker : node_.workers) sum += worker->replicas_to_upgrade();
-  return sum;
 }
 
 // -- Drain.

@@ -151,6 +151,8 @@ class NodeHost {
   virtual std::optional<int64_t> engine_stalled_ns() const = 0;
   /// Number of replicas that stopped at a command this program does not know. Any thread.
   virtual uint64_t replicas_to_upgrade() const = 0;
+  /// The present value of HostStats::write_bytes_waiting. Any thread.
+  virtual uint64_t write_bytes_waiting() const = 0;
   virtual void stats(env::Executor& reply_on, Callback<void(HostStats)> done) = 0;
 
   // -- Requests to other nodes.

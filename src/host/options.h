@@ -40,11 +40,14 @@ struct HostOptions {
   /// Limit for connections that other nodes open to this one.
   size_t connections_max = transport::TransportOptions().connections_max;
   uint32_t workers = 1;
-  /// Memory of the whole node for each of three uses: writes in progress, cached log entries, and
-  /// messages that wait to be sent. See worker_share().
+  /// Memory of the whole node for each of three uses: writes that wait for a window, writes in
+  /// progress, and messages that wait to be sent. See worker_share().
   uint64_t buffer_bytes = UINT64_MAX;
   /// A worker gets at least this much of them. It must be a few times the largest command.
   uint64_t worker_buffer_bytes_min = kWorkerBufferBytesMin;
+  /// Memory of the whole node for cached log entries. A worker's part has no minimum, because
+  /// entries can be read back from the disk, and is at most worker_buffer_bytes().
+  uint64_t log_cache_bytes = UINT64_MAX;
   int64_t heartbeat_ns = 100 * env::kMillisecond;   ///< One tick of the Raft core.
   int64_t election_ns = 1'000 * env::kMillisecond;  ///< A multiple of heartbeat_ns.
   int64_t request_timeout_ns = 5 * env::kSecond;    ///< Time limit for writes and reads.
@@ -100,6 +103,9 @@ struct HostOptions {
 
   uint64_t worker_buffer_bytes() const {
     return worker_share(buffer_bytes, workers, worker_buffer_bytes_min);
+  }
+  uint64_t worker_log_cache_bytes() const {
+    return std::min(log_cache_bytes / workers, worker_buffer_bytes());
   }
 };
 

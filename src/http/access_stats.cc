@@ -59,6 +59,12 @@ uint64_t AccessStats::failures(size_t route) const {
   return count;
 }
 
+void AccessStats::add_to(ConnectionLoad& load) const {
+  const uint64_t closed = connections_closed.value();
+  load.connections += std::max(connections_accepted.value(), closed) - closed;
+  load.backlog_bytes += backlog_bytes.value();
+}
+
 std::string AccessStats::render(std::span<const AccessStats* const> all) {
   const auto sum = [all](Counter AccessStats::*counter) {
     uint64_t total = 0;

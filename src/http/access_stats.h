@@ -14,6 +14,12 @@
 
 namespace multiraft::http {
 
+/// What the connections of all workers hold at present.
+struct ConnectionLoad {
+  uint64_t connections = 0;
+  uint64_t backlog_bytes = 0;
+};
+
 class AccessStats {
  public:
   /// The names of the routes by which requests are counted; they must have static storage. `route`
@@ -30,12 +36,15 @@ class AccessStats {
   Counter connections_refused;  ///< Above the limit for connections.
   Counter timeouts;             ///< Clients too slow to send (408) or to read.
   Counter protocol_errors;      ///< Requests that reached no handler.
+  Counter backlog_bytes;        ///< At present; see Limits::backlog_bytes_per_worker_max.
 
   /// Any thread.
   const LatencyBuckets& durations(size_t route) const { return routes_[route].durations; }
   /// The answers that are the node's fault: 429, and 500 and above. Any thread.
   uint64_t failures(size_t route) const;
 
+  /// Any thread.
+  void add_to(ConnectionLoad& load) const;
   /// The sums of all workers, which must have the same routes, in Prometheus text format.
   static std::string render(std::span<const AccessStats* const> all);
 

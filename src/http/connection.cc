@@ -276,6 +276,9 @@ bool Connection::begin_body() {
     return true;
   }
   if (!wants_body()) return refuse_unread_body();
+  if (announced >= kChargedBytesMin && !set_.handler().has_memory_for_body(request_.head)) {
+    return refuse(ProtocolError::kOverloaded, kNoMemoryForBodyText);
+  }
   if (arrived == 0) send_continue();
   if (!request_.body.append(in_.view().substr(request_.head_bytes))) {
     return refuse(ProtocolError::kOverloaded, kNoMemoryForBodyText);
@@ -297,6 +300,9 @@ bool Connection::begin_chunks() {
   request_.body_is_inline = false;
   request_.chunks = ChunkDecoder();
   if (!wants_body()) return refuse_unread_body();
+  if (!set_.handler().has_memory_for_body(request_.head)) {
+    return refuse(ProtocolError::kOverloaded, kNoMemoryForBodyText);
+  }
   if (in_.size() == request_.head_bytes) send_continue();
   // The head must stay in the buffer until the request is handled, so the body uses the space after
   // it. If the buffer moves, the views are restored by parsing the head again.

@@ -138,6 +138,7 @@ void ConnectionSet::flush_later(Connection& connection) {
 
 void ConnectionSet::change_backlog(Connection& connection, size_t bytes_before, size_t bytes) {
   backlog_bytes_ = backlog_bytes_ - bytes_before + bytes;
+  stats_.backlog_bytes.set(backlog_bytes_);
   // Not now: the caller may be walking over the connections.
   if (bytes > bytes_before && backlog_bytes_ > config_.limits.backlog_bytes_per_worker_max) {
     flush_later(connection);

@@ -35,6 +35,8 @@ class Handler {
   /// The same for who has sent it. Also asked if the client does not wait for the answer before it
   /// sends a large body, so that strangers cannot use up the memory for bodies.
   virtual bool admits_sender(const RequestHead&, const env::Peer&) { return true; }
+  /// False if a large body must be refused with kOverloaded before it is read.
+  virtual bool has_memory_for_body(const RequestHead&) { return true; }
   /// Must call exchange->finish(), now or later. `head` and `body` are valid during the call. Of
   /// one connection, only safe requests run at the same time; any other runs alone (RFC 9112
   /// 9.3.2).

@@ -41,7 +41,7 @@ void AnswerPacer::stop() {
 void AnswerPacer::send_now(Lane& lane, Send send) {
   SharedBytes bytes = send(true);
   lane.bytes += bytes.size();
-  bytes_ += bytes.size();
+  bytes_.add(bytes.size());
   lane.sent.push_back(std::move(bytes));
 }
 
@@ -58,9 +58,9 @@ void AnswerPacer::look() {
     std::erase_if(each.sent, [this, &lane = each, is_silent](const SharedBytes& bytes) {
       if (!bytes.sole_owner() && !is_silent) return false;
       MR_ASSERT(lane.bytes >= bytes.size());
-      MR_ASSERT(bytes_ >= lane.bytes);
+      MR_ASSERT(bytes_.value() >= lane.bytes);
       lane.bytes -= bytes.size();
-      bytes_ -= bytes.size();
+      bytes_.subtract(bytes.size());
       return true;
     });
   }

@@ -6,6 +6,7 @@
 #include <map>
 #include <vector>
 
+#include "base/counter.h"
 #include "base/lifetime.h"
 #include "base/limits.h"
 #include "base/task.h"
@@ -27,7 +28,7 @@ class AnswerPacer {
   /// No further answer is encoded while this much is on its way to its node, ...
   static constexpr size_t kBytesPerNodeMax = 8 * limits::kMiB;
   /// ... or to all nodes together.
-  static constexpr size_t kBytesMax = 48 * limits::kMiB;
+  static constexpr size_t kBytesMax = kPeerResponseBytesMax;
 
   explicit AnswerPacer(RouterContext context) : context_(std::move(context)) {}
 
@@ -38,6 +39,8 @@ class AnswerPacer {
   /// True if large answers are on their way or waiting, so that memory will become free.
   bool is_sending() const { return !lanes_.empty(); }
   bool has_waiting() const { return !waiting_.empty(); }
+  /// The size of the responses that are on their way. Any thread.
+  size_t bytes() const { return bytes_.value(); }
 
  private:
   struct Lane {
@@ -51,7 +54,7 @@ class AnswerPacer {
   };
 
   bool has_room(const Lane& lane) const {
-    return lane.bytes < kBytesPerNodeMax && bytes_ < kBytesMax;
+    return lane.bytes < kBytesPerNodeMax && bytes() < kBytesMax;
   }
   void send_now(Lane& lane, Send send);
   void look_later();
@@ -60,7 +63,7 @@ class AnswerPacer {
   const RouterContext context_;
   std::map<NodeId, Lane> lanes_;
   std::list<Waiting> waiting_;  ///< The oldest first.
-  size_t bytes_ = 0;
+  Counter bytes_;
   bool will_look_ = false;
   Lifetime lifetime_;
 };

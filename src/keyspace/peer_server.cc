@@ -37,9 +37,23 @@ void PeerServer::serve(NodeId from, const SharedBytes& request, host::PeerPatien
       decoded->kind == RangeRequest::Kind::kRead || decoded->kind == RangeRequest::Kind::kScan;
   Forwarded forwarded{from, ranges_.accounts->for_peer(deadline, decoded->tenant),
                       reads ? request : SharedBytes(), std::move(done)};
+  if (const Status admitted = admit(*decoded, forwarded.account); !admitted) {
+    return forwarded.done(encode_reply(failed_reply({admitted.code(), admitted.message()})));
+  }
   // It must not keep a whole frame alive while it waits for a leader or a lock.
   forwarded.read = std::move(forwarded.read).trimmed();
   execute(std::move(forwarded), std::move(*decoded));
+}
+
+// The steps of a transaction must pass, because they release its locks. So must the parts of a
+// deletion, which would otherwise end half done.
+Status PeerServer::admit(const RangeRequest& request, const admission::Account& account) const {
+  admission::ParentBudget* const parent = ranges_.options.parent;
+  const bool is_exempt = request.kind == RangeRequest::Kind::kStep ||
+                         request.kind == RangeRequest::Kind::kErase ||
+                         request.kind == RangeRequest::Kind::kSplit ||
+                         &account.tenant() == &ranges_.accounts->background().tenant();
+  return parent == nullptr || is_exempt ? Status::ok() : parent->admit(account.tenant());
 }
 
 void PeerServer::execute(Forwarded forwarded, RangeRequest request) {

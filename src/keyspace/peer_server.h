@@ -26,6 +26,8 @@ class PeerServer {
   void serve(NodeId from, const SharedBytes& request, host::PeerPatience patience, Done done);
   /// Call it after RangeCaller::stop().
   void stop() { pacer_.stop(); }
+  /// Any thread.
+  size_t response_bytes() const { return pacer_.bytes(); }
 
  private:
   struct Forwarded {
@@ -37,6 +39,7 @@ class PeerServer {
     RangeReply refusal{};
   };
 
+  Status admit(const RangeRequest& request, const admission::Account& account) const;
   void execute(Forwarded forwarded, RangeRequest request);
   void postpone(Forwarded forwarded, RangeReply refusal);
   void resume_later();

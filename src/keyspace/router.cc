@@ -56,6 +56,10 @@ Status Router::check_backlog(const admission::Account& account,
   return windows == nullptr ? Status::ok() : windows->check_backlog(account, group);
 }
 
+admission::ParentBudget* Router::parent_budget() const { return ranges_->options.parent; }
+
+uint64_t Router::peer_response_bytes() const { return server_->response_bytes(); }
+
 admission::Scheduler& Router::scheduler() const {
   return own_scheduler_ ? *own_scheduler_ : *ranges_->options.scheduler;
 }

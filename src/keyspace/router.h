@@ -31,6 +31,7 @@
 
 #include "admission/accounts.h"
 #include "admission/caller.h"
+#include "admission/parent_budget.h"
 #include "base/memory_budget.h"
 #include "env/clock.h"
 #include "env/executor.h"
@@ -59,6 +60,9 @@ class Transactions;
 struct LockReport;
 class Watches;
 
+/// The large responses of one worker that are on their way to other nodes. Further ones wait.
+inline constexpr size_t kPeerResponseBytesMax = 48 * limits::kMiB;
+
 struct RouterOptions {
   /// How long a request, or each part of it, is repeated.
   int64_t patience_ns = Retry::kPatienceNs;
@@ -77,6 +81,8 @@ struct RouterOptions {
   admission::Scheduler* scheduler = nullptr;
   /// Those of the worker; must outlive the router. Null if the service has none.
   const admission::WriteWindows* windows = nullptr;
+  /// That of the node; must outlive the router. Null: there is no limit on the sum of the budgets.
+  admission::ParentBudget* parent = nullptr;
 };
 
 /// The reason of kUnknownOutcome if some ranges have removed their keys, and the next one has
@@ -190,6 +196,8 @@ class Router {
   admission::Scheduler& scheduler() const;
   /// See WriteWindows::check_backlog(). Without a group, the request is for the keyspace.
   Status check_backlog(const admission::Account& account, std::optional<GroupId> group) const;
+  /// See RouterOptions::parent.
+  admission::ParentBudget* parent_budget() const;
   /// What a client sends as Caller::first_attempt_ms. 0 while the cluster has no stamps.
   uint64_t time_for_retries_ms() const;
   /// For a request of the program that runs the node.
@@ -198,6 +206,8 @@ class Router {
   // -- Counters of requests, or parts of them. Any thread.
   uint64_t forwards() const;
   uint64_t retries() const;
+  /// The size of the large responses that are on their way to other nodes. Any thread.
+  uint64_t peer_response_bytes() const;
 
  private:
   bool can_coordinate() const;

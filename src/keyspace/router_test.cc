@@ -365,6 +365,20 @@ TEST_F(RouterTest, ForwardedRequest_IsChargedToItsUser_OnceAllNodesKnowTenants) 
   EXPECT_EQ(knows_user(), 1);
 }
 
+TEST_F(RouterTest, MemberWhoseMemoryIsUsedUp_RefusesOnlyNewRequestsOfClients) {
+  admission::ParentBudget parent(env_.clock());
+  uint64_t held_bytes = limits::kMiB;
+  parent.start(limits::kMiB, [&held_bytes] { return held_bytes; });
+  nodes_[2] = std::make_unique<TestNode>(*this, RouterOptions{.parent = &parent});
+  add_range(kRange, "", "", {2});
+  EXPECT_EQ(code_of(put("k")), StatusCode::kOverloaded);
+  EXPECT_EQ(code_of(get("k")), StatusCode::kOverloaded);
+  EXPECT_TRUE(erase("", "").is_ok());
+  held_bytes = 0;
+  env_.advance(admission::ParentBudget::kIntervalNs);
+  EXPECT_TRUE(put("k").is_ok());
+}
+
 TEST_F(RouterTest, RangeThatIsBeingSetUpHere_IsWaitedFor) {
   add_range(kRange, "", "", {1});
   service::Error error{StatusCode::kUnavailable, "not yet", {}};

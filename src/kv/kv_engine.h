@@ -202,6 +202,7 @@ struct RocksOptions {
   int write_buffers_max = 3;                      ///< From 4 on RocksDB slows writers down.
   int background_jobs_max = 2;                    ///< Threads that flush and compact; at least 2.
   int open_files_max = 512;
+  std::optional<size_t> idempotency_bytes;  ///< For cached tables. Default: half the block cache.
   size_t table_bytes_target = 32 * limits::kMiB;  ///< Size of a table file.
   /// A command of a store keeps this much of its changes in memory, and the rest in `staging/`.
   size_t store_buffer_bytes = 8 * limits::kMiB;

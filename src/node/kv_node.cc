@@ -201,6 +201,7 @@ void KvNode::start_services(uint64_t buffer_bytes) {
   context_.kept_views = std::make_shared<service::KeptViews>(env_.clock());
   const auto budgets = make_worker_budgets(host.workers(), options_.held_bytes_per_worker_max,
                                            options_.held_bytes_max);
+  request_budgets_ = {budgets.begin(), budgets.end()};
   const auto locks =
       std::make_shared<const service::LockBudget>(transactions_.tables(), options_.lock_bytes_max);
   for (uint32_t i = 0; i < host.workers(); ++i) {
@@ -224,6 +225,7 @@ void KvNode::start_services(uint64_t buffer_bytes) {
     router.tenants = admission_->tenants();
     router.scheduler = &admission_->scheduler(i);
     router.windows = &admission_->windows_of(host.executor(i));
+    router.parent = &admission_->parent();
     routers_.push_back(std::make_unique<keyspace::Router>(
         *services_[i], *peers_[i], host.executor(i), node_.cluster_clock(), budgets[i], router));
   }
@@ -258,6 +260,19 @@ KvNodeStats KvNode::stats() const {
     stats.groups_differing += group.differs() ? 1 : 0;
   });
   return stats;
+}
+
+WorkMemory KvNode::work_memory() {
+  WorkMemory memory;
+  for (const auto& budget : request_budgets_) memory.request_bytes += budget->used();
+  for (const auto& router : routers_) memory.peer_response_bytes += router->peer_response_bytes();
+  memory.waiting_write_bytes = admission_->waiting_write_bytes();
+  memory.background_bytes = admission_->background().tenant().usage().memory_bytes;
+  memory.write_bytes = node_.host().write_bytes_waiting();
+  memory.send_queue_bytes = node_.host().transport().stats().queued_bytes;
+  memory.lock_bytes = transactions_.tables().memory_bytes();
+  memory.slow_reads = admission_->read_pool().running();
+  return memory;
 }
 
 // -- The end.

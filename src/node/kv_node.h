@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -82,6 +83,18 @@ struct KvNodeStats {
   keyspace::TransactionStats transactions;
 };
 
+/// What the work in progress holds at present, on all workers.
+struct WorkMemory {
+  uint64_t request_bytes = 0;  ///< Of KvNodeOptions::held_bytes_max.
+  uint64_t background_bytes = 0;
+  uint64_t waiting_write_bytes = 0;  ///< Writes that wait for their windows.
+  uint64_t write_bytes = 0;          ///< Writes that the host has accepted.
+  uint64_t send_queue_bytes = 0;
+  uint64_t peer_response_bytes = 0;  ///< A part of `send_queue_bytes`.
+  uint64_t lock_bytes = 0;
+  uint64_t slow_reads = 0;
+};
+
 /// Not thread-safe unless a method says so.
 class KvNode {
  public:
@@ -116,9 +129,12 @@ class KvNode {
   service::Service& service(uint32_t worker) { return *services_[worker]; }
   keyspace::Router& router(uint32_t worker) { return *routers_[worker]; }
   admission::Controller& admission() { return *admission_; }
+  const kv::KvEngine& engine() const { return *engine_; }
   service::WatchFeed& watch_feed() { return watch_feed_; }
   /// Any thread.
   KvNodeStats stats() const;
+  /// Any thread. It only reads a few counters of each worker.
+  WorkMemory work_memory();
   /// Any thread.
   service::Health health() const { return context_.health.assess(context_.health_facts()); }
 
@@ -149,6 +165,7 @@ class KvNode {
   std::unique_ptr<upkeep::ExpirySweeper> sweeper_;
   std::unique_ptr<upkeep::LeaderBalancer> balancer_;
   std::unique_ptr<admission::Controller> admission_;
+  std::set<std::shared_ptr<MemoryBudget>> request_budgets_;  ///< Workers may share one.
   std::vector<std::unique_ptr<service::NodeService>> services_;
   std::vector<std::unique_ptr<keyspace::HostPeers>> peers_;
   std::vector<std::unique_ptr<keyspace::Router>> routers_;

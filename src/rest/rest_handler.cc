@@ -63,6 +63,11 @@ size_t copied_bytes_of(const http::RequestHead& head) {
   return bytes;
 }
 
+/// The parent budget refuses only these. An operator needs the others to relieve the node.
+bool uses_keys(const Family& family) {
+  return family.subject != Subject::kCluster && family.counted_as != RouteClass::kManagement;
+}
+
 }  // namespace
 
 size_t RestHandler::body_bytes_max(const http::RequestHead& head) {
@@ -169,6 +174,12 @@ bool RestHandler::admits_sender(const http::RequestHead& head, const env::Peer& 
   return path.is_found() && !gate_->judge(path, head, peer).problem;
 }
 
+bool RestHandler::has_memory_for_body(const http::RequestHead& head) {
+  admission::ParentBudget* const parent = context_.router.parent_budget();
+  return parent == nullptr || !parent->is_used_up() ||
+         !uses_keys(match_route(head.method, head.target).family());
+}
+
 std::string_view RestHandler::cluster() {
   if (!cluster_.empty()) return cluster_;
   if (const ClusterId id = context_.service.cluster()) {
@@ -230,6 +241,10 @@ std::optional<api::Problem> RestHandler::admit(http::Exchange& exchange, const R
   if (auto problem = unobeyed_safeguard(*path.route, head)) return problem;
   if (std::string wrong = parse_query(path); !wrong.empty()) {
     return api::bad_request(std::move(wrong));
+  }
+  if (auto* parent = context_.router.parent_budget(); parent && uses_keys(family)) {
+    const Status admitted = parent->admit(state_of(exchange).account->tenant());
+    if (!admitted) return api::overloaded(admitted.message());
   }
   if (!family.is_vital() &&
       (exchange.is_server_overloaded() || !exchange.hold(copied_bytes_of(head)))) {

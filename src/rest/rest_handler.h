@@ -32,6 +32,7 @@ class RestHandler final : public http::Handler {
   bool is_probe(const http::RequestHead& head) override;
   bool wants_body(const http::RequestHead& head) override;
   bool admits_sender(const http::RequestHead& head, const env::Peer& peer) override;
+  bool has_memory_for_body(const http::RequestHead& head) override;
   void handle(http::ExchangePtr exchange, const http::RequestHead& head,
               std::string_view body) override;
   void refuse(http::Exchange& exchange, const http::RequestHead* head, http::ProtocolError error,

@@ -73,6 +73,12 @@ class RestServerImpl final : public RestServer {
 
   uint16_t port() const override { return server_->port(); }
 
+  http::ConnectionLoad load() const override {
+    http::ConnectionLoad sum;
+    for (const auto& stats : stats_) stats->add_to(sum);
+    return sum;
+  }
+
   void begin_drain() override {
     for (size_t i = 0; i < routers_.size(); ++i) {
       routers_[i]->executor().post([handler = handlers_[i].get()] { handler->begin_drain(); });

@@ -47,6 +47,8 @@ class RestServer {
 
   /// The actual port.
   virtual uint16_t port() const = 0;
+  /// Any thread.
+  virtual http::ConnectionLoad load() const = 0;
   /// From now on /readyz fails and every answer closes its connection, so that clients go to other
   /// nodes. Requests are still answered. Any thread.
   virtual void begin_drain() = 0;

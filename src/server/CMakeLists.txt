@@ -1,8 +1,9 @@
 mr_module(server
-  PUBLIC config_file.h heap_trimmer.h logging.h options.h security_plan.h server.h
+  PUBLIC config_file.h heap_trimmer.h logging.h memory_plan.h options.h security_plan.h server.h
   SOURCES address_wait.cc descriptor_plan.cc disk_budget.cc logging.cc memory_plan.cc metrics.cc
           node_options.cc node_reporter.cc options.cc process_watch.cc restore_job.cc server.cc
           config_file.cc heap_trimmer.cc security_plan.cc store_ports.cc restored_copy.cc
+          memory_meter.cc
   DEPS mr_node mr_security mr_rest mr_service mr_upkeep mr_cluster mr_kv mr_host mr_env_posix mr_base
   PRIVATE_DEPS mr_etcd_port mr_api mr_backup mr_client mr_legacy mr_registry mr_state_dir absl::flags absl::flags_reflection spdlog::spdlog
                prometheus-cpp::core)

@@ -203,6 +203,9 @@ int run(int argc, char** argv) {
       return 0;
     case CommandLine::Action::kOpenApi:
       return std::fputs(openapi_text().c_str(), stdout) < 0 || std::fflush(stdout) != 0 ? 1 : 0;
+    case CommandLine::Action::kMemoryBudgets:
+      std::fputs(memory_budgets_text(line->options).c_str(), stdout);
+      return 0;
     case CommandLine::Action::kCheckConfig:
       return check_configuration(line->options, *env);
     case CommandLine::Action::kServe:

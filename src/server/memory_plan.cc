@@ -2,32 +2,181 @@
 
 #include <algorithm>
 
-#include "base/limits.h"
+#include "admission/accounts.h"
+#include "admission/parent_budget.h"
 #include "host/options.h"
-#include "service/watch/watch_feed.h"
+#include "keyspace/router.h"
+#include "kv/store/effect_budget.h"
 
 namespace multiraft::server {
+namespace {
 
-MemoryPlan plan_for_memory(uint64_t total_bytes) {
-  MemoryPlan plan;
-  plan.block_cache_bytes = std::max<uint64_t>(64 * limits::kMiB, total_bytes / 8);
-  plan.watch_history_bytes = std::clamp<uint64_t>(total_bytes / 16, 32 * limits::kMiB,
-                                                  service::HistoryLimits().bytes_per_node);
-  plan.buffer_bytes = total_bytes / 8;
-  plan.http_bytes = total_bytes / 8;
-  plan.http_bytes_per_worker =
-      std::clamp<uint64_t>(plan.http_bytes, 160 * limits::kMiB, 256 * limits::kMiB);
-  plan.http_backlog_bytes = std::max<uint64_t>(16 * limits::kMiB, total_bytes / 32);
-  plan.http_requests = std::max<uint64_t>(16'384, total_bytes / (32 * limits::kKiB));
-  plan.etcd_bytes = total_bytes / 8;
-  // The largest transaction locks 4 MiB of keys, and must fit into half of this.
-  plan.lock_bytes = std::clamp<uint64_t>(total_bytes / 16, 16 * limits::kMiB, 128 * limits::kMiB);
-  // A read that waits for the disk holds up to about 4 MiB that are not charged to any budget.
-  plan.read_threads_max =
-      static_cast<uint32_t>(std::clamp<uint64_t>(total_bytes / (32 * limits::kMiB), 3, 64));
-  plan.workers_max = static_cast<uint32_t>(
-      std::clamp<uint64_t>(plan.buffer_bytes / host::kWorkerBufferBytesMin, 1, 64));
-  return plan;
+using limits::kKiB;
+using limits::kMiB;
+using Size = BudgetRow::Size;
+
+constexpr uint64_t kSmallestNodeBytes = 512 * kMiB;
+/// The largest request and its response need this much.
+constexpr uint64_t kRequestBytesMin = 160 * kMiB;
+constexpr uint64_t kParentBytesMin = 256 * kMiB;
+
+constexpr Size fraction(uint64_t divisor, uint64_t bytes_min = 0, uint64_t bytes_max = UINT64_MAX) {
+  return {divisor, bytes_min, bytes_max};
+}
+constexpr Size exactly(uint64_t bytes) { return {1, bytes, bytes}; }
+/// HostOptions::buffer_bytes configures three budgets at once.
+constexpr Size kWorkerBuffers = fraction(8);
+
+uint64_t request_bytes_each(uint64_t bytes) { return std::min<uint64_t>(bytes, 256 * kMiB); }
+
+// -- How the workers divide a budget.
+
+uint64_t undivided(uint64_t bytes, uint32_t /*workers*/) { return bytes; }
+uint64_t for_each_worker(uint64_t bytes, uint32_t workers) { return bytes * workers; }
+uint64_t for_node_and_workers(uint64_t bytes, uint32_t workers) { return bytes * (workers + 1); }
+uint64_t in_worker_shares(uint64_t bytes, uint32_t workers) {
+  return host::worker_share(bytes, workers) * workers;
+}
+uint64_t in_log_caches(uint64_t bytes, uint32_t workers) {
+  return host::worker_share(bytes, workers, 0) * workers;
+}
+/// See make_worker_budgets().
+uint64_t in_request_budgets(uint64_t bytes, uint32_t workers) {
+  const uint64_t each = request_bytes_each(bytes);
+  return each * std::min<uint64_t>(workers, bytes / each);
+}
+
+constexpr std::array<BudgetRow, kBudgetCount> kBudgetTable = {{
+    {Budget::kBlockCache, "block_cache", BudgetKind::kFixed, fraction(8, 64 * kMiB), undivided,
+     "RocksDB's cache; set by -cache_mb"},
+    {Budget::kMemtables, "memtables", BudgetKind::kFixed, exactly(48 * kMiB), undivided,
+     "RocksDB's memtables"},
+    {Budget::kIdempotencyTables, "idempotency_tables", BudgetKind::kFixed, fraction(16, 32 * kMiB),
+     undivided, "tables of idempotency keys; half of -cache_mb"},
+    {Budget::kLogCache, "log_cache", BudgetKind::kFixed, fraction(8, 64 * kMiB), in_log_caches,
+     "cached log entries"},
+    {Budget::kWatchHistory, "watch_history", BudgetKind::kFixed,
+     fraction(16, 32 * kMiB, 256 * kMiB), undivided, "history for watches"},
+    {Budget::kRequests, "requests", BudgetKind::kShared, fraction(8, kRequestBytesMin),
+     in_request_budgets, "request bodies, what is built from them, watches, and large responses"},
+    {Budget::kWaitingResponses, "waiting_responses", BudgetKind::kShared, fraction(32, 16 * kMiB),
+     undivided, "other responses that wait for their clients, and large headers"},
+    {Budget::kSlowReads, "slow_reads", BudgetKind::kShared,
+     fraction(8, 3 * kSlowReadBytes, 64 * kSlowReadBytes), undivided,
+     "reads that are large or need the disk, estimated at 4 MiB each"},
+    {Budget::kWaitingWrites, "waiting_writes", BudgetKind::kShared, kWorkerBuffers,
+     in_worker_shares, "writes that wait for their tenant's window"},
+    {Budget::kWritesInProgress, "writes_in_progress", BudgetKind::kShared, kWorkerBuffers,
+     in_worker_shares, "writes that are being replicated and applied"},
+    {Budget::kSendQueues, "send_queues", BudgetKind::kShared, kWorkerBuffers, in_worker_shares,
+     "messages that wait to be sent to other nodes"},
+    {Budget::kPeerResponses, "peer_responses", BudgetKind::kNested,
+     exactly(keyspace::kPeerResponseBytesMax), for_each_worker,
+     "large responses to other nodes, within the send queues"},
+    {Budget::kBackground, "background", BudgetKind::kShared, exactly(admission::kBackgroundBytes),
+     for_node_and_workers, "the node's own work, such as ending transactions"},
+    {Budget::kStoreResponses, "store_responses", BudgetKind::kShared, fraction(16), undivided,
+     "responses of etcd stores under construction"},
+    {Budget::kStoreEffects, "store_effects", BudgetKind::kShared,
+     exactly(kv::EffectBudget::kBytesMax), undivided,
+     "changes that etcd stores have computed but not yet written"},
+    {Budget::kStoreConnections, "store_connections", BudgetKind::kLasting, fraction(8), undivided,
+     "connections of etcd stores, and their messages"},
+    {Budget::kStoreWatchers, "store_watchers", BudgetKind::kLasting, fraction(24), undivided,
+     "watchers and waiting calls of etcd stores"},
+    {Budget::kTlsConnections, "tls_connections", BudgetKind::kLasting,
+     fraction(8, 0, limits::kHttpConnectionsMax* kTlsConnectionBytes), undivided,
+     "connections to the API of a secure node, estimated at 48 KiB each"},
+    // The largest transaction locks 4 MiB of keys, and must fit into half of this.
+    {Budget::kLocks, "locks", BudgetKind::kLasting, fraction(16, 16 * kMiB, 128 * kMiB), undivided,
+     "locks of transactions"},
+}};
+
+std::string_view name_of_kind(BudgetKind kind) {
+  return kind == BudgetKind::kFixed ? "fixed" : kind == BudgetKind::kNested ? "nested" : "shared";
+}
+
+std::string budget_line(std::string_view name, std::string_view kind, std::string_view mib,
+                        std::string_view holds) {
+  const auto padded = [](std::string_view text, size_t columns) {
+    return std::string(text).append(columns - std::min(columns, text.size()) + 2, ' ');
+  };
+  return padded(name, 18) + padded(kind, 6) + padded(mib, 6).append(holds) + "\n";
+}
+
+}  // namespace
+
+std::span<const BudgetRow> budget_table() { return kBudgetTable; }
+
+uint64_t BudgetBytes::in_parent() const {
+  uint64_t sum = 0;
+  for (const BudgetRow& row : kBudgetTable) sum += row.counts_in_parent() ? (*this)[row.budget] : 0;
+  return sum;
+}
+
+MemoryPlan::MemoryPlan(uint64_t total_bytes, uint64_t cache_bytes) : total_bytes_(total_bytes) {
+  for (const BudgetRow& row : kBudgetTable) {
+    bytes_[row.budget] =
+        std::clamp(total_bytes / row.size.divisor, row.size.bytes_min, row.size.bytes_max);
+  }
+  if (cache_bytes != 0) {
+    bytes_[Budget::kBlockCache] = cache_bytes;
+    bytes_[Budget::kIdempotencyTables] = cache_bytes / 2;
+  }
+  // A large -cache_mb must not shrink the parent so far that idle clients could use it up. They
+  // leave room for the largest body, also to tenants that cannot use the parent's reserve.
+  const uint64_t needed = sum_of(BudgetKind::kLasting) + limits::kHttpBodyBytesMax + kMiB;
+  const uint64_t least =
+      std::max(kParentBytesMin, needed + needed / (admission::ParentBudget::kReserveDivisor - 1));
+  const uint64_t set_aside = sum_of(BudgetKind::kFixed) + margin_bytes();
+  parent_bytes_ = std::max(least, total_bytes - std::min(total_bytes, set_aside));
+}
+
+uint64_t MemoryPlan::sum_of(BudgetKind kind) const {
+  uint64_t sum = 0;
+  for (const BudgetRow& row : kBudgetTable) sum += row.kind == kind ? bytes_[row.budget] : 0;
+  return sum;
+}
+
+uint64_t MemoryPlan::limit(Budget budget, uint32_t workers) const {
+  return kBudgetTable[static_cast<size_t>(budget)].limit_with(bytes_[budget], workers);
+}
+
+// The smallest node has nothing to spare, which is why the manual asks for a higher hard limit.
+uint64_t MemoryPlan::margin_bytes() const {
+  return (total_bytes_ - std::min(total_bytes_, kSmallestNodeBytes)) / 8;
+}
+
+uint64_t MemoryPlan::excess_bytes() const {
+  const uint64_t planned = sum_of(BudgetKind::kFixed) + parent_bytes_;
+  return planned - std::min(planned, total_bytes_);
+}
+
+uint64_t MemoryPlan::request_bytes_per_worker() const {
+  return request_bytes_each(bytes(Budget::kRequests));
+}
+
+uint64_t MemoryPlan::pending_requests_max() const {
+  return std::max(total_bytes_, kSmallestNodeBytes) / (32 * kKiB);
+}
+
+uint32_t MemoryPlan::read_threads_max() const {
+  return static_cast<uint32_t>(bytes(Budget::kSlowReads) / kSlowReadBytes);
+}
+
+uint32_t MemoryPlan::workers_max() const {
+  return static_cast<uint32_t>(
+      std::clamp<uint64_t>(bytes(Budget::kWritesInProgress) / host::kWorkerBufferBytesMin, 1, 64));
+}
+
+std::string MemoryPlan::describe(uint32_t workers) const {
+  const auto mib = [](uint64_t bytes) { return std::to_string(bytes / kMiB); };
+  std::string text = budget_line("BUDGET", "KIND", "MIB", "HOLDS");
+  for (const BudgetRow& row : kBudgetTable) {
+    text +=
+        budget_line(row.name, name_of_kind(row.kind), mib(limit(row.budget, workers)), row.holds);
+  }
+  return text + budget_line("parent", "parent", mib(parent_bytes_), "all shared budgets together");
 }
 
 }  // namespace multiraft::server

@@ -16,6 +16,7 @@
 #include "base/commit.h"
 #include "base/limits.h"
 #include "base/typed_text.h"
+#include "env/posix/process.h"
 #include "env/whole_file.h"
 #include "http/uri.h"
 #include "placement/labels.h"
@@ -151,6 +152,8 @@ ABSL_FLAG(uint32_t, compare_every_s, 86400,
 ABSL_FLAG(std::string, config, "", "file of `name = value` lines with any of these flags");
 ABSL_FLAG(bool, check_config, false, "check flags and configuration, then exit");
 ABSL_FLAG(bool, openapi, false, "print the HTTP interface as an OpenAPI document and exit");
+ABSL_FLAG(bool, memory_budgets, false,
+          "print the memory budgets that follow from -memory_mb, -cache_mb and -workers, and exit");
 ABSL_FLAG(bool, version, false, "print the version and exit");
 ABSL_FLAG(bool, help, false, "print this text and exit");
 
@@ -217,7 +220,8 @@ Status read_arguments(int argc, const char* const* argv, std::set<std::string>& 
 
 /// False for flags that only concern one command line. Images use MULTIRAFT_VERSION themselves.
 bool is_setting(std::string_view name) {
-  return name != "version" && name != "help" && name != "check_config" && name != "openapi";
+  return name != "version" && name != "help" && name != "check_config" && name != "openapi" &&
+         name != "memory_budgets";
 }
 
 std::string variable_of(std::string_view name) {
@@ -446,6 +450,14 @@ Status read_known_nodes(ServerOptions& o) {
   return Status::ok();
 }
 
+Status read_memory(ServerOptions& o) {
+  const uint32_t memory_mb = absl::GetFlag(FLAGS_memory_mb);
+  if (memory_mb != 0 && memory_mb < 512) return usage("-memory_mb must be 0 or at least 512");
+  o.memory_bytes = memory_mb * limits::kMiB;
+  MR_RETURN_IF_ERROR(read_size(FLAGS_cache_mb, 0, 16'777'216, o.cache_bytes, limits::kMiB));
+  return read_size(FLAGS_workers, 0, 64, o.workers);
+}
+
 Status read_placement(ServerOptions& o) {
   const std::string placement = absl::GetFlag(FLAGS_placement);
   MR_RETURN_IF_ERROR(one_of("placement", placement, {"on", "off", "true", "false"}));
@@ -568,7 +580,7 @@ Status check(ServerOptions& o) {
   MR_RETURN_IF_ERROR(read_size(FLAGS_engine_files, 16, 1'000'000, o.engine_files));
   MR_RETURN_IF_ERROR(read_size(FLAGS_engine_jobs, 2, 64, o.engine_jobs));
   MR_RETURN_IF_ERROR(read_size(FLAGS_read_threads, 3, 1024, o.read_threads));
-  MR_RETURN_IF_ERROR(read_size(FLAGS_workers, 0, 64, o.workers));
+  MR_RETURN_IF_ERROR(read_memory(o));
   o.redirect = absl::GetFlag(FLAGS_redirect);
   o.console = absl::GetFlag(FLAGS_console);
   MR_RETURN_IF_ERROR(read_allowed_hosts(absl::GetFlag(FLAGS_allowed_hosts), o.allowed_hosts));
@@ -590,13 +602,9 @@ Status check(ServerOptions& o) {
   o.compare_interval_ns = absl::GetFlag(FLAGS_compare_every_s) * env::kSecond;
   if (o.compare_interval_ns == 0) return usage("-compare_every_s must be at least 1");
   o.log_keep_entries = absl::GetFlag(FLAGS_log_keep_entries);
-  const uint32_t memory_mb = absl::GetFlag(FLAGS_memory_mb);
-  if (memory_mb != 0 && memory_mb < 512) return usage("-memory_mb must be 0 or at least 512");
-  o.memory_bytes = memory_mb * limits::kMiB;
   // The plan for the memory has no room for larger buffers.
   MR_RETURN_IF_ERROR(read_size(FLAGS_engine_buffer_kb, 64, 16'384, o.engine_buffer_bytes, kKiB));
   MR_RETURN_IF_ERROR(read_size(FLAGS_engine_table_kb, 4, 262'144, o.engine_table_bytes, kKiB));
-  MR_RETURN_IF_ERROR(read_size(FLAGS_cache_mb, 0, 16'777'216, o.cache_bytes, kMiB));
   o.range_bytes_max = absl::GetFlag(FLAGS_range_max_mb) * limits::kMiB;
   o.split_ops_per_s = absl::GetFlag(FLAGS_split_ops);
   MR_RETURN_IF_ERROR(read_placement(o));
@@ -633,6 +641,11 @@ Result<CommandLine> parse_command_line(int argc, const char* const* argv, env::F
   if (const std::string path = absl::GetFlag(FLAGS_config); !path.empty()) {
     MR_RETURN_IF_ERROR(read_file(path, fs, given, line.overridden));
   }
+  if (absl::GetFlag(FLAGS_memory_budgets)) {
+    MR_RETURN_IF_ERROR(read_memory(line.options));
+    line.action = CommandLine::Action::kMemoryBudgets;
+    return line;
+  }
   MR_RETURN_IF_ERROR(check_paths(fs));
   MR_RETURN_IF_ERROR(check(line.options));
   MR_RETURN_IF_ERROR(check_overridden_state_dir(line, fs));
@@ -653,15 +666,26 @@ std::string help_text() {
             std::string(flag(name).Help()) + (value.empty() ? "" : " [" + value + "]") + "\n";
   }
   text +=
-      "\nAll flags except -help, -version, -openapi and -check_config are also read from\n"
-      "MULTIRAFT_NAME in the environment (an empty value counts as not set) and from -config "
-      "FILE.\n"
+      "\nAll flags except -help, -version, -openapi, -memory_budgets and -check_config are also\n"
+      "read from MULTIRAFT_NAME in the environment (an empty value counts as not set) and from\n"
+      "-config FILE.\n"
       "Exit status: 0 stopped or removed, 1 try again, 2 usage, 3 state directory refused,\n"
       "4 join refused, 5 disk failure.\n";
   return text;
 }
 
 std::string openapi_text() { return rest::openapi_text(MULTIRAFT_VERSION); }
+
+MemoryPlan memory_plan(const ServerOptions& options) {
+  return MemoryPlan(options.memory_bytes != 0 ? options.memory_bytes : env::memory_bytes(),
+                    options.cache_bytes);
+}
+
+std::string memory_budgets_text(const ServerOptions& options) {
+  const MemoryPlan plan = memory_plan(options);
+  return plan.describe(options.workers != 0 ? options.workers
+                                            : std::min(env::processor_count(), plan.workers_max()));
+}
 
 std::string version_text() {
   return std::string("multiraft " MULTIRAFT_VERSION " (commit ") + built_commit() + ")\n";

@@ -13,6 +13,7 @@
 #include "multiraft/types.h"
 #include "nodes/gossip/packet.h"
 #include "server/config_file.h"
+#include "server/memory_plan.h"
 
 namespace multiraft::server {
 
@@ -82,7 +83,7 @@ struct ServerOptions {
 
 /// Requests of the command line other than to run a server, and additional information.
 struct CommandLine {
-  enum class Action : uint8_t { kServe, kHelp, kVersion, kOpenApi, kCheckConfig };
+  enum class Action : uint8_t { kServe, kHelp, kVersion, kOpenApi, kCheckConfig, kMemoryBudgets };
   Action action = Action::kServe;
   ServerOptions options;
   /// Variables with our prefix that are no settings; they cause a warning.
@@ -96,5 +97,8 @@ Result<CommandLine> parse_command_line(int argc, const char* const* argv, env::F
 std::string help_text();
 std::string version_text();
 std::string openapi_text();
+std::string memory_budgets_text(const ServerOptions& options);
+
+MemoryPlan memory_plan(const ServerOptions& options);
 
 }  // namespace multiraft::server

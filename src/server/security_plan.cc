@@ -4,12 +4,11 @@
 
 #include "base/limits.h"
 #include "env/posix/process.h"
+#include "server/memory_plan.h"
 
 namespace multiraft::server {
 namespace {
 
-/// With OpenSSL's buffer for a record that has arrived in part.
-constexpr uint64_t kTlsConnectionBytes = 48 * limits::kKiB;
 constexpr size_t kTlsConnectionsMin = 16;
 
 size_t pending_per_port(uint64_t descriptors_max) {
@@ -41,13 +40,12 @@ std::vector<std::string> allowed_hosts(const ServerOptions& flags) {
   return hosts;
 }
 
-size_t tls_connections_max(size_t planned, uint64_t descriptors_max, uint64_t memory_bytes) {
+size_t tls_connections_max(size_t planned, uint64_t descriptors_max, uint64_t budget_bytes) {
   const size_t pending = 2 * pending_per_port(descriptors_max);
   // With many descriptors the plan leaves some unused.
   const bool is_tight = descriptors_max < 4 * limits::kHttpConnectionsMax;
   const size_t left = is_tight ? planned - std::min(planned, pending) : planned;
-  return std::max(kTlsConnectionsMin,
-                  std::min<size_t>(left, memory_bytes / 8 / kTlsConnectionBytes));
+  return std::max(kTlsConnectionsMin, std::min<size_t>(left, budget_bytes / kTlsConnectionBytes));
 }
 
 bool is_beyond_loopback(const env::Address& address) {

@@ -15,7 +15,7 @@ security::NodeSecurityOptions security_options(const ServerOptions& flags,
 
 /// How many of `planned` client connections remain with TLS. Unfinished handshakes need
 /// descriptors, and each connection needs more memory.
-size_t tls_connections_max(size_t planned, uint64_t descriptors_max, uint64_t memory_bytes);
+size_t tls_connections_max(size_t planned, uint64_t descriptors_max, uint64_t budget_bytes);
 
 /// True if other machines may be able to connect to this listen address.
 bool is_beyond_loopback(const env::Address& address);

@@ -18,6 +18,7 @@
 #include "server/descriptor_plan.h"
 #include "server/disk_budget.h"
 #include "server/logging.h"
+#include "server/memory_meter.h"
 #include "server/memory_plan.h"
 #include "server/metrics.h"
 #include "server/node_options.h"
@@ -83,8 +84,7 @@ class ServerImpl final : public Server {
   ShutdownRequest& shutdown_request_;
   const std::function<bool(int64_t)> pause_;
   const uint64_t descriptors_max_ = env::raise_open_files_limit();
-  const MemoryPlan memory_ =
-      plan_for_memory(options_.memory_bytes != 0 ? options_.memory_bytes : env::memory_bytes());
+  const MemoryPlan memory_ = memory_plan(options_);
   DiskBudget disk_budget_ = disk_budget_for(UINT64_MAX, 1);
   const env::MonotonicTime started_ = env_.clock().now();
   const int64_t started_unix_ns_ = env_.clock().wall_ns();
@@ -98,6 +98,7 @@ class ServerImpl final : public Server {
   StorePorts store_ports_;
   node::KvNode kv_node_;
   node::Node& node_ = kv_node_.node();
+  MemoryMeter memory_meter_{memory_, kv_node_, store_ports_};
   std::unique_ptr<kv::KvEngine> kv_;  ///< From open_state() until the node takes it.
   std::unique_ptr<ProcessWatch> watch_;
   std::unique_ptr<rest::RestServer> rest_;
@@ -123,6 +124,11 @@ Status ServerImpl::start() {
                 std::to_string(descriptors(worker_count()).http_connections_max)},
                {"advice", "raise the limit of open files (ulimit -n, LimitNOFILE)"}});
   }
+  if (const uint64_t excess_mb = memory_.excess_bytes() / limits::kMiB; excess_mb > 0) {
+    log_event(Severity::kWarn, "the memory budgets exceed the node's memory",
+              {{"excess_mb", std::to_string(excess_mb)},
+               {"advice", "lower -cache_mb, or give the node more memory"}});
+  }
   MR_RETURN_IF_ERROR(start_security());
   MR_RETURN_IF_ERROR(open_state());
   MR_RETURN_IF_ERROR(wait_until_addresses_are_there());
@@ -130,6 +136,7 @@ Status ServerImpl::start() {
   MR_RETURN_IF_ERROR(start_node());
   if (restored_at_s_ != 0) raise_revisions();
   MR_RETURN_IF_ERROR(start_rest());
+  memory_meter_.start(*rest_, is_secure());
   return Status::ok();
 }
 
@@ -154,7 +161,8 @@ uint32_t engine_jobs_for(uint32_t processors) { return std::clamp(processors / 2
 uint32_t ServerImpl::worker_count() const {
   if (options_.workers != 0) return options_.workers;
   const uint64_t disk_bytes = disk_total_bytes_ != 0 ? disk_total_bytes_ : UINT64_MAX;
-  return std::min({env::processor_count(), workers_max_for_disk(disk_bytes), memory_.workers_max});
+  return std::min(
+      {env::processor_count(), workers_max_for_disk(disk_bytes), memory_.workers_max()});
 }
 
 /// Each engine only finds what it has stored itself. After a change the state would be lost if the
@@ -188,17 +196,18 @@ Status ServerImpl::wait_until_addresses_are_there() {
 node::KvNodeOptions ServerImpl::kv_node_options() {
   node::KvNodeOptions options;
   options.id = options_.id;
-  options.watch_history.bytes_per_node = memory_.watch_history_bytes;
+  options.watch_history.bytes_per_node = memory_.bytes(Budget::kWatchHistory);
   options.sizer.limits = {options_.range_bytes_max, options_.split_ops_per_s};
   options.sizer.thread_busy_ns = env::thread_busy_ns;
   options.balance_interval_ns = options_.balance_leaders_s * env::kSecond;
   options.compare_interval_ns = options_.compare_interval_ns;
-  options.held_bytes_max = memory_.http_bytes;
-  options.lock_bytes_max = memory_.lock_bytes;
+  options.held_bytes_max = memory_.bytes(Budget::kRequests);
+  options.lock_bytes_max = memory_.bytes(Budget::kLocks);
   options.read_threads_max =
-      options_.read_threads != 0 ? options_.read_threads : memory_.read_threads_max;
-  options.held_bytes_per_worker_max = memory_.http_bytes_per_worker;
-  options.stores.bytes_max = memory_.etcd_bytes / 3;
+      options_.read_threads != 0 ? options_.read_threads : memory_.read_threads_max();
+  options.held_bytes_per_worker_max = memory_.request_bytes_per_worker();
+  options.stores.bytes_max = memory_.bytes(Budget::kStoreWatchers);
+  options.stores.response_bytes_max = memory_.bytes(Budget::kStoreResponses);
   store_ports_.connect(options.stores);
   options.process.version = MULTIRAFT_VERSION;
   options.process.events = &event_history();
@@ -246,10 +255,12 @@ Status ServerImpl::open_state() {
   kv::RocksOptions rocks;
   rocks.directory = options_.state_dir + "/kv";
   rocks.listeners = listeners;
-  rocks.block_cache_bytes =
-      options_.cache_bytes != 0 ? options_.cache_bytes : memory_.block_cache_bytes;
-  rocks.write_buffer_bytes = options_.engine_buffer_bytes != 0 ? options_.engine_buffer_bytes
-                                                               : disk_budget_.write_buffer_bytes;
+  rocks.block_cache_bytes = memory_.bytes(Budget::kBlockCache);
+  rocks.idempotency_bytes = memory_.bytes(Budget::kIdempotencyTables);
+  rocks.write_buffer_bytes =
+      std::min(options_.engine_buffer_bytes != 0 ? options_.engine_buffer_bytes
+                                                 : disk_budget_.write_buffer_bytes,
+               memory_.bytes(Budget::kMemtables) / static_cast<uint64_t>(rocks.write_buffers_max));
   rocks.table_bytes_target =
       options_.engine_table_bytes != 0 ? options_.engine_table_bytes : disk_budget_.table_bytes;
   rocks.open_files_max = descriptors(worker_count()).engine_files_max;
@@ -362,7 +373,7 @@ void ServerImpl::open_store_ports() {
   options.reserved_ports = {options_.raft.port, options_.api.port};
   options.security = security_.get();
   options.descriptors_max = descriptors(worker_count()).etcd_descriptors_max;
-  options.bytes_max = memory_.etcd_bytes;
+  options.bytes_max = memory_.bytes(Budget::kStoreConnections);
   options.admission = [this]() -> admission::Controller& { return kv_node_.admission(); };
   store_ports_.open(env_, node_, options_.id, std::move(options));
 }
@@ -380,7 +391,8 @@ Status ServerImpl::start_node() {
       };
   options.host = host_options(options_, disk_budget_);
   options.host.workers = worker_count();
-  options.host.buffer_bytes = memory_.buffer_bytes;
+  options.host.buffer_bytes = memory_.bytes(Budget::kWritesInProgress);
+  options.host.log_cache_bytes = memory_.bytes(Budget::kLogCache);
   // This node opens as many connections to others.
   options.host.connections_max = descriptors(worker_count()).raft_connections_max / 2;
   options.gossip = gossip_options(options_, disk_total_bytes_, env_.clock());
@@ -398,9 +410,8 @@ Status ServerImpl::start_rest() {
   const DescriptorPlan plan = descriptors(node_.host().workers());
   http_connections_max_ = plan.http_connections_max;
   if (is_secure()) {
-    const uint64_t memory =
-        options_.memory_bytes != 0 ? options_.memory_bytes : env::memory_bytes();
-    http_connections_max_ = tls_connections_max(http_connections_max_, descriptors_max_, memory);
+    http_connections_max_ = tls_connections_max(http_connections_max_, descriptors_max_,
+                                                memory_.bytes(Budget::kTlsConnections));
   }
   std::vector<keyspace::Router*> routers;
   for (uint32_t i = 0; i < node_.host().workers(); ++i) routers.push_back(&kv_node_.router(i));
@@ -413,9 +424,10 @@ Status ServerImpl::start_rest() {
   options.limits.connections_max = http_connections_max_;
   options.allowed_hosts = allowed_hosts(options_);
   options.limits.probe_connections_max = plan.http_probes_max;
-  options.limits.backlog_bytes_per_worker_max = memory_.http_backlog_bytes / routers.size();
-  options.limits.pending_per_worker_max = std::min<uint64_t>(memory_.http_requests / routers.size(),
-                                                             limits::kPendingRequestsPerWorkerMax);
+  options.limits.backlog_bytes_per_worker_max =
+      memory_.bytes(Budget::kWaitingResponses) / routers.size();
+  options.limits.pending_per_worker_max = std::min<uint64_t>(
+      memory_.pending_requests_max() / routers.size(), limits::kPendingRequestsPerWorkerMax);
   options.forward_connections_max = plan.forward_connections_max;
   if (options_.lease_reads) options.reads = service::Consistency::kLease;
   if (is_secure()) options.security = security_.get();
@@ -431,7 +443,8 @@ std::string ServerImpl::metrics(const host::HostStats& stats) {
                            .uptime_ns = env_.clock().now() - started_,
                            .started_unix_ns = started_unix_ns_,
                            .http_connections_max = http_connections_max_};
-  return render_metrics(kv_node_, stats, input) + security_->metrics() + store_ports_.metrics();
+  return render_metrics(kv_node_, stats, input) + memory_meter_.metrics(stats) +
+         security_->metrics() + store_ports_.metrics();
 }
 
 void ServerImpl::on_ready() {

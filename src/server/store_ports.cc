@@ -105,6 +105,8 @@ std::vector<std::string> StorePorts::problems() const {
 
 uint64_t StorePorts::insecure_calls() const { return ports_ ? ports_->insecure_calls() : 0; }
 
+uint64_t StorePorts::memory_bytes() const { return ports_ ? ports_->memory_bytes() : 0; }
+
 std::string StorePorts::metrics() const { return ports_ ? ports_->metrics() : std::string(); }
 
 }  // namespace multiraft::server

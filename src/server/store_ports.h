@@ -27,6 +27,7 @@ class StorePorts {
   // -- Any thread.
   std::vector<std::string> problems() const;
   uint64_t insecure_calls() const;
+  uint64_t memory_bytes() const;
   std::string metrics() const;
 
  private:

@@ -23,6 +23,7 @@ struct alignas(64) Counters {
   Counter frames_sent, frames_received, bytes_sent, bytes_received;
   Counter messages_sent, messages_received, messages_dropped;
   Counter frames_rejected, connections_refused;
+  Counter queued_bytes;
   Counter snapshots_sending, snapshots_receiving;
   Counter snapshots_resumed, snapshots_refused, snapshots_abandoned;
   Counter snapshot_chunks_sent, snapshot_chunks_resent;
@@ -38,6 +39,7 @@ struct alignas(64) Counters {
     stats.messages_dropped += messages_dropped.value();
     stats.frames_rejected += frames_rejected.value();
     stats.connections_refused += connections_refused.value();
+    stats.queued_bytes += queued_bytes.value();
     stats.snapshots_sending += snapshots_sending.value();
     stats.snapshots_receiving += snapshots_receiving.value();
     stats.snapshots_resumed += snapshots_resumed.value();

@@ -237,6 +237,7 @@ struct TransportStats {
   uint64_t messages_sent = 0, messages_received = 0, messages_dropped = 0;
   uint64_t frames_rejected = 0;      ///< Invalid, too large, wrong checksum or version.
   uint64_t connections_refused = 0;  ///< Handshakes of unknown nodes.
+  uint64_t queued_bytes = 0;         ///< In all send queues at present.
   // -- Snapshots. Sizes are those of the uncompressed contents.
   uint64_t snapshots_sending = 0, snapshots_receiving = 0;  ///< At present, with broken ones.
   uint64_t snapshots_resumed = 0;    ///< Own connections that continued a broken stream.

@@ -105,6 +105,7 @@ class FakeHost final : public host::NodeHost {
   std::optional<int64_t> disk_stalled_ns() const override { return std::nullopt; }
   std::optional<int64_t> engine_stalled_ns() const override { return std::nullopt; }
   uint64_t replicas_to_upgrade() const override { return 0; }
+  uint64_t write_bytes_waiting() const override { return 0; }
   void ask(NodeId node, wire::RequestKind kind, SharedBytes payload, int64_t timeout_ns,
            env::Executor& reply_on, Callback<void(Result<SharedBytes>)> done) override;
   void drain(int64_t, env::Executor&, Callback<void()>) override {}

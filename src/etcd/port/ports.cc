@@ -157,6 +157,7 @@ class NodePorts final : public Ports {
   }
 
   uint64_t insecure_calls() const override { return shared_state_.insecure_calls; }
+  uint64_t memory_bytes() const override { return shared_state_.memory->used(); }
 
   std::string metrics() const override {
     std::string text;

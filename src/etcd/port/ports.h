@@ -89,6 +89,8 @@ class Ports {
   virtual std::vector<GroupId> refusing() const = 0;
   /// The number of calls that this node has accepted only because it is permissive. Any thread.
   virtual uint64_t insecure_calls() const = 0;
+  /// The part of PortOptions::bytes_max that is in use. Any thread.
+  virtual uint64_t memory_bytes() const = 0;
   /// In Prometheus text format. Any thread.
   virtual std::string metrics() const = 0;
 };

@@ -64,10 +64,11 @@ StorePort::StorePort(SharedPortState& shared_state, env::Executor& executor, Por
                        admission::Resource::kMemory)),
       service_(service),
       rate_limit_(shared_state.env.clock(), shared_state.limited_calls),
-      insecure_calls_(rate_limit_, shared_state.mode == security::Mode::kPermissive &&
-                                           settings_.client_ca.empty()
-                                       ? &shared_state.insecure_calls
-                                       : nullptr),
+      memory_gate_(rate_limit_, shared_state.options.admission().parent(), memory_->tenant()),
+      insecure_calls_(memory_gate_, shared_state.mode == security::Mode::kPermissive &&
+                                            settings_.client_ca.empty()
+                                        ? &shared_state.insecure_calls
+                                        : nullptr),
       health_(executor, shared_state.env.clock(), insecure_calls_),
       listener_descriptor_(descriptors_) {
   if (settings_.client_ca.empty()) {

@@ -17,6 +17,7 @@
 #include "base/lifetime.h"
 #include "etcd/port/call_counter.h"
 #include "etcd/port/grpc_health.h"
+#include "etcd/port/memory_gate.h"
 #include "etcd/port/rate_limit.h"
 #include "etcd/port/relay.h"
 #include "etcd/port/shared_port_state.h"
@@ -100,6 +101,7 @@ class StorePort {
   std::string_view closed_because_;
   grpc::Service* service_ = nullptr;
   RateLimit rate_limit_;
+  MemoryGate memory_gate_;
   CallCounter insecure_calls_;
   GrpcHealth health_;
 

@@ -29,10 +29,10 @@ inline void count_down(Counter& gauge) {
 
 /// What the stores of all workers share. Thread-safe.
 struct SharedStoreState {
-  explicit SharedStoreState(size_t bytes_max)
-      : memory(std::make_shared<MemoryBudget>(bytes_max)),
-        answers(mvcc::AnswerMemory::of(bytes_max / 2 * 3)) {
-    answers.answer_bytes_max = std::min(answers.answer_bytes_max, bytes_max / 4 * 3);
+  explicit SharedStoreState(const StoresOptions& options)
+      : memory(std::make_shared<MemoryBudget>(options.bytes_max)),
+        answers(mvcc::AnswerMemory::of(options.response_bytes_max)) {
+    answers.answer_bytes_max = std::min(answers.answer_bytes_max, options.response_bytes_max / 2);
   }
 
   const std::shared_ptr<MemoryBudget> memory;

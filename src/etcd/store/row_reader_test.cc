@@ -33,7 +33,7 @@ class SlowRowRead : public testing::SimStoreTest {
 TEST_F(SlowRowRead, WhoseClientHasGone_FailsAtOnce_AndLeavesTheResultToThePool) {
   StoresNode node;
   node.admission = &admission_;
-  const auto shared_state = std::make_shared<SharedStoreState>(64 * limits::kMiB);
+  const auto shared_state = std::make_shared<SharedStoreState>(options_);
   Context context{*env_, *worker_, hosts_.host(0), node, options_, shared_state};
   const auto share =
       std::make_shared<admission::Share>(std::make_shared<admission::Supply>(limits::kMiB),

@@ -32,7 +32,7 @@ class NodeStores final : public Stores, private mvcc::Machine {
   NodeStores(env::Environment& env, StoresOptions options)
       : env_(env),
         options_(std::move(options)),
-        shared_state_(std::make_shared<SharedStoreState>(options_.bytes_max)) {
+        shared_state_(std::make_shared<SharedStoreState>(options_)) {
     set_answer_memory(shared_state_->answers);
   }
 
@@ -173,6 +173,7 @@ StoresStats NodeStores::stats() const {
   if (!is_started_) return stats;
   stats.leases = static_cast<uint64_t>(shared_state_->leases.load());
   stats.bytes_held = shared_state_->memory->used();
+  stats.response_bytes = shared_state_->answers.budget->used();
   for (const std::unique_ptr<Worker>& worker : workers_) {
     const Counters& counters = worker->context.counters;
     stats.stores += counters.stores.value();

@@ -41,6 +41,8 @@ struct StoresOptions {
 
   /// Memory for watchers and waiting calls. One store may take a quarter of it.
   size_t bytes_max = size_t{256} << 20;
+  /// Memory for responses under construction. A single response may use half of it.
+  size_t response_bytes_max = size_t{384} << 20;
   size_t watchers_per_store_max = 100'000;
   /// Of all replicas on this node. Beyond it, the node refuses grants.
   size_t leases_max = 1'000'000;
@@ -63,7 +65,8 @@ struct StoresStats {
   uint64_t watchers = 0;
   uint64_t watchers_behind = 0;  ///< They read the history, or wait for their client.
   uint64_t leases = 0;
-  uint64_t bytes_held = 0;  ///< Of StoresOptions::bytes_max.
+  uint64_t bytes_held = 0;      ///< Of StoresOptions::bytes_max.
+  uint64_t response_bytes = 0;  ///< Of StoresOptions::response_bytes_max.
   // -- Since the start.
   uint64_t calls = 0;
   uint64_t calls_refused = 0;  ///< Calls, watchers and grants that met a limit.

@@ -22,11 +22,12 @@ bool exceeds(size_t used, size_t more, size_t limit) {
 
 Admission::Ticket::Ticket(std::shared_ptr<Account> account, Load part)
     : account_(std::move(account)), part_(part) {
-  for (Load* load : {&account_->own_, account_->all_.get()}) {
+  for (Load* load : account_->loads()) {
     load->writes += part_.writes;
     load->write_bytes += part_.write_bytes;
     load->reads += part_.reads;
   }
+  account_->all_->published_write_bytes.set(account_->all_->write_bytes);
 }
 
 Admission::Ticket& Admission::Ticket::operator=(Ticket&& other) noexcept {
@@ -39,11 +40,12 @@ Admission::Ticket& Admission::Ticket::operator=(Ticket&& other) noexcept {
 
 void Admission::Ticket::release() {
   if (!account_) return;
-  for (Load* load : {&account_->own_, account_->all_.get()}) {
+  for (Load* load : account_->loads()) {
     load->writes -= part_.writes;
     load->write_bytes -= part_.write_bytes;
     load->reads -= part_.reads;
   }
+  account_->all_->published_write_bytes.set(account_->all_->write_bytes);
   account_.reset();
 }
 

@@ -2,10 +2,12 @@
 // Limits how many requests wait in a worker and in each of its groups. The decision is made when a
 // request arrives; a request that was admitted is never refused later for lack of space.
 
+#include <array>
 #include <cstddef>
 #include <memory>
 #include <utility>
 
+#include "base/counter.h"
 #include "base/limits.h"
 #include "base/small_limits.h"
 #include "multiraft/status.h"
@@ -34,13 +36,17 @@ struct Load {
   size_t uncommitted_bytes = 0;
 };
 
+struct WorkerLoad : Load {
+  Counter published_write_bytes;  ///< A copy of `write_bytes` that other threads may read.
+};
+
 /// Counts the waiting requests of one worker. On the worker's thread only.
 class Admission {
  public:
   /// The requests of one group.
   class Account {
    public:
-    explicit Account(std::shared_ptr<Load> all) : all_(std::move(all)) {}
+    explicit Account(std::shared_ptr<WorkerLoad> all) : all_(std::move(all)) {}
     ~Account() { all_->uncommitted_bytes -= own_.uncommitted_bytes; }
     Account(const Account&) = delete;
     Account& operator=(const Account&) = delete;
@@ -48,7 +54,9 @@ class Admission {
 
    private:
     friend class Admission;
-    std::shared_ptr<Load> all_;
+    std::array<Load*, 2> loads() { return {&own_, all_.get()}; }
+
+    std::shared_ptr<WorkerLoad> all_;
     Load own_;
   };
 
@@ -71,7 +79,7 @@ class Admission {
 
   explicit Admission(const AdmissionLimits& limits = {})
       : limits_(limits),
-        all_(std::make_shared<Load>()),
+        all_(std::make_shared<WorkerLoad>()),
         window_{.bytes_max = limits.inflight_bytes} {}
 
   std::shared_ptr<Account> open_account() const;
@@ -86,10 +94,12 @@ class Admission {
   /// Limits the unacknowledged appends of all groups of the worker together.
   raft::SharedWindow& window() { return window_; }
   const Load& load() const { return *all_; }
+  /// Any thread.
+  uint64_t write_bytes() const { return all_->published_write_bytes.value(); }
 
  private:
   const AdmissionLimits limits_;
-  std::shared_ptr<Load> all_;
+  std::shared_ptr<WorkerLoad> all_;
   raft::SharedWindow window_;
 };
 

@@ -112,6 +112,7 @@ TEST_F(AdmissionTest, ATicket_OutlivesItsGroup) {
   EXPECT_TRUE(write(0, 100));
   accounts_[0].reset();
   EXPECT_EQ(admission_.load().write_bytes, 100u);
+  EXPECT_EQ(admission_.write_bytes(), 100u);
   tickets_.clear();
   EXPECT_EQ(admission_.load().write_bytes, 0u);
 }

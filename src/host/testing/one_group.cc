@@ -69,7 +69,7 @@ Status ReplicaTest::open() {
   log::LogOptions options;
   options.directory = "log";
   options.segment_bytes = limits::kMiB;
-  options.cache_bytes = options_.worker_buffer_bytes();
+  options.cache_bytes = options_.worker_log_cache_bytes();
   auto opened = log::Log::open(options, env_, *executor_,
                                [this](Status status) { services_->failure = status; });
   if (!opened) return opened.status();

@@ -66,7 +66,7 @@ Status Worker::open() {
   log_options.segment_bytes = options().log_segment_bytes;
   log_options.segments_kept = options().log_segments_kept;
   log_options.spares_max = options().log_spares_max;
-  log_options.cache_bytes = options().worker_buffer_bytes();
+  log_options.cache_bytes = options().worker_log_cache_bytes();
   log_options.thread_name = "log-" + std::to_string(index_);
   auto opened =
       log::Log::open(log_options, node_.env, executor_, [this](Status status) { fatal(status); });

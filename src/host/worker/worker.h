@@ -117,6 +117,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   std::optional<env::MonotonicTime> disk_stalled_since() const { return disk_.stalled_since(); }
   /// The same for the engine that has refused batches for the longest time.
   std::optional<env::MonotonicTime> engine_stalled_since() const { return lanes_.stalled_since(); }
+  uint64_t write_bytes_waiting() const { return admission_.write_bytes(); }
   /// Number of replicas that stopped at a command this program does not know.
   uint64_t replicas_to_upgrade() const {
     return static_cast<uint64_t>(

@@ -304,7 +304,8 @@ class RocksEngine final : public KvEngine {
   std::atomic<uint64_t> next_tablet_{1};
   SharedTablets shared_tablets_;
   ExpirySchedule schedule_;
-  IdempotencyCache idempotency_tables_{options_.block_cache_bytes / 2};
+  IdempotencyCache idempotency_tables_{
+      options_.idempotency_bytes.value_or(options_.block_cache_bytes / 2)};
   TableBorders table_borders_;
   std::atomic<uint64_t> staged_files_{0};
   Level0Room level0_room_;

@@ -20,8 +20,8 @@ constexpr size_t kUrgentBytesMax = 8 * limits::kMiB;
 SendQueue::SendQueue(std::shared_ptr<SendBudgets> budgets, Counters& counters)
     : budgets_(std::move(budgets)),
       counters_(counters),
-      bulk_(budgets_->bulk, limits::kPeerSendQueueBytesMax),
-      urgent_(budgets_->urgent, kUrgentBytesMax) {}
+      bulk_(budgets_->bulk, counters.queued_bytes, limits::kPeerSendQueueBytesMax),
+      urgent_(budgets_->urgent, counters.queued_bytes, kUrgentBytesMax) {}
 
 SendQueue::~SendQueue() {
   for (Lane* lane : {&urgent_, &bulk_}) lane->remove(lane->queued_bytes);
@@ -30,11 +30,13 @@ SendQueue::~SendQueue() {
 void SendQueue::Lane::add(size_t bytes) {
   queued_bytes += bytes;
   budget.take(bytes);
+  worker_bytes.add(bytes);
 }
 
 void SendQueue::Lane::remove(size_t bytes) {
   queued_bytes -= bytes;
   budget.give_back(bytes);
+  worker_bytes.subtract(bytes);
 }
 
 /// True if a new bulk message would have to wait for more than a moment.

@@ -101,9 +101,11 @@ class SendQueue {
   using Batch = std::unique_ptr<wire::BatchEncoder>;
 
   struct Lane {
-    Lane(SendBudget& all, size_t most) : budget(all), bytes_max(most) {}
+    Lane(SendBudget& all, Counter& of_worker, size_t most)
+        : budget(all), worker_bytes(of_worker), bytes_max(most) {}
 
     SendBudget& budget;
+    Counter& worker_bytes;
     const size_t bytes_max;
     Batch gathering;
     std::deque<Batch> full;

@@ -42,10 +42,12 @@ TEST_F(SendQueueTest, Records_LeaveTogetherAfterAFlush) {
   EXPECT_TRUE(queue_.add(a_heartbeat()));
   EXPECT_TRUE(queue_.add(a_heartbeat()));
   EXPECT_EQ(write_one(), 0u) << "the turn has not ended";
+  EXPECT_GT(counters_.queued_bytes.value(), 0u);
   queue_.flush();
   EXPECT_EQ(write_one(), 2u);
   EXPECT_TRUE(queue_.empty());
   EXPECT_EQ(budgets_->bulk.used(), 0u);
+  EXPECT_EQ(counters_.queued_bytes.value(), 0u);
 }
 
 TEST_F(SendQueueTest, Heartbeat_OvertakesRequestsForKeys_AndTheirAnswers) {

@@ -93,7 +93,7 @@ class SimMember final : public mvcc::Machine, public host::testing::FailingListe
     admission_.emplace(host.pool(), env.clock(), std::vector{&host.executor(0)});
     node_ = {NodeId(i + 1), &host, &*admission_, {}, SimHosts::kElectionNs, 5 * env::kSecond};
     context.reset(new Context{env, host.executor(0), host, node_, options,
-                              std::make_shared<SharedStoreState>(options.bytes_max), i + 1});
+                              std::make_shared<SharedStoreState>(options), i + 1});
     host.inspect(SimHosts::kGroup, [&](const host::ReadPermit& permit) {
       store = std::make_shared<Store>(*context, SimHosts::kGroup, ReplicaId::make(node_.id, 1),
                                       record, kv::reader_of(*permit.state_machine));
