@@ -8,6 +8,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "client/problem.h"
 #include "kv/txn/step.h"
 
@@ -127,7 +128,7 @@ Result<std::vector<KeptRange>> ask_for_cut(client::Client& client) {
   std::vector<KeptRange> kept;
   const auto version = ask_cluster_version(client);
   if (!version) return version.status();
-  if (*version < kv::kStepsVersion) return kept;
+  if (!has_feature(*version, Feature::kTransactionSteps)) return kept;
   const auto answer = client.call({"POST", "/v1/ranges/cut", {}, {}, {}});
   // A cut changes no keys, so it does not matter whether it was made.
   if (!answer) return Status(StatusCode::kUnavailable, answer.status().message());

@@ -5,6 +5,7 @@
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
 
+#include "base/cluster_version.h"
 #include "registry/targets.h"
 
 namespace multiraft::backup {
@@ -27,7 +28,7 @@ bool contains(const std::vector<NodeId>& nodes, NodeId node) {
 }  // namespace
 
 Placer::Placer(const std::vector<NodeId>& nodes, uint64_t cluster_version)
-    : has_targets_(cluster_version >= registry::kTargetsVersion) {
+    : has_targets_(has_feature(cluster_version, Feature::kVoterTargets)) {
   for (const NodeId node : nodes) load_.emplace_back(0, node);
 }
 

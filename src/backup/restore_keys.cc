@@ -5,6 +5,7 @@
 #include "backup/answers.h"
 #include "backup/key_loader.h"
 #include "backup/restore.h"
+#include "base/cluster_version.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
 #include "kv/snapshot_format.h"
@@ -50,7 +51,7 @@ Status Restorer::load(GroupId group, const Span& keys, uint64_t file_number,
   if (stores_.contains(group)) {
     const auto version = ask_cluster_version(client_);
     if (!version) return version.status();
-    if (*version >= kv::kStampsVersion) {
+    if (has_feature(*version, Feature::kRestoreMarks)) {
       const Result<uint64_t> checksum = checksum_of_rows(read, options_.progress);
       if (!checksum) return checksum.status();
       loader.set_file(*checksum);

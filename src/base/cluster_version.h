@@ -8,10 +8,12 @@
 // it there until the operator removes that member.
 //
 // The nodes that take part are newer than that number suggests: each one supports
-// kOldestPeerVersion, because older nodes are refused. So a call between nodes needs no gate if the
-// release of kOldestPeerVersion serves it. That release serves requests for ranges, watches and
-// self reports on the connections between nodes at every cluster version, so this binary sends them
-// at versions 1 and 2 as well. A command inside such a request still needs its feature.
+// kOldestPeerVersion, because older nodes are refused (nodes/peer_versions.h). So a call between
+// nodes needs no gate if the release of kOldestPeerVersion serves it. That release serves requests
+// for ranges, watches and self reports on the connections between nodes at every cluster version,
+// so this binary sends them at versions 1 and 2 as well. A command inside such a request still
+// needs its feature. At versions 1 and 2, nodes of 0.2.0 and 0.3.0 are refused too, so no node that
+// takes part forwards requests for ranges over HTTP.
 
 #include <cstdint>
 #include <iterator>
@@ -36,6 +38,8 @@ inline constexpr uint32_t kFirstClusterVersion = kClusterVersions[0].number;
 inline constexpr uint32_t kNewestClusterVersion = std::end(kClusterVersions)[-1].number;
 /// A running node takes part only if its binary supports this version.
 inline constexpr uint32_t kOldestPeerVersion = 3;
+/// The last release that works with older nodes. A rolling upgrade of such nodes goes through it.
+inline constexpr std::string_view kIntermediateRelease = "0.3.0";
 
 /// The value of a feature is the first cluster version that allows it. A gate in a state machine
 /// stays forever, because old logs are replayed.
@@ -44,6 +48,7 @@ enum class Feature : uint32_t {
   kMemberOperations = 2,  ///< Changes of members as operations, drains, and placement rules.
 
   kTransactionSteps = 3,      ///< Transactions across ranges, and cuts.
+  kKeepingAbsorb = 3,         ///< A merge keeps the idempotency keys of both ranges.
   kStores = 3,                ///< etcd stores.
   kUsers = 3,                 ///< Users and their tokens.
   kComparisons = 3,           ///< The registry records the results of comparisons of replicas.

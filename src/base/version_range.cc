@@ -11,4 +11,14 @@ std::string version_conflict(NodeId node, const VersionRange& versions, uint32_t
                     "supports both");
 }
 
+std::string upgrade_path() {
+  return "A rolling upgrade must start from multiraft " +
+         std::string(release_of(kOldestPeerVersion)) + " or later, with a cluster version of " +
+         std::to_string(kOldestPeerVersion) +
+         " or higher. Either stop all nodes and start them with the new release, or first upgrade "
+         "all "
+         "nodes to " +
+         std::string(kIntermediateRelease) + ", one by one (docs/operate/upgrade.md)";
+}
+
 }  // namespace multiraft

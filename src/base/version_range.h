@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <string>
 
+#include "base/cluster_version.h"
 #include "multiraft/types.h"
 
 namespace multiraft {
@@ -23,11 +24,13 @@ inline std::string to_string(const VersionRange& range) {
                                 : std::to_string(range.min) + " to " + std::to_string(range.max);
 }
 
-/// The versions that this program supports (docs/adr/0016-the-cluster-version.md). A new kind of
-/// command, or a new meaning of an old one, takes the next number as the new `max`.
-inline constexpr VersionRange kSupportedVersions{1, 4};
+/// The versions at which this binary can start.
+inline constexpr VersionRange kSupportedVersions{kFirstClusterVersion, kNewestClusterVersion};
 
 /// Tells the operator what to do with a node whose program does not support the cluster's version.
 std::string version_conflict(NodeId node, const VersionRange& versions, uint32_t cluster_version);
+
+/// Tells the operator how to upgrade a cluster that is below kOldestPeerVersion.
+std::string upgrade_path();
 
 }  // namespace multiraft

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "base/assert.h"
+#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "keyspace/txn/questions.h"
 
@@ -84,7 +85,7 @@ class StampedWrite {
 service::Error no_stamps_error() {
   return {StatusCode::kUnsupported,
           "the time of the first attempt needs cluster version " +
-              std::to_string(kv::kStampsVersion) +
+              std::to_string(version_of(Feature::kStamps)) +
               ": upgrade all nodes first, or send the idempotency key without the time"};
 }
 

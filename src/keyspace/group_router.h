@@ -1,7 +1,7 @@
 #pragma once
 // The keys of explicit groups, from any node. The rules are those of the router (router.h).
 //
-// Requests reach other nodes only from kv::kStampsVersion on. Below that version, set
+// Requests reach other nodes only with Feature::kGroupRouting. Without it, set
 // Caller::forwarded, and handle the kWrongNode that a node without the group then returns.
 
 #include <string>

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "keyspace/local_ranges.h"
 #include "keyspace/member_choice.h"
@@ -180,7 +181,8 @@ void RangeCaller::answered_here(CallPtr call, RangeReply reply) {
 void RangeCaller::forward(CallPtr call, const std::vector<service::MemberAddress>& members) {
   MR_ASSERT_MSG(!call->caller.forwarded, "a request is forwarded twice");
   // An older node could not decode the request. For a replica on this node, the service checks.
-  if (kv::has_add(call->request.command.view()) && peers.cluster_version() < kv::kAddVersion) {
+  if (kv::has_add(call->request.command.view()) &&
+      !has_feature(peers.cluster_version(), Feature::kCounters)) {
     return fail(std::move(call), no_add_error());
   }
   forwards.add();
@@ -239,7 +241,7 @@ void RangeCaller::ask_on_wire(Call& call, const RangeRequest& request,
                               Callback<void(Result<RangeReply>)> done) {
   const admission::Account& account = call.caller.account;
   std::string_view tenant = accounts->name_for_peer(account);
-  if (!tenant.empty() && peers.cluster_version() < kv::kStampsVersion) tenant = {};
+  if (!tenant.empty() && !has_feature(peers.cluster_version(), Feature::kTenantNames)) tenant = {};
   host::PeerPatience patience;
   if (const auto wait_ns = account.leader_wait_ns()) patience.leader_wait_ms = whole_ms(*wait_ns);
   int64_t timeout_ns = kRemoteTimeoutNs;

@@ -9,7 +9,7 @@
 
 namespace multiraft::keyspace {
 
-/// `tenant` becomes RangeRequest::tenant. It must be empty below kv::kStampsVersion.
+/// `tenant` becomes RangeRequest::tenant. It must be empty without Feature::kTenantNames.
 SharedBytes encode_request(const RangeRequest& request, std::string_view tenant = {});
 /// kInvalidArgument unless it is a request that a client could have made.
 Result<RangeRequest> decode_request(const SharedBytes& bytes);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "kv/range_descriptor.h"
 
 namespace multiraft::keyspace {
@@ -34,7 +35,8 @@ service::Error add_error(const kv::AddFailure& failure) {
 }
 
 service::Error no_add_error() {
-  return {StatusCode::kUnsupported, "add needs cluster version " + std::to_string(kv::kAddVersion) +
+  return {StatusCode::kUnsupported, "add needs cluster version " +
+                                        std::to_string(version_of(Feature::kCounters)) +
                                         ": upgrade all nodes first"};
 }
 

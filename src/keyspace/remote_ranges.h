@@ -27,7 +27,7 @@ inline constexpr std::string_view kResponseExpired = "response_expired";
 
 service::Error idempotency_key_expired_error();
 service::Error add_error(const kv::AddFailure& failure);
-/// The error for an add below kv::kAddVersion.
+/// The error for an add without Feature::kCounters.
 service::Error no_add_error();
 
 /// The static text of a reason that another node has named; empty if requests for keys have no
@@ -64,7 +64,7 @@ struct RangeRequest {
   std::string lowest_key{};
   std::string highest_key{};
   bool writes = false;
-  // -- These reach other nodes only from kv::kStampsVersion on.
+  // -- These reach other nodes only with Feature::kGroupRouting.
   GroupId group{};                   ///< An explicit group; 0: the sharded keyspace.
   std::optional<kv::Stamp> stamp{};  ///< For kErase. Other kinds have it in their command.
   std::string tenant{};              ///< In a request from another node: whose it is.

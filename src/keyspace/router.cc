@@ -6,6 +6,7 @@
 
 #include "admission/scheduler.h"
 #include "admission/write_windows.h"
+#include "base/cluster_version.h"
 #include "keyspace/exactly_once.h"
 #include "keyspace/peer_server.h"
 #include "keyspace/txn/questions.h"
@@ -69,7 +70,8 @@ uint64_t Router::time_for_retries_ms() const {
 }
 
 bool Router::can_coordinate() const {
-  return ranges_->options.transactions != nullptr && peers().cluster_version() >= kv::kStepsVersion;
+  return ranges_->options.transactions != nullptr &&
+         has_feature(peers().cluster_version(), Feature::kTransactionSteps);
 }
 
 void Router::start_sweeper(Task on_look) {

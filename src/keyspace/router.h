@@ -137,13 +137,13 @@ class Router {
 
   // -- Keys of any ranges, atomically (txn/README.md).
 
-  /// Strictly serializable. Below kv::kStepsVersion: kCrossRange if its keys are in several ranges,
-  /// unless it was executed with this idempotency key before they were.
+  /// Strictly serializable. Without Feature::kTransactionSteps: kCrossRange if its keys are in
+  /// several ranges, unless it was executed with this idempotency key before they were.
   void transact(const Caller& caller, const kv::Transaction& transaction,
                 Done<service::WriteAnswer> done);
   /// For a backup: nodes keep a state of each range, and these hold all of a transaction or nothing
-  /// of it. Answers with the ranges in the order of their keys. kUnsupported below
-  /// kv::kStepsVersion.
+  /// of it. Answers with the ranges in the order of their keys. kUnsupported without
+  /// Feature::kTransactionSteps.
   void cut(const Caller& caller, Done<std::vector<kv::RangeCut>> done);
   /// The locks in the replica of a range on this node or another one. Keys that the caller may
   /// not read are empty.

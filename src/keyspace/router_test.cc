@@ -290,14 +290,14 @@ TEST_F(RouterTest, WriteInDoubt_IsResentOnlyWithAStamp) {
   EXPECT_EQ(count_of(batch(transaction.then), StatusCode::kUnknownOutcome), 1U);
   EXPECT_EQ(code_of(put("keyed", "v", "once")), StatusCode::kUnknownOutcome);
   EXPECT_THAT(node(3).cluster.calls(), ElementsAre());
-  cluster_version_ = kv::kStampsVersion;
+  cluster_version_ = version_of(Feature::kStamps);
   EXPECT_EQ(code_of(put("plain")), StatusCode::kUnknownOutcome);
   EXPECT_TRUE(put("keyed", "v", "once").is_ok());
   EXPECT_EQ(node(3).cluster.value_of(kRange, "keyed"), "v");
 }
 
 TEST_F(RouterTest, WriteThatWasInDoubt_NeverEndsAsNotApplied) {
-  cluster_version_ = kv::kStampsVersion;
+  cluster_version_ = version_of(Feature::kStamps);
   add_range(kRange, "", "", {2, 3});
   node(2).link = Link::kLosesAnswers;
   for (const StatusCode refusal :
@@ -309,7 +309,7 @@ TEST_F(RouterTest, WriteThatWasInDoubt_NeverEndsAsNotApplied) {
 }
 
 TEST_F(RouterTest, StampedWrite_IsResentAfterItsGroupHasLostItsLeader) {
-  cluster_version_ = kv::kStampsVersion;
+  cluster_version_ = version_of(Feature::kStamps);
   for (const uint64_t member : {1U, 2U}) {
     const std::string key = member == 1 ? "a" : "z";
     add_range(kRange + member, member == 1 ? "" : "m", member == 1 ? "m" : "", {member});
@@ -334,7 +334,7 @@ TEST_F(RouterTest, TimeOfAClient_IsRefusedUntilAllNodesKnowStamps) {
 
 TEST_F(RouterTest, ExplicitGroup_FollowsTheSameRules) {
   constexpr GroupId kGroup(7);
-  cluster_version_ = kv::kStampsVersion;
+  cluster_version_ = version_of(Feature::kStamps);
   for (const uint64_t member : {2U, 3U}) node(member).cluster.add_group(kGroup.value);
   node(1).cluster.add_elsewhere(kGroup.value, {{NodeId(2), ""}, {NodeId(3), ""}});
   const auto write = [&](const Caller& caller) {
@@ -361,7 +361,7 @@ TEST_F(RouterTest, ForwardedRequest_IsChargedToItsUser_OnceAllNodesKnowTenants) 
     return std::ranges::count(options.tenants->stats(), "user:ada", &admission::TenantStats::label);
   };
   EXPECT_EQ(knows_user(), 0);
-  cluster_version_ = kv::kStampsVersion;
+  cluster_version_ = version_of(Feature::kStamps);
   EXPECT_EQ(knows_user(), 1);
 }
 

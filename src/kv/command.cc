@@ -9,6 +9,7 @@
 #include <string>
 
 #include "base/assert.h"
+#include "base/cluster_version.h"
 #include "base/range_groups.h"
 #include "kv/command_format.h"
 #include "kv/range_descriptor.h"
@@ -443,10 +444,13 @@ Status check_known(std::string_view payload) {
 uint32_t version_needed(std::string_view payload) {
   // A command that this program does not know must not be proposed.
   if (!check_known(payload)) return std::numeric_limits<uint32_t>::max();
-  if (is_stamped(payload)) return kStampsVersion;
-  if (has_add(payload)) return kAddVersion;
-  if (encoded_kind(payload) > kLastOfVersion2) return 3;
-  return encoded_kind(payload) >= kFirstOfVersion2 ? 2 : 1;
+  if (is_stamped(payload)) return version_of(Feature::kStamps);
+  if (has_add(payload)) return version_of(Feature::kCounters);
+  const CommandKind kind = encoded_kind(payload);
+  if (kind == kKeepingAbsorb) return version_of(Feature::kKeepingAbsorb);
+  if (kind == CommandKind::kStore) return version_of(Feature::kStores);
+  if (kind > kLastRangeKind) return version_of(Feature::kTransactionSteps);
+  return kind >= kFirstRangeKind ? version_of(Feature::kRanges) : kFirstClusterVersion;
 }
 
 }  // namespace multiraft::kv

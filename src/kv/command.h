@@ -27,12 +27,8 @@
 namespace multiraft::kv {
 
 inline constexpr uint8_t kCommandVersion = 1;
-/// The same commands with a Stamp.
+/// The same commands with a Stamp. They need Feature::kStamps.
 inline constexpr uint8_t kStampedCommandVersion = 2;
-/// The cluster version from which they may be proposed.
-inline constexpr uint32_t kStampsVersion = 4;
-/// The cluster version from which a transaction may contain an add.
-inline constexpr uint32_t kAddVersion = 4;
 
 enum class CommandKind : uint8_t {
   kPut = 1,

@@ -26,8 +26,9 @@ inline constexpr CommandKind kKeepingAbsorb{23};
 inline constexpr CommandKind kAddingTransaction{34};
 inline constexpr CommandKind kAddingStep{35};
 
-inline constexpr CommandKind kFirstOfVersion2 = CommandKind::kClaim;  ///< Of the cluster.
-inline constexpr CommandKind kLastOfVersion2 = CommandKind::kThaw;
+// The kinds that came with Feature::kRanges.
+inline constexpr CommandKind kFirstRangeKind = CommandKind::kClaim;
+inline constexpr CommandKind kLastRangeKind = CommandKind::kThaw;
 
 /// The only flag: the last eight bytes are the time that the leader has appended.
 inline constexpr uint8_t kTimed = 1;
@@ -57,7 +58,7 @@ inline bool is_known(std::string_view payload) {
            encoded == kAddingTransaction;
   }
   return static_cast<uint8_t>(payload[0]) == kCommandVersion && kind >= CommandKind::kPut &&
-         (kind <= kLastOfVersion2 || kind == CommandKind::kStep || kind == CommandKind::kStore);
+         (kind <= kLastRangeKind || kind == CommandKind::kStep || kind == CommandKind::kStore);
 }
 
 /// nullopt if the bytes are not exactly one stamp.

@@ -25,7 +25,7 @@ namespace multiraft::kv {
 inline constexpr size_t kExtentsMax = 64;
 
 /// A kAbsorb after which the range keeps the idempotency keys of both ranges (idempotency.h). It
-/// needs cluster version 3. After the plain one the range goes on as if they came from one log.
+/// needs Feature::kKeepingAbsorb. After the plain one the range treats them as one log.
 SharedBytes encode_keeping_absorb(const MergeStep& step);
 bool is_keeping_absorb(std::string_view command);
 

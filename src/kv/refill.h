@@ -11,8 +11,8 @@ namespace multiraft::kv {
 /// The Stamp::fingerprint that makes a load a refill.
 inline constexpr uint64_t kRefillFingerprint = 1;
 
-/// Needs kStampsVersion. All keys must lie within the boundaries that the range is going to claim.
-/// The result is kNotInRange once it has claimed them.
+/// Needs Feature::kRefills. All keys must lie within the boundaries that the range is going to
+/// claim. The result is kNotInRange once it has claimed them.
 inline SharedBytes encode_refill(const Load& load) {
   return with_stamp(encode_load(load), {WallTime(), kRefillFingerprint});
 }

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "base/cluster_version.h"
 #include "base/small_limits.h"
 #include "kv/command.h"
 #include "kv/idempotency_horizon.h"
@@ -30,7 +31,7 @@ TEST(Stamp, Bytes_AreGolden_AndTheFingerprintIgnoresThem) {
   EXPECT_EQ(stamp_of(stamped), stamp);
   EXPECT_EQ(with_stamp(with_stamp(plain, {}), stamp).view(), stamped.view());
   EXPECT_EQ(fingerprint_of(stamped), crc64(plain));
-  EXPECT_EQ(version_needed(stamped), kStampsVersion);
+  EXPECT_EQ(version_needed(stamped), version_of(Feature::kStamps));
   EXPECT_TRUE(grows(stamped));
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "base/field_codec.h"
 #include "registry/codec.h"
 
@@ -21,8 +22,6 @@ constexpr uint8_t kVoterFlag = 1;
 constexpr uint8_t kLeavingFlag = 2;
 constexpr uint8_t kMemberState = 1;
 constexpr uint8_t kLeavingState = 2;
-/// The lowest one, so that the cluster raises it like any other, and then compares its replicas.
-constexpr uint32_t kClusterVersion = 1;
 
 StateDirId read_uuid(ByteReader& in) { return {in.u64(), in.u64()}; }
 
@@ -82,13 +81,14 @@ std::string OldRegistry::encode(const std::set<GroupId>& groups) const {
   std::string bytes;
   ByteWriter out(bytes);
   FieldEncoder io{out};
-  io(uint32_t{3}, cluster_, cluster_ ? kClusterVersion : uint32_t{0}, next_serial_, version_);
+  // The cluster starts at the lowest version, so that it compares its replicas when that rises.
+  io(uint32_t{3}, cluster_, cluster_ ? kFirstClusterVersion : uint32_t{0}, next_serial_, version_);
   // It was not restored from another registry, so no serial numbers are lost.
   io(uint64_t{0}, uint32_t{0});
   io(static_cast<uint32_t>(nodes_.size()), static_cast<uint32_t>(groups.size()));
   for (const auto& [id, node] : nodes_) {
     io(id, node.uuid, node.leaving ? kLeavingState : kMemberState, node.serial_floor);
-    io(node.raft_address, node.api_address, kClusterVersion, kClusterVersion);
+    io(node.raft_address, node.api_address, kFirstClusterVersion, kFirstClusterVersion);
   }
   for (const GroupId id : groups) {
     const Group& group = groups_.at(id);

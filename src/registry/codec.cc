@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/bytes.h"
+#include "base/cluster_version.h"
 #include "base/field_codec.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
@@ -21,7 +22,7 @@ constexpr uint32_t kRangesSnapshotVersion = 4;
 /// From cluster version 3 on: adds the results of comparisons, users, and stores.
 constexpr uint32_t kSnapshotVersion = 5;
 /// From cluster version 4 on: adds the sections that follow the users.
-constexpr uint32_t kVersion4Snapshot = 6;
+constexpr uint32_t kSectionsVersion = 6;
 
 bool has_voters_to_regain(const RegistryView& view) {
   bool found = false;
@@ -30,17 +31,18 @@ bool has_voters_to_regain(const RegistryView& view) {
 }
 
 uint32_t version_to_write(const RegistryView& view, RegistryWriter::Purpose purpose) {
-  if (view.cluster_version() < 2) return kOldestVersion;
-  if (view.cluster_version() >= 4 &&
+  if (!has_feature(view.cluster_version(), Feature::kRanges)) return kOldestVersion;
+  if (has_feature(view.cluster_version(), Feature::kRegistrySections) &&
       (purpose == RegistryWriter::Purpose::kSnapshot || has_voters_to_regain(view) ||
        !view.keys()->revoked.empty() || !view.keys()->pending.empty())) {
-    return kVersion4Snapshot;
+    return kSectionsVersion;
   }
   if (purpose == RegistryWriter::Purpose::kBackup && view.users()->users().empty() &&
       view.stores()->empty()) {
     return kRangesSnapshotVersion;
   }
-  return view.cluster_version() < kComparisonsVersion ? kRangesSnapshotVersion : kSnapshotVersion;
+  return has_feature(view.cluster_version(), Feature::kComparisons) ? kSnapshotVersion
+                                                                    : kRangesSnapshotVersion;
 }
 constexpr uint8_t kVoterFlag = 1;
 constexpr uint8_t kLeavingFlag = 2;
@@ -107,7 +109,7 @@ void encode(const GroupRecord& group, uint32_t version, FieldEncoder& io) {
   if (version >= 5) io(group.agreement);
   const bool merges = group.range && group.range->merge;
   const bool is_sticky = group.range && group.range->sticky_until_ms > 0;
-  const bool has_etcd_snapshots = version >= kVersion4Snapshot && group.store &&
+  const bool has_etcd_snapshots = version >= kSectionsVersion && group.store &&
                                   group.store->snapshot_format == SnapshotFormat::kEtcd;
   io(static_cast<uint8_t>((group.range ? kRangeFlag : 0) | (group.takeover ? kTakeoverFlag : 0) |
                           (merges ? kMergeFlag : 0) | (is_sticky ? kStickyFlag : 0) |
@@ -145,7 +147,7 @@ void decode_kind(FieldDecoder& io, uint32_t version, GroupRecord& group) {
   const uint8_t flags = io.in.u8();
   int allowed =
       flags & kRangeFlag ? 2 * kStickyFlag - 1 : kTakeoverFlag | (version >= 5 ? kStoreFlag : 0);
-  if ((flags & kStoreFlag) && version >= kVersion4Snapshot) allowed |= kEtcdSnapshotsFlag;
+  if ((flags & kStoreFlag) && version >= kSectionsVersion) allowed |= kEtcdSnapshotsFlag;
   io.require((flags & ~allowed) == 0);
   if (flags & kTakeoverFlag) {
     Takeover& takeover = group.takeover.emplace();
@@ -260,7 +262,7 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   while (users_written_ < users.size() && piece.size() < bytes_target) {
     fields(io, *users[users_written_++]);
   }
-  if (version_ < kVersion4Snapshot || users_written_ < users.size()) return;
+  if (version_ < kSectionsVersion || users_written_ < users.size()) return;
   if (!std::exchange(targets_written_, true)) write_targets(out);
   if (!std::exchange(keys_written_, true)) io(*view_->keys());
   if (!std::exchange(restores_written_, true)) io(view_->restores());
@@ -332,10 +334,10 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   ByteReader in(bytes);
   const uint32_t version = in.u32();
   if (in.failed() || version < kOldestVersion) return corrupt("unknown version");
-  if (version > kVersion4Snapshot) {
+  if (version > kSectionsVersion) {
     return Status(StatusCode::kUnsupported,
                   "registry snapshot of version " + std::to_string(version) +
-                      ", and this binary supports " + std::to_string(kVersion4Snapshot) +
+                      ", and this binary supports " + std::to_string(kSectionsVersion) +
                       ": a newer version of multiraft has written it, upgrade this node");
   }
   RegistryView view;
@@ -377,14 +379,13 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   if (version >= 4 && !read_operations(in, view)) return corrupt("malformed operations");
   if (version >= 4 && !read_placement(in, view)) return corrupt("malformed placement rules");
   if (version >= 5 && !read_users(in, view)) return corrupt("malformed users");
-  if (version >= kVersion4Snapshot && !read_targets(in, view)) return corrupt("malformed targets");
-  if (version >= kVersion4Snapshot && !read_keys(in, view)) return corrupt("malformed revocations");
-  if (version >= kVersion4Snapshot && !read_restores(in, view))
-    return corrupt("malformed restores");
-  if (version >= kVersion4Snapshot && !view.former_ports_.decode(in)) {
+  if (version >= kSectionsVersion && !read_targets(in, view)) return corrupt("malformed targets");
+  if (version >= kSectionsVersion && !read_keys(in, view)) return corrupt("malformed revocations");
+  if (version >= kSectionsVersion && !read_restores(in, view)) return corrupt("malformed restores");
+  if (version >= kSectionsVersion && !view.former_ports_.decode(in)) {
     return corrupt("malformed former ports");
   }
-  if (version >= kVersion4Snapshot) {
+  if (version >= kSectionsVersion) {
     auto marks = std::make_shared<RecoveryMarks>();
     if (!marks->read(in)) return corrupt("malformed marks of recoveries");
     view.recovery_marks_ = std::move(marks);
@@ -403,8 +404,9 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
 Result<RegistryView> RegistryReader::read_change(const RegistryView& before,
                                                  std::string_view entry) {
   const Result<RegistryView> change = read(entry.substr(kImportedChange.size()));
-  if (!change || change->cluster_version_ != 1 || before.cluster_version_ > 1 ||
-      !change->lost_serials_.empty() || change->next_serial_ < before.next_serial_) {
+  if (!change || change->cluster_version_ != kFirstClusterVersion ||
+      before.cluster_version_ > kFirstClusterVersion || !change->lost_serials_.empty() ||
+      change->next_serial_ < before.next_serial_) {
     return Status(StatusCode::kCorruption, "an imported change does not fit the registry");
   }
   RegistryView after = before;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/bytes.h"
+#include "base/cluster_version.h"
 #include "base/field_codec.h"
 #include "registry/targets.h"
 
@@ -125,14 +126,14 @@ struct Addition {
   uint32_t version;
 };
 constexpr Addition kAdditions[] = {
-    {13, 1},                    // Up to RestoreRegistry.
-    {36, 2},                    // KeepBorders.
-    {38, kComparisonsVersion},  // RecordCopy.
-    {40, kGivingUpVersion},     // FillGap.
-    {44, kUsersVersion},        // RevokeToken.
-    {46, kStoresVersion},       // SetEtcdHost.
-    {49, kRevocationsVersion},  // SetNodeKey.
-    {50, kRestoresVersion},     // UpdateRestore.
+    {13, kFirstClusterVersion},                    // Up to RestoreRegistry.
+    {36, version_of(Feature::kRanges)},            // KeepBorders.
+    {38, version_of(Feature::kComparisons)},       // RecordCopy.
+    {40, version_of(Feature::kRecoveryRemovals)},  // FillGap.
+    {44, version_of(Feature::kUsers)},             // RevokeToken.
+    {46, version_of(Feature::kStores)},            // SetEtcdHost.
+    {49, version_of(Feature::kRevocations)},       // SetNodeKey.
+    {50, version_of(Feature::kRestoreRecords)},    // UpdateRestore.
 };
 static_assert(std::end(kAdditions)[-1].last_number == std::variant_size_v<CommandVariant>);
 
@@ -187,10 +188,10 @@ Status status_of(RegistryCode code, const std::string& text) {
 uint32_t version_needed(const RegistryCommand& command) {
   const auto* creation = std::get_if<CreateGroups>(&command);
   const auto* update = std::get_if<ChangeStore>(&command);
-  if (update && update->change.snapshot_format) return kSnapshotFormatVersion;
-  if (creation && has_snapshot_formats(*creation)) return kSnapshotFormatVersion;
-  if (creation && has_targets(*creation)) return kTargetsVersion;
-  if (creation && creates_stores(*creation)) return kStoresVersion;
+  if (update && update->change.snapshot_format) return version_of(Feature::kEtcdSnapshots);
+  if (creation && has_snapshot_formats(*creation)) return version_of(Feature::kEtcdSnapshots);
+  if (creation && has_targets(*creation)) return version_of(Feature::kVoterTargets);
+  if (creation && creates_stores(*creation)) return version_of(Feature::kStores);
   const Addition* addition = kAdditions;
   while (addition->last_number < command.index() + 1) ++addition;
   return addition->version;

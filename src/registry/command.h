@@ -391,9 +391,6 @@ RecordComparison comparison_of(const GroupRecord& group);
 /// True if neither the members nor the borders of the group are changing.
 bool is_at_rest(const GroupRecord& group);
 
-/// From this cluster version on, a recovery can remove nodes and replace ranges.
-inline constexpr uint32_t kGivingUpVersion = 3;
-
 /// Removes nodes that are lost for good from the cluster, at once and without asking their groups.
 /// Their members become leaving ones. In each explicit group one of `successors` takes the place,
 /// if possible. The nodes need not be registered any more.
@@ -415,9 +412,6 @@ struct FillGap {
   std::vector<NodeId> nodes = {};  ///< Nodes that are alive, for the replicas of a new range.
   friend bool operator==(const FillGap&, const FillGap&) = default;
 };
-
-/// The cluster version from which the registry has users.
-inline constexpr uint32_t kUsersVersion = 3;
 
 /// Adds a user, or replaces the grants of one. Its tokens stay.
 struct PutUser {

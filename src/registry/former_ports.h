@@ -10,9 +10,6 @@
 
 namespace multiraft::registry {
 
-/// The cluster version from which the registry records them.
-inline constexpr uint32_t kFormerPortsVersion = 4;
-
 /// Copies are cheap, and do not affect each other.
 class FormerPorts {
  public:

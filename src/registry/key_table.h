@@ -13,9 +13,6 @@
 
 namespace multiraft::registry {
 
-/// The cluster version from which the registry has a KeyTable.
-inline constexpr uint32_t kRevocationsVersion = 4;
-
 /// True for 64 hexadecimal digits in lower case.
 bool is_fingerprint(std::string_view text);
 

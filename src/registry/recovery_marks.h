@@ -11,9 +11,6 @@
 
 namespace multiraft::registry {
 
-/// The first cluster version in which the registry keeps RecoveryMarks.
-inline constexpr uint32_t kRecoveryMarksVersion = 4;
-
 /// Marks outlive the records of their groups, because a node may return after a recovered range has
 /// been merged or a recovered group has been deleted.
 class RecoveryMarks {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/cluster_version.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
@@ -19,7 +20,6 @@ constexpr uint32_t kSerialsSkipped = 1'000'000;
 /// The group of a node that names none. Such a node may be meant for ranges only, so it joins the
 /// cluster even if this group is full or deleted.
 constexpr GroupId kDefaultGroup{1};
-constexpr uint32_t kOptionalGroupVersion = 3;
 
 bool valid_node_id(NodeId node) { return node.value >= 1 && node.value <= limits::kNodeIdMax; }
 bool valid_address(const std::string& address) {
@@ -138,7 +138,7 @@ RegistryOutcome Registry::run(const RegisterNode& c) {
   const bool is_full = entered && !has_replica_on(*entered, c.node) &&
                        entered->members.size() >= limits::kGroupMembersMax;
   const bool stays_out = (!entered || is_full) && c.initial_group == kDefaultGroup &&
-                         view_->cluster_version() >= kOptionalGroupVersion;
+                         has_feature(view_->cluster_version(), Feature::kOptionalInitialGroup);
   if (!entered && !stays_out) {
     return invalid(group_text(c.initial_group) +
                    " does not exist: create it before a node joins it");
@@ -247,7 +247,7 @@ RegistryOutcome Registry::run(const RestoreRegistry& c) {
   Result<RegistryView> former = RegistryReader::read(c.state);
   if (!former) return invalid(former.status().message());
   if (const uint32_t version = former->cluster_version();
-      c.new_cluster && version >= kRecoveryMarksVersion && valid_node_id(c.node)) {
+      c.new_cluster && has_feature(version, Feature::kRecoveryMarks) && valid_node_id(c.node)) {
     // The node may have learned that it was given up or replaced. It registers its addresses next.
     const NodeRecord* known = former->node(c.node);
     if (!known || known->uuid != c.uuid || known->state != NodeState::kMember) {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
 #include "registry/registry.h"
@@ -75,7 +76,7 @@ NewGroupOutcome Registry::create(const NewGroup& wanted) {
     // Cluster ids are random, and serial numbers are never 0 and never used twice.
     store.id = (view_->cluster().value << 32) | unique.serial();
     store.epoch = store.version = new_store_version();
-    const bool allows_etcd = view_->cluster_version() >= kSnapshotFormatVersion;
+    const bool allows_etcd = has_feature(view_->cluster_version(), Feature::kEtcdSnapshots);
     store.snapshot_format = wanted.snapshot_format.value_or(
         allows_etcd ? SnapshotFormat::kEtcd : SnapshotFormat::kMultiraft);
     return store;

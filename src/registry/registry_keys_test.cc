@@ -2,6 +2,7 @@
 
 #include <string>
 
+#include "base/cluster_version.h"
 #include "registry/codec.h"
 #include "registry/testing/commands.h"
 
@@ -81,7 +82,7 @@ TEST_F(RegistryKeys, CommandsAndTable_HaveTheDocumentedBytes) {
   const auto fields_of = [](const RegistryCommand& command) {
     const SharedBytes bytes = encode_command(command);
     EXPECT_EQ(*decode_command(bytes.view()), command);
-    EXPECT_EQ(version_needed(command), kRevocationsVersion);
+    EXPECT_EQ(version_needed(command), version_of(Feature::kRevocations));
     return auth::to_hex(bytes.view().substr(2));
   };
   EXPECT_EQ(fields_of(RevokeKey{{"a", "b"}}), "01000000610100000062");

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
 
@@ -13,9 +14,6 @@ auto rule_position(std::vector<placement::Rule>& rules, const std::string& id) {
   return std::partition_point(rules.begin(), rules.end(),
                               [&](const placement::Rule& rule) { return rule.id < id; });
 }
-
-/// From this cluster version on, a learner is promoted before the voter of a leaving node goes.
-constexpr uint32_t kPromoteFirstVersion = 3;
 
 /// True if the node's replica differs from the majority and has not made way for its successor. It
 /// does not while a dead voter remains.
@@ -53,7 +51,8 @@ bool has_surplus_learner(const RegistryView& view, const GroupRecord& range) {
 /// The node whose learner must vote before the range can do without its replica on `leaving`; 0:
 /// none.
 NodeId learner_to_promote(const RegistryView& view, const GroupRecord& range, NodeId leaving) {
-  if (view.cluster_version() < kPromoteFirstVersion || place_of(range, leaving) != Place::kVoter) {
+  if (!has_feature(view.cluster_version(), Feature::kPromotionFirst) ||
+      place_of(range, leaving) != Place::kVoter) {
     return {};
   }
   uint32_t voters = 0;

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
 #include "registry/targets.h"
@@ -51,7 +52,7 @@ bool Registry::update_targets(const RegistryCommand& command, const RegistryView
 }
 
 void Registry::remember_lost_voters(const RegistryView& before) {
-  if (view_->cluster_version() < kTargetsVersion) return;
+  if (!has_feature(view_->cluster_version(), Feature::kVoterTargets)) return;
   std::vector<GroupRecord> shrunk;
   RegistryView::for_each_change(before, *view_, [&](GroupId id) {
     const GroupRecord* former = before.group(id);

@@ -1,5 +1,6 @@
 // The version of the cluster (docs/adr/0016-the-cluster-version.md).
 
+#include "base/cluster_version.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
 
@@ -19,7 +20,8 @@ RegistryOutcome Registry::run(const RaiseClusterVersion& c) {
     return stale(node_text(node.id) + " works with versions " + to_string(node.versions) +
                  ", not with " + std::to_string(c.version));
   }
-  if (view_->cluster_version() < kComparisonsVersion && c.version >= kComparisonsVersion) {
+  if (!has_feature(view_->cluster_version(), Feature::kComparisons) &&
+      has_feature(c.version, Feature::kComparisons)) {
     distrust_all_groups();
   }
   edit().cluster_version_ = c.version;

@@ -13,8 +13,6 @@
 
 namespace multiraft::registry {
 
-/// The cluster version from which restores are recorded.
-inline constexpr uint32_t kRestoresVersion = 4;
 inline constexpr size_t kRestoresKeptMax = 64;
 /// The number of a run is also the revision floor of its pieces (kv::Load). The following number
 /// seals the groups at its end, so the next run is at least this much higher.

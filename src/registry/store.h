@@ -10,12 +10,6 @@
 
 namespace multiraft::registry {
 
-/// The cluster version from which the registry has stores.
-inline constexpr uint32_t kStoresVersion = 3;
-
-/// The cluster version from which a store can give snapshots in etcd's format.
-inline constexpr uint32_t kSnapshotFormatVersion = 4;
-
 /// What `etcdctl snapshot save` gets from a store. The values are stored.
 enum class SnapshotFormat : uint8_t { kMultiraft = 0, kEtcd = 1 };
 constexpr SnapshotFormat last_of(SnapshotFormat) { return SnapshotFormat::kEtcd; }

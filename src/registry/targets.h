@@ -8,9 +8,6 @@
 
 namespace multiraft::registry {
 
-/// From this cluster version on, the registry keeps GroupRecord::voters_to_regain.
-inline constexpr uint32_t kTargetsVersion = 4;
-
 /// The members that vote or are about to, without those that are being removed.
 uint32_t listed_voters(const GroupRecord& group);
 

@@ -99,13 +99,10 @@ struct Takeover {
   friend bool operator==(const Takeover&, const Takeover&) = default;
 };
 
-/// From this cluster version on, the registry knows what comparisons of replicas have found.
-inline constexpr uint32_t kComparisonsVersion = 3;
-
 /// Whether the replicas of a group have the same state, from best to worst.
 enum class Agreement : uint8_t {
   kEqual,            ///< Nothing else is known.
-  kUnchecked,        ///< The group existed before kComparisonsVersion, and was not compared since.
+  kUnchecked,        ///< The group existed before Feature::kComparisons; not compared since.
   kMinorityDiffers,  ///< Until the replicas that differ are replaced, and all are found equal.
   kNoMajority,       ///< An operator has to choose the copy to keep.
 };

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "base/sorted_ids.h"
 #include "registry/rules.h"
 
@@ -143,7 +144,7 @@ bool RegistryView::is_removed(GroupId id, ReplicaId replica) const {
     return true;
   }
   if (!has_lost_serial(replica)) return true;
-  return cluster_version_ >= kRecoveryMarksVersion &&
+  return has_feature(cluster_version_, Feature::kRecoveryMarks) &&
          (recovery_marks_->has_departed(replica) || is_superseded(id, replica));
 }
 
@@ -159,7 +160,7 @@ bool RegistryView::is_superseded(GroupId id, ReplicaId replica) const {
 }
 
 bool RegistryView::is_unlisted(const GroupRecord& record, ReplicaId replica) const {
-  return cluster_version_ >= kRecoveryMarksVersion && has_lost_serial(replica) &&
+  return has_feature(cluster_version_, Feature::kRecoveryMarks) && has_lost_serial(replica) &&
          record.id != kRegistryGroup && !record.takeover && !record.is_reserved() &&
          !record.member(replica) && !is_removed(record.id, replica);
 }
@@ -172,7 +173,7 @@ bool RegistryView::has_lost_serial(ReplicaId replica) const {
 
 /// Every change of a record passes here, so no command can drop a member without a trace.
 void RegistryView::mark_departures(const GroupRecord& before, const GroupRecord* after) {
-  if (cluster_version_ < kRecoveryMarksVersion) return;
+  if (!has_feature(cluster_version_, Feature::kRecoveryMarks)) return;
   for (const MemberRecord& member : before.members) {
     if (!has_lost_serial(member.replica) || (after && after->member(member.replica))) continue;
     if (recovery_marks_->is_superseded(before.id, member.replica)) continue;
@@ -183,7 +184,7 @@ void RegistryView::mark_departures(const GroupRecord& before, const GroupRecord*
 }
 
 void RegistryView::mark_superseded(const std::vector<GroupId>& ids) {
-  if (cluster_version_ < kRecoveryMarksVersion) return;
+  if (!has_feature(cluster_version_, Feature::kRecoveryMarks)) return;
   std::vector<GroupId> marked = ids;
   for (const GroupId id : ids) {
     // The lost members may have made a split that the registry has not heard of.
@@ -255,7 +256,7 @@ void RegistryView::index_store(const GroupRecord* before, const GroupRecord* aft
   if (was_store) stores.erase(before->store->settings.port);
   if (is_store) stores[after->store->settings.port] = after->id;
   if (was_store && !stores.contains(before->store->settings.port) &&
-      cluster_version_ >= kFormerPortsVersion) {
+      has_feature(cluster_version_, Feature::kFormerPorts)) {
     former_ports_.add(before->store->settings.port);
   }
   stores_ = std::make_shared<const Stores>(std::move(stores));

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "cluster/placer/removal_check.h"
 #include "registry/machine.h"
 #include "service/authorization.h"
@@ -197,7 +198,8 @@ void NodeAdministration::list_restores(Callback<void(Reply<RestoreList>)> done) 
     if (view->empty()) {
       return done({Error{StatusCode::kUnavailable, "this node does not know the registry yet"}});
     }
-    done({RestoreList{view->cluster_version() >= registry::kRestoresVersion, view->restores()}});
+    done({RestoreList{has_feature(view->cluster_version(), Feature::kRestoreRecords),
+                      view->restores()}});
   });
 }
 

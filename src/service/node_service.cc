@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/assert.h"
+#include "base/cluster_version.h"
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
 #include "cluster/common/range_stats_query.h"
@@ -376,8 +377,8 @@ void NodeService::transfer_leadership(const Caller& caller, GroupId group, NodeI
 void NodeService::remove_member(const Caller& caller, GroupId group, NodeId node,
                                 Callback<void(Reply<Done>)> done) {
   if (Refusal refused = authorize(caller, auth::Role::kOperator)) return done({*refused});
-  if (context_.controller->view()->cluster_version() < 2) {
-    // Some nodes do not support operations yet.
+  if (!has_feature(context_.controller->view()->cluster_version(), Feature::kMemberOperations)) {
+    // The registry refuses operations at this cluster version.
     return context_.controller->remove_member(
         group, node, executor_, [this, group, done = std::move(done)](Status status) mutable {
           if (status) return done({Done{}});

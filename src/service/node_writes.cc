@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "kv/command.h"
@@ -68,7 +69,7 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
     // The router that has stamped it has seen the cluster version, although this node may not have.
     if (is_short_of_idempotency_memory(context_, group)) command = saving_memory(command);
   } else if (const uint32_t needed = kv::version_needed(command.view());
-             needed > kSupportedVersions.min) {
+             needed > kFirstClusterVersion) {
     if (const uint32_t version = context_.controller->view()->cluster_version(); needed > version) {
       return done({Error{StatusCode::kUnsupported,
                          "this needs cluster version " + std::to_string(needed) +

@@ -3,13 +3,14 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/cluster_version.h"
 #include "registry/testing/commands.h"
 #include "upkeep/verdict.h"
 
 namespace multiraft::upkeep {
 namespace {
 
-/// Three nodes with the groups 1 and 2, whose cluster has just reached kComparisonsVersion.
+/// Three nodes with the groups 1 and 2, whose cluster has just gained Feature::kComparisons.
 class DoubtedGroupsTest : public ::testing::Test {
  protected:
   void SetUp() override {
@@ -18,7 +19,7 @@ class DoubtedGroupsTest : public ::testing::Test {
     apply_(registry::testing::create(2, {1, 2, 3}));
     apply_.settle_all();
     apply_(registry::UpdateNode{NodeId(1), registry::testing::uuid_of(1), "a:1", "a:2"});
-    ASSERT_TRUE(apply_(registry::RaiseClusterVersion{registry::kComparisonsVersion}).changed);
+    ASSERT_TRUE(apply_(registry::RaiseClusterVersion{version_of(Feature::kComparisons)}).changed);
   }
   std::vector<GroupId> due_at(int64_t seconds) {
     return doubted_.due(apply_.view(), env::MonotonicTime{seconds * env::kSecond});

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/cluster_version.h"
 #include "base/small_limits.h"
 #include "kv/command.h"
 #include "registry/command.h"
@@ -82,10 +83,10 @@ void StateComparer::write(GroupId group, SharedBytes command,
   host_->write(group, std::move(command), *executor_, if_alive(lifetime_, std::move(done)));
 }
 
-/// Older versions hash different rows, so a mixed cluster would see a difference in every group.
+/// Without the feature, the registry cannot record what a comparison finds.
 bool StateComparer::is_enabled() const {
   return !options_.registry ||
-         options_.registry()->cluster_version() >= registry::kComparisonsVersion;
+         has_feature(options_.registry()->cluster_version(), Feature::kComparisons);
 }
 
 void StateComparer::look_for_doubts() {

@@ -122,12 +122,12 @@ struct MergeReadyQuery {
   friend bool operator==(const MergeReadyQuery&, const MergeReadyQuery&) = default;
 };
 /// -> nothing once it is done, or why not. "An operator has given up these nodes, and you have the
-/// newest copy of group 0: create it again." From registry::kGivingUpVersion on.
+/// newest copy of group 0: create it again." Needs Feature::kRecoveryRemovals.
 struct RestoreOrder {
   std::vector<NodeId> lost;
   friend bool operator==(const RestoreOrder&, const RestoreOrder&) = default;
 };
-/// -> ReplicaReports. "Which remnants have you set aside?" From registry::kRecoveryMarksVersion on.
+/// -> ReplicaReports. "Which remnants have you set aside?" Needs Feature::kRecoveryMarks.
 struct RemnantsQuery {
   friend bool operator==(const RemnantsQuery&, const RemnantsQuery&) = default;
 };

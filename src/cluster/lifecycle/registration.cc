@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/cluster_version.h"
 #include "base/coverage.h"
 
 namespace multiraft::cluster {
@@ -80,7 +81,7 @@ void Registration::publish() {
     command = registry::UpdateNode{context_.self, context_.uuid, options_.raft_address,
                                    options_.api_address, options_.versions};
   } else if (self->etcd_host != options_.etcd_host &&
-             view->cluster_version() >= registry::kStoresVersion) {
+             has_feature(view->cluster_version(), Feature::kStores)) {
     command = registry::SetEtcdHost{context_.self, context_.uuid, options_.etcd_host};
   } else {
     publish_backoff_.reset();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "base/small_limits.h"
 #include "base/sorted_ids.h"
@@ -39,7 +40,7 @@ MembershipStatus verdict_on(const registry::RegistryView& view, GroupId group, R
       return MembershipStatus::kSuperseded;
     }
     if (group == registry::kRegistryGroup && view.precedes_restoration(replica) &&
-        view.cluster_version() >= registry::kGivingUpVersion) {
+        has_feature(view.cluster_version(), Feature::kRecoveryRemovals)) {
       return MembershipStatus::kGivenUp;
     }
     return node && replica.serial() <= node->serial_floor ? MembershipStatus::kReplaced

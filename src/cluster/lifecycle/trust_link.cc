@@ -1,5 +1,7 @@
 #include "cluster/lifecycle/trust_link.h"
 
+#include "base/cluster_version.h"
+
 #include <string>
 #include <utility>
 
@@ -43,7 +45,7 @@ void TrustLink::confirm() {
 void TrustLink::report_key(const registry::RegistryView& view) {
   const registry::NodeRecord* self = view.node(context_.self);
   if (is_reporting_ || !self || self->uuid != context_.uuid) return;
-  if (view.cluster_version() < registry::kRevocationsVersion) return;
+  if (!has_feature(view.cluster_version(), Feature::kRevocations)) return;
   const std::string key = options_.certificate_key();
   const registry::NodeKeys* known = view.keys()->keys_of(context_.self);
   if (known && known->fingerprints.back() == key) return;

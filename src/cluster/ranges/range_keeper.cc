@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/cluster_version.h"
 #include "base/range_groups.h"
 #include "cluster/common/local_range.h"
 #include "kv/command.h"
@@ -12,8 +13,6 @@
 namespace multiraft::cluster {
 namespace {
 
-/// The first version of the cluster with ranges.
-constexpr uint32_t kRangesVersion = 2;
 constexpr size_t kFoundersMax = 3;
 
 /// Every node has a replica of group 0, so its leader regularly hears from all live nodes.
@@ -52,7 +51,7 @@ void RangeKeeper::on_leading(GroupId group) {
 void RangeKeeper::look() {
   if (!has_keyspace_ || !context_.leads_registry()) return;
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
-  if (view->cluster_version() < kRangesVersion) return;
+  if (!has_feature(view->cluster_version(), Feature::kRanges)) return;
   if (view->ranges().size() > 0 || std::exchange(busy_, true)) return;
   context_.replica_status(registry::kRegistryGroup,
                           [this](const Result<host::ReplicaStatus>& status) {

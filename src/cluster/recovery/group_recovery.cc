@@ -17,6 +17,7 @@
 #include <string>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
@@ -107,7 +108,7 @@ class RecoveryRun : public std::enable_shared_from_this<RecoveryRun> {
   void time_out();
   bool is_at_rest(const registry::RegistryView& view) const;
   bool can_give_up() const {
-    return context_.view()->cluster_version() >= registry::kGivingUpVersion;
+    return has_feature(context_.view()->cluster_version(), Feature::kRecoveryRemovals);
   }
   bool removes() const { return request_.remove_lost && can_give_up(); }
   void finish() {
@@ -462,7 +463,7 @@ void fill_holes(NodeContext& context, const std::vector<NodeId>& answered,
                 const std::vector<ReplicaReport>& reports, Callback<void(Status)> done) {
   const auto view = context.view();
   CommandQueue commands;
-  if (view->cluster_version() >= registry::kGivingUpVersion &&
+  if (has_feature(view->cluster_version(), Feature::kRecoveryRemovals) &&
       answered == registered_nodes(*view) && !is_recovery_under_way(*view, answered)) {
     RecoveryPlan plan = plan_recovery(*view, {}, answered, reports);
     if (plan.gone.empty() && plan.groups.empty())

@@ -4,6 +4,7 @@
 #include <map>
 #include <tuple>
 
+#include "base/cluster_version.h"
 #include "base/sorted_ids.h"
 
 namespace multiraft::cluster {
@@ -164,7 +165,7 @@ void RecoveryPlanner::plan_gaps(const std::vector<ReplicaReport>& remnants) {
       const auto found = borders_.find(range.group);
       before_gap_ = found == borders_.end() ? nullptr : found->second;
       if (before_gap_ && before_gap_->version < range.version &&
-          view_.cluster_version() >= registry::kRecoveryMarksVersion) {
+          has_feature(view_.cluster_version(), Feature::kRecoveryMarks)) {
         uncut_.push_back(before_gap_);
       }
     }

@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "base/sorted_ids.h"
 #include "cluster/common/ask.h"
 #include "cluster/common/roll_call.h"
@@ -110,7 +111,7 @@ class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
                  ". Retry in a moment");
     };
     if (survivor == context_.self) return restore_here_(request_.lost, restored);
-    if (context_.view()->cluster_version() < registry::kGivingUpVersion) {
+    if (!has_feature(context_.view()->cluster_version(), Feature::kRecoveryRemovals)) {
       return fail("node " + to_string(survivor) +
                   " has its newest copy. Send this request there, or restart that node with "
                   "-force_new_registry");

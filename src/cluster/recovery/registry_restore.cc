@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "base/crc32c.h"
 #include "base/field_codec.h"
@@ -261,7 +262,7 @@ void RegistryRestore::read_tail() {
     }
     const registry::NodeRecord* self = registry.state().node(context_.self);
     const bool registers_itself =
-        new_cluster_ && registry.state().cluster_version() >= registry::kRecoveryMarksVersion;
+        new_cluster_ && has_feature(registry.state().cluster_version(), Feature::kRecoveryMarks);
     if ((!self || self->uuid != context_.uuid) && !registers_itself) {
       return refuse(
           "this node's copy of the registry no longer lists it: use the flag on another node");

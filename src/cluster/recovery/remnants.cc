@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "base/limits.h"
 #include "cluster/common/ask.h"
 #include "kv/command.h"
@@ -90,7 +91,7 @@ void Remnants::report(Reported done) {
 }
 
 void Remnants::collect(const std::vector<NodeId>& nodes, Reported done) {
-  if (context_.view()->cluster_version() < registry::kRecoveryMarksVersion) {
+  if (!has_feature(context_.view()->cluster_version(), Feature::kRecoveryMarks)) {
     return done(ReplicaReports());
   }
   const auto ask_one = [this](NodeId node, Reported answer) {
@@ -115,7 +116,7 @@ void Remnants::refill(GroupId range, Callback<void(Status)> done) {
   if (!record) return done(Status(StatusCode::kNotFound, "the registry lacks the range"));
   // A recovery that has chosen a remnant makes its node the only founder.
   if (record->founders.size() != 1 || store_.count() == 0 ||
-      view->cluster_version() < kv::kStampsVersion) {
+      !has_feature(view->cluster_version(), Feature::kRefills)) {
     return done(Status::ok());
   }
   refilling_.insert(range);

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/cluster_version.h"
 #include "base/prng.h"
 #include "env/sim/sim_environment.h"
 #include "keyspace/local_ranges.h"
@@ -54,7 +55,7 @@ class FaultyRanges {
       return service::KeyRange{world_.ranges.id_of(key), range.version, range.start, range.end};
     }
     std::vector<service::KeyRange> list(std::string_view, size_t) const override { return {}; }
-    uint32_t cluster_version() const override { return kv::kStepsVersion; }
+    uint32_t cluster_version() const override { return version_of(Feature::kTransactionSteps); }
     bool is_silent(NodeId) const override {
       return world_.suspects_coordinator || world_.random.chance(world_.faults * 5);
     }

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "keyspace/exactly_once.h"
 #include "keyspace/local_ranges.h"
@@ -290,7 +291,8 @@ RangeCaller::Done look_up_after_failure(RangeCaller& ranges, const Caller& calle
 
 void coordinate(RangeCaller& ranges, const Caller& caller, SharedBytes command,
                 RangeCaller::Done done) {
-  if (kv::has_add(command.view()) && ranges.peers.cluster_version() < kv::kAddVersion) {
+  if (kv::has_add(command.view()) &&
+      !has_feature(ranges.peers.cluster_version(), Feature::kCounters)) {
     return done(failed_reply(no_add_error()));
   }
   auto plan = std::make_shared<Plan>(caller.account, std::move(command), ranges.clock.now());

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/cluster_version.h"
 #include "base/small_limits.h"
 #include "keyspace/txn/ending.h"
 #include "keyspace/txn/sweeper.h"
@@ -158,7 +159,9 @@ void Router::cut(const Caller& caller, Done<std::vector<kv::RangeCut>> done) {
   if (auto refused = service::authorize(caller, auth::Role::kAdmin)) return done({{*refused}});
   if (!can_coordinate()) {
     return done({{service::Error{StatusCode::kUnsupported,
-                                 "a cut needs cluster version 3: upgrade all nodes first"}}});
+                                 "a cut needs cluster version " +
+                                     std::to_string(version_of(Feature::kTransactionSteps)) +
+                                     ": upgrade all nodes first"}}});
   }
   Retry retry(ranges_->options.patience_ns);
   (void)retry.has_time(clock().now());

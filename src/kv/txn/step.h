@@ -14,9 +14,6 @@
 
 namespace multiraft::kv {
 
-/// The cluster version from which steps may be proposed.
-inline constexpr uint32_t kStepsVersion = 3;
-
 /// Never occurs twice, because the revisions of a key continue across splits and merges.
 struct TxnId {
   std::string home;  ///< The key under which the record lies.

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "kv/command.h"
@@ -340,7 +341,8 @@ void RangeClients::refused(Walk& walk, const service::Error& error) {
   if (error.reason == keyspace::kResponseExpired) MR_COVERAGE("sim: response is no longer kept");
   if (error.code == StatusCode::kWrongNode) violate(walk, "WRONG: the router sends a client away");
   if (error.reason == keyspace::kCrossRange &&
-      machines_.node(walk.node).controller().view()->cluster_version() >= kv::kStepsVersion) {
+      machines_.node(walk.node).controller().view()->cluster_version() >=
+          version_of(Feature::kTransactionSteps)) {
     violate(walk, "WRONG: a transaction is refused because of a border");
   }
   if (leaves_doubt(error)) return lost(walk);
