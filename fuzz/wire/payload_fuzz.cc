@@ -72,6 +72,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   switch (kind) {
     case wire::FrameKind::kHello:
       handshake<wire::Hello>(payload);
+      (void)wire::decode_preview_hello(payload);
       break;
     case wire::FrameKind::kHelloReply:
       handshake<wire::HelloReply>(payload);

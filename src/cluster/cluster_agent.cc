@@ -68,7 +68,7 @@ Controller::ClusterAgent::ClusterAgent(Controller& owner, host::NodeHost& host)
           [this] { follow_new_registry(); }),
       return_check_(context_, addresses_, replicas_, departure_, [this] { check_ready(); }),
       notices_(context_),
-      join_server_(context_),
+      join_server_(context_, options_.versions),
       rollback_guard_(context_, addresses_, files_.facts().boot_count) {
   if (options_.cluster_clock) context_.cluster_clock = options_.cluster_clock;
   context_.reports = options_.reports;
@@ -216,7 +216,7 @@ void Controller::ClusterAgent::join() {
   request.api_address = options_.api_address;
   request.initial_group = options_.initial_group;
   request.replaces_lost_disk = options_.replaces_lost_disk;
-  request.versions = options_.versions;
+  request.versions = versions_for_join(options_.versions);
   joiner_.emplace(context_, join_targets(), std::move(request), options_.replaced_disk,
                   [this](const JoinAnswer& answer) { accepted(answer); });
   joiner_->attempt();

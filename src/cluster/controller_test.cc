@@ -3,7 +3,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/cluster_version.h"
 #include "cluster/common/messages.h"
+#include "cluster/lifecycle/join.h"
 #include "cluster/testing/fake_cluster.h"
 #include "cluster/testing/fake_host.h"
 #include "registry/testing/commands.h"
@@ -655,6 +657,49 @@ TEST_F(ControllerTest, RollingUpgrade_RaisesTheVersionOnceAllNodesAreNew) {
   start(4, 1);
   ASSERT_TRUE(cluster_.run_until([&] { return cluster_.node(4).refused.has_value(); }));
   EXPECT_THAT(cluster_.node(4).refused->message(), HasSubstr("the cluster is at version 2"));
+}
+
+constexpr VersionRange kTooOld{kFirstClusterVersion, kOldestPeerVersion - 1};
+
+TEST(Join, NewNode_IsRefusedByTheRegistryOfAClusterThatIsTooOld) {
+  // The leader of an old release passes on the versions of the request.
+  Applied old;
+  old(bootstrap(1, 1, kTooOld));
+  const auto outcome = old(join(2, 1, 1, {}, versions_for_join(kSupportedVersions)));
+  EXPECT_THAT(outcome.text, HasSubstr("upgrade the cluster in smaller steps"));
+}
+
+TEST_F(ControllerTest, OldMemberHoldsTheVersionBack_OnlyNewNodesJoin) {
+  for (uint64_t id = 1; id <= 3; ++id) cluster_.node(id).versions = kTooOld;
+  cluster_of(3);
+  for (uint64_t id = 1; id <= 3; ++id) cluster_.kill(id);
+  for (const uint64_t id : {1U, 2U, 4U}) cluster_.node(id).versions = kSupportedVersions;
+  start(1);
+  start(2);
+  start_ready(4, 1);
+  EXPECT_EQ(cluster_.view(4).cluster_version(), kTooOld.max);
+
+  cluster_.node(5).versions = kTooOld;
+  start(5, 1);
+  ASSERT_TRUE(cluster_.run_until([&] { return cluster_.node(5).refused.has_value(); }));
+  EXPECT_THAT(cluster_.node(5).refused->message(), HasSubstr("node 5 is too old to join"));
+  EXPECT_EQ(cluster_.view(1).node(NodeId(5)), nullptr);
+}
+
+TEST_F(ControllerTest, ReleaseWithoutAnnouncement_JoinsOnlyOnceTheVersionHasRisen) {
+  for (uint64_t id = 1; id <= 2; ++id) cluster_.node(id).versions = kTooOld;
+  cluster_of(2);
+  const auto upgrade = [&](uint64_t id) {
+    cluster_.kill(id);
+    cluster_.node(id).versions = kSupportedVersions;
+    start_ready(id);
+    cluster_.run_for(5 * env::kSecond);
+  };
+  // Like 0.3.0, that request names all versions that its sender supports.
+  upgrade(1);
+  EXPECT_THAT(join_from_another_disk(3).text, HasSubstr("too old to join"));
+  upgrade(2);
+  EXPECT_EQ(join_from_another_disk(3).kind, JoinAnswer::Kind::kAccepted);
 }
 
 TEST_F(ControllerTest, NodeThatWasAwayDuringARise_EndsWhenItLearnsOfIt) {

@@ -172,7 +172,8 @@ host::HostOptions Node::complete(NodeOptions& options) {
   host::HostOptions host = std::move(options.host);
   const state_dir::SavedIdentity& facts = identity_->facts();
   host.state_dir = options.state_dir;
-  host.identity = {facts.cluster, options.id, env_.random_u64(), facts.uuid, facts.boot_count};
+  host.identity = {facts.cluster, options.id,       env_.random_u64(),
+                   facts.uuid,    facts.boot_count, facts.cluster_version};
   if (auto known = cluster::read_known_nodes(env_.file_system(), options.state_dir)) {
     host.boots = std::move(known->boots);
   }

@@ -48,20 +48,19 @@ void ReportExchange::round() {
   const env::MonotonicTime now = clock_.now();
   const std::shared_ptr<const registry::RegistryView> view = registry_.view();
   const bool is_full = now >= next_full_round_;
-  const bool may_ask = view->cluster_version() >= nodes::kSelfReportsVersion;
   if (!view->empty()) {
     follow(*view);
     clock_.decide(others_.size() + 1);
   }
   const bool is_young = now - started_ < kClocksPatienceNs;
-  if (!is_young || (!view->empty() && !may_ask)) waited_.store(true);
-  if (may_ask) ask_next(/*only_connected=*/!is_full);
+  if (!is_young) waited_.store(true);
+  ask_next(/*only_connected=*/!is_full);
   if (is_full) {
     next_full_round_ = now + kReportRoundNs;
     publish_own();  // The inspection does not end if a worker hangs.
     inspector_.inspect(*host_.load(), [this](const ReplicaInspector::Report&) { publish_own(); });
   }
-  const bool hurries = is_young || (!clock_.is_settled() && (may_ask || view->empty()));
+  const bool hurries = is_young || !clock_.is_settled();
   host_.load()->executor(0).run_at(hurries ? now + kFirstReportsNs : next_full_round_,
                                    [this] { round(); });
 }
@@ -168,10 +167,9 @@ void ReportExchange::collect(Callback<void(nodes::FreshReports)> done) {
 void ReportExchange::begin_collection() {
   const auto view = registry_.view();
   if (!view->empty()) follow(*view);
-  const bool may_ask = view->cluster_version() >= nodes::kSelfReportsVersion;
   collection_ = std::make_shared<Collection>();
   collection_->callers = std::exchange(next_callers_, {});
-  collection_->missing = 1 + (may_ask ? others_.size() : 0);
+  collection_->missing = 1 + others_.size();
   const auto is_over = [this, weak = std::weak_ptr(collection_)] {
     return stopped_.load() || weak.expired();
   };
@@ -182,9 +180,7 @@ void ReportExchange::begin_collection() {
     if (entry) collection_->table->put(node, std::move(*entry));
     if (--collection_->missing == 0) end_collection();
   };
-  if (may_ask) {
-    for (const NodeId node : others_) fetch(node, /*fresh=*/true, std::bind_front(add, node));
-  }
+  for (const NodeId node : others_) fetch(node, /*fresh=*/true, std::bind_front(add, node));
   host::NodeHost& host = *host_.load();
   host.executor(0).run_at(clock_.now() + kReportTimeoutNs, [this, is_over] {
     if (!is_over()) end_collection();

@@ -65,6 +65,7 @@ std::vector<MemberView> NodeTable::members() const {
 void NodeTable::forget(NodeId node) {
   boots_.forget(node);
   contacts_.forget(node);
+  versions_.forget(node);
   MutexLock lock(mutex_);
   addresses_.erase(node.value);
 }

@@ -14,6 +14,7 @@
 #include "nodes/leader_table.h"
 #include "nodes/member_state.h"
 #include "nodes/node_facts.h"
+#include "nodes/peer_versions.h"
 
 namespace multiraft::nodes {
 
@@ -34,11 +35,14 @@ struct MemberView {
 /// One per process. Any thread.
 class NodeTable {
  public:
-  explicit NodeTable(NodeId self) : boots_(self) {}
+  /// For `cluster_version`, see PeerVersions.
+  explicit NodeTable(NodeId self, uint32_t cluster_version = 0)
+      : boots_(self), versions_(cluster_version) {}
 
   BootTable& boots() { return boots_; }           ///< History of their state directories.
   ContactTable& contacts() { return contacts_; }  ///< Whether they are alive, by our connections.
   LeaderTable& leaders() { return leaders_; }     ///< Which groups they lead.
+  PeerVersions& versions() { return versions_; }  ///< Whether they are too old to take part.
 
   /// The addresses at which the node may be, the most recent one first. Not empty.
   void set_addresses(NodeId node, std::vector<env::Address> addresses);
@@ -65,6 +69,7 @@ class NodeTable {
   BootTable boots_;
   ContactTable contacts_;
   LeaderTable leaders_;
+  PeerVersions versions_;
   mutable Mutex mutex_;
   absl::flat_hash_map<uint64_t, Addresses> addresses_ MR_GUARDED_BY(mutex_);
   absl::flat_hash_map<uint64_t, MemberView> members_ MR_GUARDED_BY(mutex_);

@@ -13,8 +13,6 @@
 
 namespace multiraft::nodes {
 
-/// From this cluster version on, nodes ask each other for reports.
-inline constexpr uint32_t kSelfReportsVersion = 3;
 /// The whole payload of the question, a request of kind kAdmin.
 inline constexpr std::string_view kSelfReportQuery = "\xf3";
 

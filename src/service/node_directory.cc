@@ -96,6 +96,7 @@ std::vector<NodeInfo> list_known_nodes(const registry::RegistryView& view, nodes
     }
     const std::string state = info.self ? info.state : state_of(member, contact, now);
     info.dead = state == "dead";
+    info.is_too_old = table.versions().is_too_old(node);
     if (info.state.empty()) info.state = state;
     if (info.state == "live" && drained.contains(node)) info.state = "draining";
     if (const auto leads = led.find(node.value); leads != led.end()) info.leaders = leads->second;

@@ -208,6 +208,7 @@ struct NodeInfo {
   uint64_t disk_total_bytes = 0;
   uint64_t disk_free_bytes = 0;
   uint64_t cpu_per_mille = 0;  ///< 1000 is one processor.
+  bool is_too_old = false;     ///< This node refuses its connections because of its release.
 };
 
 struct ClusterInfo {

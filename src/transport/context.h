@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/cluster_version.h"
 #include "base/counter.h"
 #include "env/env.h"
 #include "nodes/node_table.h"
@@ -59,7 +60,7 @@ struct Context {
       : options(std::move(o)),
         env(e),
         worker_counters(options.workers.size()),
-        nodes(options.identity.node),
+        nodes(options.identity.node, options.identity.cluster_version),
         cluster_(options.identity.cluster.value) {
     for (const wire::BootRecord& boot : options.boots) nodes.boots().learn(boot);
   }
@@ -94,6 +95,7 @@ struct Context {
     hello.boot_count = options.identity.boot_count;
     hello.recovered = options.recovered;
     hello.raft_address = options.raft_address;
+    hello.cluster_version_max = kNewestClusterVersion;
     return hello;
   }
   /// The answer to a hello in which the other side named `theirs` as its cluster.
@@ -106,6 +108,7 @@ struct Context {
     reply.incarnation = options.identity.incarnation;
     reply.text = verdict.message();
     reply.known = std::move(known);
+    reply.cluster_version_max = kNewestClusterVersion;
     return reply;
   }
   /// Another node has proved that the state of this one is too old. From now on it must not take

@@ -35,6 +35,8 @@ struct Identity {
   uint64_t incarnation = 0;  ///< Random for each process: shows whether a node was restarted.
   StateDirId state = {};     ///< The state directory's id. Empty: no check for a rollback.
   uint64_t boot_count = 0;   ///< How often this state directory was started, including this time.
+  /// The newest cluster version that the state directory has seen, or 0. It is not sent.
+  uint32_t cluster_version = 0;
 };
 
 /// Another node has refused this one, with good reason: this state directory is an older copy, or

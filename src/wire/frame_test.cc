@@ -90,9 +90,28 @@ TEST(Frame, HelloPayload_CutAnywhere_IsCorruption) {
   for (size_t n = 0; n < payload.size(); ++n) {
     EXPECT_EQ(decode(payload.substr(0, n), hello).code(), StatusCode::kCorruption) << n;
   }
-  // A later version may have added something.
-  EXPECT_TRUE(decode(payload + "more", hello));
-  EXPECT_EQ(hello, a_hello());
+}
+
+TEST(Frame, Handshake_WithAClusterVersion_AppendsIt_AndLaterFieldsAreIgnored) {
+  const auto check = [](auto sent, FrameKind kind) {
+    const std::string former(payload_of(encode(sent), kind));
+    sent.cluster_version_max = 4;
+    const std::string payload(payload_of(encode(sent), kind));
+    EXPECT_EQ(payload, former + std::string("\4\0\0\0", 4));
+    decltype(sent) received;
+    EXPECT_TRUE(decode(payload + "more", received));
+    EXPECT_EQ(received, sent);
+  };
+  check(a_hello(), FrameKind::kHello);
+  check(a_refusal(), FrameKind::kHelloReply);
+}
+
+TEST(Frame, Hello_OfAnyBootCount_IsNotTakenForThePreview) {
+  Hello hello = a_hello();
+  hello.raft_address = "h:10";  // With this size, one boot count fits the preview's layout.
+  for (hello.boot_count = 0; hello.boot_count < 20; ++hello.boot_count) {
+    EXPECT_FALSE(decode_preview_hello(payload_of(encode(hello), FrameKind::kHello)));
+  }
 }
 
 TEST(Frame, HelloPayload_ImpossibleFields_AreCorruption) {

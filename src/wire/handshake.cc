@@ -1,5 +1,7 @@
 #include "wire/handshake.h"
 
+#include <utility>
+
 #include "base/assert.h"
 #include "base/field_codec.h"
 #include "wire/status_code.h"
@@ -13,15 +15,24 @@ Status malformed(std::string_view what) {
 
 bool is_connection_kind(uint8_t kind) { return kind >= 1 && kind <= 3; }
 
+void append_cluster_version(std::string& payload, uint32_t version) {
+  if (version != 0) ByteWriter(payload).u32(version);
+}
+
+uint32_t read_cluster_version(ByteReader& in) {
+  return in.remaining() >= sizeof(uint32_t) ? in.u32() : 0;
+}
+
 }  // namespace
 
 std::string encode(const Hello& hello) {
   MR_ASSERT(hello.recovered.size() <= kWorkersMax);
   const auto address = std::string_view(hello.raft_address).substr(0, Hello::kAddressBytesMax);
-  const std::string payload = encode_fields(
+  std::string payload = encode_fields(
       hello.kind, uint8_t{0}, uint16_t{0}, hello.worker, hello.workers, hello.version_min,
       hello.version_max, uint32_t{0}, hello.cluster, hello.node, hello.incarnation, hello.to,
       hello.state, hello.boot_count, hello.recovered, address);
+  append_cluster_version(payload, hello.cluster_version_max);
   return make_frame(FrameKind::kHello, payload);
 }
 
@@ -41,6 +52,7 @@ Status decode(std::string_view payload, Hello& hello) {
     return malformed("hello");
   }
   hello.raft_address = address;
+  hello.cluster_version_max = read_cluster_version(in);
   hello.kind = static_cast<ConnectionKind>(kind);
   return Status::ok();
 }
@@ -51,6 +63,7 @@ std::string encode(const HelloReply& reply) {
                                       reply.node, reply.incarnation, text);
   ByteWriter out(payload);
   encode(reply.known, out);
+  append_cluster_version(payload, reply.cluster_version_max);
   return make_frame(FrameKind::kHelloReply, payload);
 }
 
@@ -63,6 +76,7 @@ Status decode(std::string_view payload, HelloReply& reply) {
       reply.text.size() > HelloReply::kTextBytesMax) {
     return malformed("response to a hello");
   }
+  reply.cluster_version_max = read_cluster_version(in);
   reply.code = static_cast<StatusCode>(code);
   return Status::ok();
 }
@@ -74,6 +88,28 @@ std::string encode(const Received& received) {
 Status decode(std::string_view payload, Received& received) {
   if (decode_fields(payload, received.bytes)) return Status::ok();
   return malformed("count of received bytes");
+}
+
+std::optional<Hello> decode_preview_hello(std::string_view payload) {
+  Hello hello;
+  uint64_t head = 0;
+  const bool fits = decode_fields(payload, head, hello.cluster, hello.node, hello.incarnation,
+                                  hello.to, hello.state, hello.boot_count, hello.recovered);
+  // A later hello can fit this layout by chance. It has its protocol versions and four zero bytes
+  // where the preview has a random cluster id, or 0.
+  const bool is_later = hello.cluster.value != 0 && hello.cluster.value <= UINT32_MAX;
+  if (!fits || is_later || !is_connection_kind(static_cast<uint8_t>(head))) return std::nullopt;
+  return hello;
+}
+
+std::string encode_preview_refusal(NodeId self, std::string text) {
+  // The preview rejects a protocol version, a field at the end, and the code kUnsupported.
+  HelloReply reply;
+  reply.code = StatusCode::kInvalidArgument;
+  reply.version = 0;
+  reply.node = self;
+  reply.text = std::move(text);
+  return encode(reply);
 }
 
 }  // namespace multiraft::wire

@@ -3,6 +3,7 @@
 // so that nodes of different versions can tell each other why they do not connect.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -42,6 +43,8 @@ struct Hello {
   /// bytes; empty: not announced.
   std::string raft_address;
   static constexpr size_t kAddressBytesMax = 300;
+  /// The newest cluster version that the node supports. Releases up to 0.3.0 send none, which is 0.
+  uint32_t cluster_version_max = 0;
   friend bool operator==(const Hello&, const Hello&) = default;
 };
 
@@ -57,6 +60,7 @@ struct HelloReply {
   std::string text;  ///< Why it was refused, for the log. At most kTextBytesMax.
   /// With kStateRollback: what is known about the connecting node. Otherwise empty.
   BootRecord known = {};
+  uint32_t cluster_version_max = 0;  ///< As in the hello.
   friend bool operator==(const HelloReply&, const HelloReply&) = default;
 };
 
@@ -75,5 +79,12 @@ std::string encode(const Received& received);
 Status decode(std::string_view payload, Hello& hello);
 Status decode(std::string_view payload, HelloReply& reply);
 Status decode(std::string_view payload, Received& received);
+
+// The 0.1.0 preview has a handshake of its own. It is supported only to tell such a node why it is
+// refused.
+
+/// Sets only the fields from `cluster` to `recovered`. nullopt if it is not a hello of the preview.
+std::optional<Hello> decode_preview_hello(std::string_view payload);
+std::string encode_preview_refusal(NodeId self, std::string text);
 
 }  // namespace multiraft::wire

@@ -24,9 +24,3 @@ def old_version() -> tuple[int, ...]:
     found = re.search(r"(\d+)\.(\d+)\.(\d+)", text)
     assert found, f"{OLD}/multiraft -version prints no version: {text!r}"
     return tuple(map(int, found.groups()))
-
-
-@functools.cache
-def old_has_flag(flag: str) -> bool:
-    usage = subprocess.run([OLD / "multiraft", "-help"], capture_output=True, text=True, check=True)
-    return any(line.split("=")[0].split()[:1] == [flag] for line in usage.stdout.splitlines())

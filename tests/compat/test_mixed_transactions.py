@@ -7,7 +7,6 @@ from harness import BIN, STEADY, eventually
 from old_release import OLD, needs_old_release
 from writer import cluster_time
 
-TRANSACTIONS_VERSION = 3
 ADD_VERSION = 4
 
 pytestmark = needs_old_release
@@ -22,15 +21,6 @@ def save(binaries, node, directory):
     for each, command in ((binaries, "save"), (OLD, "verify"), (BIN, "verify")):
         client = [each / "multiraftctl", "--endpoints", node.url, "--timeout=60"]
         subprocess.run([*client, "backup", command, directory], check=True)
-
-
-def check_refused(nodes):
-    for node in nodes:
-        for headers in ({}, {"Idempotency-Key": "once"}):
-            refused = node.ask("POST", "/v1/txn", across("refused"), headers)
-            assert (refused.status, refused.json()["code"]) == (409, "cross_range")
-        assert node.ask("GET", "/v1/kv/a").body == b"old"
-    assert nodes[-1].request("POST", "/v1/ranges/cut").json()["code"] == "upgrade_needed"
 
 
 def check_add_is_refused(node):
@@ -51,18 +41,18 @@ def check_add_is_applied_once(nodes):
     assert [nodes[0].ask("GET", f"/v1/kv/{key}").text() for key in "by"] == ["2"] * 2
 
 
-def check_applied(nodes, name, again=(503, 504)):
+def check_applied(nodes, name):
     """Each node coordinates a transaction, and the other one replays its response."""
     for node, other in (nodes, nodes[::-1]):
         value = f"{name}-through-{node.id}"
         request = ("POST", "/v1/txn", across(value), {"Idempotency-Key": value})
-        response = node.ask(*request, again=again)
+        response = node.ask(*request)
         assert response.status == 200, response
         assert [other.ask("GET", f"/v1/kv/{key}").text() for key in "az"] == [value] * 2
-        assert other.ask(*request, again=again).json() == response.json()
+        assert other.ask(*request).json() == response.json()
 
 
-def test_TransactionAcrossRanges_WorksOnceTheClusterVersionAllowsIt(cluster):
+def test_TransactionAcrossRanges_WorksDuringAndAfterAnUpgrade(cluster):
     cluster.flags += STEADY
     old = cluster.add(1)
     old.bin = OLD
@@ -73,23 +63,20 @@ def test_TransactionAcrossRanges_WorksOnceTheClusterVersionAllowsIt(cluster):
     new = cluster.add(2, join=old).start().wait_ready()
     eventually(lambda: len(read_ranges(new)) == 2, "two ranges")
 
-    if get_json(old, "/v1/cluster")["cluster_version"] < TRANSACTIONS_VERSION:
-        check_refused([old, new])
+    # With one range on each node, both versions execute steps that the other one sends.
+    move = f"/v1/ranges/{read_ranges(new)[1].id}/move?force=true"
+    assert old.ask("POST", move, {"from": 1, "to": 2}).status in (200, 202)
+    eventually(lambda: [r.voters for r in read_ranges(old)] == [(1,), (2,)], "the move")
+    check_applied([old, new], "mixed")
+    if get_json(old, "/v1/cluster")["cluster_version"] < ADD_VERSION:
+        check_add_is_refused(new)
     else:
-        # With one range on each node, both versions execute steps that the other one sends.
-        move = f"/v1/ranges/{read_ranges(new)[1].id}/move?force=true"
-        assert old.ask("POST", move, {"from": 1, "to": 2}).status in (200, 202)
-        eventually(lambda: [r.voters for r in read_ranges(old)] == [(1,), (2,)], "the move")
-        check_applied([old, new], "mixed")
-        if get_json(old, "/v1/cluster")["cluster_version"] < ADD_VERSION:
-            check_add_is_refused(new)
-        else:
-            check_add_is_applied_once([old, new])
+        check_add_is_applied_once([old, new])
     for node in (old, new):
         save(BIN, node, cluster.folder / f"mixed-{node.id}")
 
     assert old.stop() == 0
     old.bin = BIN
     old.start().wait_ready()
-    check_applied([new, old], "upgraded", again=(409, 503, 504))
+    check_applied([new, old], "upgraded")
     save(OLD, new, cluster.folder / "by-the-old-client")

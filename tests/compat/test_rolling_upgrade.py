@@ -1,6 +1,6 @@
 """A cluster of old and new binaries, under the checked load of scripts/torture.
 
-The cluster uses TLS, an etcd store and transactions across ranges if the old release has them.
+The cluster uses TLS, an etcd store and transactions across ranges.
 """
 
 import concurrent.futures
@@ -13,16 +13,15 @@ from client import Clients
 from contents import get_json, group_space, read_groups, read_items, read_ranges
 from faults import Faults
 from harness import BIN
-from old_release import OLD, needs_old_release, old_has_flag
+from old_release import OLD, needs_old_release
 from security import Directory
-from servers import PATIENCE_S, Servers, can_age
+from servers import PATIENCE_S, Servers
 from store_load import StoreLoad
 from stores import Store, Tenant, etcd_host
 from tally import Tally
 
 SEED = 1
 REQUESTS = 100
-VERSION_OF_0_2_0 = 3
 COMPLETED_ACROSS_RANGES = 'multiraft_transactions_total{outcome="completed"}'
 
 pytestmark = needs_old_release
@@ -31,16 +30,11 @@ pytestmark = needs_old_release
 @pytest.fixture
 def servers(request):
     failed_before = request.session.testsfailed
-    # b6a4667, the one release without flags for aging, also hashes the index of expiry times, which
-    # newer nodes clean up independently. After a downgrade it would report that as a difference.
-    made = Servers(OLD, [] if can_age(OLD) else ["-compare_every_s=86400"])
-    if old_has_flag("-security_dir"):
-        made.cluster.security = Directory(made.cluster.folder / "security", OLD)
-        for node in made.nodes:
-            node.secure(made.cluster.security)
-    if old_has_flag("-etcd"):
-        for node in made.nodes:
-            node.flags.append(f"-etcd={etcd_host(node.id)}")
+    made = Servers(OLD, [])
+    made.cluster.security = Directory(made.cluster.folder / "security", OLD)
+    for node in made.nodes:
+        node.secure(made.cluster.security)
+        node.flags.append(f"-etcd={etcd_host(node.id)}")
     yield made
     made.close(failed=request.session.testsfailed > failed_before)
 
@@ -54,7 +48,7 @@ def clients(servers):
 
 
 class Load:
-    """All clients that the old release can serve."""
+    """Clients of keys, of transactions across ranges, and of an etcd store."""
 
     def __init__(self, servers, clients):
         self.servers = servers
@@ -64,15 +58,13 @@ class Load:
 
     def start(self):
         cluster = self.servers.cluster
-        if self.servers.have_transactions_across_ranges():
-            self.bank = Bank(self.servers.nodes, clients=1, pause_s=0.05)
-            self.bank.open()
-        if old_has_flag("-etcd"):
-            # Nodes 4 and 5 have no replica, so they relay the connections.
-            store = Store.create(cluster, [1, 2, 3], Tenant(cluster.folder / "tenant"))
-            self.store = StoreLoad(store, SEED)
-            self.store.start()
-        self.clients.start(meets_old_nodes=not self.bank)
+        self.bank = Bank(self.servers.nodes, clients=1, pause_s=0.05)
+        self.bank.open()
+        # Nodes 4 and 5 have no replica, so they relay the connections.
+        store = Store.create(cluster, [1, 2, 3], Tenant(cluster.folder / "tenant"))
+        self.store = StoreLoad(store, SEED)
+        self.store.start()
+        self.clients.start()
         self.clients.wait_filled()
 
     def replace(self, nodes, binaries):
@@ -92,14 +84,12 @@ class Load:
 
     def wait_progress(self):
         self.clients.wait_requests(REQUESTS)
-        if self.bank:
-            before = self.completed_across_ranges()
-            self.bank.wait_transfers(5)
-            self.clients.wait(
-                lambda: self.completed_across_ranges() > before, "a transaction across ranges"
-            )
-        if self.store:
-            self.store.wait_served_by_every_node(PATIENCE_S)
+        before = self.completed_across_ranges()
+        self.bank.wait_transfers(5)
+        self.clients.wait(
+            lambda: self.completed_across_ranges() > before, "a transaction across ranges"
+        )
+        self.store.wait_served_by_every_node(PATIENCE_S)
 
     def stop(self):
         for client in filter(None, (self.clients, self.bank, self.store)):
@@ -108,7 +98,7 @@ class Load:
     def check_final_state(self):
         self.stop()
         self.clients.raise_failure()
-        for client in filter(None, (self.bank, self.store)):
+        for client in (self.bank, self.store):
             client.close()
         print(verdict.check_data(self.servers, self.clients.models()))
 
@@ -139,9 +129,7 @@ def test_Upgrade_NodeByNode_GoesBackAndThenForward(servers, clients, load):
     faults.prepare()
     load.start()
     old_version = version_of(nodes[0])
-    if old_version >= VERSION_OF_0_2_0:  # A wrong probe of the old binary must not weaken the test.
-        assert load.bank and load.store
-        assert {get_json(node, "/v1/cluster")["security"] for node in nodes} == {"strict"}
+    assert {get_json(node, "/v1/cluster")["security"] for node in nodes} == {"strict"}
 
     load.replace(nodes[::2], BIN)
     load.wait_every_request_through_every_node()
@@ -155,12 +143,7 @@ def test_Upgrade_NodeByNode_GoesBackAndThenForward(servers, clients, load):
     load.replace(nodes[:2], OLD)
     load.wait_every_request_through_every_node()
 
-    if can_age(OLD):
-        load.replace([*nodes[:2], nodes[3]], BIN)
-    else:  # The final check needs the comparisons that the fixture has turned off.
-        for node in nodes:
-            node.flags.append("-compare_every_s=5")
-        load.replace(nodes, BIN)
+    load.replace([*nodes[:2], nodes[3]], BIN)
     newest = get_json(nodes[0], "/v1/cluster")["supported_versions"]["max"]
     clients.wait(lambda: all(version_of(node) == newest for node in nodes), "the newest version")
     if newest > old_version:
@@ -179,7 +162,6 @@ def test_Upgrade_NodeByNode_GoesBackAndThenForward(servers, clients, load):
 
 
 def test_Downgrade_AfterCompactionsOfDeletedRanges_OpensEveryFile(cluster):
-    """Without load: b6a4667 gives wrong answers from its cache when it has this many files."""
     space = group_space(1)
     for number in (1, 2):
         node = cluster.add(number, cluster.nodes.get(1), ["-election_ms=2000"])

@@ -2,9 +2,8 @@
 
 import subprocess
 
-import pytest
 from harness import BIN, PORTS, eventually
-from old_release import OLD, needs_old_release, old_has_flag, old_version
+from old_release import OLD, needs_old_release, old_version
 from snapshot_formats import format_of_file
 from stores import Store, add_node
 
@@ -12,8 +11,6 @@ pytestmark = needs_old_release
 
 
 def test_ExistingStore_KeepsItsFormat_AndTheOldClientSavesNewStores(cluster, tmp_path):
-    if not old_has_flag("-etcd"):
-        pytest.skip("the old release has no etcd stores")
     node = add_node(cluster, 1)
     node.bin = OLD
     node.start().wait_ready()

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "base/small_limits.h"
 #include "cluster/common/ask.h"
@@ -13,6 +14,8 @@ namespace {
 constexpr int64_t kCallTimeoutNs = 5 * env::kSecond;
 constexpr int kHopsMax = 3;
 constexpr size_t kInProgressMax = 64;
+/// With this phrase, the releases from 0.1.0 on refuse a node that is too new for their cluster.
+constexpr std::string_view kTooNewPhrase = "upgrade the cluster in smaller steps";
 
 JoinAnswer try_again_later(std::string why) {
   return {JoinAnswer::Kind::kTryAgain, std::move(why)};
@@ -27,6 +30,10 @@ bool is_final(StatusCode code) {
 }
 
 }  // namespace
+
+VersionRange versions_for_join(const VersionRange& supported) {
+  return {std::clamp(kOldestPeerVersion, supported.min, supported.max), supported.max};
+}
 
 // -- The node that asks.
 
@@ -66,6 +73,9 @@ void Joiner::answered(Result<wire::Response> response) {
     case JoinAnswer::Kind::kTryAgain:
       return try_again(answer->text);
     case JoinAnswer::Kind::kRefused:
+      if (answer->text.find(kTooNewPhrase) != std::string::npos) {
+        return refused(StatusCode::kConflict, answer->text + ". " + upgrade_path());
+      }
       return replace_if_named(*answer);
   }
 }
@@ -146,6 +156,16 @@ void JoinServer::decide(const JoinRequest& request, Answer answer) {
     return answer(
         {JoinAnswer::Kind::kAskLeader, "another node leads group 0", leader->raft_address});
   }
+  if (is_too_old(request.versions, view->cluster_version())) {
+    const std::string why = "node " + to_string(request.node) +
+                            " is too old to join: the cluster is at version " +
+                            std::to_string(view->cluster_version()) +
+                            ", and has nodes of a newer release. Start the node with the version "
+                            "of multiraft that node " +
+                            to_string(context_.self) + " runs";
+    context_.log(raft::LogLevel::kWarn, why);
+    return answer(join_refusal(why));
+  }
   const registry::NodeRecord* registered = view->node(request.node);
   if (registered && registered->uuid != request.uuid) {
     // A node that knows the cluster was a member with this id and has given up its replicas itself.
@@ -165,6 +185,14 @@ void JoinServer::decide(const JoinRequest& request, Answer answer) {
   }
   if (!registered) return check_address(request, std::move(answer));
   enter(request, {}, std::move(answer));
+}
+
+/// This is the rule of nodes::PeerVersions, which would refuse the node's connections once it was a
+/// member. Releases that announce no version in the handshake do not use versions_for_join().
+bool JoinServer::is_too_old(const VersionRange& versions, uint32_t cluster_version) const {
+  if (versions.max < oldest_peer_version_) return true;
+  const bool is_old_cluster = cluster_version != 0 && cluster_version < oldest_peer_version_;
+  return is_old_cluster && versions.min < oldest_peer_version_;
 }
 
 /// If all nodes listen on the same port, the address ":8080" leads each node to itself. With such
@@ -239,7 +267,8 @@ void JoinServer::enter(const JoinRequest& request, StateDirId replaces, Answer a
   command.raft_address = request.raft_address;
   command.api_address = request.api_address;
   command.initial_group = request.initial_group;
-  command.versions = request.versions;
+  // Every binary starts at any older cluster version, whatever versions_for_join() has said.
+  command.versions = {kFirstClusterVersion, request.versions.max};
   context_.propose(command, [this, answer = std::move(answer)](const Outcome& outcome) mutable {
     if (!outcome) return answer(try_again_later(outcome.status().message()));
     if (outcome->code == registry::RegistryCode::kOk) return answer(accepted(*outcome));

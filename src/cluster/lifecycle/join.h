@@ -9,6 +9,11 @@
 
 namespace multiraft::cluster {
 
+/// The versions that a node names when it asks to join. They start at kOldestPeerVersion, so that a
+/// leader of an older release refuses the node if the cluster is below that version. The node could
+/// not connect to the members of such a cluster after a restart.
+VersionRange versions_for_join(const VersionRange& supported);
+
 /// Asks until there is an answer: first the address of -join and other known nodes in turn, then
 /// the leader that they name. On the controller's executor.
 class Joiner {
@@ -50,7 +55,8 @@ class Joiner {
 /// Answers requests to join. On the controller's executor.
 class JoinServer {
  public:
-  explicit JoinServer(NodeContext& context) : context_(context) {}
+  JoinServer(NodeContext& context, const VersionRange& supported)
+      : context_(context), oldest_peer_version_(versions_for_join(supported).min) {}
 
   using Respond = Callback<void(StatusCode, SharedBytes)>;
   void on_request(NodeId from, std::string_view payload, Respond respond);
@@ -59,6 +65,7 @@ class JoinServer {
   using Answer = Callback<void(JoinAnswer)>;
 
   void decide(const JoinRequest& request, Answer answer);
+  bool is_too_old(const VersionRange& versions, uint32_t cluster_version) const;
   void judge_predecessor(const JoinRequest& request, const registry::NodeRecord& registered,
                          Answer answer);
   void check_silence(const JoinRequest& request, const registry::NodeRecord& registered,
@@ -68,6 +75,7 @@ class JoinServer {
   JoinAnswer accepted(const registry::RegistryOutcome& outcome) const;
 
   NodeContext& context_;
+  const uint32_t oldest_peer_version_;
   size_t in_progress_ = 0;
 };
 

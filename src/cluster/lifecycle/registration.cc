@@ -4,6 +4,7 @@
 
 #include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "nodes/node_table.h"
 
 namespace multiraft::cluster {
 
@@ -18,6 +19,7 @@ bool Registration::check_version(const registry::RegistryView& view) {
         {StatusCode::kUnsupported, version_conflict(context_.self, options_.versions, version)});
     return false;
   }
+  context_.host.transport().nodes().versions().on_cluster_version(version);
   // An older program must refuse the state directory before it opens anything.
   if (files_.facts().cluster_version < version) {
     context_.log(raft::LogLevel::kInfo,

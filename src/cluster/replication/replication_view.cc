@@ -88,11 +88,7 @@ const NodeCondition& ReplicationView::condition(NodeId node) {
   }
   result.serial_floor = record->serial_floor;
   result.entry = reports_.find(node);
-  if (!result.entry) {
-    result.is_older = view_.cluster_version() < nodes::kSelfReportsVersion;
-    if (result.is_older) result.state = CopyState::kCurrent;
-    return result;
-  }
+  if (!result.entry) return result;
   const nodes::SelfReport& report = result.entry->report;
   result.is_older = report.replication_revision == 0;
   result.disk_low = report.disk_low;

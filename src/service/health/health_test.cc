@@ -85,6 +85,13 @@ TEST_F(HealthTest, OneNodeIsDead_IsDegraded) {
   EXPECT_THAT(reasons(), ElementsAre(HasSubstr("node remove 3"), HasSubstr("group 1, group 7")));
 }
 
+TEST_F(HealthTest, NodeIsTooOld_NamesTheUpgradePathBeforeItsRemoval) {
+  nodes_[1].is_too_old = nodes_[1].dead = true;
+  EXPECT_EQ(assess().problems.at(0).code.name(), "nodes_too_old");
+  EXPECT_THAT(reasons().at(0), HasSubstr("too old to take part: 2"));
+  EXPECT_THAT(reasons().at(0), HasSubstr(upgrade_path()));
+}
+
 TEST_F(HealthTest, SecondNodeIsNotYetDeclaredDead_RemovalIsNotAdvised) {
   nodes_[0].dead = true;
   nodes_[1].state = "suspect";

@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "base/version_range.h"
 #include "env/clock.h"
 #include "host/disk/disk_guard.h"
 #include "nodes/port_problems.h"
@@ -134,11 +135,13 @@ void add_reported_problems(cluster::ReplicationView& replication, std::vector<Pr
 
 void assess_nodes(const std::vector<NodeInfo>& known, cluster::ReplicationView& replication,
                   bool has_lost_quorum, Health& health) {
+  NameList too_old;
   NameList dead;
   NameList unreachable;
   NameList low;
   for (const NodeInfo& node : known) {
     const std::string address = " (" + node.raft_address + ")";
+    if (node.is_too_old) too_old.add(node.id, address);
     if (node.dead) {
       dead.add(node.id, address);
       continue;
@@ -171,6 +174,9 @@ void assess_nodes(const std::vector<NodeInfo>& known, cluster::ReplicationView& 
     problem.advice = "Start them again, and check whether more nodes have failed";
     problem.command = "multiraftctl node list";
   }
+  add_problem(health.problems, too_old,
+              {"nodes_too_old", "nodes whose release is too old to take part",
+               upgrade_path() + ". To see the version of each node", "multiraftctl node list"});
   add_problem(health.problems, dead, std::move(problem));
   add_problem(health.problems, unreachable,
               {"nodes_unreachable", "nodes that some other nodes cannot reach",

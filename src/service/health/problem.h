@@ -10,6 +10,7 @@ namespace multiraft::service {
 /// Health lists problems in this order, so a cause must come before its effects. Users match on
 /// these names, which therefore never change. docs/operate/health.md explains each of them.
 inline constexpr std::string_view kProblemCodes[] = {
+    "nodes_too_old",
     "nodes_dead",
     "nodes_unreachable",
     "disk_stalled",

@@ -104,8 +104,7 @@ class StopCheck {
 
   bool hears(NodeId listener, NodeId speaker) {
     const auto& report = replication_.condition(listener).replication;
-    return !report || !contains(report->unheard, speaker) ||
-           replication_.registry().cluster_version() < nodes::kSelfReportsVersion;
+    return !report || !contains(report->unheard, speaker);
   }
 
   /// Voters that all reach today's leader need not reach each other, so one of those that remain

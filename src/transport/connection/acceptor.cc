@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "transport/connection/lingering_close.h"
 
@@ -161,6 +162,12 @@ class Acceptor::PendingHandshake final : public FrameReader::Handler,
 
   bool on_frame(const wire::FrameHeader& header, SharedBytes payload) override {
     if (answered_) return false;
+    if (header.kind == wire::FrameKind::kHello) {
+      if (const auto preview = wire::decode_preview_hello(payload)) {
+        refuse_preview(*preview);
+        return false;
+      }
+    }
     wire::Hello hello;
     Status verdict = judge(header, payload, hello);
     if (!verdict) {
@@ -205,13 +212,31 @@ class Acceptor::PendingHandshake final : public FrameReader::Handler,
     MR_RETURN_IF_ERROR(acceptor_.incarnations_.judge(hello, *acceptor_.context_));
     // Calls contain no promises. With a call an outdated node finds out what it may do.
     if (hello.kind == wire::ConnectionKind::kCall) return Status::ok();
+    MR_RETURN_IF_ERROR(
+        acceptor_.context_->nodes.versions().admit(hello.node, hello.cluster_version_max));
     return acceptor_.context_->nodes.boots().judge(hello, known_);
   }
 
   void refuse(const Status& verdict, ClusterId theirs) {
+    send_refusal(verdict, wire::encode(acceptor_.context_->reply(verdict, theirs, known_)));
+  }
+
+  void refuse_preview(const wire::Hello& hello) {
+    Context& context = *acceptor_.context_;
+    if (hello.cluster == context.cluster() && acceptor_.incarnations_.knows(hello)) {
+      (void)context.nodes.versions().admit(hello.node, kFirstClusterVersion);  // For health.
+    }
+    const Status verdict(StatusCode::kUnsupported,
+                         name(hello.node) +
+                             " runs the 0.1.0 preview, which is too old to take part. Stop all "
+                             "nodes and start them with the new release (docs/operate/upgrade.md)");
+    send_refusal(verdict, wire::encode_preview_refusal(context.self(), verdict.message()));
+  }
+
+  void send_refusal(const Status& verdict, std::string frame) {
     answered_ = true;
     acceptor_.refused(verdict, stream_->remote_address());
-    writer_.send(wire::encode(acceptor_.context_->reply(verdict, theirs, known_)));
+    writer_.send(std::move(frame));
     lingering_close_.begin(weak_from_this(), [this] { leave(); });
   }
 

@@ -97,7 +97,9 @@ Status Connector::judge(const wire::HelloReply& reply) const {
   if (hello_.cluster && reply.cluster != hello_.cluster) {
     return {StatusCode::kConflict, whom() + " " + std::string(kOtherCluster)};
   }
-  return Status::ok();
+  // An old node accepts this one, so this side must refuse. Every release serves calls.
+  if (hello_.kind == wire::ConnectionKind::kCall) return Status::ok();
+  return context_->nodes.versions().admit(reply.node, reply.cluster_version_max);
 }
 
 /// A node gives up its replicas because of this answer, so it is not simply believed: the numbers
