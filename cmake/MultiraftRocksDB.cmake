@@ -1,32 +1,30 @@
 # RocksDB as the target multiraft::rocksdb. Older releases give wrong answers (ADR 0035), so there
-# is no way to build with one. It is the first of:
-#   1. the system's, or that below PKG_CONFIG_PATH, if it is new enough
-#   2. the static library that scripts/build_rocksdb has built; MULTIRAFT_ROCKSDB_DIR names its folder
-# With ThreadSanitizer it is never the system's, because that one is not instrumented.
+# is no way to build with one. It is the static library that scripts/build_rocksdb has built, unless
+# one of the two options names another. ThreadSanitizer always needs the instrumented copy.
 # RocksDB's own CMake package is not used, because its variables clash with those of pkg-config.
-file(READ ${PROJECT_SOURCE_DIR}/scripts/build_rocksdb script)
-string(REGEX MATCH "\nversion=([0-9.]+)\nversion_min=([0-9.]+)\n" match "${script}")
-set(MR_ROCKSDB_PINNED ${CMAKE_MATCH_1})
-set(MR_ROCKSDB_MIN ${CMAKE_MATCH_2})
-
+option(MULTIRAFT_SYSTEM_ROCKSDB "Use the RocksDB that pkg-config finds"
+       $ENV{MULTIRAFT_SYSTEM_ROCKSDB})
 set(MULTIRAFT_ROCKSDB_DIR "" CACHE PATH "A static RocksDB: include/ and lib/librocksdb.a")
+
+set(MR_ROCKSDB_MIN 9.1)
 set(MR_ROCKSDB_DIR ${MULTIRAFT_ROCKSDB_DIR})
 set(build_command ${PROJECT_SOURCE_DIR}/scripts/build_rocksdb)
+if(NOT MR_ROCKSDB_DIR AND MULTIRAFT_SYSTEM_ROCKSDB AND NOT MULTIRAFT_TSAN)
+  pkg_check_modules(MR_SYSTEM_ROCKSDB QUIET IMPORTED_TARGET rocksdb>=${MR_ROCKSDB_MIN})
+  if(NOT MR_SYSTEM_ROCKSDB_FOUND)
+    message(FATAL_ERROR "pkg-config finds no RocksDB ${MR_ROCKSDB_MIN} or later. Install one, or "
+                        "run ${build_command} and configure with -DMULTIRAFT_SYSTEM_ROCKSDB=OFF")
+  endif()
+  add_library(multiraft::rocksdb INTERFACE IMPORTED)
+  target_link_libraries(multiraft::rocksdb INTERFACE PkgConfig::MR_SYSTEM_ROCKSDB)
+  message(STATUS "RocksDB ${MR_SYSTEM_ROCKSDB_VERSION} of the system")
+  return()
+endif()
+
 if(NOT MR_ROCKSDB_DIR)
-  if(NOT MULTIRAFT_TSAN)
-    pkg_check_modules(MR_SYSTEM_ROCKSDB QUIET IMPORTED_TARGET rocksdb>=${MR_ROCKSDB_MIN})
-  endif()
-  if(MR_SYSTEM_ROCKSDB_FOUND)
-    add_library(multiraft::rocksdb INTERFACE IMPORTED)
-    target_link_libraries(multiraft::rocksdb INTERFACE PkgConfig::MR_SYSTEM_ROCKSDB)
-    message(STATUS "RocksDB ${MR_SYSTEM_ROCKSDB_VERSION} of the system")
-    return()
-  endif()
-  set(cache $ENV{XDG_CACHE_HOME})
-  if(NOT cache)
-    set(cache $ENV{HOME}/.cache)
-  endif()
-  set(MR_ROCKSDB_DIR ${cache}/multiraft/rocksdb-${MR_ROCKSDB_PINNED})
+  set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${build_command})
+  execute_process(COMMAND ${build_command} --directory OUTPUT_VARIABLE MR_ROCKSDB_DIR
+                  OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
   if(MULTIRAFT_TSAN)
     string(APPEND MR_ROCKSDB_DIR -tsan)
     string(APPEND build_command " --tsan")
@@ -35,9 +33,9 @@ endif()
 
 set(header ${MR_ROCKSDB_DIR}/include/rocksdb/version.h)
 if(NOT EXISTS ${header} OR NOT EXISTS ${MR_ROCKSDB_DIR}/lib/librocksdb.a)
-  message(FATAL_ERROR "multiraft needs RocksDB ${MR_ROCKSDB_MIN} or later, and there is none in the "
-                      "system or in ${MR_ROCKSDB_DIR}. This builds it, once:\n"
-                      "  ${build_command}")
+  message(FATAL_ERROR "There is no RocksDB in ${MR_ROCKSDB_DIR}. This builds it, once:\n"
+                      "  ${build_command}\n"
+                      "To use the system's instead, configure with -DMULTIRAFT_SYSTEM_ROCKSDB=ON")
 endif()
 file(READ ${header} header)
 string(REGEX MATCH "ROCKSDB_MAJOR ([0-9]+)\n#define ROCKSDB_MINOR ([0-9]+)" match "${header}")

@@ -1,4 +1,4 @@
-"""One build on Debian 13, with its compiler, Boost and RocksDB, as a part of another project."""
+"""One build on Debian 13, with its compiler and Boost, as a part of another project."""
 
 import re
 
