@@ -6,7 +6,8 @@
 # paths and nothing else, so that neither a private header of another module nor a header of a
 # module that is not among the dependencies compiles. DEPS are modules whose headers occur in this
 # module's public headers; PRIVATE_DEPS are used by its sources only, and do not reach its users.
-# FOLDER is the path of its headers, if that is not NAME.
+# FOLDER is the path of its headers, if that is not NAME. COLD says that reads and writes spend no
+# time in the module, so that it is optimised less and compiles faster (ADR 0063).
 set(MR_PUBLIC_ROOT ${PROJECT_BINARY_DIR}/include_roots/public)
 set(MR_PRIVATE_ROOT ${PROJECT_BINARY_DIR}/include_roots/private)
 
@@ -60,7 +61,7 @@ function(mr_public_headers root folder)
 endfunction()
 
 function(mr_module name)
-  cmake_parse_arguments(ARG "" "FOLDER" "PUBLIC;SOURCES;DEPS;PRIVATE_DEPS" ${ARGN})
+  cmake_parse_arguments(ARG "COLD" "FOLDER" "PUBLIC;SOURCES;DEPS;PRIVATE_DEPS" ${ARGN})
   set(folder ${name})
   if(ARG_FOLDER)
     set(folder ${ARG_FOLDER})
@@ -75,7 +76,12 @@ function(mr_module name)
   target_include_directories(mr_${name} PRIVATE ${MR_PRIVATE_ROOT}/${name}
                              INTERFACE ${MR_PUBLIC_ROOT}/${name})
   target_link_libraries(mr_${name} PUBLIC ${ARG_DEPS} PRIVATE ${ARG_PRIVATE_DEPS} mr_flags)
-  target_precompile_headers(mr_${name} REUSE_FROM mr_common_headers)
+  if(ARG_COLD)
+    target_link_libraries(mr_${name} PRIVATE mr_cold_flags)
+    target_precompile_headers(mr_${name} REUSE_FROM mr_cold_headers)
+  else()
+    target_precompile_headers(mr_${name} REUSE_FROM mr_common_headers)
+  endif()
 endfunction()
 
 # mr_see_inside(TARGET): tests, fuzzers and benchmarks may include any header of src/.
@@ -119,13 +125,17 @@ function(mr_test name)
   endif()
 endfunction()
 
-# mr_test_with_files(NAME DIRECTORY COMMAND...): a test that runs COMMAND on public test files from
-# outside the repository. It is reported as skipped where the directory is missing.
+set(MULTIRAFT_PUBLIC_TESTS "$ENV{MULTIRAFT_PUBLIC_TESTS}" CACHE PATH
+    "Test files of other projects; see tests/conformance/README.md")
+
+# mr_test_with_files(NAME DIRECTORY COMMAND...): a test that runs COMMAND on this directory below
+# MULTIRAFT_PUBLIC_TESTS. Without that option it is reported as skipped.
 function(mr_test_with_files name directory)
-  if(IS_DIRECTORY ${directory})
-    add_test(NAME ${name} COMMAND ${ARGN} ${directory})
+  if(MULTIRAFT_PUBLIC_TESTS)
+    add_test(NAME ${name} COMMAND ${ARGN} ${MULTIRAFT_PUBLIC_TESTS}/${directory})
   else()
-    add_test(NAME ${name} COMMAND ${CMAKE_COMMAND} -E echo "the public test files are missing")
+    add_test(NAME ${name} COMMAND ${CMAKE_COMMAND} -E echo
+             "the public test files are missing, and tests/conformance/README.md says where to get them")
     set_tests_properties(${name} PROPERTIES SKIP_REGULAR_EXPRESSION missing)
   endif()
 endfunction()

@@ -18,6 +18,12 @@ endfunction()
 
 mr_precompiled(mr_common_headers ${MR_COMMON_HEADERS})
 
+# g++ takes some options of the optimiser from a precompiled header, so each level has its own.
+add_library(mr_cold_flags INTERFACE)
+target_compile_options(mr_cold_flags INTERFACE $<$<CONFIG:Release>:-O1>)
+mr_precompiled(mr_cold_headers ${MR_COMMON_HEADERS})
+target_link_libraries(mr_cold_headers PRIVATE mr_cold_flags)
+
 if(MULTIRAFT_TESTS)
   # A test's own code runs once; not optimising it saves a third of the time to compile. The
   # modules that it tests are optimised.

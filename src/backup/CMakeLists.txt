@@ -1,5 +1,5 @@
 # Backups of groups and clusters: formats, and the programs that save and restore over HTTP.
-mr_module(backup
+mr_module(backup COLD
   PUBLIC answers.h archive.h placer.h restore.h retrying_client.h save.h state_reader.h
          set_aside.h stream_format.h restore_journal.h restore_json.h store_snapshot.h
   SOURCES answers.cc archive.cc restore.cc save.cc state_reader.cc stream_format.cc

@@ -1,5 +1,5 @@
 # multiraftctl. CLI11 is in command_line.cc only.
-mr_module(cli
+mr_module(cli COLD
   PUBLIC command.h command_line.h documents.h event_stream.h lock/signals.h manual.h output.h
          session.h
   SOURCES backup_commands.cc bench_commands.cc change_commands.cc cluster_commands.cc command_line.cc

@@ -1,4 +1,4 @@
-mr_module(cluster
+mr_module(cluster COLD
   PUBLIC controller.h common/listener.h common/merge_meter.h common/merge_rules.h
          common/node_context.h common/node_files.h common/range_stats.h
          common/range_stats_query.h replication/progress_tracker.h replication/replication_view.h

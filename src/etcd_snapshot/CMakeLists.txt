@@ -1,4 +1,4 @@
-mr_module(etcd_snapshot
+mr_module(etcd_snapshot COLD
   PUBLIC bolt_writer.h exporter.h importer.h sha256.h
   SOURCES bolt_format.cc bolt_reader.cc bolt_writer.cc exporter.cc external_sorter.cc importer.cc
           schema.cc sha256.cc

@@ -1,5 +1,5 @@
 # What multiraft-log says about a node's directory.
-mr_module(inspect
+mr_module(inspect COLD
   PUBLIC log_walker.h read_only_files.h report.h to_json.h
   SOURCES log_walker.cc print_text.cc report.cc to_json.cc
   DEPS mr_log mr_host mr_kv mr_registry mr_state_dir mr_raft mr_env mr_base

@@ -1,4 +1,4 @@
-mr_module(legacy
+mr_module(legacy COLD
   PUBLIC migration.h
   SOURCES migration.cc new_log.cc old_log.cc old_node_files.cc old_registry.cc old_states.cc
           old_tables.cc preparation.cc

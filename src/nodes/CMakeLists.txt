@@ -1,5 +1,5 @@
 # What this node knows of the others.
-mr_module(nodes
+mr_module(nodes COLD
   PUBLIC boot_table.h contact_table.h leader_table.h member_state.h node_facts.h node_table.h gossip/agent.h gossip/messages.h gossip/packet.h
          gossip/suspicion.h gossip/swim.h gossip/update_queue.h liveness/pulse_board.h
          liveness/pulse_watch.h cluster_clock.h report_table.h peer_versions.h port_problems.h self_report.h replication_report.h

@@ -1,4 +1,4 @@
-mr_module(placement
+mr_module(placement COLD
   PUBLIC fit.h labels.h planner.h rule.h types.h
   SOURCES balance.cc explain.cc fit.cc labels.cc leaders.cc merge.cc model.cc planner.cc repair.cc
           round.cc rule.cc score.cc standing.cc types.cc vacancy.cc

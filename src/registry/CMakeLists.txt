@@ -1,4 +1,4 @@
-mr_module(registry
+mr_module(registry COLD
   PUBLIC codec.h command.h former_ports.h machine.h operation.h range_map.h registry.h store.h
          targets.h types.h view.h key_table.h recovery_marks.h restore.h
   SOURCES codec.cc command.cc machine.cc operation_table.cc range_map.cc registry.cc targets.cc

@@ -1,4 +1,4 @@
-mr_module(server
+mr_module(server COLD
   PUBLIC config_file.h heap_trimmer.h logging.h memory_plan.h options.h security_plan.h server.h
   SOURCES address_wait.cc descriptor_plan.cc disk_budget.cc logging.cc memory_plan.cc metrics.cc
           node_options.cc node_reporter.cc options.cc process_watch.cc restore_job.cc server.cc

@@ -1,4 +1,4 @@
-mr_module(state_dir
+mr_module(state_dir COLD
   PUBLIC known_nodes.h node_identity.h repair.h
   SOURCES known_nodes.cc node_identity.cc repair.cc
   DEPS mr_wire mr_env mr_base)

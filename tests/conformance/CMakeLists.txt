@@ -4,5 +4,4 @@ mr_binary(raft_conformance
 
 add_test(NAME raft_conformance_own
          COMMAND raft_conformance ${PROJECT_SOURCE_DIR}/src/raft/testdata)
-set(shared_conformance ${PROJECT_SOURCE_DIR}/../shared/conformance)
-mr_test_with_files(raft_conformance_shared ${shared_conformance} raft_conformance)
+mr_test_with_files(raft_conformance_shared . raft_conformance)

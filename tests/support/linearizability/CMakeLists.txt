@@ -6,8 +6,7 @@ mr_test(linearizability_test SOURCES checker_test.cc history_test.cc DEPS mr_lin
 mr_binary(linearizability_check SOURCES linearizability_check.cc DEPS mr_linearizability)
 
 # The checker is itself checked on histories whose verdict is known: our own always, and the
-# published ones where they lie beside the repository.
+# published ones if MULTIRAFT_PUBLIC_TESTS names them.
 add_test(NAME linearizability_histories
   COMMAND linearizability_check --expect ${CMAKE_CURRENT_SOURCE_DIR}/testdata)
-get_filename_component(shared_histories ${PROJECT_SOURCE_DIR}/../shared/conformance/histories ABSOLUTE)
-mr_test_with_files(linearizability_conformance ${shared_histories} linearizability_check --expect)
+mr_test_with_files(linearizability_conformance histories linearizability_check --expect)
