@@ -84,6 +84,7 @@ await_background() {
   local status=0
   echo "=== waiting for the steps in the background"
   wait "$background" || status=$?
+  background=
   cat "$logs/background"
   if [[ $status -gt 1 ]]; then
     echo "The steps in the background were interrupted (exit status $status); run the check again."

@@ -1,7 +1,7 @@
 # The library and the packages as others get them. Builds with sanitizers would say nothing new.
 if(MULTIRAFT_TESTS AND NOT MR_SANITIZED AND NOT MULTIRAFT_INSTRUMENTED)
   add_test(NAME install_test COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check ${PROJECT_BINARY_DIR})
-  set_tests_properties(install_test PROPERTIES TIMEOUT 900 PROCESSORS 2
+  set_tests_properties(install_test PROPERTIES LABELS ci TIMEOUT 900 PROCESSORS 2
                        RESOURCE_LOCK ephemeral_ports)
 endif()
 
@@ -10,6 +10,6 @@ if(TEST install_test AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
   add_test(NAME packages_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest
                                       ${CMAKE_CURRENT_SOURCE_DIR}/test_packages.py)
   # Both install from the build directory, and write its list of installed files.
-  set_tests_properties(packages_test PROPERTIES TIMEOUT 900 RESOURCE_LOCK ephemeral_ports
+  set_tests_properties(packages_test PROPERTIES LABELS ci TIMEOUT 900 RESOURCE_LOCK ephemeral_ports
                        ENVIRONMENT MULTIRAFT_BUILD_DIR=${PROJECT_BINARY_DIR})
 endif()

@@ -3,6 +3,8 @@ add_test(NAME style COMMAND ${PROJECT_SOURCE_DIR}/scripts/check_style)
 add_test(NAME layering COMMAND ${PROJECT_SOURCE_DIR}/scripts/check_layering)
 add_test(NAME steps_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p no:cacheprovider
                                  ${CMAKE_CURRENT_SOURCE_DIR}/steps_test.py)
+add_test(NAME long_record_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p no:cacheprovider
+                                       ${CMAKE_CURRENT_SOURCE_DIR}/long_record_test.py)
 add_test(NAME tiers_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p no:cacheprovider
                                  ${CMAKE_CURRENT_SOURCE_DIR}/tiers_test.py)
 

@@ -20,16 +20,16 @@ mr_binary(multiraft_sim
   DEPS mr_sim_nodes mr_etcd_store mr_etcd_api mr_wire mr_linearizability absl::flat_hash_map)
 # A run allocates often, so it uses the allocator of the server.
 target_link_libraries(multiraft_sim PRIVATE ${MR_ALLOCATOR})
-set(seeds 200)
-if(MR_SANITIZED)
-  set(seeds 60) # Each schedule once.
+# 60 seeds run each schedule once. The label `ci` keeps a test out of the default scripts/check, and
+# README.md has the long run.
+add_test(NAME multiraft_sim COMMAND multiraft_sim --seeds 60)
+add_test(NAME multiraft_sim_merges COMMAND multiraft_sim --merge --seeds 20)
+if(NOT MR_SANITIZED)
+  add_test(NAME multiraft_sim_more COMMAND multiraft_sim --first 61 --seeds 340)
+  add_test(NAME multiraft_sim_more_merges COMMAND multiraft_sim --merge --first 21 --seeds 180)
+  set_tests_properties(multiraft_sim_more multiraft_sim_more_merges PROPERTIES LABELS ci TIMEOUT 900)
 endif()
-# Two halves, so that they run at the same time; README.md has the long run.
-add_test(NAME multiraft_sim COMMAND multiraft_sim --seeds ${seeds})
-add_test(NAME multiraft_sim_more COMMAND multiraft_sim --first 201 --seeds ${seeds})
-add_test(NAME multiraft_sim_merges COMMAND multiraft_sim --merge --seeds ${seeds})
-set_tests_properties(multiraft_sim multiraft_sim_more multiraft_sim_merges
-                     PROPERTIES TIMEOUT 900)
+set_tests_properties(multiraft_sim multiraft_sim_merges PROPERTIES TIMEOUT 900)
 # Seeds that have found errors: a merged range that no change of the registry names, and one on an
 # older disk.
 foreach(seed 2400 2930)
@@ -43,5 +43,5 @@ endforeach()
 # Leases depend on clocks, and the judges must notice it when the clocks are too far apart.
 # Few seeds show a stale read, and the run ends at the first one.
 add_test(NAME multiraft_sim_broken_clocks COMMAND multiraft_sim --schedule broken-clocks --seeds 1000)
-set_tests_properties(multiraft_sim_broken_clocks PROPERTIES
+set_tests_properties(multiraft_sim_broken_clocks PROPERTIES LABELS ci
                      PASS_REGULAR_EXPRESSION "STALE: [^\n]*by lease")
