@@ -4,21 +4,29 @@
 
 # Nothing that multiraft links refers to these. The script checks that the rest is complete.
 set(MR_UNUSED
-  "db/(c|experimental|repair|manifest_ops)\\.cc" "db/db_impl/(compacted_db_impl|db_impl_follower)"
-  env/fs_on_demand monitoring/histogram_windowing table/adaptive table/sst_file_dumper test_util/
-  tools/ util/stderr_logger utilities/)
-# RocksDB's registries of named objects refer to these, although they are listed above.
+  "db/(c|experimental|repair)\\.cc" db/db_impl/db_impl_follower env/fs_on_demand
+  monitoring/histogram_windowing table/adaptive table/sst_file_dumper test_util/ tools/
+  util/stderr_logger utilities/)
+# The rest refers to these, mostly through its registries of named objects.
 set(MR_USED_ANYWAY
   "utilities/(compaction_filters|counted_fs|env_timed|merge_operators|object_registry|wal_filter)"
-  "utilities/(trace/|write_batch_with_index/|transactions/snapshot_checker)")
+  "utilities/(options/|table_properties_collectors/|trace/|write_batch_with_index/)"
+  utilities/transactions/snapshot_checker)
+# The only reference to the code of transactions is a call on a database that cannot exist without it.
+set(MR_WITHOUT_TRANSACTIONS [[
+bool rocksdb::WritePreparedTxnDB::GetCommitEntry(uint64_t, CommitEntry64b*, CommitEntry*) const {
+  std::abort();
+}
+]])
 
 # These run when a database is opened, or belong to features that multiraft does not turn on.
 set(MR_COLD
   "cache/(charged|clock|compressed|secondary|tiered)" db/blob/
   "db/compaction/compaction_(picker_fifo|picker_universal|service)"
-  "db/db_impl/db_impl_(debug|experimental|open|readonly|secondary)"
+  "db/db_impl/(compacted|db_impl_(debug|experimental|open|readonly|secondary))"
   "db/(attribute|coalescing|db_info|error_handler|event_helpers|forward|import|transaction_log)"
-  "db/(version_edit_handler|wal_)" "env/(env_chroot|env_encryption|file_system_tracer|fs_remap|mock)"
+  "db/(manifest_ops|version_edit_handler|wal_)"
+  "env/(env_chroot|env_encryption|file_system_tracer|fs_remap|mock)"
   logging/ "memory/(jemalloc|memkind|memory_allocator)" "memtable/(hash_|vectorrep|wbwi)"
   "monitoring/(in_memory|persistent|statistics)" options/ port/stack_trace
   "table/(cuckoo|plain|persistent_cache)" trace_replay/ "util/(ribbon|udt)"
@@ -39,6 +47,8 @@ function(mr_unit_of source result)
   mr_matches(${source} "${MR_COLD}" is_cold)
   if(is_unused AND NOT is_used_anyway)
     set(unit unused)
+  elseif(source MATCHES snapshot_checker) # Compactions call it for each key.
+    set(unit hot_db)
   elseif(is_cold)
     set(unit cold)
   elseif(source MATCHES "^db/(db_|column_family|flush|external|compaction/|builder)")
@@ -57,8 +67,9 @@ function(mr_replace_sources)
     mr_unit_of(${source} unit)
     string(APPEND text_${unit} "#include \"${source}\"\n")
   endforeach()
+  string(APPEND text_hot_db "${MR_WITHOUT_TRANSACTIONS}")
   set(units)
-  foreach(unit hot_db hot_tables hot_versions cold)
+  foreach(unit hot_tables hot_db hot_versions cold) # The longest starts first.
     file(WRITE ${CMAKE_BINARY_DIR}/${unit}.cc "${text_${unit}}")
     list(APPEND units ${CMAKE_BINARY_DIR}/${unit}.cc)
   endforeach()
