@@ -13,17 +13,19 @@ void ParentBudget::start(uint64_t bytes_max, std::function<uint64_t()> add_up) {
   is_started_.store(true, std::memory_order_release);
 }
 
-Status ParentBudget::admit(const Tenant& tenant) {
-  if (!is_started_.load(std::memory_order_acquire)) return Status::ok();
+bool ParentBudget::has_room_for(const Tenant& tenant) {
+  if (!is_started_.load(std::memory_order_acquire)) return true;
   const uint64_t held = recent_bytes();
-  if (held < bytes_max_ - bytes_max_ / kReserveDivisor) return Status::ok();
-  if (held < bytes_max_ && tenant.usage().memory_bytes <= bytes_max_ / kModestDivisor) {
-    return Status::ok();
-  }
+  return held < bytes_max_ - bytes_max_ / kReserveDivisor ||
+         (held < bytes_max_ && tenant.usage().memory_bytes <= bytes_max_ / kModestDivisor);
+}
+
+Status ParentBudget::admit(const Tenant& tenant) {
+  if (has_room_for(tenant)) return Status::ok();
   tenant.count_denial(Resource::kMemory);
   refusals_.fetch_add(1, std::memory_order_relaxed);
   return {StatusCode::kOverloaded,
-          "the work in progress uses all the memory of this node, so the request was not accepted: "
+          "the work in progress uses all the memory of the node, so the request was not accepted: "
           "retry in a moment, send fewer large requests at once, or raise -memory_mb"};
 }
 

@@ -6,6 +6,7 @@
 #include <functional>
 
 #include "admission/tenants.h"
+#include "base/memory_budget.h"
 #include "env/clock.h"
 #include "multiraft/status.h"
 
@@ -24,6 +25,10 @@ class ParentBudget {
   static constexpr uint64_t kReserveDivisor = 16;
   static constexpr uint64_t kModestDivisor = 64;
 
+  /// Protocols do not ask for such a write. It may renew or release a lock, and the limit on the
+  /// number of requests already bounds what such writes hold.
+  static constexpr bool is_small_write(uint64_t bytes) { return bytes < kChargedBytesMin; }
+
   explicit ParentBudget(const env::Clock& clock) : clock_(clock) {}
 
   /// Call it at most once. Until then there is no limit. `add_up` returns the bytes that the
@@ -32,6 +37,8 @@ class ParentBudget {
 
   /// Returns kOverloaded, and counts the refusal, if a new request of the tenant must be refused.
   Status admit(const Tenant& tenant);
+  /// False if admit() would refuse the tenant.
+  bool has_room_for(const Tenant& tenant);
   /// True if admit() would refuse every tenant.
   bool is_used_up();
   uint64_t refusals() const { return refusals_.load(std::memory_order_relaxed); }

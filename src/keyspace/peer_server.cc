@@ -38,7 +38,9 @@ void PeerServer::serve(NodeId from, const SharedBytes& request, host::PeerPatien
   Forwarded forwarded{from, ranges_.accounts->for_peer(deadline, decoded->tenant),
                       reads ? request : SharedBytes(), std::move(done)};
   if (const Status admitted = admit(*decoded, forwarded.account); !admitted) {
-    return forwarded.done(encode_reply(failed_reply({admitted.code(), admitted.message()})));
+    const std::string where = "the request was forwarded to a member that has its keys, where ";
+    return forwarded.done(
+        encode_reply(failed_reply({admitted.code(), where + admitted.message()})));
   }
   // It must not keep a whole frame alive while it waits for a leader or a lock.
   forwarded.read = std::move(forwarded.read).trimmed();
@@ -49,7 +51,10 @@ void PeerServer::serve(NodeId from, const SharedBytes& request, host::PeerPatien
 // deletion, which would otherwise end half done.
 Status PeerServer::admit(const RangeRequest& request, const admission::Account& account) const {
   admission::ParentBudget* const parent = ranges_.options.parent;
-  const bool is_exempt = request.kind == RangeRequest::Kind::kStep ||
+  const bool is_small_write = (request.kind == RangeRequest::Kind::kWrite ||
+                               request.kind == RangeRequest::Kind::kTransaction) &&
+                              admission::ParentBudget::is_small_write(request.command.size());
+  const bool is_exempt = is_small_write || request.kind == RangeRequest::Kind::kStep ||
                          request.kind == RangeRequest::Kind::kErase ||
                          request.kind == RangeRequest::Kind::kSplit ||
                          &account.tenant() == &ranges_.accounts->background().tenant();

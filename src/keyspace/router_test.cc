@@ -371,8 +371,9 @@ TEST_F(RouterTest, MemberWhoseMemoryIsUsedUp_RefusesOnlyNewRequestsOfClients) {
   parent.start(limits::kMiB, [&held_bytes] { return held_bytes; });
   nodes_[2] = std::make_unique<TestNode>(*this, RouterOptions{.parent = &parent});
   add_range(kRange, "", "", {2});
-  EXPECT_EQ(code_of(put("k")), StatusCode::kOverloaded);
+  EXPECT_EQ(code_of(put("k", std::string(kChargedBytesMin, 'v'))), StatusCode::kOverloaded);
   EXPECT_EQ(code_of(get("k")), StatusCode::kOverloaded);
+  EXPECT_TRUE(put("small").is_ok());
   EXPECT_TRUE(erase("", "").is_ok());
   held_bytes = 0;
   env_.advance(admission::ParentBudget::kIntervalNs);

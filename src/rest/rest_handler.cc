@@ -68,6 +68,11 @@ bool uses_keys(const Family& family) {
   return family.subject != Subject::kCluster && family.counted_as != RouteClass::kManagement;
 }
 
+bool is_small_write(const http::RequestHead& head) {
+  return head.method != http::Method::kGet && head.method != http::Method::kHead && !head.chunked &&
+         admission::ParentBudget::is_small_write(head.content_length.value_or(0));
+}
+
 }  // namespace
 
 size_t RestHandler::body_bytes_max(const http::RequestHead& head) {
@@ -242,7 +247,8 @@ std::optional<api::Problem> RestHandler::admit(http::Exchange& exchange, const R
   if (std::string wrong = parse_query(path); !wrong.empty()) {
     return api::bad_request(std::move(wrong));
   }
-  if (auto* parent = context_.router.parent_budget(); parent && uses_keys(family)) {
+  if (auto* parent = context_.router.parent_budget();
+      parent && uses_keys(family) && !is_small_write(head)) {
     const Status admitted = parent->admit(state_of(exchange).account->tenant());
     if (!admitted) return api::overloaded(admitted.message());
   }

@@ -71,9 +71,12 @@ def test_SeveralBudgetsWithRoom_WhoseSumHasNone_RefuseRequestsUntilTheClientsHav
             if not is_used_up():
                 return None
             upload = begin_put(stack, node, LOCAL_GROUP, b"")
-            read, call = node.request("GET", key), store.post("kv/put", {"key": b64("k")})
+            read = node.request("GET", key)
+            call = store.post("kv/put", {"key": b64("k"), "value": b64("v" * 4096)})
             passing = [node.request("GET", path).status for path in ("/livez", "/v1/groups")]
-            passing.append(store.post("kv/deleterange", {"key": b64("k")})[0])
+            for method in "put", "deleterange":
+                passing.append(store.post(f"kv/{method}", {"key": b64("k")})[0])
+            passing.append(node.request("PUT", key + "-lock", b"renewed").status)
             with contextlib.closing(store.connect(1)) as probe:
                 probe.request("GET", "/health")
                 passing.append(probe.getresponse().status)
@@ -88,7 +91,7 @@ def test_SeveralBudgetsWithRoom_WhoseSumHasNone_RefuseRequestsUntilTheClientsHav
     assert read.status == 429 and "raise -memory_mb" in read.json()["detail"]
     assert call[0] == 503 and "raise -memory_mb" in call[1]["message"]
     assert upload.endswith(b"429")
-    assert passing == [200] * 4
+    assert passing == [200, 200, 200, 200, 204, 200]
     assert metrics["parent_refusals_total"] >= 2
 
     cluster[2].signal(signal.SIGCONT)
