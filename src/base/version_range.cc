@@ -16,9 +16,9 @@ std::string upgrade_path() {
          std::string(release_of(kOldestPeerVersion)) + " or later, with a cluster version of " +
          std::to_string(kOldestPeerVersion) +
          " or higher. Either stop all nodes and start them with the new release, or first upgrade "
-         "all "
-         "nodes to " +
-         std::string(kIntermediateRelease) + ", one by one (docs/operate/upgrade.md)";
+         "all nodes to " +
+         std::string(kIntermediateRelease) +
+         ", one by one, and remove those that stay down (docs/operate/upgrade.md)";
 }
 
 }  // namespace multiraft

@@ -24,7 +24,7 @@ enum class RequestKind : uint8_t {
   kJoin = 1,     ///< The only kind that a node without a cluster may send.
   kPropose = 2,  ///< A write forwarded to the leader.
   kAdmin = 3,    ///< Changes of membership and of the registry.
-  kKeys = 4,     ///< A request for a range that the sender lacks. From cluster version 3 on.
+  kKeys = 4,     ///< A request for a range that the sender lacks.
 };
 struct Request {
   uint64_t id = 0;  ///< Chosen by the sender; the response repeats it.
