@@ -135,7 +135,7 @@ function(mr_test_with_files name directory)
     add_test(NAME ${name} COMMAND ${ARGN} ${MULTIRAFT_PUBLIC_TESTS}/${directory})
   else()
     add_test(NAME ${name} COMMAND ${CMAKE_COMMAND} -E echo
-             "the public test files are missing, and tests/conformance/README.md says where to get them")
+             "the public test files are missing: see tests/conformance/README.md")
     set_tests_properties(${name} PROPERTIES SKIP_REGULAR_EXPRESSION missing)
   endif()
 endfunction()

@@ -25,7 +25,7 @@ last_pass_of() {
   fi
 }
 
-# record_pass NAME COMMIT SECONDS, where COMMIT is what commit_of_this_code printed before the build.
+# record_pass NAME COMMIT SECONDS: COMMIT is what commit_of_this_code printed before the build.
 record_pass() {
   local name=$1 commit=$2 minutes=$((($3 + 59) / 60)) text
   [[ $minutes -le 60 ]] || echo "$name took $minutes minutes; divide it in scripts/check_long."

@@ -12,7 +12,7 @@ set(MR_USED_ANYWAY
   "utilities/(compaction_filters|counted_fs|env_timed|merge_operators|object_registry|wal_filter)"
   "utilities/(options/|table_properties_collectors/|trace/|write_batch_with_index/)"
   utilities/transactions/snapshot_checker)
-# The only reference to the code of transactions is a call on a database that cannot exist without it.
+# The rest has one call into the code of transactions, on a database that cannot exist without it.
 set(MR_WITHOUT_TRANSACTIONS [[
 bool rocksdb::WritePreparedTxnDB::GetCommitEntry(uint64_t, CommitEntry64b*, CommitEntry*) const {
   std::abort();
