@@ -115,8 +115,9 @@ void describe_log(env::SimEnvironment& env, const std::string& directory, Files&
 }
 
 void describe_tables(const std::string& directory, Files& state) {
-  const auto engine =
-      kv::make_rocksdb_engine({.directory = directory, .on_warning = {}, .listeners = {}});
+  kv::RocksOptions options;
+  options.directory = directory;
+  const auto engine = kv::make_rocksdb_engine(options);
   ASSERT_EQ(engine.status(), Status::ok());
   const auto groups = (*engine)->groups();
   for (const GroupId id : *groups) {
