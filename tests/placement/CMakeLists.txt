@@ -1,4 +1,5 @@
 mr_testing(mr_placement_world SOURCES scenarios.cc world.cc DEPS mr_placement)
 target_include_directories(mr_placement_world PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 mr_test(placement_simulation_test SOURCES placement_simulation_test.cc DEPS mr_placement_world)
+set_tests_properties(placement_simulation_test PROPERTIES LABELS ci)
 mr_binary(placement_bench SOURCES placement_bench.cc DEPS mr_placement_world)

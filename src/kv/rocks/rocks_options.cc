@@ -62,7 +62,7 @@ std::shared_ptr<rocksdb::TableFactory> table_factory(const RocksOptions& options
   table.cache_index_and_filter_blocks = true;
   table.cache_index_and_filter_blocks_with_high_priority = true;
   table.pin_l0_filter_and_index_blocks_in_cache = true;
-  // The newest format that RocksDB 7.8 reads, so that a node can go back during an upgrade.
+  // Every release writes this format, so that a node can go back during an upgrade.
   table.format_version = 5;
   return std::shared_ptr<rocksdb::TableFactory>(rocksdb::NewBlockBasedTableFactory(table));
 }

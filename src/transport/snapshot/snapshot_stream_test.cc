@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "base/assert.h"
+#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "base/prng.h"
 #include "env/posix/posix_env.h"
@@ -21,6 +22,12 @@ namespace {
 
 /// Short enough to wait for, but longer than a busy machine pauses a healthy stream.
 constexpr int64_t kShortSilenceNs = 2 * env::kSecond;
+
+size_t hello_bytes() {
+  wire::Hello hello;
+  hello.cluster_version_max = kNewestClusterVersion;
+  return wire::encode(hello).size();
+}
 
 std::string noise(size_t bytes, uint64_t seed) {
   Prng random(seed);
@@ -248,7 +255,7 @@ TEST_F(SnapshotStreamTest, Receiver_ThatConfirmsWhatWasNotSent_IsNotBelieved) {
     auto executor = env_->start_executor("rogue");
     std::unique_ptr<env::Stream> stream;
     const std::string welcome = wire::encode(welcome_of(2));
-    std::string hello(wire::encode(wire::Hello{}).size(), '\0');
+    std::string hello(hello_bytes(), '\0');
     auto listener = env_->network().listen(
         *executor, {"127.0.0.1", 0}, [&](std::unique_ptr<env::Stream> accepted) {
           stream = std::move(accepted);
@@ -349,7 +356,7 @@ TEST_F(SnapshotStreamTest, Connection_CutAnywhere_GoesOnWithWhatIsMissing) {
   wire::SnapshotHeader header;
   const ReplicaId from = ReplicaId::make(NodeId(1), 1), to = ReplicaId::make(NodeId(2), 2);
   header.snapshot = {LogIndex(100), Term(2), {{from}, {}, {to}, {}, false}};
-  const size_t before = wire::encode(wire::Hello{}).size() + wire::encode(header).size();
+  const size_t before = hello_bytes() + wire::encode(header).size();
   const size_t total = before + kChunks * chunk_frame + wire::encode(wire::SnapshotEnd{}).size();
 
   std::vector<size_t> cuts = {1, before - 1};
