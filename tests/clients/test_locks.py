@@ -2,6 +2,7 @@
 
 import signal
 import subprocess
+import threading
 
 import pytest
 from driver import REPLY_DEADLINE_S, at_once, outcome
@@ -83,6 +84,27 @@ def test_Lock_WhoseRenewalHangs_IsLostBeforeItExpires_AndStaysLost(drivers, clus
         proxy.break_connections()
     for lock in locks:
         assert lock.get(lock.own(prefix)) is None and lock.lost()
+
+
+def test_Lock_WhoseReadsHang_IsStillRenewed(drivers, cluster, prefix):
+    def check(lock):
+        key = lock.own(prefix)
+        token = int(lock.lock(key, ttl=10))
+        taken.wait(REPLY_DEADLINE_S)
+        path = "/v1/kv/" + key.decode()
+        eventually(lambda: lock.lost() or renewals_of(path, token) >= 2, "two renewals")
+        assert not lock.lost(), lock.language
+
+    def renewals_of(path, token):
+        seen = etags.setdefault(path, {token})
+        seen.add(int(cluster.nodes[1].ask("GET", path).headers["etag"].strip('"')))
+        return len(seen) - 1
+
+    def silence_reads():
+        cluster.plan.choose = lambda request: Fault.SILENCE if request.is_for("kv") else None
+
+    etags, taken = {}, threading.Barrier(len(drivers), silence_reads)
+    at_once(check, [driver.open(cluster.endpoints).handle() for driver in drivers])
 
 
 def test_Lock_WhoseRenewalsAreConfirmedTooLate_IsNotRevived(drivers, cluster, new_proxy, prefix):

@@ -147,6 +147,8 @@ class Lease:
             elif self._is_renewal_due():
                 is_ours = await self._renew(deadline) is not None and expiry.extend(self._lost_at())
             else:
+                # A node that is short of memory refuses this read, but accepts the renewal.
+                deadline = min(deadline, self._renewed_at + self._ttl / 4)
                 holder = await self._keys.get(self._key, deadline)
                 is_ours = holder is not None and holder.value == self._value
             delay = self._next_delay() if is_ours else None
