@@ -68,7 +68,7 @@ std::string MemoryMeter::metrics(const host::HostStats& host) const {
          http::metric_text("multiraft_memory_parent_used_bytes", "gauge",
                            "Memory that all shared budgets hold together", used.in_parent()) +
          http::metric_text("multiraft_memory_parent_limit_bytes", "gauge",
-                           "The use of the shared budgets at which all new requests are refused",
+                           "The use of the shared budgets at which new requests are refused",
                            plan_.parent_bytes()) +
          http::metric_text("multiraft_memory_parent_refusals_total", "counter",
                            "Requests that were refused because of the sum of the shared budgets",
