@@ -173,7 +173,9 @@ def test_AStoreThatTheRegistryHasForgotten_ServesOnceItIsCreatedAgain(new_cluste
     assert "create the store again" in two.ask("PUT", f"/v1/groups/{store.group}/kv/k", b"v").text()
     create = ["group", "create", store.group, "2", "--etcd-port", store.port]
     assert "one of its members" in ctl(one, *create, status=1)
-    assert store.urls()[0] in ctl(two, *create)
+    ctl(two, *create)
+    # Node 2 registers its address for stores again some time after the registry was rebuilt.
+    eventually(lambda: store.urls()[0] in ctl(two, *create), "the store has its endpoint")
     assert store.wait().get("k") == b"v"
     revision = assert_has_jumped(store, revision)
     ctl(two, *create)
