@@ -327,7 +327,7 @@ def test_Lock_ThatIsReleasedInTime_NeverBecomesLost(db, monkeypatch):
 
 
 @pytest.mark.parametrize("obstacle", ["cancelled", "blocked"])
-def test_AsyncLock_WhoseRenewalDoesNotRun_IsLostByTheClock(node, obstacle):
+def test_AsyncLock_WhoseRenewalDoesNotRun_IsLostByTheClock(node, obstacle, monkeypatch):
     async def main():
         async with multiraft.AsyncClient(node.address) as db, db.lock("lock", ttl=3) as lock:
             assert isinstance(lock.lost, asyncio.Event) and not lock.lost.is_set()
@@ -335,7 +335,9 @@ def test_AsyncLock_WhoseRenewalDoesNotRun_IsLostByTheClock(node, obstacle):
                 for task in asyncio.all_tasks() - {asyncio.current_task()}:
                     task.cancel()
             else:
-                time.sleep(3 * 3 / 5)  # This is the fault: it blocks the event loop.
+                # Three fifths of the TTL pass without a turn of the event loop.
+                later = multiraft._expiry.now() + 3 * 3 / 5
+                monkeypatch.setattr("multiraft._expiry.now", lambda: later)
                 assert lock.lost.is_set()
             assert await asyncio.wait_for(lock.lost.wait(), DEADLINE_S)
 
