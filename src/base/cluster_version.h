@@ -28,10 +28,7 @@ struct ClusterVersion {
 
 /// To add a version, add a row here and in docs/versions.md.
 inline constexpr ClusterVersion kClusterVersions[] = {
-    {1, "0.1.0 preview"},
-    {2, "0.1.0"},
-    {3, "0.2.0"},
-    {4, "0.3.0"},
+    {1, "0.1.0 preview"}, {2, "0.1.0"}, {3, "0.2.0"}, {4, "0.3.0"}, {5, "0.4.0"},
 };
 
 inline constexpr uint32_t kFirstClusterVersion = kClusterVersions[0].number;
@@ -69,6 +66,10 @@ enum class Feature : uint32_t {
   kFormerPorts = 4,       ///< The registry records the former ports of stores.
   kEtcdSnapshots = 4,     ///< A store can write snapshots in etcd's format.
   kRegistrySections = 4,  ///< The registry's snapshot has sections after the users.
+
+  kCheckedCallers = 5,    ///< The registry checks the user who asks for a change.
+  kZones = 5,             ///< The registry records the labels of nodes, and spreads voters by them.
+  kSafeReplacements = 5,  ///< The replacement of a disk waits if a group would lose its majority.
 };
 
 constexpr uint32_t version_of(Feature feature) { return static_cast<uint32_t>(feature); }
