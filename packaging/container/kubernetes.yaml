@@ -1,10 +1,11 @@
-# Three nodes with TLS and credentials, for any namespace. See docs/operate/containers.md.
+# Three nodes in three zones, with TLS and credentials, for any namespace. To run without zones,
+# delete the two marked blocks. See docs/operate/containers.md.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: multiraft
 spec:
-  replicas: 3 # Keep CLUSTER_SIZE equal to this.
+  replicas: 3 # Change CLUSTER_SIZE and the first maxSkew together with this.
   serviceName: multiraft-nodes
   # No pod is ready without a majority, so none may wait for another one.
   podManagementPolicy: Parallel
@@ -18,6 +19,7 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: multiraft}
     spec:
+      serviceAccountName: multiraft
       automountServiceAccountToken: false
       # The variables of the Service would look like settings: MULTIRAFT_PORT and so on.
       enableServiceLinks: false
@@ -37,6 +39,54 @@ spec:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
                   matchLabels: {app.kubernetes.io/name: multiraft}
+      # BEGIN ZONES
+      topologySpreadConstraints:
+        # No zone gets more pods than this. Set it to a third of the replicas, rounded up.
+        - maxSkew: 1
+          # With fewer zones than minDomains, maxSkew limits the pods of each zone instead of the
+          # difference between zones. A limit on the difference would keep a restarted pod from
+          # returning to its volume while another zone is down.
+          minDomains: 1000
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: multiraft}
+        # Within that limit, a new pod prefers the zone that has the fewest.
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: multiraft}
+      initContainers:
+        # This is a separate container so that the server has no token for Kubernetes.
+        - name: find-zone
+          image: multiraft:0.4.0-dev
+          command:
+            - /usr/share/multiraft/container/find-zone
+            - /etc/multiraft/zone/name
+            - /etc/multiraft/kubernetes
+          env:
+            - name: POD_ZONE
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
+            - name: NODE_NAME
+              valueFrom:
+                fieldRef: {fieldPath: spec.nodeName}
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
+          terminationMessagePolicy: FallbackToLogsOnError
+          resources:
+            requests: {cpu: 50m, memory: 64Mi}
+            limits: {memory: 64Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: zone, mountPath: /etc/multiraft/zone}
+            - {name: kubernetes, mountPath: /etc/multiraft/kubernetes, readOnly: true}
+      # END ZONES
       containers:
         - name: multiraft
           image: multiraft:0.4.0-dev
@@ -49,6 +99,14 @@ spec:
                 fieldRef: {fieldPath: metadata.namespace}
             - name: CLUSTER_DOMAIN
               value: multiraft-nodes.$(NAMESPACE).svc
+            # BEGIN ZONES
+            - name: ZONE_FILE
+              value: /etc/multiraft/zone/name
+            # END ZONES
+            # The node gets 80% of this as -memory_mb.
+            - name: MEMORY_LIMIT_MB
+              valueFrom:
+                resourceFieldRef: {resource: limits.memory, divisor: 1Mi}
             - name: MULTIRAFT_STATE_DIR
               value: /var/lib/multiraft/state
             - name: MULTIRAFT_SECURITY_DIR
@@ -89,9 +147,19 @@ spec:
           volumeMounts:
             - {name: state, mountPath: /var/lib/multiraft}
             - {name: security, mountPath: /etc/multiraft/security, readOnly: true}
+            - {name: zone, mountPath: /etc/multiraft/zone, readOnly: true}
       volumes:
         - name: security
           secret: {secretName: multiraft-security, defaultMode: 0440}
+        - name: zone
+          emptyDir: {}
+        - name: kubernetes
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt}
+  # A volume ties its pod to a zone, so its StorageClass must wait for the scheduler
+  # (volumeBindingMode: WaitForFirstConsumer).
   volumeClaimTemplates:
     - metadata:
         name: state
@@ -99,6 +167,12 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 20Gi}
+---
+# It has no permissions. Before Kubernetes 1.35, find-zone needs the permission to get nodes.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: multiraft
 ---
 # Names for the pods. They must resolve before the pods are ready.
 apiVersion: v1
@@ -129,6 +203,7 @@ kind: PodDisruptionBudget
 metadata:
   name: multiraft
 spec:
+  # Do not raise this with the replicas: two pods of different zones can be a majority of a range.
   maxUnavailable: 1
   selector:
     matchLabels: {app.kubernetes.io/name: multiraft}

@@ -36,7 +36,7 @@ NOT_YET = (307, 503, 504)
 NOT_A_FOUNDER = re.compile(r"--?(join|force_new_|config)")
 
 
-def eventually(condition, what, deadline_s=PROGRESS_DEADLINE_S):
+def eventually(condition, what, deadline_s=PROGRESS_DEADLINE_S, interval_s=0.02):
     """Returns the first true value of condition(); fails after the deadline."""
     deadline_s *= SLOWDOWN
     end = time.monotonic() + deadline_s
@@ -46,7 +46,7 @@ def eventually(condition, what, deadline_s=PROGRESS_DEADLINE_S):
             return value
         if time.monotonic() > end:
             raise AssertionError(f"not within {deadline_s} s: {what}")
-        time.sleep(0.02)
+        time.sleep(interval_s)
 
 
 def is_overloaded(answer):

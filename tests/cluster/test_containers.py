@@ -3,6 +3,7 @@ with a host name, and its volume a folder."""
 
 import json
 import os
+import pathlib
 import re
 import shutil
 import subprocess
@@ -10,6 +11,7 @@ import subprocess
 import pytest
 import yaml
 from harness import BIN, ROOT, eventually
+from kubernetes import environment_of
 from networks import Network
 
 CONTAINER = ROOT / "packaging/container"
@@ -39,12 +41,15 @@ class Pods:
     def host(self, ordinal):
         return f"multiraft-{ordinal}.{SET['serviceName']}.db.svc"
 
-    def start(self, *ordinals):
+    def start(self, *ordinals, **changes):
         for ordinal in ordinals:
-            environment = {each["name"]: each.get("value", "db").replace("$(NAMESPACE)", "db")
-                           for each in TEMPLATE["env"]}
+            zone_file = self.folder / f"{ordinal}.zone"
+            zone_file.write_text(f"eu-west-1{'abc'[ordinal]}\n")
+            environment = environment_of({"metadata": {"namespace": "db"}}, TEMPLATE)
+            assert "ZONE_FILE" in environment
             environment |= {"PATH": PATH, "MULTIRAFT_STATE_DIR": self.folder / str(ordinal),
-                            "MULTIRAFT_SECURITY_DIR": self.folder / "secret"}
+                            "MULTIRAFT_SECURITY_DIR": self.folder / "secret",
+                            "ZONE_FILE": zone_file, **changes}
             with (self.folder / f"{ordinal}.log").open("w") as log:
                 self.running[ordinal] = subprocess.Popen(
                     ["ip", "netns", "exec", self.network.namespace(ordinal + 1), "unshare", "--uts",
@@ -138,6 +143,19 @@ def test_Pods_FormOneCluster_AndKeepItOverRestartsAndLostVolumes(pods):
     assert json.loads(eventually(lambda: pods.ask(0, "/v1/cluster"), "an answer"))["id"] == "0"
 
 
+@pytest.mark.parametrize("changes, labels, memory_mb", [
+    ({}, {}, 1638),
+    ({"MULTIRAFT_LABELS": "disk=ssd", "MULTIRAFT_MEMORY_MB": "700"}, {"disk": "ssd"}, 700),
+], ids=["as shipped", "with settings"])
+def test_Pod_GivesItsNodeTheZone_AndMostOfTheMemoryLimit(pods, changes, labels, memory_mb):
+    pods.start(0, CLUSTER_SIZE="1", **changes)
+    eventually(lambda: pods.probe(0, "readiness"), "pod 0 is ready")
+    (node,) = json.loads(pods.ask(0, "/v1/nodes"))["nodes"]
+    assert node["labels"] == {"zone": "eu-west-1a", **labels}
+    variables = pathlib.Path(f"/proc/{pods.running[0].pid}/environ").read_text().split("\0")
+    assert f"MULTIRAFT_MEMORY_MB={memory_mb}" in variables
+
+
 def test_MemberWithoutTheRegistry_StillNamesItsCluster(new_cluster):
     """Ordinal 0 takes the id 0 for proof that a node has no data."""
     one, two = new_cluster().start(2)
@@ -165,12 +183,17 @@ def test_PodThatWaits_EndsOnSigterm(pods):
     ({"CLUSTER_SIZE": "three"}, "CLUSTER_SIZE must be"),
     ({"MULTIRAFT_STATE_DIR": ""}, "MULTIRAFT_STATE_DIR must"),
     ({"MULTIRAFT_ENGINE": "paper"}, "-engine"),
+    ({"ZONE_FILE": "missing"}, "missing names no zone"),
+    ({"ZONE_FILE": "zone", "MULTIRAFT_LABELS": "disk=ssd, zone=b"}, "remove it from MULTIRAFT_"),
+    ({"MEMORY_LIMIT_MB": "639"}, "raise it to at least 640 MiB"),
+    ({"MEMORY_LIMIT_MB": "2Gi"}, "must be a number of MiB"),
 ])
 def test_WrongSetting_IsRefusedAtOnce(tmp_path, changes, said):
     environment = {"PATH": PATH, "HOSTNAME": "multiraft-0", "CLUSTER_SIZE": "3",
                    "MULTIRAFT_STATE_DIR": tmp_path}
+    (tmp_path / "zone").write_text("a\n")
     done = subprocess.run([CONTAINER / "start-node"], env=environment | changes, text=True,
-                          capture_output=True, timeout=20)
+                          cwd=tmp_path, capture_output=True, timeout=20)
     assert done.returncode == 2 and said in done.stderr
 
 

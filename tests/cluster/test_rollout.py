@@ -4,7 +4,7 @@ import os
 import subprocess
 
 import pytest
-from harness import ROOT
+from harness import ROOT, eventually, launch
 
 # A pod is a file with its revision and readiness. The first stop of node 2 is refused, and a new
 # pod is not ready at the first look.
@@ -19,6 +19,17 @@ case "$1 $2" in
     [[ $9 != 2 || $(grep -cx 2 log) -gt 1 ]] || exit 8 ;;
 esac
 """
+SCRIPT = ROOT / "packaging/container/rollout"
+
+
+def with_pods(directory, pods):
+    """Returns the environment in which the script finds these pods."""
+    (directory / "kubectl").write_text(KUBECTL)
+    (directory / "kubectl").chmod(0o755)
+    assert os.access(directory / "kubectl", os.X_OK), "the real kubectl would run"
+    for ordinal, pod in enumerate(pods):
+        (directory / f"multiraft-{ordinal}").write_text(f"{pod}\n")
+    return {"PATH": f"{directory}:{os.environ['PATH']}"}
 
 
 @pytest.mark.long("from 0.2.0")
@@ -28,17 +39,28 @@ esac
         ("old,False old,True old,True", "1 multiraft-0 3 multiraft-2 2 2 multiraft-1"),
         ("0.2.0,True 0.2.0,True 0.2.0,True", "health multiraft-2 2 2 multiraft-1 1 multiraft-0"),
         ("old,True new,False new,True", "1 multiraft-0"),
+        ("old,False,,Pending new,False new,False", "multiraft-0"),
     ],
-    ids=["a pod is down", "from 0.2.0", "after an interruption"],
+    ids=["a pod is down", "from 0.2.0", "after an interruption", "a pod has never started"],
 )
 def test_Pods_AreDeletedOneByOne_EachAfterItsCheck(tmp_path, pods, steps):
-    (tmp_path / "kubectl").write_text(KUBECTL)
-    (tmp_path / "kubectl").chmod(0o755)
-    assert os.access(tmp_path / "kubectl", os.X_OK), "the real kubectl would run"
-    for ordinal, pod in enumerate(pods.split()):
-        (tmp_path / f"multiraft-{ordinal}").write_text(f"{pod},\n")
-    env = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
-    script = ROOT / "packaging/container/rollout"
+    env = with_pods(tmp_path, [f"{pod}," for pod in pods.split()])
     for _ in range(2):
-        subprocess.run([script], cwd=tmp_path, env=env, check=True, timeout=120)
+        subprocess.run([SCRIPT], cwd=tmp_path, env=env, check=True, timeout=120)
         assert (tmp_path / "log").read_text().split() == steps.split()
+
+
+@pytest.mark.parametrize(("state", "reason"), [
+    ("Pending,,no room, or no zone", "containers.md): no room, or no zone"),
+    ("Pending,1,", "run: kubectl logs multiraft-1 --container find-zone"),
+], ids=["unschedulable", "without its zone"])
+def test_PodThatCannotStart_IsNamedWithItsReason_BeforeThoseThatWaitForIt(tmp_path, state, reason):
+    env = with_pods(tmp_path, ["new,,,Running", f"new,,,{state}", "new,,,Running"])
+    log = tmp_path / "output"
+    process = launch(["env", "--chdir", tmp_path, SCRIPT], log, env)
+    try:
+        eventually(lambda: reason in log.read_text(), reason)
+    finally:
+        process.kill()
+        process.wait()
+    assert log.read_text().startswith("waiting for multiraft-1, which cannot")

@@ -1,4 +1,4 @@
-"""Fixtures: the packages, roots with them, and the programs of Kubernetes."""
+"""Fixtures: the packages, roots with them, and Compose."""
 
 import os
 import pathlib
@@ -85,8 +85,8 @@ def image(packages, session_folder):
 
 @pytest.fixture(scope="session")
 def tool():
-    """Gives the path of a program of Kubernetes, of etcd or of Compose."""
-    prefix = CACHE / "kubernetes"
+    """Gives the path of a program of Compose."""
+    prefix = CACHE / "compose"
 
     def find(name):
         if not (prefix / "bin" / name).exists():
@@ -94,8 +94,7 @@ def tool():
                 return found
             assert shutil.which("micromamba"), f"install {name}, or micromamba to get it"
             run("micromamba", "create", "--yes", "--prefix", prefix, "--override-channels",
-                "--channel", "conda-forge", "kubernetes-client", "kubernetes-server", "etcd",
-                "docker-compose")
+                "--channel", "conda-forge", "docker-compose")
         return prefix / "bin" / name
 
     return find

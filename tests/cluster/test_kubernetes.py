@@ -1,0 +1,227 @@
+"""packaging/container/kubernetes.yaml on a real API server, scheduler and controller manager."""
+
+import collections
+import contextlib
+import itertools
+import subprocess
+
+import kubernetes
+import pytest
+from harness import ROOT, launch
+from kubernetes import ZONE, environment_of, eventually
+
+pytestmark = pytest.mark.skipif(not kubernetes.INSTALLED, reason=kubernetes.MISSING)
+
+CONTAINER = ROOT / "packaging/container"
+MANIFEST = (CONTAINER / "kubernetes.yaml").read_text()
+MANUAL = (ROOT / "docs/operate/containers.md").read_text()
+NUMBERS = itertools.count()
+
+
+class Site(kubernetes.Namespace):
+    """A namespace, and machines that each have a local volume. Machine `a1` is in zone `a`."""
+
+    def __init__(self, plane, directory):
+        super().__init__(plane, f"db{next(NUMBERS)}")
+        self.directory = directory
+        self.set_path = f"/apis/apps/v1/namespaces/{self.name}/statefulsets/multiraft"
+
+    def add_machines(self, *names, with_zones=True):
+        for name in names:
+            labels = {"kubernetes.io/hostname": name} | ({ZONE: name[0]} if with_zones else {})
+            self.plane.call("POST", "/api/v1/nodes", {
+                "metadata": {"name": name, "labels": labels},
+                "status": {"capacity": {"cpu": "8", "memory": "32Gi", "pods": "20"}}})
+            here = {"key": "kubernetes.io/hostname", "operator": "In", "values": [name]}
+            self.plane.call("POST", "/api/v1/persistentvolumes", {
+                "metadata": {"name": f"{self.name}-{name}"},
+                "spec": {"storageClassName": "local", "accessModes": ["ReadWriteOnce"],
+                         "capacity": {"storage": "20Gi"}, "local": {"path": "/disk"},
+                         "nodeAffinity": {"required": {
+                             "nodeSelectorTerms": [{"matchExpressions": [here]}]}}}})
+
+    def members(self):
+        return self.pods("app.kubernetes.io/name=multiraft")
+
+    def wait_for_zones(self, **counts):
+        """Waits until the zones have that many pods, and the scheduler has refused `none` pods."""
+
+        def zone(pod):
+            refused = any(each.get("reason") == "Unschedulable"
+                          for each in pod["status"].get("conditions", ()))
+            return pod["spec"].get("nodeName", "")[:1] or ("none" if refused else "undecided")
+
+        def reached():
+            pods = self.members()
+            return collections.Counter(map(zone, pods)) == counts and pods
+
+        return eventually(reached, f"pods by zone: {counts}")
+
+    def pod_path(self, pod):
+        return f"{self.path}/pods/{pod['metadata']['name']}"
+
+    def delete(self, pod):
+        self.plane.call("DELETE", f"{self.pod_path(pod)}?gracePeriodSeconds=0")
+
+    def report(self, pod, ready):
+        status = {"phase": "Running", "conditions": [{"type": "Ready", "status": str(ready)}]}
+        self.plane.call("PATCH", f"{self.pod_path(pod)}/status", {"status": status})
+
+    def wait_for_budget(self, healthy, evictions):
+        def counted():
+            path = f"/apis/policy/v1/namespaces/{self.name}/poddisruptionbudgets/multiraft"
+            status = self.plane.call("GET", path)["status"]
+            return (status["currentHealthy"], status["disruptionsAllowed"]) == (healthy, evictions)
+
+        eventually(counted, f"the budget allows {evictions} of {healthy} pods to be evicted")
+
+    def wait_for_controller(self):
+        def observed():
+            found = self.plane.call("GET", self.set_path)
+            return found["status"].get("observedGeneration") == found["metadata"]["generation"]
+
+        eventually(observed, "the controller has seen the StatefulSet")
+
+    def on_host(self, pod, container, path):
+        """Maps a path in a container to the directory that stands for its volume, or its image."""
+        for mount in container["volumeMounts"]:
+            if path.startswith(mount["mountPath"]):
+                volume = self.directory / pod["metadata"]["uid"] / mount["name"]
+                volume.mkdir(parents=True, exist_ok=True)
+                return volume / path.removeprefix(mount["mountPath"]).lstrip("/")
+        return CONTAINER / path.removeprefix("/usr/share/multiraft/container/")
+
+    def initialize(self, pod):
+        """Runs the pod's init container."""
+        (container,) = pod["spec"]["initContainers"]
+        command = [self.on_host(pod, container, word) for word in container["command"]]
+        environment = environment_of(pod, container) | self.write_account(pod, command[-1])
+        return subprocess.run(command, env=environment, capture_output=True, text=True, timeout=60)
+
+    def zone_of_server(self, pod):
+        (container,) = pod["spec"]["containers"]
+        path = self.on_host(pod, container, environment_of(pod, container)["ZONE_FILE"])
+        return path.read_text().strip() if path.exists() else None
+
+    @contextlib.contextmanager
+    def rollout(self):
+        """Runs the script, and yields a function that waits for a text in its output."""
+        log = self.directory / "rollout.log"
+        log.unlink(missing_ok=True)
+        variables = map("=".join, self.plane.environment.items())
+        process = launch(["env", "-i", *variables, CONTAINER / "rollout", "-n", self.name], log)
+        try:
+            yield lambda text: eventually(lambda: text in log.read_text(), f"it prints {text!r}")
+        finally:
+            process.kill()
+            process.wait()
+            print(log.read_text())
+
+
+@pytest.fixture(scope="module")
+def plane():
+    with kubernetes.running() as made:
+        made.call("POST", "/apis/storage.k8s.io/v1/storageclasses", {
+            "metadata": {"name": "local",
+                         "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}},
+            "provisioner": "kubernetes.io/no-provisioner",
+            "volumeBindingMode": "WaitForFirstConsumer"})
+        yield made
+
+
+@pytest.fixture
+def site(plane, tmp_path):
+    made = Site(plane, tmp_path)
+    yield made
+    for path in (made.set_path, f"{made.path}/pods?gracePeriodSeconds=0", "/api/v1/nodes",
+                 "/api/v1/persistentvolumes"):
+        plane.call("DELETE", path)
+
+
+def with_replicas(count):
+    """The manifest, changed as the manual describes."""
+    return (MANIFEST.replace("replicas: 3", f"replicas: {count}")
+            .replace('value: "3"', f'value: "{count}"')
+            .replace("maxSkew: 1", f"maxSkew: {-(-count // 3)}", 1))
+
+
+def command_of_manual(start):
+    (line,) = (line for line in MANUAL.splitlines() if line.startswith(start))
+    return line
+
+
+def test_Pods_GetOneZoneEach_AndLearnItWithOrWithoutTheLabelOfNewerVersions(site):
+    site.add_machines("a1", "a2", "a3", "b1", "c1")
+    site.apply(MANIFEST)
+    first, second, third = pods = site.wait_for_zones(a=1, b=1, c=1)
+    names = [f"{pod['spec']['hostname']}.{pod['spec']['subdomain']}" for pod in pods]
+    assert names == [f"multiraft-{ordinal}.multiraft-nodes" for ordinal in range(3)]
+    assert site.initialize(first).returncode == 0
+    assert site.zone_of_server(first) == first["spec"]["nodeName"][0]
+
+    # Before 1.35, Kubernetes does not copy the label to the pod.
+    del second["metadata"]["labels"][ZONE], third["metadata"]["labels"][ZONE]
+    refused = site.initialize(second)
+    assert refused.returncode == 1 and site.zone_of_server(second) is None
+    for line in refused.stderr.splitlines()[1:]:
+        assert line.strip().replace(site.name, "db") in MANUAL
+        site.plane.kubectl(*line.split()[1:])
+    eventually(lambda: site.initialize(second).returncode == 0, "the permission takes effect")
+    assert site.zone_of_server(second) == second["spec"]["nodeName"][0]
+
+    for pod in (second, third):
+        site.plane.call("PATCH", f"/api/v1/nodes/{pod['spec']['nodeName']}",
+                        {"metadata": {"labels": {ZONE: None}, "annotations": {ZONE: "other"}}})
+    assert site.initialize(second).returncode == 0, "a pod keeps its zone when it restarts"
+    refused = site.initialize(third)
+    assert refused.returncode == 1 and f"has no label {ZONE}; add it" in refused.stderr
+
+
+def test_SixPods_WhileAZoneIsGone_NoneIsEvicted_AndARestartedOneReturnsToItsVolume(site):
+    site.add_machines("a1", "a2", "a3", "b1", "b2", "b3", "c1", "c2")
+    site.apply(with_replicas(6))
+    pods = sorted(site.wait_for_zones(a=2, b=2, c=2), key=lambda pod: pod["spec"]["nodeName"])
+    for pod in pods:
+        site.report(pod, ready=True)
+    site.wait_for_budget(healthy=6, evictions=1)
+
+    for pod in pods[4:]:
+        site.plane.call("DELETE", f"/api/v1/nodes/{pod['spec']['nodeName']}")
+        site.delete(pod)
+    site.wait_for_budget(healthy=4, evictions=0)
+    site.delete(pods[0])
+    returned = site.wait_for_zones(a=2, b=2, none=2)
+    assert pods[0]["spec"]["nodeName"] in (pod["spec"].get("nodeName") for pod in returned)
+
+
+@pytest.mark.long
+def test_ClusterWithoutZones_RunsNoPod_UntilTheZonesAreDeletedFromTheManifest(site):
+    site.add_machines("x1", "x2", "x3", with_zones=False)
+    site.apply(MANIFEST)
+    site.wait_for_zones(none=3)
+    with site.rollout() as wait_for_text:
+        wait_for_text("which cannot be scheduled")
+        edit = command_of_manual("sed ").split("|")[0]
+        site.apply(subprocess.check_output(edit, shell=True, cwd=ROOT, text=True))
+        pods = site.wait_for_zones(x=3)
+    for pod in pods:
+        assert "initContainers" not in pod["spec"]
+        assert "ZONE_FILE" not in environment_of(pod, pod["spec"]["containers"][0])
+
+
+def test_StatefulSetOf030_TakesTheManifest_AndAVolumeInACrowdedZoneIsReplaced(site):
+    site.add_machines("a1", "a2", "b1")
+    site.apply((ROOT / "tests/cluster/statefulset-0.3.0.yaml").read_text())
+    before = site.wait_for_zones(a=2, b=1)
+    site.add_machines("a3", "b2", "c1")
+    site.apply(MANIFEST)
+    site.wait_for_controller()
+    assert [pod["metadata"]["uid"] for pod in site.members()] == [
+        pod["metadata"]["uid"] for pod in before]
+
+    crowded = next(pod for pod in before if pod["spec"]["nodeName"] == "a2")
+    site.delete(crowded)
+    site.wait_for_zones(a=1, b=1, none=1)
+    name = crowded["metadata"]["name"]
+    site.kubectl("delete", f"pvc/state-{name}", f"pod/{name}")
+    site.wait_for_zones(a=1, b=1, c=1)
