@@ -19,7 +19,19 @@ TEST(LeaderGauge, ElectionOfAMoment_IsNoReason) {
   EXPECT_TRUE(gauge.groups().ok);
 }
 
-TEST(LeaderGauge, RegistryThatStaysWithoutLeader_MakesTheNodeUnready) {
+TEST(LeaderGauge, RegistryWithoutLeader_LeavesTheNodeReadyWhileHalfOfItsGroupsServe) {
+  service::LeaderGauge gauge;
+  gauge.update(false, {.all = 4, .leaderless = 2});
+  gauge.update(false, {.all = 4, .leaderless = 2});
+  EXPECT_TRUE(gauge.registry().ok);
+  EXPECT_THAT(gauge.registry().detail, HasSubstr("has no leader"));
+  gauge.update(false, {.all = 4, .leaderless = 3});
+  EXPECT_TRUE(gauge.registry().ok);
+  gauge.update(false, {.all = 4, .leaderless = 3});
+  EXPECT_FALSE(gauge.registry().ok);
+}
+
+TEST(LeaderGauge, RegistryWithoutLeader_MakesANodeWithoutGroupsUnready) {
   service::LeaderGauge gauge;
   gauge.update(false, {.all = 0, .leaderless = 0});
   gauge.update(false, {.all = 0, .leaderless = 0});

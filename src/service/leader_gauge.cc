@@ -12,11 +12,13 @@ void LeaderGauge::update(bool registry_has_leader, const UserGroups& groups) {
   looks_without_registry_ = registry_has_leader ? 0 : looks_without_registry_ + 1;
   const bool none = groups.all > 0 && groups.leaderless == groups.all;
   looks_without_groups_ = none ? looks_without_groups_ + 1 : 0;
+  const bool serves = groups.all > 0 && 2 * groups.leaderless <= groups.all;
+  looks_isolated_ = registry_has_leader || serves ? 0 : looks_isolated_ + 1;
 }
 
 LeaderGauge::Verdict LeaderGauge::registry() const {
   if (looks_without_registry_ < kLooks) return {};
-  return {false,
+  return {looks_isolated_ < kLooks,
           "group 0, the cluster's registry, has no leader: a majority of its voters is down"};
 }
 

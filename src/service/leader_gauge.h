@@ -10,6 +10,9 @@ namespace multiraft::service {
 /// node with a new disk has none at first. An election takes only a moment and is no reason to
 /// send clients elsewhere. So a missing leader only counts if it is missing in two checks in a
 /// row.
+///
+/// Groups serve without the registry, and its outage affects all nodes alike. So it is no reason to
+/// avoid a node, unless most of the node's groups have no leader either, as in a partition.
 class LeaderGauge {
  public:
   /// Groups on this node, without group 0.
@@ -29,6 +32,7 @@ class LeaderGauge {
  private:
   uint32_t looks_without_registry_ = 0;
   uint32_t looks_without_groups_ = 0;
+  uint32_t looks_isolated_ = 0;
   UserGroups user_groups_;
 };
 
