@@ -57,6 +57,7 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine) 
     if (age_s >= nodes::SelfReport::kOldLockSeconds) report.old_lock_s = age_s;
     report.idempotency_ample_bytes = engine_->idempotency_memory().ample_bytes;
     report.set_aside_copies = node_.controller().set_aside().count();
+    report.initial_group = usage_probe_.usage();
   };
   options.serve_keys = std::bind_front(&KvNode::serve_keys, this);
   options.replica_events = {std::bind_front(&etcd::Stores::on_leadership, stores_.get()),
@@ -139,6 +140,7 @@ void KvNode::start_upkeep() {
   sizer.node = options_.id;
   ranges_.start(std::move(sizer), host, node_.controller());
   comparer_.start(host, env_.clock());
+  usage_probe_.start(host, env_.clock(), watch_feed_);
 }
 
 void KvNode::start_expiry() {
@@ -155,6 +157,7 @@ void KvNode::stop_upkeep() {
   balancer_.reset();
   ranges_.stop();
   comparer_.stop();
+  usage_probe_.stop();
 }
 
 // -- Services.

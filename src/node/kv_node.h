@@ -24,6 +24,7 @@
 #include "keyspace/txn/transactions.h"
 #include "kv/kv_engine.h"
 #include "node/node.h"
+#include "node/usage_probe.h"
 #include "service/node_service.h"
 #include "service/watch/watch_feed.h"
 #include "upkeep/feed_tap.h"
@@ -155,6 +156,7 @@ class KvNode {
   const env::EventHistory no_events_;
   upkeep::StateComparer comparer_;
   service::WatchFeed watch_feed_;
+  UsageProbe usage_probe_;
   upkeep::RangeUpkeep ranges_;
   upkeep::FeedTap feed_tap_{ranges_.meter(), comparer_, watch_feed_};
   mutable keyspace::Transactions transactions_;

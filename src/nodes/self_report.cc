@@ -40,7 +40,8 @@ std::string encode(const SelfReport& report) {
     io(report.port_problems[i].substr(0, SelfReport::kStoreProblemBytesMax));
   }
   // An optional field is written if it, or any later one, has a value.
-  const bool has_replication = report.replication_revision != 0;
+  const bool has_usage = report.initial_group != GroupUsage::kUnknown;
+  const bool has_replication = has_usage || report.replication_revision != 0;
   const bool has_copies = has_replication || report.set_aside_copies != 0;
   const bool has_security = has_copies || report.has_security_problems;
   if (has_security || report.old_lock_s != 0 || report.idempotency_ample_bytes != 0) {
@@ -49,6 +50,7 @@ std::string encode(const SelfReport& report) {
   if (has_security) io(report.has_security_problems);
   if (has_copies) io(report.set_aside_copies);
   if (has_replication) io(report.replication_revision, report.stopping);
+  if (has_usage) io(report.initial_group);
   return bytes;
 }
 
@@ -72,7 +74,10 @@ std::optional<SelfReport> decode_self_report(std::string_view bytes) {
     io(report.old_lock_s, report.idempotency_ample_bytes);
     if (in.remaining() > 0) io(report.has_security_problems);
     if (in.remaining() >= sizeof(uint64_t)) io(report.set_aside_copies);
-    if (in.remaining() > sizeof(uint64_t)) io(report.replication_revision, report.stopping);
+    if (in.remaining() > sizeof(uint64_t)) {
+      io(report.replication_revision, report.stopping);
+      if (in.remaining() > 0) io(report.initial_group);
+    }
   }
   io.require(report.full_stores.size() <= SelfReport::kStoreProblemsMax);
   io.require(report.port_problems.size() <= SelfReport::kStoreProblemsMax);

@@ -16,6 +16,10 @@ namespace multiraft::nodes {
 /// The whole payload of the question, a request of kind kAdmin.
 inline constexpr std::string_view kSelfReportQuery = "\xf3";
 
+/// Whether a replica has keys or has had any. kUnknown: the node has no replica, or cannot tell.
+enum class GroupUsage : uint8_t { kUnknown, kUnused, kUsed };
+constexpr GroupUsage last_of(GroupUsage) { return GroupUsage::kUsed; }
+
 struct SelfReport {
   static constexpr size_t kLeaderlessMax = 4'096;
   static constexpr size_t kStoreProblemsMax = 8;
@@ -43,7 +47,8 @@ struct SelfReport {
   uint64_t set_aside_copies = 0;  ///< Copies that recoveries have set aside on the node.
   /// Changes whenever its ReplicationReport does. 0: the node is too old to have one.
   uint64_t replication_revision = 0;
-  bool stopping = false;  ///< The process is shutting down.
+  bool stopping = false;                            ///< The process is shutting down.
+  GroupUsage initial_group = GroupUsage::kUnknown;  ///< Of its replica of group 1.
 
   /// Whether its replica of the group knows a leader. nullopt: the report does not say.
   std::optional<bool> knows_leader(GroupId group) const;

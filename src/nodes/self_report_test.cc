@@ -18,7 +18,7 @@ TEST(SelfReport, Bytes_AreGolden) {
       "\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0\1\0\1\0\3\0\0\0\0\0\0\0\1\0\0\0\7\0\0\0\0\0\0\0"
       "\0\0"s;
   EXPECT_EQ(encode(sample_report()), golden);
-  EXPECT_EQ(decode_self_report(golden + std::string(34, '\0') + "a later field"), sample_report());
+  EXPECT_EQ(decode_self_report(golden + std::string(35, '\0') + "a later field"), sample_report());
   for (size_t size = 0; size < golden.size(); ++size) {
     EXPECT_FALSE(decode_self_report(golden.substr(0, size))) << size;
   }
@@ -50,6 +50,9 @@ TEST(SelfReport, NewerFields_AreAppendedToTheFieldsOfOlderNodes) {
   report.idempotency_ample_bytes = 5;
   report.replication_revision = 9;
   report.stopping = true;
+  const std::string without_usage = encode(report);
+  report.initial_group = GroupUsage::kUnused;
+  EXPECT_EQ(encode(report), without_usage + "\1");
   EXPECT_TRUE(encode(report).starts_with(encode(sample_report())));
   EXPECT_EQ(decode_self_report(encode(report)), report);
 }

@@ -69,7 +69,8 @@ bool operator==(const NodeCondition& a, const NodeCondition& b) {
   };
   if (facts(a) != facts(b)) return false;
   if (!a.entry || !b.entry) return a.entry == b.entry;
-  return a.entry->report.leaderless == b.entry->report.leaderless;
+  return a.entry->report.leaderless == b.entry->report.leaderless &&
+         a.entry->report.initial_group == b.entry->report.initial_group;
 }
 
 ReplicationView::ReplicationView(const registry::RegistryView& view,
@@ -100,6 +101,23 @@ const NodeCondition& ReplicationView::condition(NodeId node) {
     result.state = CopyState::kCurrent;
   }
   return result;
+}
+
+bool ReplicationView::is_unused(const registry::GroupRecord& group) {
+  if (group.id != kInitialGroup || group.store) return false;
+  size_t voters = 0;
+  size_t witnesses = 0;
+  for (const registry::MemberRecord& member : group.members) {
+    const auto& entry = condition(member.replica.node()).entry;
+    const nodes::GroupUsage usage =
+        entry ? entry->report.initial_group : nodes::GroupUsage::kUnknown;
+    if (usage == nodes::GroupUsage::kUsed) return false;
+    if (!member.voter || !member.confirmed) continue;
+    ++voters;
+    witnesses += usage == nodes::GroupUsage::kUnused ? 1 : 0;
+  }
+  // Half of the voters include one of every majority, so one of them has each committed write.
+  return witnesses > 0 && 2 * witnesses >= voters;
 }
 
 GroupReplication ReplicationView::of(const registry::GroupRecord& group) {

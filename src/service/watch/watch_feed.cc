@@ -85,6 +85,11 @@ std::shared_ptr<GroupFeed> WatchFeed::find(GroupId group) const {
   return it == feeds_.end() ? nullptr : it->second;
 }
 
+bool WatchFeed::has_changes(GroupId group) const {
+  const std::shared_ptr<GroupFeed> feed = find(group);
+  return feed && feed->has_changes();
+}
+
 bool WatchFeed::is_watched(GroupId group) const {
   const std::shared_ptr<GroupFeed> feed = find(group);
   return feed && feed->has_listeners();
@@ -111,6 +116,7 @@ void WatchFeed::committed(GroupId group, kv::Revision after, kv::Revision throug
     // Watchers may have seen writes that the recovery has undone.
     return replaced(group, through);
   }
+  if (!changes.empty()) feed->note_changes();
   for (const kv::Change& change : changes) history.add(change);
   history.publish(through);
   feed->notify();

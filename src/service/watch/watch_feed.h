@@ -58,6 +58,9 @@ class GroupFeed {
   bool closed() const { return closed_.load(std::memory_order_acquire); }
   void close();
   bool has_listeners() const { return listeners_.load() > 0; }
+  /// True once a key has changed, even if the history has dropped that change.
+  bool has_changes() const { return has_changes_.load(std::memory_order_relaxed); }
+  void note_changes() { has_changes_.store(true, std::memory_order_relaxed); }
   /// Notifies the listeners. Very cheap if there are none.
   void notify();
 
@@ -79,6 +82,7 @@ class GroupFeed {
 
   const std::shared_ptr<ChangeHistory> history_;
   std::atomic<bool> closed_{false};
+  std::atomic<bool> has_changes_{false};
   std::atomic<size_t> listeners_{0};
   Mutex mutex_;
   std::vector<std::shared_ptr<Audience>> audiences_ MR_GUARDED_BY(mutex_);
@@ -114,6 +118,8 @@ class WatchFeed final : public kv::ChangeFeed {
   std::optional<Origin> origin_of(GroupId range) const;
   /// True if somebody on this node waits for changes of the group.
   bool is_watched(GroupId group) const;
+  /// True if a key of the group has changed since this process opened its state.
+  bool has_changes(GroupId group) const;
   /// Memory of all histories.
   size_t history_bytes() const { return budget_->used(); }
 
