@@ -88,12 +88,13 @@ class Node {
 export class Cluster {
   nodes = [];
 
-  static async start(size, { flags = [], isSecure = false } = {}) {
+  static async start(size, { flags = [], isSecure = false, zones = [] } = {}) {
     const cluster = new Cluster();
     const memory = fs.existsSync("/dev/shm") && fs.statfsSync("/dev/shm");
     const parent = memory && memory.bavail * memory.bsize > 4e9 ? "/dev/shm" : os.tmpdir();
     cluster.folder = fs.mkdtempSync(`${parent}/multiraft-console-`);
     cluster.flags = [...flags];
+    cluster.zones = zones;
     if (isSecure) {
       const security = `${cluster.folder}/security`;
       execFileSync(`${BIN}/multiraftctl`, ["security", "init", security]);
@@ -114,8 +115,9 @@ export class Cluster {
   async add(flags = []) {
     const id = this.nodes.length + 1;
     const join = id > 1 ? [`-join=${this.nodes[0].raft}`] : [];
+    const zone = this.zones[id - 1] ? `,zone=${this.zones[id - 1]}` : "";
     const node = new Node(this, id, await freePort(), await freePort(),
-      [...this.flags, ...join, `-labels=host=h${id}`, ...flags]);
+      [...this.flags, ...join, `-labels=host=h${id}${zone}`, ...flags]);
     this.nodes.push(node.start());
     await node.ask("GET", "/readyz");
     return node;

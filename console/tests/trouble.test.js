@@ -100,6 +100,20 @@ describe("hard settings", () => {
     await tab.close();
   });
 
+  test("it shows which zone may fail", async (context) => {
+    const [node] = (await start(context, 4, { zones: ["a", "b", "c", "a"] })).nodes;
+    const tab = await Tab.open(browser, node);
+    await tab.sees("The cluster tolerates the failure of any one zone");
+    await node.ask("POST", "/v1/groups?wait=60s", { id: 7, members: [1, 2, 4] });
+    await tab.sees("would lose their majority with zone a: group 7");
+    await tab.sees("multiraftctl -g 7 member set 1,2,3");
+    const rows = tab.page.getByRole("region", { name: "Table of zones" }).getByRole("row");
+    await rows.filter({ hasText: "1, 4" }).getByText("1 group may stop").waitFor();
+    await rows.getByText("all groups continue").nth(1).waitFor();
+    await tab.inspect("zones");
+    await tab.close();
+  });
+
   test("ten thousand groups scroll and filter, and ranges come in pages", async (context) => {
     const [node] = (await start(context, 1)).nodes;
     const numbers = (count) => Array.from({ length: count }, (_, i) => i + 2);

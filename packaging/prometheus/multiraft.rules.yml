@@ -21,6 +21,24 @@ groups:
         annotations:
           summary: 'The cluster has not been healthy for 15 minutes'
           description: 'multiraftctl health names the cause and the command that resolves it; multiraft_health_problem shows which node reports it'
+      - alert: MultiraftZoneMajority
+        expr: >-
+          max without (instance, pod) (multiraft_health_problem{code="zone_majority"}) == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The loss of one zone would stop some groups'
+          description: 'multiraftctl health names the zone, the groups and the command that spreads them; see docs/operate/health.md, "Zones"'
+      - alert: MultiraftDrainForgotten
+        expr: >-
+          max without (instance, pod) (multiraft_health_problem{code="nodes_drained"}) == 1
+        for: 2h
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Nodes have been drained for two hours, and are not ready'
+          description: 'multiraftctl health names them; if the maintenance is over, run multiraftctl node undrain ID'
       - alert: MultiraftNoMetrics
         expr: >-
           absent(up{job="multiraft"})

@@ -35,6 +35,7 @@ Problem problem_by_code(const service::Error& error, bool retry_is_safe) {
     case StatusCode::kNotFound:
       return make(404, "no_such_member",
                   error.reason == "no_such_node"         ? "There is no such node"
+                  : error.reason == "no_such_zone"       ? "There is no such zone"
                   : error.reason == "no_such_operation"  ? "There is no such operation"
                   : error.reason == "no_such_copy"       ? "There is no such copy"
                   : error.reason == "no_such_rule"       ? "There is no such rule"

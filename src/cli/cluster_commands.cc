@@ -82,16 +82,26 @@ Exit run_node_show(Session& session, const Arguments& arguments) {
 }
 
 void show_health(Session& session, const json::value& health) {
-  session.show_card({{"status", "status"},
-                     {"failure tolerance", "failure_tolerance"},
-                     {"groups", "groups.total"},
-                     {"without a leader", "groups.leaderless"},
-                     {"lacking a member", "groups.under_replicated"},
-                     {"live nodes", "nodes.live"},
-                     {"suspect nodes", "nodes.suspect"},
-                     {"dead nodes", "nodes.dead"}},
-                    health);
+  const json::array* const zones = find_list(health, "zones");
+  const bool has_zones = zones != nullptr && !zones->empty();
+  std::vector<Column> card = {{"status", "status"},
+                              {"failure tolerance", "failure_tolerance"},
+                              {"groups", "groups.total"},
+                              {"without a leader", "groups.leaderless"},
+                              {"lacking a member", "groups.under_replicated"},
+                              {"live nodes", "nodes.live"},
+                              {"suspect nodes", "nodes.suspect"},
+                              {"dead nodes", "nodes.dead"}};
+  if (has_zones)
+    card.insert(card.begin() + 2, {"zone failure tolerance", "zone_failure_tolerance"});
+  session.show_card(card, health);
   if (!session.shows_tables()) return;
+  if (has_zones) {
+    session.write(
+        "\n" +
+        to_table({{"ZONE", "name"}, {"NODES", "nodes"}, {"CRITICAL GROUPS", "critical_groups"}},
+                 *zones));
+  }
   for (const json::value& reason : list_in(health, "reasons")) {
     session.write("- " + printable_message(std::string_view(reason.as_string())) + "\n");
   }
@@ -123,13 +133,13 @@ Exit run_health(Session& session, const Arguments& arguments) {
   }
 }
 
-void show_stop_verdict(Session& session, const std::string& node, bool is_safe,
+void show_stop_verdict(Session& session, const std::string& subject, bool is_safe,
                        const json::value& verdict) {
   const json::value* const down = find_field(verdict, "down");
   const bool is_down = down != nullptr && down->is_bool() && down->get_bool();
   const char* const refusal =
       is_down ? " is down, but the cluster needs it: start it again\n" : " must keep running\n";
-  std::string text = "node " + node + (is_safe ? " can be stopped\n" : refusal);
+  std::string text = subject + (is_safe ? " can be stopped\n" : refusal);
   for (const char* field : {"reasons", "warnings"}) {
     for (const json::value& line : list_in(verdict, field)) {
       if (!line.is_string()) continue;
@@ -142,15 +152,27 @@ void show_stop_verdict(Session& session, const std::string& node, bool is_safe,
 
 Exit run_ok_to_stop(Session& session, const Arguments& arguments) {
   const std::string node = arguments.text("ID");
-  if (!parse_number(node)) return session.refuse_usage("ID is the number of a node");
-  const std::string target = "/v1/nodes/" + node + "/ok-to-stop" +
-                             (arguments.has("allow-small-groups") ? "?allow_small_groups" : "");
+  const std::string zone = arguments.text("zone");
+  if (node.empty() == zone.empty()) {
+    return session.refuse_usage("give either the ID of a node or --zone NAME");
+  }
+  if (zone.empty() && !parse_number(node))
+    return session.refuse_usage("ID is the number of a node");
+  const std::string subject = zone.empty() ? "node " + node : "zone " + zone;
+  const std::string target =
+      (zone.empty() ? "/v1/nodes/" + node : "/v1/zones/" + client::percent_encode(zone)) +
+      "/ok-to-stop" + (arguments.has("allow-small-groups") ? "?allow_small_groups" : "");
   json::value shown;
   for (;; std::this_thread::sleep_for(std::chrono::seconds(1))) {
     const Answer answer = session.get(target);
     if (answer.is_other_cluster) return answer.exit;
     if (answer.exit == Exit::kUnavailable && arguments.has("wait")) continue;
     if (!answer && text_in(answer.json(), "code") == "no_such_path") {
+      if (!zone.empty()) {
+        return session.fail(Exit::kUsage,
+                            "--zone needs an endpoint with version 0.4.0 or later; choose an "
+                            "upgraded node with --endpoints");
+      }
       return session.fail(
           Exit::kUsage,
           "ok-to-stop needs an endpoint with version 0.3.0 or later. If no node has been upgraded "
@@ -160,12 +182,13 @@ Exit run_ok_to_stop(Session& session, const Arguments& arguments) {
     const json::value verdict = answer.json();
     const json::value* ok = find_field(verdict, "ok");
     if (ok == nullptr || !ok->is_bool()) {
-      return session.fail(Exit::kFailure, "the response does not say whether the node may stop");
+      return session.fail(Exit::kFailure,
+                          "the response does not say whether " + subject + " may stop");
     }
     const bool is_last = ok->get_bool() || !arguments.has("wait");
     // Programs get one document, and people also see what the command is waiting for.
     if (is_last || (session.shows_tables() && verdict != shown)) {
-      show_stop_verdict(session, node, ok->get_bool(), verdict);
+      show_stop_verdict(session, subject, ok->get_bool(), verdict);
     }
     if (is_last) return ok->get_bool() ? Exit::kOk : Exit::kUnhealthy;
     shown = verdict;
@@ -194,9 +217,10 @@ std::vector<Command> cluster_commands() {
        run_node_list},
       {"node show", "Shows one node.", {{"ID", "the number of the node"}}, {}, run_node_show},
       {"node ok-to-stop",
-       "Checks that all groups stay writable without a node; exits with status 8 if not.",
-       {{"ID", "the number of the node"}},
-       {{"wait", "", "wait until the node can be stopped"},
+       "Checks that all groups stay writable without a node or zone; exits with status 8 if not.",
+       {{"ID", "the number of the node", false}},
+       {{"zone", "NAME", "check all nodes of this zone together, instead of one node"},
+        {"wait", "", "wait until the node or zone can be stopped"},
         {"allow-small-groups", "", "accept the outage of groups with fewer than three voters"}},
        run_ok_to_stop},
   };

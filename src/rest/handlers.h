@@ -140,6 +140,7 @@ void delete_set_aside(Call& call);
 // -- The state of the cluster (report_handler.cc, traffic_handler.cc).
 void show_health(Call& call);
 void check_node_stop(Call& call);
+void check_zone_stop(Call& call);
 void list_events(Call& call);  ///< As JSON, or as a stream if the client accepts that.
 void show_group_metrics(Call& call);
 void show_traffic(Call& call);

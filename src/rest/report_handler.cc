@@ -6,7 +6,9 @@
 #include <utility>
 
 #include "api/text.h"
+#include "base/typed_text.h"
 #include "http/body_stream.h"
+#include "http/uri.h"
 #include "rest/handlers.h"
 #include "rest/watch/event_streams.h"
 
@@ -74,9 +76,19 @@ std::string health_text(const service::Health& health) {
                                     {"advice", problem.advice},
                                     {"command", problem.command}});
   }
+  json::array zones;
+  for (const service::ZoneHealth& zone : health.zones) {
+    json::array nodes;
+    for (const NodeId node : zone.nodes) nodes.emplace_back(node.value);
+    zones.push_back(json::object{{"name", zone.name},
+                                 {"nodes", std::move(nodes)},
+                                 {"critical_groups", zone.critical_groups}});
+  }
   const json::object out{
       {"status", health.status()},
       {"failure_tolerance", health.failure_tolerance},
+      {"zone_failure_tolerance", health.zone_failure_tolerance},
+      {"zones", std::move(zones)},
       {"reasons", std::move(reasons)},
       {"problems", std::move(problems)},
       {"groups",
@@ -93,6 +105,26 @@ std::string health_text(const service::Health& health) {
   return json::serialize(out) + "\n";
 }
 
+void check_stop(Call& call, service::StopRequest request) {
+  std::string wrong = call.query.take_flag("allow_small_groups", request.allow_small_groups);
+  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+  auto show = [request](http::ExchangePtr exchange, const service::StopVerdict& verdict) {
+    json::object out;
+    if (request.zone.empty()) {
+      out["node"] = request.node.value;
+    } else {
+      out["zone"] = request.zone;
+    }
+    out["ok"] = verdict.reasons.empty();
+    out["down"] = verdict.is_down;
+    out["reasons"] = json::array(verdict.reasons.begin(), verdict.reasons.end());
+    out["warnings"] = json::array(verdict.warnings.begin(), verdict.warnings.end());
+    send_json(*exchange, json::serialize(out) + "\n");
+  };
+  call.context.admin.check_stop(std::move(request),
+                                if_ok(std::move(call.exchange), std::move(show)));
+}
+
 }  // namespace
 
 void show_health(Call& call) {
@@ -104,19 +136,20 @@ void show_health(Call& call) {
 
 void check_node_stop(Call& call) {
   service::StopRequest request;
-  if (!take_id(call, "no_such_node", request.node.value)) return;
-  std::string wrong = call.query.take_flag("allow_small_groups", request.allow_small_groups);
-  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
-  const auto show = [request](http::ExchangePtr exchange, const service::StopVerdict& verdict) {
-    const json::object out{
-        {"node", request.node.value},
-        {"ok", verdict.reasons.empty()},
-        {"down", verdict.is_down},
-        {"reasons", json::array(verdict.reasons.begin(), verdict.reasons.end())},
-        {"warnings", json::array(verdict.warnings.begin(), verdict.warnings.end())}};
-    send_json(*exchange, json::serialize(out) + "\n");
-  };
-  call.context.admin.check_stop(request, if_ok(std::move(call.exchange), show));
+  if (take_id(call, "no_such_node", request.node.value)) check_stop(call, std::move(request));
+}
+
+void check_zone_stop(Call& call) {
+  service::StopRequest request;
+  if (!http::percent_decode(call.path.name, request.zone) || !is_label_word(request.zone)) {
+    return send_error(*call.exchange,
+                      {StatusCode::kNotFound,
+                       "the name of a zone has only letters, digits and . _ - /; multiraftctl "
+                       "health lists the zones",
+                       {},
+                       "no_such_zone"});
+  }
+  check_stop(call, std::move(request));
 }
 
 void list_events(Call& call) {

@@ -30,6 +30,16 @@ TEST(Reports, Health_SaysWhatIsWrong) {
   EXPECT_EQ(body.at("groups").at("total").to_number<int>(), 5);
 }
 
+TEST(Reports, ZoneStop_DecodesTheName_AndRefusesAnImpossibleOne) {
+  TestServer s;
+  const json::value body = json::parse(s.request("GET", "/v1/zones/eu%2Fa/ok-to-stop").body);
+  EXPECT_EQ(body.at("zone"), "eu/a");
+  EXPECT_EQ(body.at("ok"), false);
+  const Answer refused = s.request("GET", "/v1/zones/%FF/ok-to-stop");
+  EXPECT_EQ(refused.status, 404);
+  EXPECT_THAT(refused.body, HasSubstr("no_such_zone"));
+}
+
 TEST(Reports, Events_ComeAfterTheIdThatIsKnown) {
   TestServer s;
   for (const char* text : {"one", "two", "three"}) add(s.cluster, text);

@@ -1,10 +1,6 @@
 #include "server/metrics.h"
 
-#include <prometheus/metric_family.h>
-#include <prometheus/text_serializer.h>
-
 #include <algorithm>
-#include <limits>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -14,66 +10,10 @@
 #include "nodes/gossip/agent.h"
 #include "rest/operation_text.h"
 #include "server/logging.h"
+#include "server/metric_families.h"
 
 namespace multiraft::server {
 namespace {
-
-class Families {
- public:
-  /// Prometheus has only floating-point values.
-  struct Value {
-    template <class Number>
-    Value(Number given) : number(static_cast<double>(given)) {}
-    double number;
-  };
-  /// The value of a label and the value of the metric.
-  using Labelled = std::pair<std::string_view, Value>;
-
-  void counter(const char* name, const char* help, Value value) {
-    add(name, help, prometheus::MetricType::Counter).counter.value = value.number;
-  }
-  void gauge(const char* name, const char* help, Value value) {
-    add(name, help, prometheus::MetricType::Gauge).gauge.value = value.number;
-  }
-  void counters(const char* name, const char* help, const char* label,
-                const std::vector<Labelled>& values) {
-    for (const auto& [label_value, value] : values) {
-      counter(name, help, value);
-      label_last(label, label_value);
-    }
-  }
-  void gauges(const char* name, const char* help, const char* label,
-              const std::vector<Labelled>& values) {
-    for (const auto& [label_value, value] : values) {
-      gauge(name, help, value);
-      label_last(label, label_value);
-    }
-  }
-  void histogram(const char* name, const char* help, const LatencyBuckets& latency) {
-    prometheus::ClientMetric& metric = add(name, help, prometheus::MetricType::Histogram);
-    metric.histogram.sample_count = latency.count();
-    metric.histogram.sample_sum = static_cast<double>(latency.sum_ns()) / 1e9;
-    for (size_t i = 0; i < LatencyBuckets::kEndsUs.size(); ++i) {
-      metric.histogram.bucket.push_back(
-          {latency.count_through(i), static_cast<double>(LatencyBuckets::kEndsUs[i]) / 1e6});
-    }
-    metric.histogram.bucket.push_back({latency.count(), std::numeric_limits<double>::infinity()});
-  }
-  /// Adds a label to the value that was added last.
-  void label_last(const char* label, std::string_view value) {
-    families_.back().metric.back().label.push_back({label, std::string(value)});
-  }
-  std::string text() const { return prometheus::TextSerializer().Serialize(families_); }
-
- private:
-  prometheus::ClientMetric& add(const char* name, const char* help, prometheus::MetricType type) {
-    if (families_.empty() || families_.back().name != name)
-      families_.push_back({name, help, type, {}});
-    return families_.back().metric.emplace_back();
-  }
-
-  std::vector<prometheus::MetricFamily> families_;
-};
 
 double seconds(int64_t ns) { return static_cast<double>(ns) / 1e9; }
 
@@ -470,6 +410,9 @@ void add_health(const service::Health& health, Families& families) {
   families.gauge("multiraft_health_failure_tolerance",
                  "How many more nodes may fail before some group stops accepting writes",
                  health.failure_tolerance);
+  families.gauge("multiraft_health_zone_failure_tolerance",
+                 "How many zones may fail before some group stops accepting writes",
+                 health.zone_failure_tolerance);
   families.gauges("multiraft_health_groups", "Groups of the whole cluster that are not healthy",
                   "state",
                   {{"leaderless", health.groups.leaderless},

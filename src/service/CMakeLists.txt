@@ -11,6 +11,7 @@ mr_module(service
           node_service.cc node_set_aside.cc node_watches.cc range_hints.cc redirect_order.cc
           registry_ranges.cc health/procedure_problems.cc health/group_census.cc
           health/health_monitor.cc health/names.cc health/node_problems.cc health/stop_check.cc
+          health/zones.cc health/zone_census.cc
           watch/change_history.cc watch/watch.cc watch/watch_feed.cc watch/audience.cc
           watch/contact_probe.cc authorization.cc store_roles.cc admitted_write.cc restore_gate.cc
           fresh_health.cc node_writes.cc
@@ -23,7 +24,7 @@ mr_test(service_test
           range_hints_test.cc redirect_order_test.cc watch/watch_test.cc authorization_test.cc
   DEPS mr_service mr_cluster_testing mr_env_posix mr_env_sim)
 
-mr_test(health_test SOURCES health/health_test.cc DEPS mr_service)
+mr_test(health_test SOURCES health/health_test.cc health/zones_test.cc DEPS mr_service)
 
 mr_test(lock_queue_test SOURCES txn/lock_queue_test.cc DEPS mr_service mr_kv_testing mr_env_sim)
 

@@ -293,7 +293,8 @@ void NodeAdministration::health(Callback<void(const Health&)> done) {
 void NodeAdministration::check_stop(StopRequest request, Callback<void(Reply<StopVerdict>)> done) {
   done = env::posted_to(executor_, std::move(done));
   // An outdated registry may lack groups of the node, or the drain of another one.
-  auto collect = [this, request, done = std::move(done)](const Status& registry_read) mutable {
+  auto collect = [this, request = std::move(request),
+                  done = std::move(done)](const Status& registry_read) mutable {
     if (!registry_read) {
       StopVerdict verdict;
       verdict.is_down = context_.controller->view()->node(request.node) != nullptr &&
@@ -318,16 +319,24 @@ void NodeAdministration::check_stop_with(StopRequest request, nodes::FreshReport
   if (!reports) {
     return done({Error{StatusCode::kOverloaded, "too many checks are waiting; retry in a moment"}});
   }
-  auto assess = [this, request, reports = std::move(reports), done = std::move(done)]() mutable {
-    const auto view = context_.controller->view();
-    if (!view->node(request.node)) {
+  auto assess = [this, request = std::move(request), reports = std::move(reports),
+                 done = std::move(done)]() mutable {
+    const HealthFacts facts = context_.health_facts();
+    const auto& view = facts.view;
+    const Zones zones(*view, facts.known_nodes);
+    if (!request.zone.empty() && !zones.nodes().contains(request.zone)) {
+      const std::string text = "no node is known to have the label zone=" + request.zone +
+                               "; multiraftctl health lists the zones";
+      return done({Error{StatusCode::kNotFound, text, {}, "no_such_zone"}});
+    }
+    if (request.zone.empty() && !view->node(request.node)) {
       const std::string text = "there is no node " + to_string(request.node);
       return done({Error{StatusCode::kNotFound, text, {}, "no_such_node"}});
     }
     cluster::ReplicationView replication(*view, *reports, [&](NodeId node) {
       return !reports->find(node) && context_.is_node_dead(node);
     });
-    done({assess_stop(replication, request)});
+    done({assess_stop(replication, zones, request)});
   };
   context_.host->pool().post(env::BlockingPool::Lane::kUrgent, std::move(assess));
 }

@@ -2,10 +2,10 @@
 
 import { type Api, get, getNodes } from "../lib/api";
 import { useEvents } from "../lib/events";
-import { count, sentence, words } from "../lib/format";
+import { count, plural, sentence, words } from "../lib/format";
 import { type Polled, usePoll } from "../lib/poll";
 import { EventList, OperationList, getOperations } from "../parts/activity";
-import { Card, Empty, Loaded, Screen, toneOf } from "../parts/basics";
+import { Card, Empty, Loaded, Screen, Table, toneOf } from "../parts/basics";
 import { Chart } from "../parts/chart";
 
 /** A new cluster has less than 15 minutes to show, and its charts are at least this wide. */
@@ -76,6 +76,26 @@ function toleranceText(nodes: number) {
   return `The cluster tolerates the failure of any ${nodes === 1 ? "one node" : `${nodes} nodes`}.`;
 }
 
+function Zones({ health }: { health: Api["Health"] }) {
+  const tolerance = health.zone_failure_tolerance;
+  return <Card title="Zones">
+    <p class="muted">{tolerance === 0
+      ? "The failure of one zone can make some keys unavailable."
+      : `The cluster tolerates the failure of any ${tolerance === 1 ? "one zone"
+        : `${tolerance} zones`}.`}
+    </p>
+    <Table label="zones" titles={["Zone", "Nodes", "If it fails now"]}>
+      {health.zones.map(({ name, nodes, critical_groups: critical }) => <tr key={name}>
+        <td><strong>{name}</strong></td>
+        <td class="wrap">{nodes.join(", ")}</td>
+        <td><span class={`badge ${critical === 0 ? "good" : "warn"}`}>
+          {critical === 0 ? "all groups continue" : `${plural(critical, "group")} may stop`}
+        </span></td>
+      </tr>)}
+    </Table>
+  </Card>;
+}
+
 function Summary({ health }: { health: Api["Health"] }) {
   const { groups, ranges } = health;
   return <>
@@ -100,6 +120,8 @@ function Summary({ health }: { health: Api["Health"] }) {
         groups.leaderless - ranges.leaderless, groups.under_replicated - ranges.under_replicated)}
       />
     </div>
+    {/* The fields are missing if a proxy has sent the request to a node of an older version. */}
+    {"zones" in health && health.zones.length > 0 && <Zones health={health} />}
     <Charts health={health} />
   </>;
 }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "service/health/names.h"
+#include "service/health/zone_census.h"
 
 namespace multiraft::service {
 namespace {
@@ -31,8 +32,8 @@ void count_group(const GroupReplication& replication, GroupCounts& counts) {
 
 class CensusTaker {
  public:
-  CensusTaker(cluster::ReplicationView& replication, NodeId self)
-      : replication_(replication), self_(self) {}
+  CensusTaker(cluster::ReplicationView& replication, const Zones& zones, NodeId self)
+      : replication_(replication), zones_(replication, zones), self_(self) {}
 
   GroupCensus run() && {
     replication_.registry().for_each_group([this](const registry::GroupRecord& group) {
@@ -44,6 +45,7 @@ class CensusTaker {
     report_outages(census_.health.problems);
     report_differences(census_.health.problems);
     report_copies(census_.health.problems);
+    zones_.report(census_.health);
     return std::move(census_);
   }
 
@@ -51,7 +53,9 @@ class CensusTaker {
   void visit(const registry::GroupRecord& group) {
     const GroupReplication replication = replication_.of(group);
     const int tolerance = replication.failure_tolerance();
-    tolerance_ = std::min(tolerance_.value_or(tolerance), tolerance);
+    const bool is_unused = replication_.is_unused(group);
+    if (!is_unused) tolerance_ = std::min(tolerance_.value_or(tolerance), tolerance);
+    zones_.visit(group, replication);
     if (group.id != registry::kRegistryGroup) {
       count_group(replication, census_.health.groups);
       note_agreement(group);
@@ -65,17 +69,20 @@ class CensusTaker {
         })) {
       ++(replication.has_leader() ? census_.own_behind : census_.own_leaderless);
     }
-    note_state(group, replication);
+    note_state(group, replication, is_unused);
   }
 
-  void note_state(const registry::GroupRecord& group, const GroupReplication& replication) {
+  void note_state(const registry::GroupRecord& group, const GroupReplication& replication,
+                  bool is_unused) {
     using State = GroupReplication::State;
     if (replication.state == State::kOk) return;
-    if (replication.state == State::kNoQuorum) return add_group(no_quorum_, group);
-    if (replication.state == State::kNoLeader) return add_group(no_leader_, group);
+    // No request fails because of an unused group, so it is no reason for an alarm or a recovery.
+    if (!is_unused && !replication.has_leader()) {
+      return add_group(replication.state == State::kNoQuorum ? no_quorum_ : no_leader_, group);
+    }
     if (replication.listed_voters < replication.wanted_voters) note_shortfall(group, replication);
     if (replication.state == State::kTooFewMembers) return;
-    add_group(replication.state == State::kCannotCommit ? blocked_ : lacking_, group);
+    add_group(replication.state == State::kCannotCommit && !is_unused ? blocked_ : lacking_, group);
     for (const nodes::Copy& copy : replication.copies) {
       if (copy.state == nodes::CopyState::kCurrent) continue;
       causes_[copy.node] = std::max(causes_[copy.node], copy.state);
@@ -192,6 +199,7 @@ class CensusTaker {
   static constexpr const char* kWaitCommand = "multiraftctl health --exit-when-healthy";
 
   cluster::ReplicationView& replication_;
+  ZoneCensus zones_;
   const NodeId self_;
   GroupCensus census_;
   std::optional<int> tolerance_;
@@ -210,8 +218,8 @@ class CensusTaker {
 
 }  // namespace
 
-GroupCensus take_census(cluster::ReplicationView& replication, NodeId self) {
-  return CensusTaker(replication, self).run();
+GroupCensus take_census(cluster::ReplicationView& replication, const Zones& zones, NodeId self) {
+  return CensusTaker(replication, zones, self).run();
 }
 
 std::string recovery_command(cluster::ReplicationView& replication) {

@@ -8,6 +8,7 @@
 
 #include "cluster/replication/replication_view.h"
 #include "service/health/health.h"
+#include "service/health/zones.h"
 
 namespace multiraft::service {
 
@@ -21,7 +22,7 @@ struct GroupCensus {
   uint64_t own_leaderless = 0;
 };
 
-GroupCensus take_census(cluster::ReplicationView& replication, NodeId self);
+GroupCensus take_census(cluster::ReplicationView& replication, const Zones& zones, NodeId self);
 
 /// The command that gives up the nodes that are down, and recovers their groups.
 std::string recovery_command(cluster::ReplicationView& replication);

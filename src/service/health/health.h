@@ -1,5 +1,5 @@
 #pragma once
-// What a node says about the health of its cluster, and about stopping a node.
+// What a node says about the health of its cluster, and about stopping a node or a zone.
 
 #include <algorithm>
 #include <cstdint>
@@ -18,14 +18,24 @@ struct GroupCounts {
   uint64_t under_replicated = 0;
 };
 
+struct ZoneHealth {
+  std::string name;
+  std::vector<NodeId> nodes;
+  /// Groups that might not accept writes if the zone failed now, including group 0.
+  uint64_t critical_groups = 0;
+};
+
 struct Health {
   std::vector<Problem> problems;  ///< Causes come before their effects.
   /// How many more nodes may fail, whichever they are, before some group stops accepting writes.
   uint64_t failure_tolerance = 0;
-  GroupCounts groups;         ///< Without group 0.
-  GroupCounts ranges;         ///< The part of `groups` that are ranges.
-  uint64_t differing = 0;     ///< Groups whose replicas have different states.
-  uint64_t not_compared = 0;  ///< Groups that are still to be compared after an upgrade.
+  /// The same for whole zones. It is 0 if the nodes have no zones.
+  uint64_t zone_failure_tolerance = 0;
+  std::vector<ZoneHealth> zones;  ///< Sorted by name.
+  GroupCounts groups;             ///< Without group 0.
+  GroupCounts ranges;             ///< The part of `groups` that are ranges.
+  uint64_t differing = 0;         ///< Groups whose replicas have different states.
+  uint64_t not_compared = 0;      ///< Groups that are still to be compared after an upgrade.
   // -- Nodes.
   uint64_t live = 0;
   uint64_t suspect = 0;
@@ -41,12 +51,13 @@ struct StopRequest {
   NodeId node;
   /// Accepts the outage of groups with one or two voters, which no amount of waiting can prevent.
   bool allow_small_groups = false;
+  std::string zone = {};  ///< If it is set, all nodes of this zone stop, and `node` is ignored.
 };
 
 struct StopVerdict {
-  std::vector<std::string> reasons;   ///< Why the node must keep running. Empty: it may stop.
+  std::vector<std::string> reasons;   ///< Why the nodes must keep running. Empty: they may stop.
   std::vector<std::string> warnings;  ///< What was accepted, or could not be checked.
-  bool is_down = false;               ///< The node is considered dead already.
+  bool is_down = false;               ///< All of them are considered dead already.
 };
 
 }  // namespace multiraft::service

@@ -40,7 +40,10 @@ void add_local_problems(const HealthFacts& facts, std::vector<Problem>& problems
 
 /// A census, with everything that it depends on.
 struct HealthMonitor::Snapshot {
+  explicit Snapshot(const HealthFacts& facts) : view(facts.view), zones(*view, facts.known_nodes) {}
+
   std::shared_ptr<const registry::RegistryView> view;
+  Zones zones;
   std::vector<cluster::NodeCondition> conditions;
   GroupCensus census;
   std::map<GroupId, env::MonotonicTime> unreported_since;
@@ -55,8 +58,7 @@ cluster::ReplicationView HealthFacts::replication() const {
 
 std::shared_ptr<const HealthMonitor::Snapshot> HealthMonitor::census(
     const HealthFacts& facts, cluster::ReplicationView& replication) {
-  const auto next = std::make_shared<Snapshot>();
-  next->view = facts.view;
+  const auto next = std::make_shared<Snapshot>(facts);
   for (const registry::NodeRecord& node : facts.view->nodes()) {
     next->conditions.push_back(replication.condition(node.id));
   }
@@ -65,9 +67,12 @@ std::shared_ptr<const HealthMonitor::Snapshot> HealthMonitor::census(
     const MutexLock lock(mutex_);
     last = last_;
   }
-  if (last && last->view == next->view && last->conditions == next->conditions) return last;
+  if (last && last->view == next->view && last->conditions == next->conditions &&
+      last->zones == next->zones) {
+    return last;
+  }
   // The lock is not held here, so that a worker never waits for a thread of the pool.
-  next->census = take_census(replication, facts.self);
+  next->census = take_census(replication, next->zones, facts.self);
   for (const GroupId group : next->census.unreported) {
     const bool continues = last && last->unreported_since.contains(group);
     next->unreported_since[group] = continues ? last->unreported_since.at(group) : facts.now;
@@ -85,7 +90,9 @@ Health HealthMonitor::assess(const HealthFacts& facts) {
   for (const auto& [group, since] : snapshot->unreported_since) {
     if (facts.now - since >= kUnreportedNs) add_group(unreported, *facts.view->group(group));
   }
-  if (unreported.count() > 0 || !facts.registry_has_leader) health.failure_tolerance = 0;
+  if (unreported.count() > 0 || !facts.registry_has_leader) {
+    health.failure_tolerance = health.zone_failure_tolerance = 0;
+  }
   add_problem(health.problems, unreported,
               {"replication_unknown", "groups on which no leader reports to this node",
                "Check that this node can reach their members",

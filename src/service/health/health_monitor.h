@@ -29,8 +29,8 @@ struct HealthFacts {
   cluster::ReplicationView replication() const;
 };
 
-/// One per node; any thread may call it. It visits the groups again only after the registry or a
-/// report has changed.
+/// One per node; any thread may call it. It visits the groups again only after the registry, a
+/// report or a label has changed.
 class HealthMonitor {
  public:
   /// Reports lag behind elections. A group is a problem once no leader has reported it for so long.

@@ -58,7 +58,7 @@ class HealthTest : public ::testing::Test {
   StopVerdict stop(uint64_t node, bool allow_small_groups = false) {
     const HealthFacts known = facts();
     cluster::ReplicationView replication = known.replication();
-    return assess_stop(replication, {NodeId(node), allow_small_groups});
+    return assess_stop(replication, Zones(*known.view, nodes_), {NodeId(node), allow_small_groups});
   }
 
   Applied apply_;
@@ -182,6 +182,19 @@ TEST_F(HealthTest, DeadNodeThatIsBeingRemoved_StillCountsWhereItVotes) {
   apply_(remove(8, 2));
   EXPECT_EQ(assess().status(), "unavailable");
   EXPECT_THAT(reasons().at(1), HasSubstr("are unavailable: group 8"));
+}
+
+TEST_F(HealthTest, AllWorkingNodesAreDrained_IsUnavailable) {
+  apply_(registry::DrainNode{NodeId(2)});
+  apply_(registry::DrainNode{NodeId(3)});
+  EXPECT_EQ(assess().status(), "ok");
+  nodes_[0].dead = true;
+  EXPECT_THAT(reasons().at(1), HasSubstr("no node is ready"));
+  EXPECT_EQ(assess().problems.at(1).command, "multiraftctl node undrain 2");
+  nodes_[0].dead = false;
+  apply_(registry::DrainNode{NodeId(1)});
+  EXPECT_EQ(assess().status(), "unavailable");
+  EXPECT_EQ(assess().problems.at(0).code.name(), "no_ready_node");
 }
 
 TEST_F(HealthTest, Readiness_WaitsForOwnVoters_OnlyOnce) {

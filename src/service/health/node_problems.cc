@@ -131,6 +131,21 @@ void add_reported_problems(cluster::ReplicationView& replication, std::vector<Pr
                "timedatectl set-ntp true"});
 }
 
+/// Every other reason why a node is not ready is a problem of its own. A drain is only a notice.
+void add_missing_readiness(cluster::ReplicationView& replication, std::vector<Problem>& problems) {
+  NameList drained;
+  for (const registry::NodeRecord& node : replication.registry().nodes()) {
+    const nodes::CopyState state = replication.condition(node.id).state;
+    if (state == nodes::CopyState::kDown || state == nodes::CopyState::kImpaired) continue;
+    if (!node.draining) return;
+    drained.add(node.id);
+  }
+  add_problem(problems, drained,
+              {"no_ready_node", "no node is ready, because all working nodes are drained",
+               "A load balancer has no node to send requests to, so end a drain",
+               "multiraftctl node undrain " + drained.first(), /*is_outage=*/true});
+}
+
 }  // namespace
 
 void assess_nodes(const std::vector<NodeInfo>& known, cluster::ReplicationView& replication,
@@ -187,6 +202,7 @@ void assess_nodes(const std::vector<NodeInfo>& known, cluster::ReplicationView& 
                "Free disk space as described under \"A full disk\" in docs/operate/disks.md, and "
                "check the result",
                "multiraftctl node show " + low.first()});
+  add_missing_readiness(replication, health.problems);
   add_reported_problems(replication, health.problems);
   add_store_problems(replication, health.problems);
 }

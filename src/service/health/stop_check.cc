@@ -13,27 +13,34 @@ namespace {
 
 class StopCheck {
  public:
-  StopCheck(cluster::ReplicationView& replication, const StopRequest& request)
-      : replication_(replication), request_(request) {}
+  StopCheck(cluster::ReplicationView& replication, const Zones& zones, const StopRequest& request)
+      : replication_(replication),
+        zones_(zones),
+        request_(request),
+        stopped_(request.zone.empty() ? std::vector{request.node} : zones.nodes().at(request.zone)),
+        subject_(request.zone.empty() ? "node " + to_string(request.node)
+                                      : "zone " + request.zone) {}
 
   StopVerdict run() {
     replication_.registry().for_each_group([this](const registry::GroupRecord& group) {
-      const auto is_there = [this](const auto& m) { return m.replica.node() == request_.node; };
-      if (!group.is_reserved() && std::ranges::any_of(group.members, is_there)) visit(group);
+      const auto is_there = [this](const auto& m) { return may_stop(m.replica.node()); };
+      if (group.is_reserved() || replication_.is_unused(group)) return;
+      if (std::ranges::any_of(group.members, is_there)) visit(group);
     });
     StopVerdict verdict;
-    verdict.is_down = replication_.condition(request_.node).state == nodes::CopyState::kDown;
+    verdict.is_down = std::ranges::all_of(stopped_, [this](NodeId node) {
+      return replication_.condition(node).state == nodes::CopyState::kDown;
+    });
     for (const auto& [cause, groups] : endangered_) {
-      verdict.reasons.push_back(cause + ", so these groups need node " + to_string(request_.node) +
-                                ": " + groups.text());
+      verdict.reasons.push_back(cause + ", so these groups need " + subject_ + ": " +
+                                groups.text());
     }
     if (unknown_.count() > 0) {
       verdict.reasons.push_back("no leader has reported on these groups: " + unknown_.text());
     }
     if (small_.count() > 0) {
-      const std::string text =
-          "groups with fewer than three voters are unavailable while the node is down: " +
-          small_.text();
+      const std::string text = "groups with fewer than three voters are unavailable while " +
+                               subject_ + " is down: " + small_.text();
       if (request_.allow_small_groups) {
         verdict.warnings.push_back(text);
       } else {
@@ -53,14 +60,23 @@ class StopCheck {
   using Copy = nodes::Copy;
   using Source = cluster::GroupReplication::Source;
 
+  bool stops(NodeId node) const { return contains(stopped_, node); }
+  bool may_stop(NodeId node) const {
+    return stops(node) || (!request_.zone.empty() && zones_.of(node).empty());
+  }
+
   void visit(const registry::GroupRecord& group) {
     const cluster::GroupReplication now = replication_.of(group);
     const std::vector<Copy> later = after_change(group, now.copies);
     if (!votes_in(now.copies) && !votes_in(later)) return;
-    const auto is_other = [this](const Copy& copy) { return copy.node != request_.node; };
+    const auto is_other = [this](const Copy& copy) { return !stops(copy.node); };
     if (votes_in(now.copies) && cluster::spare_voters(now.copies, is_other) < 0 &&
         now.listed_voters < 3) {
       return add_group(small_, group);
+    }
+    if (!request_.zone.empty() && cluster::spare_voters(later, is_other) < 0) {
+      return add_group(endangered_["too few voters are in other zones (see multiraftctl health)"],
+                       group);
     }
     for (const std::vector<Copy>* copies : {&now.copies, &later}) {
       if (!keeps_quorum(*copies)) return add_group(endangered_[cause_in(*copies)], group);
@@ -71,7 +87,7 @@ class StopCheck {
 
   bool votes_in(const std::vector<Copy>& copies) const {
     return std::ranges::any_of(
-        copies, [this](const Copy& copy) { return copy.node == request_.node && copy.votes(); });
+        copies, [this](const Copy& copy) { return may_stop(copy.node) && copy.votes(); });
   }
 
   /// A membership change that is under way may take effect just before the stop. A new voter is
@@ -93,6 +109,7 @@ class StopCheck {
   /// Why the group cannot rely on this copy during the stop. Empty if it can.
   std::string objection_to(const Copy& copy) {
     if (copy.state != nodes::CopyState::kCurrent) return std::string(copy_state_text(copy.state));
+    if (may_stop(copy.node)) return "has no known zone and may be in " + subject_;
     if (replication_.condition(copy.node).disk_low) return "has a nearly full disk";
     // A drain is recorded in the registry. So if two operators each drain a node and then ask, at
     // least one of them sees the other's drain.
@@ -111,7 +128,7 @@ class StopCheck {
   /// must be connected to a quorum.
   bool keeps_quorum(const std::vector<Copy>& copies) {
     const auto remains = [this](const Copy& copy) {
-      return copy.votes() && copy.node != request_.node && objection_to(copy).empty();
+      return copy.votes() && !stops(copy.node) && objection_to(copy).empty();
     };
     return std::ranges::any_of(copies, [&](const Copy& leader) {
       const auto follows = [&](const Copy& copy) {
@@ -124,11 +141,11 @@ class StopCheck {
   std::string cause_in(const std::vector<Copy>& copies) {
     std::string cause = "a membership change is in progress";
     for (const Copy& copy : copies) {
-      if (!copy.votes() || copy.node == request_.node) continue;
+      if (!copy.votes() || stops(copy.node)) continue;
       const std::string name = "node " + to_string(copy.node);
       if (const std::string why = objection_to(copy); !why.empty()) return name + " " + why;
       for (const Copy& other : copies) {
-        if (!other.votes() || other.node == request_.node || hears(copy.node, other.node)) continue;
+        if (!other.votes() || stops(other.node) || hears(copy.node, other.node)) continue;
         cause = name + " does not hear from node " + to_string(other.node);
       }
     }
@@ -136,7 +153,10 @@ class StopCheck {
   }
 
   cluster::ReplicationView& replication_;
+  const Zones& zones_;
   const StopRequest request_;
+  const std::vector<NodeId> stopped_;  ///< Ascending.
+  const std::string subject_;
   std::map<std::string, NameList> endangered_;  ///< By cause.
   NameList unknown_;
   NameList small_;
@@ -145,8 +165,9 @@ class StopCheck {
 
 }  // namespace
 
-StopVerdict assess_stop(cluster::ReplicationView& replication, const StopRequest& request) {
-  return StopCheck(replication, request).run();
+StopVerdict assess_stop(cluster::ReplicationView& replication, const Zones& zones,
+                        const StopRequest& request) {
+  return StopCheck(replication, zones, request).run();
 }
 
 }  // namespace multiraft::service

@@ -204,6 +204,8 @@ MONITORING_CASES: dict[str, Case] = {
     "GET /v1/health": listing("/v1/health", many_groups, name="many groups"),
     "GET /v1/nodes/{id}/ok-to-stop": listing("/v1/nodes/1/ok-to-stop", many_groups,
                                              name="many groups"),
+    "GET /v1/zones/{zone}/ok-to-stop": Fixed(
+        "it shares the queue and the work of the check for one node"),
     "GET /v1/events": [
         *listing("/v1/events?limit=10000", many_groups),
         Shape("streams", lambda c: Http("GET", "/v1/events?since=0", header=EVENT_STREAM), 400,
