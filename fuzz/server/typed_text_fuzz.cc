@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "base/assert.h"
+#include "base/typed_duration.h"
 #include "base/typed_text.h"
 #include "fuzz/input.h"
 
@@ -22,6 +23,10 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     for (const std::string_view item : typed_list(line.text)) MR_ASSERT(trim_blanks(item) == item);
     if (const auto bytes = typed_size(line.text)) {
       MR_ASSERT(*typed_size(std::to_string(*bytes)) == *bytes);
+    }
+    if (const auto ns = typed_duration(line.text)) {
+      MR_ASSERT(*ns >= 0);
+      MR_ASSERT(*typed_duration(std::to_string(*ns) + "ns") == *ns);
     }
     const auto value = typed_value(line.text);
     if (!value || value->find('"') != std::string_view::npos) continue;

@@ -7,6 +7,8 @@
 #include <cstdio>
 #include <cstring>
 
+#include "base/typed_duration.h"
+
 namespace multiraft::api {
 namespace {
 
@@ -228,25 +230,8 @@ std::optional<uint64_t> parse_time(std::string_view text) {
 }
 
 std::optional<int64_t> parse_duration(std::string_view text) {
-  struct Unit {
-    std::string_view name;
-    int64_t ns;
-  };
-  constexpr Unit kUnits[] = {{"ms", 1'000'000},
-                             {"s", 1'000'000'000},
-                             {"m", 60'000'000'000},
-                             {"h", 3'600'000'000'000},
-                             {"", 1'000'000'000}};
-  uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc()) return std::nullopt;
-  const std::string_view unit = text.substr(static_cast<size_t>(end - text.data()));
-  for (const Unit& known : kUnits) {
-    if (unit != known.name) continue;
-    if (number > static_cast<uint64_t>(INT64_MAX / known.ns)) return std::nullopt;
-    return static_cast<int64_t>(number) * known.ns;
-  }
-  return std::nullopt;
+  const Result<int64_t> ns = typed_duration(text);
+  return ns ? std::optional(*ns) : std::nullopt;
 }
 
 bool parse_number(std::string_view text, uint64_t& number) {

@@ -68,9 +68,10 @@ TEST(Text_Duration, HasAUnitOrMeansSeconds) {
   EXPECT_EQ(parse_duration("2s"), 2'000'000'000);
   EXPECT_EQ(parse_duration("500ms"), 500'000'000);
   EXPECT_EQ(parse_duration("1h"), 3'600'000'000'000);
+  EXPECT_EQ(parse_duration("1d"), 86'400'000'000'000);
   EXPECT_EQ(parse_duration("3m"), 180'000'000'000);
   for (const char* text :
-       {"", "s", "-1", "1.5s", "1 s", "2d", "99999999999999999999", "9999999999h"}) {
+       {"", "s", "-1", "1.5", "1 s", "2w", "99999999999999999999", "9999999999h"}) {
     EXPECT_FALSE(parse_duration(text).has_value()) << text;
   }
 }

@@ -1,7 +1,6 @@
 #include "cli/command_line.h"
 
 #include <absl/strings/numbers.h>
-#include <absl/time/time.h>
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -14,6 +13,7 @@
 
 #include "multiraft/status.h"
 
+#include "base/typed_duration.h"
 #include "base/typed_text.h"
 #include "cli/suggestion.h"
 
@@ -152,23 +152,14 @@ Result<bool> switch_value(std::string_view name, std::span<const char* const> wo
   return is_on;
 }
 
-/// "2m" becomes "120". Other text stays, and the command says what is wrong with it.
-Result<std::string> in_seconds(const Slot& slot) {
-  absl::Duration duration;
-  if (!slot.is_seconds || !absl::ParseDuration(slot.value, &duration)) return slot.value;
-  if (duration % absl::Seconds(1) == absl::ZeroDuration()) {
-    return std::to_string(absl::ToInt64Seconds(duration));
-  }
-  return Status(StatusCode::kInvalidArgument,
-                "--" + std::string(slot.name) + " takes whole seconds, not " + slot.value);
-}
-
-/// "2KiB" becomes "2048".
-Result<std::string> size_in_bytes(const Slot& slot) {
-  const Result<uint64_t> bytes = typed_size(slot.value);
-  if (bytes) return std::to_string(*bytes);
+/// "2m" becomes "120", and "2KiB" becomes "2048". The command checks the range of the number.
+Result<std::string> without_unit(const Slot& slot) {
+  const bool is_number = slot.value.find_first_not_of("0123456789") == std::string::npos;
+  if (!slot.is_size && (!slot.is_seconds || is_number)) return slot.value;
+  const Result<uint64_t> number = slot.is_size ? typed_size(slot.value) : typed_seconds(slot.value);
+  if (number) return std::to_string(*number);
   return Status(StatusCode::kInvalidArgument, "--" + std::string(slot.name) + " cannot be \"" +
-                                                  slot.value + "\": " + bytes.status().message());
+                                                  slot.value + "\": " + number.status().message());
 }
 
 Status collect(const Parser& parser, const CLI::App& app, std::span<const char* const> words,
@@ -178,7 +169,7 @@ Status collect(const Parser& parser, const CLI::App& app, std::span<const char* 
   for (const Slot& slot : slots->second) {
     if (slot.option->count() == 0) continue;
     if (!slot.is_switch) {
-      const Result<std::string> value = slot.is_size ? size_in_bytes(slot) : in_seconds(slot);
+      const Result<std::string> value = without_unit(slot);
       if (!value) return value.status();
       out.set(slot.name, *value);
       continue;

@@ -76,6 +76,12 @@ TEST(CommandLine, Size_IsConvertedToBytes) {
   EXPECT_EQ(parse({"bench", "put", "--value-bytes=4KiB"}).arguments.text("value-bytes"), "4096");
 }
 
+TEST(CommandLine, Duration_IsConvertedToSeconds) {
+  EXPECT_EQ(parse({"put", "k", "v", "--ttl", "7d"}).arguments.text("ttl"), "604800");
+  EXPECT_EQ(parse({"get", "k", "--timeout", "1m30s"}).arguments.text("timeout"), "90");
+  EXPECT_NE(parse({"put", "k", "v", "--ttl", "1w"}).text.find("m, h or d"), std::string::npos);
+}
+
 TEST(CommandLine, InvalidSize_IsUsage) {
   for (const char* size : {"GiB", "8G", "1.5GiB", "-1", "16777216TiB", "18446744073709551616"}) {
     const CommandLine line = parse({"group", "set", "7", "--quota-bytes", size});
