@@ -82,7 +82,7 @@ func FuzzTokenFile(f *testing.F) {
 }
 
 func FuzzTimeout(f *testing.F) {
-	for _, text := range []string{"2", "90s", "1m30s", "1.5h", "0", "1.5", "1.5s", "25h", "-3s", "99999999999999999999"} {
+	for _, text := range []string{"2", "90s", "1m30s", "1.5h", "0", "1.5", "1.5s", "25h", "0.5d1s", "-3s", "99999999999999999999"} {
 		f.Add(text)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
@@ -95,7 +95,7 @@ func FuzzTimeout(f *testing.F) {
 }
 
 func TestTimeoutOfTheEnvironmentAppliesUnlessAnOptionSetsOne(t *testing.T) {
-	for text, seconds := range map[string]time.Duration{"": 30, "2": 2, "90s": 90, "1m30s": 90, "1.5h": 5400, "120000ms": 120} {
+	for text, seconds := range map[string]time.Duration{"": 30, "2": 2, "90s": 90, "1m30s": 90, "1.5h": 5400, "120000ms": 120, "1d": 86400, "1s0.5d": 43201} {
 		t.Setenv("MULTIRAFTCTL_TIMEOUT", text)
 		if got := open(t, nil).caller.timeout; got != seconds*time.Second {
 			t.Errorf("%q: got %v", text, got)

@@ -4,6 +4,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -88,12 +89,20 @@ func (s *settings) readEnvironment() (err error) {
 	return nil
 }
 
+var daysPattern = regexp.MustCompile(`[0-9.]+d`)
+
+// daysAsHours rewrites "0.5d" for time.ParseDuration, which has no unit for days. It adds up the
+// hours, because a multiplication could overflow unnoticed.
+func daysAsHours(days string) string {
+	return strings.Repeat(strings.TrimSuffix(days, "d")+"h", 24)
+}
+
 func parseTimeout(text string) (time.Duration, error) {
 	withUnit := text
 	if strings.Trim(text, "0123456789") == "" {
 		withUnit += "s"
 	}
-	timeout, err := time.ParseDuration(withUnit)
+	timeout, err := time.ParseDuration(daysPattern.ReplaceAllStringFunc(withUnit, daysAsHours))
 	if err != nil || timeout%time.Second != 0 || timeout < time.Second || timeout > 24*time.Hour {
 		return 0, invalid("MULTIRAFTCTL_TIMEOUT must be 1 to 86400 whole seconds, as in 90 or 1m30s, not %q", text)
 	}

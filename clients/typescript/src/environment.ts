@@ -6,6 +6,7 @@ import type { ClientOptions } from "./settings";
 
 const UNIT_NS: Record<string, bigint> = {
   ns: 1n, us: 1000n, ms: 1_000_000n, s: 1_000_000_000n, m: 60_000_000_000n, h: 3_600_000_000_000n,
+  d: 86_400_000_000_000n,
 };
 
 /** Also removes the invisible characters that come with text from a web page or a chat. */
@@ -21,7 +22,7 @@ export function parseSeconds(text: string): number | undefined {
   const scale = 10n ** BigInt(text.length); // This makes every fraction an integer.
   let sum = 0n;
   const rest = text.replace(/^\+/, "").replace(
-    /(?=\.?\d)(\d*)(?:\.(\d*))?(ns|us|ms|s|m|h)/gy,
+    /(?=\.?\d)(\d*)(?:\.(\d*))?(ns|us|ms|s|m|h|d)/gy,
     (_, whole: string, fraction: string = "", unit: string) => {
       sum += (BigInt(whole + fraction) * UNIT_NS[unit]! * scale) / 10n ** BigInt(fraction.length);
       return "";

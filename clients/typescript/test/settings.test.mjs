@@ -22,7 +22,8 @@ function newFile(t, content) {
 test("a duration is whole seconds in any units", () => {
   const valid = { "2": 2, "90s": 90, "1m30s": 90, "1.5h": 5400, "1.1h": 3960, "2000ms": 2 };
   for (const [text, seconds] of Object.entries(valid)) assert.equal(parseSeconds(text), seconds);
-  for (const text of ["1.5", "500ms", "-1s", "s", ".s", "1m30", "1d", "1 s", "x1s", "1e3"]) {
+  assert.equal(parseSeconds("1d12h"), 129_600);
+  for (const text of ["1.5", "500ms", "-1s", "s", ".s", "1m30", "1w", "1 s", "x1s", "1e3"]) {
     assert.equal(parseSeconds(text), undefined, text);
   }
   for (let seed = 0; seed < SEEDS; seed++) {

@@ -10,8 +10,10 @@ from ._credentials import SPACES, Credentials, FilePath
 from .errors import InvalidRequest
 
 TIMEOUT_SECONDS_MAX = 86_400
-UNIT_SECONDS = {"ns": "1e-9", "us": "1e-6", "ms": "1e-3", "s": "1", "m": "60", "h": "3600"}
-DURATION_PART = r"([0-9]{1,20}(?:\.[0-9]{0,20})?|\.[0-9]{1,20})(ns|us|ms|s|m|h)"
+UNIT_SECONDS = {
+    "ns": "1e-9", "us": "1e-6", "ms": "1e-3", "s": "1", "m": "60", "h": "3600", "d": "86400",
+}
+DURATION_PART = r"([0-9]{1,20}(?:\.[0-9]{0,20})?|\.[0-9]{1,20})(ns|us|ms|s|m|h|d)"
 
 
 class HostPort(NamedTuple):
