@@ -23,6 +23,10 @@ Result<env::Address> parse_endpoint(std::string_view text) {
                                  (text.starts_with(kHttpsScheme) ? ":443" : ":80"));
     }
   }
+  if (address.find("://") != std::string_view::npos) {
+    return wrong(text,
+                 "is not one endpoint; write HOST:PORT, http://HOST:PORT or https://HOST:PORT");
+  }
   if (address.find('/') != std::string_view::npos) {
     return wrong(text, "has a path, but an endpoint is only HOST:PORT");
   }

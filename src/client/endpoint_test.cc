@@ -25,6 +25,7 @@ TEST(Endpoint, UrlWithoutAPort_HasThatOfItsScheme) {
 
 TEST(Endpoint, WhatIsNone_SaysWhatIsWrong) {
   EXPECT_NE(parse_endpoint("db:1/v1").status().message().find("path"), std::string::npos);
+  EXPECT_NE(parse_endpoint("tcp://db:1").status().message().find("https://"), std::string::npos);
   for (const char* text : {"", "db", "db:x", "db:99999", "http://"}) {
     EXPECT_EQ(parse_endpoint(text).status().code(), StatusCode::kInvalidArgument) << text;
   }

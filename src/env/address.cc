@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <charconv>
 #include <string>
 
@@ -14,6 +15,9 @@ Status bad(std::string_view text, const std::string& why) {
 
 Result<uint16_t> parse_port(std::string_view text, std::string_view port) {
   if (port.empty()) return bad(text, "the port is missing (HOST:PORT or :PORT)");
+  if (const size_t slash = port.find('/'); slash != std::string_view::npos) {
+    return bad(text, "it has a path; leave out \"" + std::string(port.substr(slash)) + "\"");
+  }
   uint64_t value = 0;
   const auto [end, error] = std::from_chars(port.data(), port.data() + port.size(), value);
   if (error == std::errc::invalid_argument || end != port.data() + port.size()) {
@@ -26,6 +30,19 @@ Result<uint16_t> parse_port(std::string_view text, std::string_view port) {
   return static_cast<uint16_t>(value);
 }
 
+/// Explains an address that has several colons outside of brackets.
+const char* cause_of_colons(std::string_view text) {
+  if (text.find(',') != std::string_view::npos) return "it is a list; give only one HOST:PORT";
+  if (text.find(';') != std::string_view::npos) {
+    return "it has a semicolon; where several addresses are allowed, separate them with commas";
+  }
+  if (text.find('@') != std::string_view::npos) return "it has a user name; write only HOST:PORT";
+  if (text.find("::") != std::string_view::npos || std::ranges::count(text, ':') >= 7) {
+    return "an IPv6 address must be in brackets, as in [::1]:8080";
+  }
+  return "it has more than one colon; write only HOST:PORT";
+}
+
 }  // namespace
 
 Result<Address> Address::parse(std::string_view text) {
@@ -34,6 +51,10 @@ Result<Address> Address::parse(std::string_view text) {
     if (static_cast<unsigned char>(c) <= ' ' || c == 0x7f) {
       return bad(text, "it contains a space or a control character");
     }
+  }
+  if (const size_t scheme = text.find("://"); scheme != std::string_view::npos) {
+    return bad(text, "it is a URL; write only HOST:PORT, without \"" +
+                         std::string(text.substr(0, scheme + 3)) + "\"");
   }
   std::string_view host;
   std::string_view port;
@@ -53,9 +74,7 @@ Result<Address> Address::parse(std::string_view text) {
     }
     host = text.substr(0, colon);
     port = text.substr(colon + 1);
-    if (host.find(':') != std::string_view::npos) {
-      return bad(text, "an IPv6 address must be in brackets, as in [::1]:8080");
-    }
+    if (host.find(':') != std::string_view::npos) return bad(text, cause_of_colons(text));
     if (host.find_first_of("[]/") != std::string_view::npos) {
       return bad(text, "\"" + std::string(host) + "\" is not a host name");
     }

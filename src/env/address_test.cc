@@ -47,7 +47,16 @@ TEST(Address, Parse_SaysWhatIsWrong) {
   EXPECT_THAT(error_of("[]:80"), HasSubstr("nothing between"));
   EXPECT_THAT(error_of("[::1]"), HasSubstr("the port is missing"));
   EXPECT_THAT(error_of("[::1]80"), HasSubstr("colon must follow"));
-  EXPECT_THAT(error_of("http://host:80"), HasSubstr("in brackets"));
+  EXPECT_THAT(error_of("1:2:3:4:5:6:7:8:80"), HasSubstr("in brackets"));
+  for (const char* url : {"http://host:80", "http://host", "http://[::1]:80/"}) {
+    EXPECT_THAT(error_of(url), HasSubstr("without \"http://\""));
+  }
+  EXPECT_THAT(error_of("n1=https://host:80"), HasSubstr("without \"n1=https://\""));
+  EXPECT_THAT(error_of("host:80/v1"), HasSubstr("leave out \"/v1\""));
+  EXPECT_THAT(error_of("a:1,b:2"), HasSubstr("only one"));
+  EXPECT_THAT(error_of("a:1;b:2"), HasSubstr("with commas"));
+  EXPECT_THAT(error_of("me:secret@host:80"), HasSubstr("user name"));
+  EXPECT_THAT(error_of("host:80:80"), HasSubstr("more than one colon"));
   EXPECT_THAT(error_of("host/:80"), HasSubstr("not a host name"));
 }
 
