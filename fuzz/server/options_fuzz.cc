@@ -34,6 +34,7 @@ void check(const server::ServerOptions& o) {
   MR_ASSERT(o.id.value >= 1 && o.id.value <= limits::kNodeIdMax);
   MR_ASSERT(o.initial_group.value >= 1);
   MR_ASSERT(o.workers <= 64);
+  MR_ASSERT(o.memory_bytes == 0 || o.cache_bytes < 2 * o.memory_bytes);
   MR_ASSERT(o.heartbeat_ns > 0 && o.election_ns >= 2 * o.heartbeat_ns);
   MR_ASSERT(o.election_ns % o.heartbeat_ns == 0);
   MR_ASSERT(o.log_segment_bytes == 0 || (o.log_segment_bytes >= limits::kLogSegmentBytesMin &&

@@ -16,6 +16,7 @@
 #include "server/options.h"
 #include "server/security_plan.h"
 #include "server/server.h"
+#include "server/start_warnings.h"
 
 namespace multiraft::server {
 namespace {
@@ -128,13 +129,7 @@ std::optional<ExitStatus> serve_once(const ServerOptions& options, env::Environm
 int serve(const CommandLine& line, env::Environment& env, env::StopSignal& stop_signal) {
   ServerOptions options = line.options;
   start_logging(options.log_level, options.json_log);
-  for (const std::string& name : line.unknown_variables) {
-    log_event(Severity::kWarn, "environment variable is not a known setting", {{"name", name}});
-  }
-  for (const Setting& setting : line.overridden) {
-    log_event(Severity::kWarn, "setting is overridden by a flag or an environment variable",
-              {{"name", setting.name}, {"ignored", setting.place}});
-  }
+  log_start_warnings(line);
   std::optional<ExitStatus> status;
   HeapTrimmer trimmer(options.memory_bytes != 0 ? options.memory_bytes : env::memory_bytes());
   while (!(status = serve_once(options, env, stop_signal, trimmer))) {
@@ -170,16 +165,21 @@ void note_unchecked_stores(const ServerOptions& options, env::FileSystem& fs) {
 }
 
 /// The flags were checked already.
-int check_configuration(const ServerOptions& options, env::Environment& env) {
+int check_configuration(const CommandLine& line, env::Environment& env) {
+  const ServerOptions& options = line.options;
+  start_logging("info", options.json_log);  // A check shows its findings at any -log_level.
+  log_start_warnings(line);
   const auto security =
       security::NodeSecurity::create(env, security_options(options, env::open_files_max()));
-  if (const Status read = security->start(); !read) {
-    std::fprintf(stderr, "multiraft: %s\n", read.message().c_str());
-    return as_int(ExitStatus::kUsage);
+  const Status read = security->start();
+  // start() has logged the conflicts.
+  const bool is_valid = read && security->conflicts().empty();
+  if (is_valid && security->mode() != security::Mode::kOff) {
+    note_unchecked_stores(options, env.file_system());
   }
-  // start() has logged them.
-  if (!security->conflicts().empty()) return as_int(ExitStatus::kUsage);
-  if (security->mode() != security::Mode::kOff) note_unchecked_stores(options, env.file_system());
+  flush_log();
+  if (!read) std::fprintf(stderr, "multiraft: %s\n", read.message().c_str());
+  if (!is_valid) return as_int(ExitStatus::kUsage);
   std::puts("the configuration is valid");
   return 0;
 }
@@ -207,7 +207,7 @@ int run(int argc, char** argv) {
       std::fputs(memory_budgets_text(line->options).c_str(), stdout);
       return 0;
     case CommandLine::Action::kCheckConfig:
-      return check_configuration(line->options, *env);
+      return check_configuration(*line, *env);
     case CommandLine::Action::kServe:
       return serve(*line, *env, stop_signal);
   }

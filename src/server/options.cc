@@ -24,6 +24,7 @@
 #include "security/node_security.h"
 #include "server/config_file.h"
 #include "server/flag_names.h"
+#include "server/flag_units.h"
 
 ABSL_FLAG(std::string, state_dir, "",
           "directory for this node's state; created if it does not exist");
@@ -178,14 +179,16 @@ absl::CommandLineFlag& flag(std::string_view name) {
 std::string expected_form(const absl::CommandLineFlag& flag) {
   if (flag.IsOfType<bool>()) return "true or false";
   const uint64_t max = flag.IsOfType<uint32_t>() ? UINT32_MAX : UINT64_MAX;
-  return "a whole number from 0 to " + std::to_string(max) + ", without a unit";
+  return "a whole number from 0 to " + std::to_string(max);
 }
 
 Status assign(const std::string& name, const std::string& value, const std::string& origin) {
   std::string error;
-  if (flag(name).ParseFrom(value, &error)) return Status::ok();
+  const Result<std::string> plain = in_unit_of_flag(name, value);
+  if (plain && flag(name).ParseFrom(*plain, &error)) return Status::ok();
   return usage(origin + ": \"" + value + "\" is not a valid value for " + name + " (" +
-               std::string(flag(name).Help()) + "); write " + expected_form(flag(name)));
+               std::string(flag(name).Help()) + "); " +
+               (plain ? "write " + expected_form(flag(name)) : plain.status().message()));
 }
 
 /// Accepts one or two dashes, and `=` or a space; boolean flags take a value only after `=`.
@@ -233,7 +236,9 @@ std::string variable_of(std::string_view name) {
 }
 
 void note_overridden(Setting setting, std::vector<Setting>& overridden) {
-  if (flag(setting.name).CurrentValue() != setting.value) overridden.push_back(std::move(setting));
+  const Result<std::string> plain = in_unit_of_flag(setting.name, setting.value);
+  if (plain && flag(setting.name).CurrentValue() == *plain) return;
+  overridden.push_back(std::move(setting));
 }
 
 /// An empty variable counts as not set, because compose files pass it that way.
@@ -360,9 +365,17 @@ Status read_size(const absl::Flag<uint32_t>& source, uint32_t min, uint32_t max,
   const uint32_t value = absl::GetFlag(source);
   out = static_cast<Number>(value * unit);
   if (value == 0 || (value >= min && value <= max)) return Status::ok();
-  return usage("-" + std::string(absl::GetFlagReflectionHandle(source).Name()) + " must be " +
-               (min > 0 ? "0, or from " : "from ") + std::to_string(min) + " to " +
-               std::to_string(max));
+  const std::string name(absl::GetFlagReflectionHandle(source).Name());
+  return usage("-" + name + " must be " + (min > 0 ? "0, or from " : "from ") +
+               std::to_string(min) + " to " + std::to_string(max) +
+               likely_unit(name, value, min, max));
+}
+
+/// For a flag in MiB whose 0 means no limit.
+Status read_limit(const absl::Flag<uint32_t>& source, uint64_t& bytes) {
+  const uint32_t mib = absl::GetFlag(source);
+  bytes = mib * limits::kMiB;
+  return check_limit_flag(std::string(absl::GetFlagReflectionHandle(source).Name()), mib);
 }
 
 /// An IPv6 address may have brackets. Empty text leaves `host` as it is.
@@ -450,11 +463,12 @@ Status read_known_nodes(ServerOptions& o) {
   return Status::ok();
 }
 
-Status read_memory(ServerOptions& o) {
+Status read_memory(ServerOptions& o, uint64_t machine_mib) {
   const uint32_t memory_mb = absl::GetFlag(FLAGS_memory_mb);
-  if (memory_mb != 0 && memory_mb < 512) return usage("-memory_mb must be 0 or at least 512");
+  const uint32_t cache_mb = absl::GetFlag(FLAGS_cache_mb);
+  MR_RETURN_IF_ERROR(check_memory_flags(memory_mb, cache_mb, machine_mib));
   o.memory_bytes = memory_mb * limits::kMiB;
-  MR_RETURN_IF_ERROR(read_size(FLAGS_cache_mb, 0, 16'777'216, o.cache_bytes, limits::kMiB));
+  o.cache_bytes = cache_mb * limits::kMiB;
   return read_size(FLAGS_workers, 0, 64, o.workers);
 }
 
@@ -463,7 +477,7 @@ Status read_placement(ServerOptions& o) {
   MR_RETURN_IF_ERROR(one_of("placement", placement, {"on", "off", "true", "false"}));
   o.placement = placement == "on" || placement == "true";
   o.dead_after_ns = absl::GetFlag(FLAGS_dead_after_s) * env::kSecond;
-  o.move_bytes_per_s = absl::GetFlag(FLAGS_move_mb_per_s) * limits::kMiB;
+  MR_RETURN_IF_ERROR(read_limit(FLAGS_move_mb_per_s, o.move_bytes_per_s));
   o.repair_groups = absl::GetFlag(FLAGS_repair_groups);
   o.merge = absl::GetFlag(FLAGS_merge);
   o.merge_after_ns = absl::GetFlag(FLAGS_merge_after_s) * env::kSecond;
@@ -580,7 +594,7 @@ Status check(ServerOptions& o) {
   MR_RETURN_IF_ERROR(read_size(FLAGS_engine_files, 16, 1'000'000, o.engine_files));
   MR_RETURN_IF_ERROR(read_size(FLAGS_engine_jobs, 2, 64, o.engine_jobs));
   MR_RETURN_IF_ERROR(read_size(FLAGS_read_threads, 3, 1024, o.read_threads));
-  MR_RETURN_IF_ERROR(read_memory(o));
+  MR_RETURN_IF_ERROR(read_memory(o, env::memory_bytes() / kMiB));
   o.redirect = absl::GetFlag(FLAGS_redirect);
   o.console = absl::GetFlag(FLAGS_console);
   MR_RETURN_IF_ERROR(read_allowed_hosts(absl::GetFlag(FLAGS_allowed_hosts), o.allowed_hosts));
@@ -598,14 +612,14 @@ Status check(ServerOptions& o) {
   o.leases = o.lease_reads || absl::GetFlag(FLAGS_leases);
   o.balance_leaders_s = absl::GetFlag(FLAGS_balance_leaders_s);
   o.hibernate = absl::GetFlag(FLAGS_hibernate);
-  o.snapshot_bytes_per_second = absl::GetFlag(FLAGS_snapshot_mb_per_s) * limits::kMiB;
+  MR_RETURN_IF_ERROR(read_limit(FLAGS_snapshot_mb_per_s, o.snapshot_bytes_per_second));
   o.compare_interval_ns = absl::GetFlag(FLAGS_compare_every_s) * env::kSecond;
   if (o.compare_interval_ns == 0) return usage("-compare_every_s must be at least 1");
   o.log_keep_entries = absl::GetFlag(FLAGS_log_keep_entries);
   // The plan for the memory has no room for larger buffers.
   MR_RETURN_IF_ERROR(read_size(FLAGS_engine_buffer_kb, 64, 16'384, o.engine_buffer_bytes, kKiB));
   MR_RETURN_IF_ERROR(read_size(FLAGS_engine_table_kb, 4, 262'144, o.engine_table_bytes, kKiB));
-  o.range_bytes_max = absl::GetFlag(FLAGS_range_max_mb) * limits::kMiB;
+  MR_RETURN_IF_ERROR(read_limit(FLAGS_range_max_mb, o.range_bytes_max));
   o.split_ops_per_s = absl::GetFlag(FLAGS_split_ops);
   MR_RETURN_IF_ERROR(read_placement(o));
   MR_RETURN_IF_ERROR(read_size(FLAGS_log_keep_mb, 0, 1'048'576, o.log_keep_bytes, kMiB));
@@ -642,7 +656,8 @@ Result<CommandLine> parse_command_line(int argc, const char* const* argv, env::F
     MR_RETURN_IF_ERROR(read_file(path, fs, given, line.overridden));
   }
   if (absl::GetFlag(FLAGS_memory_budgets)) {
-    MR_RETURN_IF_ERROR(read_memory(line.options));
+    // The budgets may be meant for a larger machine than this one.
+    MR_RETURN_IF_ERROR(read_memory(line.options, /*machine_mib=*/uint64_t{1} << 20));
     line.action = CommandLine::Action::kMemoryBudgets;
     return line;
   }

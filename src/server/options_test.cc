@@ -82,7 +82,7 @@ TEST_F(Options, FileThatIsWrong_IsRefusedWithItsLine) {
 }
 
 TEST_F(Options, ValueOfTheWrongType_IsRefusedWithTheExpectedForm) {
-  EXPECT_TRUE(refusal({"-memory_mb=512MiB"}).ends_with("from 0 to 4294967295, without a unit"));
+  EXPECT_TRUE(refusal({"-workers=two"}).ends_with("from 0 to 4294967295"));
   SetUp();
   EXPECT_TRUE(refusal({"-merge=on"}).ends_with("write true or false"));
 }
@@ -101,7 +101,7 @@ TEST_F(Options, ValuesBeyondTheirLimits_AreRefused) {
                                           {"-read=maybe"},
                                           {"-id=-1"},
                                           {"-snapshot_mb_per_s=many"},
-                                          {"-cache_mb=16777217"},
+                                          {"-cache_mb=4000000000"},
                                           {"-engine_buffer_kb=63"},
                                           {"-engine_buffer_kb=16385"},
                                           {"-engine_table_kb=3"},
@@ -120,6 +120,49 @@ TEST_F(Options, ValuesBeyondTheirLimits_AreRefused) {
     arguments.insert(arguments.begin(), {"-state_dir=/x", "-id=1"});
     EXPECT_NE(refusal(arguments), "") << last;
   }
+}
+
+TEST_F(Options, SizesAndDurations_MayNameTheirUnit) {
+  ASSERT_TRUE(files_.write_file_atomically("c", "compare_every_s = 7d\nmemory_mb = 1 GiB\n"));
+  const auto line = parse({"-state_dir=/x", "-id=1", "-config=c", "-memory_mb=1024",
+                           "-election_ms=2s", "-engine_buffer_kb=1MiB", "-move_mb_per_s=1GiB"});
+  ASSERT_TRUE(line) << line.status().message();
+  EXPECT_EQ(line->options.compare_interval_ns, 7 * 86'400 * env::kSecond);
+  EXPECT_EQ(line->options.election_ns, 2 * env::kSecond);
+  EXPECT_EQ(line->options.engine_buffer_bytes, 1U << 20);
+  EXPECT_EQ(line->options.move_bytes_per_s, 1U << 30);
+  EXPECT_TRUE(line->overridden.empty());
+}
+
+TEST_F(Options, Mistake_IsNamed) {
+  const std::pair<const char*, const char*> cases[] = {
+      {"-memory_mb=2147483648", "2147483648 bytes, write 2048"},
+      {"-memory_mb=8589934592", "8589934592 bytes, write 8192"},
+      {"-memory_mb=2", "2 GiB, write 2048"},
+      {"-memory_mb=2GB", "whole number of MiB, such as 1908"},
+      {"-memory_mb=2G", "KiB, MiB, GiB"},
+      {"-cache_mb=8192", "memory of 1024 MiB"},
+      {"-cache_mb=268435456", "268435456 bytes, write 256"},
+      {"-range_max_mb=134217728", "134217728 bytes, write 128"},
+      {"-snapshot_mb_per_s=67108864", "67108864 bytes, write 64"},
+      {"-move_mb_per_s=67108864", "67108864 bytes, write 64"},
+      {"-log_keep_mb=67108864", "67108864 bytes, write 64"},
+      {"-log_segment_mb=65536", "65536 KiB, write 64"},
+      {"-engine_buffer_kb=4", "4 MiB, write 4096"},
+      {"-engine_table_kb=67108864", "67108864 bytes, write 65536"},
+      {"-dead_after_s=1w", "ms, s, m, h or d"},
+      {"-gone_s=1500ms", "whole number of seconds"},
+      {"-join=a:1,http://b:2", "without \"http://\""},
+      {"-advertise_api=https://b", "without \"https://\""}};
+  for (const auto& [argument, advice] : cases) {
+    SetUp();
+    EXPECT_THAT(refusal({"-state_dir=/x", "-id=1", "-memory_mb=1024", argument}),
+                ::testing::HasSubstr(advice));
+  }
+}
+
+TEST_F(Options, Budgets_MayBeAskedForALargerMachine) {
+  EXPECT_EQ(refusal({"-memory_budgets", "-memory_mb=4TiB"}), "");
 }
 
 TEST_F(Options, SegmentSize_BelowTheMinimum_IsRaised) {

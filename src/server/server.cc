@@ -59,7 +59,6 @@ class ServerImpl final : public Server {
  private:
   node::KvNodeOptions kv_node_options();
   bool is_secure() const { return security_->mode() != security::Mode::kOff; }
-  Status start_security();
   Status open_state();
   uint32_t worker_count() const;
   DescriptorPlan descriptors(uint32_t workers) const {
@@ -117,19 +116,7 @@ Status ServerImpl::start() {
              {"state_dir", options_.state_dir},
              {"raft", options_.raft.to_string()},
              {"api", options_.api.to_string()}});
-  if (descriptors_max_ < kDescriptorsComfortable) {
-    log_event(Severity::kWarn, "few file descriptors",
-              {{"limit", std::to_string(descriptors_max_)},
-               {"client_connections_max",
-                std::to_string(descriptors(worker_count()).http_connections_max)},
-               {"advice", "raise the limit of open files (ulimit -n, LimitNOFILE)"}});
-  }
-  if (const uint64_t excess_mb = memory_.excess_bytes() / limits::kMiB; excess_mb > 0) {
-    log_event(Severity::kWarn, "the memory budgets exceed the node's memory",
-              {{"excess_mb", std::to_string(excess_mb)},
-               {"advice", "lower -cache_mb, or give the node more memory"}});
-  }
-  MR_RETURN_IF_ERROR(start_security());
+  MR_RETURN_IF_ERROR(security_->start());
   MR_RETURN_IF_ERROR(open_state());
   MR_RETURN_IF_ERROR(wait_until_addresses_are_there());
   if (!options_.etcd.empty()) open_store_ports();
@@ -137,20 +124,6 @@ Status ServerImpl::start() {
   if (restored_at_s_ != 0) raise_revisions();
   MR_RETURN_IF_ERROR(start_rest());
   memory_meter_.start(*rest_, is_secure());
-  return Status::ok();
-}
-
-Status ServerImpl::start_security() {
-  MR_RETURN_IF_ERROR(security_->start());
-  if (options_.security_permissive) {
-    log_event(Severity::kWarn, "security is permissive: anybody can still read, write and join",
-              {{"advice", "once all nodes and clients use TLS, remove -security_mode"}});
-  } else if (!is_secure() &&
-             (is_beyond_loopback(options_.raft) || is_beyond_loopback(options_.api) ||
-              (!options_.etcd.empty() && is_beyond_loopback({options_.etcd})))) {
-    log_event(Severity::kWarn, "security is off: anybody on the network can read, write and join",
-              {{"advice", "use -security_dir (docs/security.md), or listen on 127.0.0.1"}});
-  }
   return Status::ok();
 }
 

@@ -217,3 +217,13 @@ def test_Variables_ThatAreNoSettings_AreNamedAndIgnored(tmp_path):
     flags = flags_for(tmp_path / "state", "-id", "1", "-check_config")
     env = {"MULTIRAFT_VERSION": "0.1.0", "MULTIRAFT_WORKERS": ""}
     assert run_to_exit(flags, env=env)[0] == 0
+
+
+@pytest.mark.smoke
+def test_CheckConfig_GivesTheWarningsOfAStart(tmp_path):
+    sizes = ["-memory_mb=512", "-cache_mb=512", "-range_max_mb=128000000"]
+    flags = flags_for(tmp_path / "state", "-id", "1", "-check_config", *sizes)
+    status, said = run_to_exit(flags, env={"MULTIRAFT_SECURITYDIR": "x", "MULTIRAFT_ID": "2"})
+    assert status == 0, said
+    for warning in "SECURITYDIR", "overridden", "lower -cache_mb", "range_max_mb", "security is off":
+        assert warning in said
