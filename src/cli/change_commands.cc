@@ -113,7 +113,7 @@ Exit run_group_create(Session& session, const Arguments& arguments) {
   const auto group = parse_number(arguments.text("GROUP"));
   const auto members = parse_members(arguments.text("NODES"));
   if (!group || !members) return session.refuse_usage("as in: group create 7 1,2,3:learner");
-  const Result<json::object> store = read_store_options(arguments);
+  const Result<json::object> store = read_store_options(session, arguments);
   if (!store) return session.refuse_usage(store.status().message());
   if (!store->empty() && !store->contains("port")) {
     return session.refuse_usage("these options are for an etcd store: add --etcd-port");
@@ -131,9 +131,10 @@ Exit run_group_create(Session& session, const Arguments& arguments) {
 }
 
 Exit run_group_set(Session& session, const Arguments& arguments) {
-  const Result<json::object> store = read_store_options(arguments);
+  const Result<json::object> store = read_store_options(session, arguments);
   if (!store) return session.refuse_usage(store.status().message());
-  if (store->empty()) return session.refuse_usage("as in: group set 7 --quota-bytes 1000000");
+  if (store->empty()) return session.refuse_usage("as in: group set 7 --quota-bytes 8GiB");
+  if (const Exit exit = check_quota_against_use(session, arguments); exit != Exit::kOk) return exit;
   const std::string target = "/v1/groups/" + client::percent_encode(arguments.text("GROUP"));
   return session.call(make_request("PATCH", target, json::object{{"etcd", *store}})).exit;
 }

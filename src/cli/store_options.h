@@ -12,8 +12,10 @@ namespace multiraft::cli {
 
 /// The options for those settings of a store that can change, followed by `more`.
 std::vector<OptionSpec> store_options(std::vector<OptionSpec> more = {});
-/// The given ones as the field "etcd" of a request. The error is for the user.
-Result<boost::json::object> read_store_options(const Arguments& arguments);
+/// The given ones as the field "etcd" of a request. The error and any warning are for the user.
+Result<boost::json::object> read_store_options(Session& session, const Arguments& arguments);
+/// Refuses a --quota-bytes that would stop the writes of an existing store, unless it is forced.
+Exit check_quota_against_use(Session& session, const Arguments& arguments);
 
 /// Prints the endpoints of a store in one line, as etcd's clients take them.
 Exit show_endpoints(Session& session, const std::string& group);

@@ -119,6 +119,30 @@ def test_AFullQuota_IsInTheHealthOfAllNodes_UntilItIsRaised(store_cluster):
     assert patch(elsewhere, 98, quota_bytes=9).status == 404
 
 
+@pytest.mark.smoke
+def test_AQuota_ThatCannotBeMeant_NeedsForce(store_cluster):
+    store, elsewhere = Store.create(store_cluster, [1]), store_cluster[3]
+    store.put("k", "x" * 50_000)
+
+    def shown():
+        return store_cluster[1].ask("GET", f"/v1/groups/{store.group}").json()["etcd"]
+
+    eventually(lambda: shown().get("used_bytes", 0) > 50_000, "the size is reported")
+    eventually(lambda: elsewhere.ask("GET", f"/v1/groups/{store.group}").status == 200, "the group")
+    change = ["group", "set", store.group, "--quota-bytes"]
+    assert "8GiB" in ctl(elsewhere, *change, 8, status=2)
+    assert "the store uses" in ctl(elsewhere, *change, "40kB", status=2)
+    assert shown()["quota_bytes"] == 2 << 30
+    ctl(elsewhere, *change, "1MiB")
+    ctl(elsewhere, *change, 8, "--force")
+    eventually(lambda: shown()["quota_bytes"] == 8, "the forced quota is set")
+    create = ["group", "create", 97, "1", "--etcd-port", PORTS.take()]
+    assert "2048MiB" in ctl(elsewhere, *create, "--quota-bytes", 2048, status=2)
+    warning = ctl(elsewhere, "group", "set", 97, "--compact-after", 1, status=3)
+    assert "--compact-after 1h" in warning
+    ctl(elsewhere, "group", "delete", store.group, "--yes")
+
+
 def test_APortInUse_IsInTheHealth_AndOpensWhenItIsFree(store_cluster):
     port = PORTS.take()
     with socket.create_server((etcd_host(2), port)):
