@@ -1,5 +1,5 @@
 // The files of `multiraftctl import`. How the input is cut into pieces must not matter, and any
-// bytes must survive being exported as CSV.
+// bytes must survive being exported as CSV, by Consul and by etcd.
 
 #include <absl/strings/escaping.h>
 
@@ -44,5 +44,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   fields.key = fields.value = std::string(input);
   const std::vector<Row> expected = {{std::string(input), std::string(input), {}, 0}};
   MR_ASSERT(rows_of(std::string(csv_header()) + csv_text(fields), RowFormat::kCsv, 7) == expected);
+  const std::string base64 = "\"" + absl::Base64Escape(std::string(input)) + "\"";
+  const std::string etcd = R"({"kvs":[{"key":)" + base64 + R"(,"value":)" + base64 + "}]}";
+  MR_ASSERT(rows_of(etcd, RowFormat::kJsonLines, 7) == expected);
+  const std::string consul = R"([{"key":"k","flags":0,"value":)" + base64 + "}]";
+  const std::vector<Row> of_consul = {{"k", std::string(input), {}, 0}};
+  MR_ASSERT(rows_of(consul, RowFormat::kJsonLines, 7) == of_consul);
   return 0;
 }

@@ -46,6 +46,31 @@ bool hides_formula(std::string_view text) {
   return false;
 }
 
+/// True for text such as 7, -1.5, 1/2/2031, 12:30, 50% and 02-Jan, and for TRUE and FALSE.
+bool is_like_number_or_date(std::string_view text) {
+  if (text == "TRUE" || text == "FALSE") return true;
+  for (const std::string_view month : {"Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug",
+                                       "Sep", "Oct", "Nov", "Dec", "AM", "PM"}) {
+    if (text.starts_with(month)) text.remove_prefix(month.size());
+    if (text.ends_with(month)) text.remove_suffix(month.size());
+  }
+  return text.find_first_not_of("0123456789.,-/:% ") == std::string_view::npos &&
+         text.find_first_of("0123456789") != std::string_view::npos;
+}
+
+/// True for what a spreadsheet leaves of a long number, a formula or a long text.
+bool is_spreadsheet_damage(std::string_view text) {
+  constexpr int64_t kExcelCellCharactersMax = 32'767;
+  constexpr std::string_view kErrors[] = {"#NAME?", "#VALUE!", "#REF!",  "#DIV/0!",
+                                          "#N/A",   "#NUM!",   "#ERROR!"};
+  const bool is_rounded = text.find_first_not_of("0123456789.,E+-") == std::string_view::npos &&
+                          text.find("E+") != std::string_view::npos;
+  const auto begins_character = [](char c) { return (static_cast<uint8_t>(c) & 0xc0U) != 0x80; };
+  const bool is_cut = std::ssize(text) >= kExcelCellCharactersMax &&
+                      std::ranges::count_if(text, begins_character) == kExcelCellCharactersMax;
+  return is_rounded || is_cut || std::ranges::count(kErrors, text) > 0;
+}
+
 struct Cell {
   std::string text;
   bool is_quoted = false;
@@ -169,6 +194,9 @@ class CsvReader final : public RowReader {
       is_export_row_ = is_unedited && !is_short;
       MR_RETURN_IF_ERROR(check_empty_value(*cells));
       MR_RETURN_IF_ERROR(check_that_it_is_data(*cells));
+      if (!lines_.was_complete() && !is_export_row_ && !cells->back().is_quoted) {
+        note("the last row has no line end; if the file was cut off, that row is incomplete");
+      }
       Result<Row> row = to_row(*cells);
       if (!row) return row.status();
       return std::optional<Row>(std::move(*row));
@@ -211,19 +239,33 @@ class CsvReader final : public RowReader {
     return cells.size() < columns_.size() || (is_missing(cells[1]) && is_missing(cells.back()));
   }
 
-  /// An export leaves the cell `value` empty if the value is in value_base64. If that column or
-  /// cell is lost, the row would erase the value.
+  bool has_column(std::string_view name) const { return std::ranges::count(columns_, name) > 0; }
+
+  /// An export has each value in one of the cells value and value_base64, and leaves the other
+  /// empty. If a column or cell is lost, the row would erase the value.
   Status check_empty_value(const std::vector<Cell>& cells) {
-    const auto has = [&](const char* name) { return std::ranges::count(columns_, name) > 0; };
-    const auto at = static_cast<size_t>(std::ranges::find(columns_, "value") - columns_.begin());
-    if (!has("value") || at >= cells.size() || cells[at].is_quoted || !cells[at].text.empty()) {
+    const bool has_text = has_column("value");
+    const std::string_view name = has_text ? "value" : "value_base64";
+    const auto at = static_cast<size_t>(std::ranges::find(columns_, name) - columns_.begin());
+    if (at >= cells.size()) return Status::ok();
+    // Spaces are not part of base64, nor of the cells of a padded table.
+    const Cell& cell = cells[at];
+    const bool ignores_spaces = !has_text || (is_padded_ && !cell.is_quoted);
+    if (!(ignores_spaces ? trim_blanks(cell.text) : std::string_view(cell.text)).empty()) {
       return Status::ok();
     }
-    if (has("value_base64")) {
+    // Quotes mark an empty value, unless a program has put them around all cells.
+    if (cell.is_quoted && !header_[at].is_quoted) return Status::ok();
+    if (!has_text) {
+      return bad_csv(
+          "value_base64 is empty, and the column value, where an export has its text, is missing; "
+          "restore that column, or add an empty one to store empty values");
+    }
+    if (has_column("value_base64")) {
       if (is_export_row_ && cells.back().text.empty()) {
         note("value and value_base64 are both empty, so an empty value is stored");
       }
-    } else if (has("key_base64") || has("expires_at")) {
+    } else if (has_column("key_base64") || has_column("expires_at")) {
       return bad_csv(
           "the value is empty, and the column value_base64, where an export has such values, is "
           "missing; restore that column, or add an empty one to store empty values");
@@ -241,7 +283,7 @@ class CsvReader final : public RowReader {
       line = lines_.number();
       if (!text) return text.status();
       if (!*text) break;
-      is_like_json |= (*text)->starts_with('{');
+      is_like_json |= (*text)->starts_with('{') || (*text)->starts_with('[');
       for (const char delimiter : kCsvDelimiters) {
         CellSplitter splitter(delimiter);
         if (!splitter.feed(**text) || !is_header(splitter.cells)) continue;
@@ -262,16 +304,30 @@ class CsvReader final : public RowReader {
   }
 
   Status take_header(std::vector<Cell> cells) {
+    constexpr size_t kNamedColumnsMax = 10;
     RowFields seen;
+    size_t skipped = 0;
     for (const Cell& cell : cells) {
       const std::string& name = columns_.emplace_back(column_name(cell));
       is_padded_ |= &cell != cells.data() && !cell.is_quoted && cell.text.starts_with(' ');
       std::optional<std::string>* field = seen.find(name);
       if (field != nullptr && *field) return bad_csv("the column " + name + " appears twice");
       if (field != nullptr) field->emplace();
-      if (field == nullptr && !name.empty() && notes.size() < 10) {
+      if (field == nullptr && !name.empty() && ++skipped <= kNamedColumnsMax) {
         notes.push_back("the column \"" + cell.text.substr(0, 40) + "\" is skipped");
       }
+    }
+    if (skipped > kNamedColumnsMax) {
+      notes.push_back("further columns that are skipped: " +
+                      std::to_string(skipped - kNamedColumnsMax));
+    }
+    if (seen.value && !seen.value_base64 && (has_column("flags") || has_column("mod_revision"))) {
+      notes.emplace_back(
+          "values are stored as text; if they are base64 from Consul or etcd, import the JSON "
+          "export instead");
+    }
+    if (seen.value && seen.value_base64 && !seen.expires_at && !seen.ttl) {
+      notes.emplace_back("the column expires_at is missing, so the imported keys do not expire");
     }
     header_ = std::move(cells);
     // Spreadsheets write the empty cells beside a table too.
@@ -325,6 +381,9 @@ class CsvReader final : public RowReader {
         note("a quote makes one cell of several lines, although they look like rows");
       }
       if (auto* field = fields.find(columns_[i])) {
+        if (!is_export_row_ && (field == &fields.key || field == &fields.value)) {
+          note_changes_by_other_programs(cells[i]);
+        }
         *field = text_of(std::move(cells[i]));
       } else if (columns_[i].empty() && !is_blank_cell(cells[i])) {
         note("a cell is skipped, because its column has no name");
@@ -336,6 +395,24 @@ class CsvReader final : public RowReader {
       note("the row has fewer cells than the header, so the last ones count as empty");
     }
     return row;
+  }
+
+  /// The original text is lost, so all that remains is to tell the user.
+  void note_changes_by_other_programs(const Cell& cell) {
+    const std::string& text = cell.text;
+    if (is_spreadsheet_damage(text)) {
+      note("the cell looks as if a spreadsheet has rounded, cut or replaced it, but is imported");
+    } else if (has_export_columns_ && !cell.is_quoted && is_like_number_or_date(text)) {
+      note(
+          "a number, date or Boolean is stored as it is written here; a spreadsheet may have "
+          "reformatted it, such as 007 to 7");
+    }
+    if (!cell.is_quoted && (text == "\\N" || text == "NULL")) {
+      note("the cell looks like a database's null, but is stored as text");
+    }
+    if (text.find("\ufffd") != std::string::npos) {
+      note("the cell has U+FFFD, which programs put in place of bytes that they cannot decode");
+    }
   }
 
   std::string text_of(Cell cell) {

@@ -19,16 +19,13 @@
 namespace multiraft::cli {
 namespace {
 
-/// The first character of JSON Lines shows what they are, whatever the name of their file.
+/// The first character of JSON shows what it is, whatever the name of its file.
 RowFormat guess_row_format(TwoPassFile& file, const std::string& encoding) {
   LineReader lines(file.from_start(), encoding);
-  for (auto line = lines.next(); line && *line; line = lines.next()) {
-    const size_t first = (*line)->find_first_not_of(" \t");
-    if (first == std::string::npos) continue;
-    const bool is_json = (**line)[first] == '{' || (**line)[first] == '[';
-    return is_json ? RowFormat::kJsonLines : RowFormat::kCsv;
-  }
-  return RowFormat::kJsonLines;
+  const Result<std::string_view> start = lines.peek();
+  const size_t first = start ? start->find_first_not_of(" \t\r\n") : std::string_view::npos;
+  if (first == std::string_view::npos) return RowFormat::kJsonLines;
+  return (*start)[first] == '{' || (*start)[first] == '[' ? RowFormat::kJsonLines : RowFormat::kCsv;
 }
 
 /// "CHECKSUM ROWS KEYSPACE ENDPOINTS, DONE", as 0.2.0 writes it too.
@@ -75,16 +72,26 @@ class RepeatedKeys {
       if (count_++ == 0) first_ = key;
       return true;
     }
-    if (hashes_.size() >= kKeysMax) return !is_greatest;
+    if (hashes_.size() >= kKeysMax) {
+      may_have_missed_ |= !is_greatest;
+      return !is_greatest;
+    }
     hashes_.insert(hash);
     return false;
   }
-  /// Empty if no key has come twice.
-  std::string note() const {
-    if (count_ == 0) return "";
-    return "the key \"" + printable(first_.substr(0, 100)) +
-           "\" appears more than once, and its last row wins; rows that repeat a key: " +
-           std::to_string(count_);
+  std::vector<std::string> notes() const {
+    std::vector<std::string> texts;
+    if (count_ > 0) {
+      texts.push_back("the key \"" + printable(first_.substr(0, 100)) +
+                      "\" appears more than once, and its last row wins; rows that repeat a key: " +
+                      std::to_string(count_));
+    }
+    if (may_have_missed_) {
+      texts.push_back("only the first " + std::to_string(kKeysMax) +
+                      " keys were checked for duplicates, because the later ones are not strictly "
+                      "ascending; the last row of a key wins");
+    }
+    return texts;
   }
 
  private:
@@ -92,6 +99,7 @@ class RepeatedKeys {
 
   absl::flat_hash_set<size_t> hashes_;
   uint64_t count_ = 0;
+  bool may_have_missed_ = false;
   std::string first_;
   std::string greatest_;
 };
@@ -144,7 +152,6 @@ class Import {
         encoding_(std::move(encoding)) {}
 
   Exit run(bool continues) {
-    uint32_t checksum = 0;
     RepeatedKeys repeated;
     const Exit checked = for_each_row(true, [&](const Row& row) {
       ++total_;
@@ -153,12 +160,11 @@ class Import {
                                      ": too many rows that expire may repeat a key; sort "
                                      "the file by key and keep one row per key");
       }
-      checksum = crc32c(row.value, crc32c(row.key, checksum));
+      checksum_ = crc32c(row.value, crc32c(row.key, checksum_));
       return Exit::kOk;
     });
     if (checked != Exit::kOk) return session_.fail(checked, "nothing was imported");
-    if (const std::string note = repeated.note(); !note.empty())
-      session_.complain(path_ + ": " + note);
+    for (const std::string& note : repeated.notes()) session_.complain(path_ + ": " + note);
     if (total_ == 0) {
       session_.complain(path_ +
                         " has no rows; if it is an export, check that the export succeeded");
@@ -166,7 +172,7 @@ class Import {
     // A cluster that cannot be reached at all is not waited for.
     const Answer alive = session_.call(make_request("GET", "/livez"));
     if (!alive) return alive.exit;
-    const ImportMark mark(path_, std::to_string(checksum) + " " + std::to_string(total_) + " " +
+    const ImportMark mark(path_, std::to_string(checksum_) + " " + std::to_string(total_) + " " +
                                      session_.keyspace() + " " + endpoints_text());
     if (mark.file().is_foreign()) {
       const std::string why = mark.file().path() + " was not written by import and is left alone";
@@ -183,6 +189,12 @@ class Import {
     const Exit exit =
         write_rows(*skipped, mark, has_idempotency || !session_.options().group.empty());
     session_.show_progress("");
+    if (expired_ > 0) {
+      session_.complain(path_ +
+                        ": expired rows are skipped, so their keys stay as they are; rows: " +
+                        std::to_string(expired_) + ", the first has the key \"" +
+                        printable(first_expired_key_.substr(0, 100)) + "\"");
+    }
     if (exit == Exit::kUnknown) {
       session_.complain(
           "the last rows may still be applied, even over newer values; wait until all nodes "
@@ -229,6 +241,10 @@ class Import {
     }
   }
 
+  void skip_expired(const Row& row) {
+    if (expired_++ == 0) first_expired_key_ = row.key;
+  }
+
   Exit write_rows(uint64_t skipped, const ImportMark& mark, bool as_transactions) {
     ImportPipeline pipeline(session_, [&](uint64_t rows) {
       if (rows == total_) return;
@@ -237,7 +253,9 @@ class Import {
     });
     ImportBatch batch(as_transactions);
     uint64_t passed = 0;
+    uint32_t checksum = 0;
     Exit exit = for_each_row(false, [&](const Row& row) {
+      checksum = crc32c(row.value, crc32c(row.key, checksum));
       if (passed++ < skipped) return Exit::kOk;
       if (!batch.has_space_for(row)) {
         const Exit sent =
@@ -245,17 +263,17 @@ class Import {
         if (sent != Exit::kOk) return sent;
       }
       if (const ExpiringRows::Last* later = expiring_.find_later(row.key, passed)) {
-        expired_ += later->has_expired ? 1 : 0;
+        if (later->has_expired) skip_expired(row);
         return Exit::kOk;
       }
       const std::optional<uint64_t> ttl = seconds_left(row);
       if (ttl)
         batch.add(row, static_cast<uint32_t>(std::min<uint64_t>(*ttl, limits::kTtlSecondsMax)));
-      expired_ += ttl ? 0 : 1;
+      if (!ttl) skip_expired(row);
       return Exit::kOk;
     });
     if (exit == Exit::kOk) {
-      exit = passed == total_
+      exit = passed == total_ && checksum == checksum_
                  ? pipeline.send(std::move(batch), passed)
                  : session_.fail(Exit::kFailure, path_ + " has changed during the import");
     }
@@ -270,7 +288,9 @@ class Import {
   const std::string encoding_;
   ExpiringRows expiring_;
   uint64_t total_ = 0;
+  uint32_t checksum_ = 0;  ///< Of the keys and values that were checked.
   uint64_t expired_ = 0;
+  std::string first_expired_key_;
 };
 
 Exit run_import(Session& session, const Arguments& arguments) {
@@ -296,8 +316,8 @@ Command import_command() {
   return {"import",
           "Checks a file of JSON Lines or CSV, and then writes its keys.",
           {{"FILE",
-            "a file written by `export`, or a table with the columns key and value; - reads "
-            "standard input"}},
+            "a file written by `export`, a JSON export of Consul or etcd, or a table with the "
+            "columns key and value; - reads standard input"}},
           {kRowFormatOption,
            {"encoding", "NAME",
             "the encoding of a file that is neither UTF-8 nor UTF-16, such as windows-1252"},

@@ -100,15 +100,45 @@ Status LineReader::decode_more() {
   return Status::ok();
 }
 
+Status LineReader::decode_at_least(size_t bytes) {
+  if (!converter_) MR_RETURN_IF_ERROR(begin());
+  while (text_.size() - taken_ < bytes && can_decode_more()) MR_RETURN_IF_ERROR(decode_more());
+  return Status::ok();
+}
+
+Status LineReader::invalid_text() const {
+  return {StatusCode::kInvalidArgument,
+          "the text is not " + encoding_ +
+              ": save it as UTF-8, or name its encoding, as in --encoding windows-1252"};
+}
+
+Result<std::string_view> LineReader::peek() {
+  constexpr size_t kPeekBytes = 4'096;
+  MR_RETURN_IF_ERROR(decode_at_least(kPeekBytes));
+  return std::string_view(text_).substr(taken_, kPeekBytes);
+}
+
+Result<std::string_view> LineReader::next_piece() {
+  if (was_complete_) ++number_;
+  MR_RETURN_IF_ERROR(decode_at_least(1));
+  std::string_view piece = std::string_view(text_).substr(taken_);
+  if (piece.empty() && is_invalid_) return invalid_text();
+  const size_t end = piece.find('\n');
+  was_complete_ = end != std::string_view::npos;
+  if (was_complete_) piece = piece.substr(0, end + 1);
+  taken_ += piece.size();
+  offset_ += piece.size();
+  return piece;
+}
+
 Result<std::optional<std::string>> LineReader::next() {
   ++number_;
   if (!converter_) MR_RETURN_IF_ERROR(begin());
   for (size_t size = 0;;) {
     const std::string_view rest = std::string_view(text_).substr(taken_);
     size = find_line_end(rest, size);
-    const bool has_more = !is_invalid_ && !(is_read_ && raw_.empty());
     // A line feed may follow the carriage return.
-    if (has_more && size + 1 >= rest.size()) {
+    if (can_decode_more() && size + 1 >= rest.size()) {
       if (size > kLineBytesMax) {
         return Status(StatusCode::kTooLarge, "the line is too long: the limit is " +
                                                  std::to_string(kLineBytesMax >> 20) + " MiB");
@@ -117,11 +147,7 @@ Result<std::optional<std::string>> LineReader::next() {
       continue;
     }
     was_complete_ = size < rest.size() || (is_invalid_ && !is_read_);
-    if (is_invalid_ && size == rest.size()) {
-      return Status(StatusCode::kInvalidArgument,
-                    "the text is not " + encoding_ +
-                        ": save it as UTF-8, or name its encoding, as in --encoding windows-1252");
-    }
+    if (is_invalid_ && size == rest.size()) return invalid_text();
     // Programs of DOS end their files with this byte.
     if (rest.empty() || rest == "\x1a") return std::optional<std::string>();
     const size_t used = std::min(rest.size(), size + (rest.substr(size, 2) == "\r\n" ? 2 : 1));

@@ -32,6 +32,11 @@ class LineReader {
 
   /// The next line without its end (LF, CR LF or CR); nullopt at the end of the file.
   Result<std::optional<std::string>> next();
+  /// For text whose lines may have any length: the next part of a line, with the line feed if it is
+  /// the last part. It is empty at the end of the file, and valid until the next call.
+  Result<std::string_view> next_piece();
+  /// The next few KiB, which remain to be read. They are valid until the next call.
+  Result<std::string_view> peek();
 
   /// The number of the line that next() has returned or refused last, from 1.
   uint64_t number() const { return number_; }
@@ -45,6 +50,9 @@ class LineReader {
  private:
   Status begin();
   Status decode_more();
+  Status decode_at_least(size_t bytes);
+  bool can_decode_more() const { return !is_invalid_ && !(is_read_ && raw_.empty()); }
+  Status invalid_text() const;
 
   const ByteSource source_;
   std::string encoding_;

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "base/typed_duration.h"
 #include "base/typed_text.h"
 
 namespace multiraft::cli {
@@ -34,6 +35,29 @@ Status take_row_bytes(const std::string& name, std::optional<std::string>& text,
   return bad_row("the " + name + " has more than " + std::to_string(bytes_max) + " bytes");
 }
 
+/// Accepts RFC 3339, and the spaces that PostgreSQL and others write: "2031-01-31 12:00:00+00".
+std::optional<int64_t> parse_expiry_ms(std::string text) {
+  // A year of two digits would be read as one of the first century, and the row as expired.
+  if (text.find_first_not_of("0123456789") != 4) return std::nullopt;
+  if (text.ends_with(" UTC")) text.replace(text.size() - 4, 4, "Z");
+  absl::Time time;
+  if (absl::ParseTime(absl::RFC3339_full, text, &time, nullptr) ||
+      absl::ParseTime("%Y-%m-%d %H:%M:%E*S %Ez", text, &time, nullptr)) {
+    return absl::ToUnixMillis(time);
+  }
+  return std::nullopt;
+}
+
+/// 0 for any text that is not a time to live.
+uint32_t parse_ttl_seconds(const std::string& text) {
+  uint64_t seconds = 0;
+  if (!absl::SimpleAtoi(text, &seconds)) {
+    const Result<uint64_t> duration = typed_seconds(text);
+    seconds = duration ? *duration : 0;
+  }
+  return seconds <= limits::kTtlSecondsMax ? static_cast<uint32_t>(seconds) : 0;
+}
+
 }  // namespace
 
 std::optional<std::string>* RowFields::find(std::string_view name) {
@@ -51,22 +75,24 @@ Result<Row> RowFields::to_row() && {
   MR_RETURN_IF_ERROR(
       take_row_bytes("value", value, value_base64, limits::kValueBytesMax, row.value));
   if (row.key.empty()) return bad_row("the key is empty");
-  if (const std::string text(trim_blanks(expires_at.value_or(""))); !text.empty()) {
-    absl::Time time;
-    if (!absl::ParseTime(absl::RFC3339_full, text, &time, nullptr) || text.starts_with("inf")) {
+  constexpr const char* kOrEmpty = "; leave it empty if the key does not expire";
+  // PostgreSQL writes a time that never comes as "infinity".
+  if (const std::string text(trim_blanks(expires_at.value_or("")));
+      !text.empty() && text != "infinity") {
+    row.expires_unix_ms = parse_expiry_ms(text);
+    if (!row.expires_unix_ms) {
       return bad_row("expires_at is \"" + text.substr(0, 40) +
-                     "\", and not a time with its zone such as 2031-01-31T12:00:00Z");
+                     "\", and not a time with its zone such as 2031-01-31T12:00:00Z" + kOrEmpty);
     }
-    row.expires_unix_ms = absl::ToUnixMillis(time);
   }
   if (const std::string text(trim_blanks(ttl.value_or(""))); !text.empty()) {
     if (row.expires_unix_ms)
       return bad_row("the row has both expires_at and ttl; empty one of them");
-    if (!absl::SimpleAtoi(text, &row.ttl_seconds) || row.ttl_seconds == 0 ||
-        row.ttl_seconds > limits::kTtlSecondsMax) {
-      return bad_row("ttl is \"" + text.substr(0, 40) +
-                     "\", and not a number of seconds from 1 to " +
-                     std::to_string(limits::kTtlSecondsMax));
+    row.ttl_seconds = parse_ttl_seconds(text);
+    if (row.ttl_seconds == 0) {
+      return bad_row(
+          "ttl is \"" + text.substr(0, 40) + "\", and not a number of seconds from 1 to " +
+          std::to_string(limits::kTtlSecondsMax) + " or a duration such as 7d" + kOrEmpty);
     }
   }
   return row;
@@ -74,6 +100,9 @@ Result<Row> RowFields::to_row() && {
 
 std::unique_ptr<RowReader> RowReader::create(RowFormat format, LineReader& lines) {
   if (format == RowFormat::kCsv) return make_csv_reader(lines);
+  // After an error, the reader meets the same one, and reports it with a line.
+  const Result<std::string_view> start = lines.peek();
+  if (start && begins_json_document(*start)) return make_json_document_reader(lines);
   return make_json_lines_reader(lines);
 }
 

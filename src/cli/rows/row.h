@@ -35,7 +35,7 @@ struct RowFields {
 
 class RowReader {
  public:
-  /// `lines` must outlive it.
+  /// `lines` must outlive it. With kJsonLines, it also reads the exports of Consul and etcd.
   static std::unique_ptr<RowReader> create(RowFormat format, LineReader& lines);
   virtual ~RowReader() = default;
 
@@ -50,6 +50,9 @@ class RowReader {
 
 std::unique_ptr<RowReader> make_csv_reader(LineReader& lines);
 std::unique_ptr<RowReader> make_json_lines_reader(LineReader& lines);
+std::unique_ptr<RowReader> make_json_document_reader(LineReader& lines);
+/// True if the text begins like a JSON list, or like a response of etcd.
+bool begins_json_document(std::string_view text);
 /// The error for an export whose last row is incomplete.
 Status cut_off_export();
 

@@ -15,6 +15,7 @@
 #include "base/range_groups.h"
 #include "base/testing/scratch.h"
 #include "cli/command_line.h"
+#include "cli/rows/row.h"
 #include "cli/session.h"
 #include "kv/command.h"
 #include "rest/testing/fake_service.h"
@@ -34,6 +35,38 @@ const std::string kOddTexts[] = {" ",       "=1+1",   "'=1",   "''@x",   "-5",  
                                  "\t=1",    " =1",    "a;=1",  "a\r\nb", "a\nb", "\"",     ",",
                                  "'tis",    "\ufeff", "Århus", "\0"s,    "\x1a", "key",    "value",
                                  "\uff1d1", "\\x41",  "# a",   "---",    "//",   "a\nb,c", " a "};
+
+const std::string kConsulExport = R"([
+  {
+    "key": "a\"}/",
+    "flags": 0,
+    "value": ""
+  },
+  {
+    "key": "b",
+    "flags": 18446744073709551615,
+    "value": "AP8="
+  }
+]
+)";
+const std::string kEtcdExport =
+    R"({"header":{"cluster_id":14841639068965178418,"revision":3},"kvs":[)"
+    R"({"key":"YSJ9Lw==","create_revision":2,"mod_revision":2,"version":1},)"
+    R"({"key":"Yg==","mod_revision":3,"value":"AP8=","lease":7587818290816322434}],"count":2})"
+    "\n";
+
+/// Gives the reader one byte at a time.
+Result<std::vector<Row>> read_json_rows(const std::string& text) {
+  size_t at = 0;
+  LineReader lines([&]() -> Result<std::string> { return text.substr(at++, 1); }, "UTF-8");
+  const auto reader = RowReader::create(RowFormat::kJsonLines, lines);
+  for (std::vector<Row> rows;;) {
+    const auto row = reader->next();
+    if (!row) return row.status();
+    if (!*row) return rows;
+    rows.push_back(**row);
+  }
+}
 
 std::string table_in_utf16(bool is_big_endian) {
   std::string bytes;
@@ -178,7 +211,32 @@ TEST_F(TransferTest, BadRow_IsNamed_AndNothingIsWritten) {
       {"{\"key\":\"a\",\"value\":\"1\"}\n\n{\"key\":\"b\",\"value\":2}",
        R"(line 3: "value" is not a string)"},
       {R"({"key":"a","vaule":"1"})", R"(line 1: the field "vaule" is unknown)"},
-      {R"([{"key":"a","value":"1"}])", "line 1: this is not one JSON object"},
+      {R"([{"key":"a","value":"1"}])", "if they are base64, with `jq"},
+      {R"({"key":"a","value":"1"},)", "line 1: this is not one JSON object"},
+      {R"({"key":"a","value":null,"value_base64":""})", "line 1: the value is null"},
+      {R"({"key":"a","value":{"b":1}})", R"("value" is not a string)"},
+      {R"({"Key":"a","Value":"text"})", R"(the field "Key" is unknown)"},
+      {R"({"key":"a","value":"text","version":1})", "name their field value_base64"},
+      {"key,expires_at,key_base64,value_base64\n\"a\",,,\n", "line 2: value_base64 is empty"},
+      {"key,value_base64\na,YQ==\nb, \n", "line 3: value_base64 is empty"},
+      {"\"key\",\"value_base64\"\n\"a\",\"\"\n", "line 2: value_base64 is empty"},
+      {"\"key\",\"value\",\"expires_at\"\n\"a\",\"\",\"\"\n", "line 2: the value is empty"},
+      {"key, value, expires_at\na, , \n", "line 2: the value is empty"},
+      {"key,value,Value\na,1,2\n", "the column value appears twice"},
+      {"key,value,ttl\na,1,-1\n", "leave it empty if the key does not expire"},
+      {"key,value,expires_at\na,1,2031-01-31 12:00:00\n", "not a time with its zone"},
+      {"key,value,expires_at\na,1,31-01-31T12:00:00Z\n", "not a time with its zone"},
+      {R"([{"key":"a","flags":0,"value":""},{"key":"b","flags":0,"value":"paid out"}])",
+       "line 1: entry 2: the value is not base64"},
+      {"[\n{\"key\":\"a\",\n\"flags\":0}]", "line 2: entry 1: the row has no value"},
+      {R"([{"key":"a","flags":0,"value":""},7])", "not the output of `consul kv export`"},
+      {R"([{"key":"a","flags":0,"value":""}] Error)", "not the output of"},
+      {R"({"header":{},"events":[{"key":"YQ=="}]})", "not the output of"},
+      {R"({"header":{},"kvs":[{"key":"YQ==","version":1}]})", "without --keys-only"},
+      {R"({"key":"YQ==","mod_revision":1})", "line 1: no key has a value"},
+      {R"({"key":"a","flags":0,"value":"","ttl":1})", "unknown in an export of Consul"},
+      {"{\"key\":\"a\",\"flags\":0,\"value\":\"\"}\n{\"key\":\"b\",\"value\":\"YQ==\"}",
+       "line 2: the fields differ"},
       {R"({"key":"a","value":"1","value":"2"})", R"(line 1: the field "value" appears twice)"},
       {"key,value,ttl\ntea,2,60\ncoffee,3,50,\n", "line 3: the row has more cells"},
       {"key,value,note\nhosts,mail-1,mail-2,\n", "line 2: the row has more cells"},
@@ -222,6 +280,17 @@ TEST_F(TransferTest, Guess_GetsANote) {
       {kExportHeader + "\"a\",,,,\n", "a", "", "an empty value is stored"},
       {"key,value\na,\n", "a", "", "an empty value is stored"},
       {"key,value,expires_at\na,1,\na,2,2001-01-01T00:00:00Z\n", nullptr, "", "its last row wins"},
+      {"key,value,expires_at\na,1,2001-01-01 00:00:00+00\n", nullptr, "", "expired rows are"},
+      {"key,value,key_base64,value_base64\na,1,,\n", "a", "1", "expires_at is missing"},
+      {"key,value\na,12", "a", "12", "the last row has no line end"},
+      {"key,value\na,1.23457E+11\n", "a", "1.23457E+11", "a spreadsheet has rounded"},
+      {"key,value\na,#NAME?\n", "a", "#NAME?", "a spreadsheet has rounded"},
+      {kExportHeader + "a,7,,,\n", "a", "7", "a spreadsheet may have reformatted"},
+      {kExportHeader + "a,02-Jan,,,\n", "a", "02-Jan", "a spreadsheet may have reformatted"},
+      {"key\tvalue\na\t\\N\n", "a", "\\N", "a database's null"},
+      {"key,value\na,\ufffd\n", "a", "\ufffd", "U+FFFD"},
+      {"key,flags,value\na,0,YQ==\n", "a", "YQ==", "if they are base64"},
+      {"key,value,c,d,e,f,g,h,i,j,k,l,m\na,1\n", "a", "1", "further columns that are skipped: 1"},
       {"key,value\n", nullptr, "", "has no rows"},
       {"", nullptr, "", "has no rows"},
   };
@@ -231,6 +300,73 @@ TEST_F(TransferTest, Guess_GetsANote) {
     if (each.key != nullptr) expected[each.key] = each.value;
     EXPECT_EQ(take_stored(), expected) << each.input;
   }
+}
+
+TEST_F(TransferTest, ExportsOfOtherStores_AreDecoded_AndLossesAreNamed) {
+  const std::pair<std::string, const char*> cases[] = {
+      {kConsulExport, R"(flags are not imported; keys affected: 1, the first is "b")"},
+      {"\ufeff" + kConsulExport + "[]\r\n", "export of Consul: values are decoded from base64"},
+      {R"({"key":"a\"}/","flags":0,"value":""})"
+       "\n"
+       R"({"key":"b","flags":0,"value":"AP8=","namespace":"shop"})",
+       "namespaces are not imported"},
+      {R"([{"LockIndex":0,"Key":"a\"}/","Flags":0,"Value":null,"ModifyIndex":1},)"
+       R"({"Key":"b","Flags":0,"Value":"AP8=","Session":"adf4"}])",
+       "sessions are not imported"},
+      {kEtcdExport, R"(their keys will not expire; keys affected: 1, the first is "b")"},
+      {kEtcdExport + R"({"count":"3","kvs":[{"key":"Yg==","value":"AP8="}],"more":true})",
+       "leave out --limit"},
+      {R"({"key":"YSJ9Lw==","mod_revision":2})"
+       "\n"
+       R"({"key":"Yg==","mod_revision":"3","value":"AP8="})",
+       "export of etcd: keys and values are decoded from base64"}};
+  for (const auto& [input, note] : cases) {
+    EXPECT_THAT(succeed({"import", write_file(input)}).err, HasSubstr(note));
+    EXPECT_EQ(take_stored(), (Pairs{{"a\"}/", ""}, {"b", "\0\xff"s}})) << input;
+  }
+  for (const char* empty : {"[]\n", R"({"header":{"revision":1}})"}) {
+    EXPECT_THAT(succeed({"import", write_file(empty)}).err, HasSubstr("has no rows"));
+  }
+}
+
+TEST_F(TransferTest, ExportOfAnotherStore_ThatIsCutAnywhere_IsRefused) {
+  for (const std::string& whole : {kConsulExport, kEtcdExport}) {
+    for (size_t size = 1; size + 1 < whole.size(); ++size) {
+      EXPECT_FALSE(read_json_rows(whole.substr(0, size))) << whole.substr(0, size);
+    }
+    EXPECT_EQ(read_json_rows(whole)->size(), 2U);
+  }
+  EXPECT_THAT(refusal_of({"import", write_file(kEtcdExport.substr(0, kEtcdExport.find(']')))}),
+              HasSubstr("the input ends within"));
+  EXPECT_THAT(server_.cluster.calls(), IsEmpty());
+}
+
+TEST(RowReader, EtcdExportWithoutAnEnd_IsReadEntryByEntry) {
+  size_t pieces = 0;
+  LineReader lines(
+      [&]() -> Result<std::string> {
+        return (pieces++ == 0 ? R"({"header":{},"kvs":[)"s : ","s) + R"({"key":"YQ==","value":""})";
+      },
+      "UTF-8");
+  const auto reader = RowReader::create(RowFormat::kJsonLines, lines);
+  for (int i = 0; i < 3'000; ++i) ASSERT_TRUE(reader->next());
+  EXPECT_EQ(pieces, 3'000U);
+}
+
+TEST(RowFields, TimesAndDurations_HaveTheSpellingsOfOtherPrograms) {
+  RowFields fields;
+  fields.key = fields.value = "a";
+  for (const char* time :
+       {"2031-01-31T12:00:00Z", "2031-01-31 12:00:00+00", "2031-01-31 17:30:00.000123+05:30",
+        "2031-01-31 04:00:00 -0800", "2031-01-31 12:00:00 UTC"}) {
+    fields.expires_at = time;
+    const Result<Row> row = RowFields(fields).to_row();
+    ASSERT_TRUE(row) << time;
+    EXPECT_EQ(row->expires_unix_ms, 1'927'627'200'000) << time;
+  }
+  fields.expires_at = "infinity";
+  fields.ttl = "7d";
+  EXPECT_EQ(*std::move(fields).to_row(), (Row{"a", "a", std::nullopt, 604'800}));
 }
 
 TEST_F(TransferTest, RowsBeforeTheLastOfAKey_ExpireWithIt) {
