@@ -36,18 +36,27 @@ server {
 """
 
 
-@contextlib.contextmanager
-def running(directory: pathlib.Path, contents: str) -> Iterator[None]:
-    """Runs nginx with these contents of its http block."""
-    assert NGINX, MISSING
+def configure(directory: pathlib.Path, contents: str, main: str = "master_process off;") -> None:
+    """Writes a configuration with these contents of the http block and of the main context."""
     kinds = ("client_body", "proxy", "fastcgi", "uwsgi", "scgi")
     temporary = "".join(f"{kind}_temp_path {directory}/{kind};" for kind in kinds)
     (directory / "nginx.conf").write_text(
-        f"daemon off; master_process off; pid {directory}/pid; events {{}}\n"
+        f"daemon off; {main} pid {directory}/pid; events {{}}\n"
         f"http {{ access_log off; {temporary}\n{contents}\n}}")
+
+
+def command(directory: pathlib.Path, log: pathlib.Path) -> list[str]:
+    assert NGINX, MISSING
+    return [str(NGINX), "-e", str(log), "-c", str(directory / "nginx.conf")]
+
+
+@contextlib.contextmanager
+def running(directory: pathlib.Path, contents: str) -> Iterator[None]:
+    """Runs nginx with these contents of its http block."""
+    configure(directory, contents)
     (directory / "pid").unlink(missing_ok=True)
     log = directory / "nginx.log"
-    process = launch([NGINX, "-e", log, "-c", directory / "nginx.conf"], log)
+    process = launch(command(directory, log), log)
     try:
         eventually(lambda: (directory / "pid").exists() or process.poll(), "nginx listens")
         assert process.poll() is None, log.read_text()

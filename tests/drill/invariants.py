@@ -1,0 +1,181 @@
+"""The invariants of the applications.
+
+A program reports facts. The fact {"fact": "audit", "total": 7} calls audit(total=7) of its class
+here, which raises a Finding if that contradicts the earlier facts.
+"""
+
+import collections
+
+from deployment import Finding
+
+# The outcome of a write is "applied", "not_applied" or "unknown".
+APPLIED, NOT_APPLIED = "applied", "not_applied"
+
+
+def require(condition: bool, failure: str) -> None:
+    if not condition:
+        raise Finding(failure)
+
+
+class Invariants:
+    is_complete = False  # The last fact, which describes the final state, sets this.
+
+
+class Versions:
+    """Keys with one writer each, which raises their version by one with each conditional write."""
+
+    def __init__(self) -> None:
+        self.lowest: collections.Counter[str] = collections.Counter()
+        self.highest: collections.Counter[str] = collections.Counter()
+
+    def read(self, key: str, version: int) -> None:
+        lowest, highest = self.lowest[key], self.highest[key]
+        require(version >= lowest, f"{key} has lost a write: version {version} after {lowest}")
+        require(version <= highest, f"{key} has version {version}, but only {highest} were written")
+        self.lowest[key] = version
+
+    def write(self, key: str, outcome: str) -> None:
+        if outcome != NOT_APPLIED:
+            self.highest[key] = self.lowest[key] + 1
+        if outcome == APPLIED:
+            self.lowest[key] += 1
+
+
+class Bank(Invariants):
+    """Transfers keep the total of each branch, and each one is applied exactly once."""
+
+    BRANCH_TOTAL = 3000
+
+    def __init__(self) -> None:
+        self.sequences = Versions()
+
+    def transfer(self, teller: str, sequence: int | None, outcome: str) -> None:
+        """The transaction has read the teller's number of transfers, and raised it."""
+        if sequence is not None:
+            self.sequences.read(teller, sequence)
+        self.sequences.write(teller, outcome)
+
+    def audit(self, balances: list[int]) -> None:
+        require(sum(balances) == self.BRANCH_TOTAL and min(balances) >= 0,
+                f"a branch has the balances {balances}, and should have {self.BRANCH_TOTAL} in all")
+
+    def closed(self, sequences: dict[str, int]) -> None:
+        for teller, sequence in sequences.items():
+            self.sequences.read(teller, sequence)
+        self.is_complete = True
+
+
+class Archive(Invariants):
+    """Each document stays, and has the contents of its latest version."""
+
+    def __init__(self) -> None:
+        self.versions = Versions()
+
+    def read(self, key: str, version: int, is_intact: bool) -> None:
+        require(is_intact, f"{key} is missing or has wrong contents")
+        self.versions.read(key, version)
+
+    def revised(self, key: str, outcome: str) -> None:
+        self.versions.write(key, outcome)
+
+    def scanned(self, found: int, stored: int) -> None:
+        require(found == stored, f"a scan finds {found} of {stored} documents")
+        self.is_complete = True
+
+
+class Queue(Invariants):
+    """Each submitted job is finished by exactly one worker."""
+
+    def __init__(self) -> None:
+        self.submissions: dict[str, str] = {}
+        self.workers: dict[str, str] = {}
+
+    def submitted(self, job: str, outcome: str) -> None:
+        self.submissions[job] = outcome
+
+    def finished(self, job: str, worker: str) -> None:
+        require(job not in self.workers, f"job {job} was finished twice")
+        self.workers[job] = worker
+
+    def drained(self, results: dict[str, str]) -> None:
+        for job, outcome in self.submissions.items():
+            require(outcome != APPLIED or job in results, f"job {job} is lost")
+        for job in results:
+            require(self.submissions.get(job, NOT_APPLIED) != NOT_APPLIED,
+                    f"job {job} has a result, but was not submitted")
+        for job, worker in self.workers.items():
+            require(results.get(job) == worker, f"job {job} lacks the result of {worker}")
+        self.is_complete = True
+
+
+class Cache(Invariants):
+    """The watch delivers each change once and in order. The value of a deleted key is 0."""
+
+    def __init__(self) -> None:
+        self.undelivered: dict[str, collections.deque[int]] = collections.defaultdict(
+            collections.deque)
+        self.values: dict[str, int] = {}
+        self.failed: set[str] = set()
+
+    def writing(self, key: str, value: int) -> None:
+        self.undelivered[key].append(value)
+        self.values[key] = value
+
+    def abandoned(self, key: str) -> None:
+        """The last write of this key has failed, and the program does not write it again."""
+        self.failed.add(key)
+
+    def delivered(self, key: str, value: int) -> None:
+        expected = self.undelivered[key].popleft() if self.undelivered[key] else "no change"
+        require(value == expected, f"the watch delivers {value} for {key} instead of {expected}")
+
+    def compared(self, cached: dict[str, int], stored: dict[str, int]) -> None:
+        for key in sorted({*cached, *stored, *self.values} - self.failed):
+            found = cached.get(key, 0), stored.get(key, 0)
+            written = self.values.get(key, 0)
+            require(found == (written, written),
+                    f"{key} should be {written}, but the cache and the cluster have {found}")
+        self.is_complete = True
+
+
+class Lock(Invariants):
+    """The lock has one holder at a time, and each holder has a higher fencing token."""
+
+    def __init__(self) -> None:
+        self.holder: str | None = None
+        self.token = 0
+
+    def acquired(self, holder: str, token: int) -> None:
+        require(self.holder is None, f"{holder} acquires the lock while {self.holder} holds it")
+        require(token > self.token, f"the fencing token {token} follows {self.token}")
+        self.holder, self.token = holder, token
+
+    def released(self) -> None:
+        self.holder = None
+
+    def stopped(self) -> None:
+        self.is_complete = True
+
+
+class EtcdCounter(Invariants):
+    """No increment is lost or repeated, and a watch delivers all of them in order."""
+
+    def __init__(self) -> None:
+        self.value = 0
+        self.watched_value = 0
+
+    def incremented(self, found: int, attempts: int) -> None:
+        """A retry may find the value that an earlier attempt has written."""
+        require(found == self.value or (attempts > 1 and found == self.value + 1),
+                f"the counter is {found} after {self.value} increments")
+        self.value += 1
+
+    def watched(self, value: int) -> None:
+        require(value == self.watched_value + 1,
+                f"the watch delivers {value} after {self.watched_value}")
+        self.watched_value = value
+
+    def stopped(self) -> None:
+        require(self.watched_value >= self.value,
+                f"the watch has stopped at {self.watched_value} of {self.value}")
+        self.is_complete = True

@@ -1,0 +1,189 @@
+"""The faults and procedures of the drill. Each step leaves all nodes of the cluster running."""
+
+import functools
+import shutil
+from collections.abc import Callable
+
+import checks
+from deployment import fetch
+from harness import Node
+from rig import Rig
+from zoned_cluster import DEAD_AFTER_S, ZONES, ZonedCluster
+
+Step = Callable[[Rig], None]
+Fault = Callable[[ZonedCluster, list[Node]], None]
+Choice = Callable[[Rig], list[Node]]
+
+FAULTS: dict[str, Fault] = {
+    "freeze": ZonedCluster.freeze,
+    "kill": ZonedCluster.kill,
+    "partition": ZonedCluster.partition,
+    "silence": ZonedCluster.silence,
+}
+# The registry replaces a voter after 30 seconds, which no flag shortens.
+LONG_OUTAGE_S = max(30, DEAD_AFTER_S) + 10
+# This is longer than the timeout of the applications' calls, so that they do see errors.
+TOTAL_OUTAGE_S = 35
+ROTATION_PAUSE_S = 10
+NODES_MIN, NODES_MAX = 4, 9
+
+
+def a_node(rig: Rig) -> list[Node]:
+    return rig.cluster.pick(1)
+
+
+def a_zone(rig: Rig) -> list[Node]:
+    return rig.cluster.nodes_in(rig.chance.choice(ZONES))
+
+
+def inject(fault: Fault, choose: Choice, rig: Rig) -> None:
+    nodes = choose(rig)
+    with rig.fault(nodes):
+        fault(rig.cluster, nodes)
+
+
+def lose(choose: Choice, rig: Rig) -> None:
+    """The nodes return after the cluster has begun to replace their replicas."""
+    nodes = choose(rig)
+    with rig.fault(nodes, LONG_OUTAGE_S):
+        rig.chance.choice(list(FAULTS.values()))(rig.cluster, nodes)
+
+
+def cut_link(rig: Rig) -> None:
+    """Two zones lose their link, but both still reach the third."""
+    one, other = map(rig.cluster.nodes_in, rig.chance.sample(ZONES, 2))
+    with rig.fault(one):
+        rig.cluster.partition(one, other)
+
+
+def partition_all(rig: Rig) -> None:
+    with rig.fault(rig.cluster.running, TOTAL_OUTAGE_S):
+        for zone in ZONES:
+            rig.cluster.partition(rig.cluster.nodes_in(zone))
+
+
+def kill_all(rig: Rig) -> None:
+    with rig.fault(rig.cluster.running):
+        rig.cluster.kill(rig.cluster.running)
+
+
+def add_node(rig: Rig, zone: str) -> None:
+    node = rig.cluster.provision(zone)
+    rig.cluster.start(node)
+    rig.wait_until(
+        lambda: fetch(rig.cluster.running[0], f"/v1/nodes/{node.id}").get("state") == "live",
+        f"node {node.id} does not join")
+
+
+def remove_node(rig: Rig, node: Node) -> None:
+    cluster = rig.cluster
+    cluster.run("node", "remove", node.id, "--yes", done_if="no_such_node")
+    if node in cluster.running:
+        cluster.wait_exit(node)
+    cluster.discard([node])
+    cluster.run("health", "--exit-when-healthy")
+    rig.clients.publish()
+
+
+def replace_node(rig: Rig) -> None:
+    """docs/operate/change-the-cluster.md, for a node that is dead or still running."""
+    [node] = a_node(rig)
+    checks.wait_steady(rig.cluster, rig.timer)
+    if rig.chance.random() < 0.7:
+        rig.cluster.kill([node])
+    add_node(rig, rig.cluster.zone_of(node))
+    remove_node(rig, node)
+
+
+def scale_out(rig: Rig) -> None:
+    """Later steps meet zones of different sizes."""
+    cluster = rig.cluster
+    if len(cluster.running) == NODES_MAX:
+        shrink(rig)
+    size = rig.chance.randint(max(len(cluster.running), 6) + 1, NODES_MAX)
+    while len(cluster.running) < size:
+        add_node(rig, cluster.zones_by_size()[0])
+    rig.clients.publish()
+
+
+def shrink(rig: Rig) -> None:
+    checks.wait_steady(rig.cluster, rig.timer)
+    remove_node(rig, rig.chance.choice(rig.cluster.nodes_in(rig.cluster.zones_by_size()[-1])))
+
+
+def scale_in(rig: Rig) -> None:
+    cluster = rig.cluster
+    if len(cluster.running) == NODES_MIN:
+        add_node(rig, cluster.zones_by_size()[0])
+    size = rig.chance.randint(NODES_MIN, min(len(cluster.running) - 1, 6))
+    while len(cluster.running) > size:
+        shrink(rig)
+        rig.check_zone_loss(only_if_doubtful=True)
+
+
+def upgrade(rig: Rig) -> None:
+    """docs/operate/upgrade.md. After the first time, this is a rolling restart."""
+    cluster = rig.cluster
+    cluster.binaries = cluster.admin.programs = rig.settings.binaries
+    for node in cluster.pick(len(cluster.running)):
+        cluster.run("node", "drain", node.id)
+        cluster.run("node", "ok-to-stop", node.id, "--wait")
+        cluster.stop(node)
+        node.bin = cluster.binaries
+        cluster.start(node)
+        cluster.run("health", "--exit-when-healthy")
+        cluster.run("node", "undrain", node.id)
+        rig.check()
+
+    def has_risen(node: Node) -> bool:
+        status = fetch(node, "/v1/cluster")
+        return bool(status) and status["cluster_version"] == status["supported_versions"]["max"]
+
+    rig.wait_until(lambda: all(map(has_risen, cluster.running)),
+                   "the cluster version does not rise")
+
+
+def rotate(rig: Rig) -> None:
+    """docs/security.md, with the client CA. The applications also get new tokens."""
+    cluster, clients = rig.cluster, rig.clients
+    for step in (1, 2, 3):
+        rig.say(f"step {step} of the rotation")
+        cluster.admin.run("rotate", "--step", str(step), *(["--clients"] if step == 1 else []))
+        for node in cluster.running:
+            cluster.write_security_directory(node)
+        rig.pass_time(ROTATION_PAUSE_S)
+        if step == 2:
+            for user in clients.certificate_users:
+                clients.issue_certificate(user)
+        else:
+            clients.publish()
+    for user, old_id in list(clients.token_ids.items()):
+        clients.issue_token(user)
+        cluster.run("token", "revoke", user, old_id, done_if="no_such_token")
+
+
+def back_up(rig: Rig) -> None:
+    """docs/operate/backup.md."""
+    directory = rig.cluster.directory / "backup"
+    checks.wait_steady(rig.cluster, rig.timer)
+    rig.cluster.run("backup", "save", directory)
+    rig.cluster.run("backup", "verify", directory)
+    shutil.rmtree(directory)
+
+
+STEPS: dict[str, Step] = {
+    "upgrade": upgrade,
+    **{f"{name}-node": functools.partial(inject, fault, a_node) for name, fault in FAULTS.items()},
+    **{f"{name}-zone": functools.partial(inject, fault, a_zone) for name, fault in FAULTS.items()},
+    "lose-node": functools.partial(lose, a_node),
+    "lose-zone": functools.partial(lose, a_zone),
+    "cut-link": cut_link,
+    "partition-all": partition_all,
+    "kill-all": kill_all,
+    "replace-node": replace_node,
+    "scale-out": scale_out,
+    "scale-in": scale_in,
+    "rotate": rotate,
+    "back-up": back_up,
+}
+SHORT_STEPS = ["back-up", "replace-node", "silence-zone"]

@@ -1,0 +1,117 @@
+"""Each application's invariants reject planted violations, and accept what the product may do."""
+
+import json
+
+import pytest
+from applications import APPLICATIONS, Reports
+from deployment import Finding
+
+
+def fact(name, **fields):
+    return {"fact": name, **fields}
+
+
+def transfer(sequence, outcome="applied"):
+    return fact("transfer", teller="ada", sequence=sequence, outcome=outcome)
+
+
+def read(version, is_intact=True):
+    return fact("read", key="k", version=version, is_intact=is_intact)
+
+
+def writing(value):
+    return fact("writing", key="k", value=value)
+
+
+def delivered(value):
+    return fact("delivered", key="k", value=value)
+
+
+def acquired(holder, token):
+    return fact("acquired", holder=holder, token=token)
+
+
+def incremented(found, attempts=1):
+    return fact("incremented", found=found, attempts=attempts)
+
+
+SUBMITTED = fact("submitted", job="1", outcome="applied")
+FINISHED = fact("finished", job="1", worker="ada")
+REVISED = fact("revised", key="k", outcome="applied")
+
+ALLOWED = {
+    "bank": [transfer(0), transfer(None, "unknown"), transfer(2), transfer(None, "unknown"),
+             transfer(3), fact("audit", balances=[0, 1000, 2000]),
+             fact("closed", sequences={"ada": 4})],
+    "archive": [read(0), REVISED, read(1), fact("scanned", found=5, stored=5)],
+    "queue": [FINISHED, SUBMITTED, fact("submitted", job="2", outcome="unknown"),
+              fact("submitted", job="3", outcome="unknown"),
+              fact("drained", results={"1": "ada", "2": "bob"})],
+    "cache": [writing(1), delivered(1), writing(0), delivered(0), writing(2),
+              fact("abandoned", key="k"), fact("compared", cached={}, stored={"k": 2})],
+    "lock": [acquired("ada", 3), fact("released"), acquired("bob", 9), fact("stopped")],
+    "etcd": [incremented(0), fact("watched", value=1), fact("watched", value=2),
+             incremented(2, attempts=2), fact("stopped")],
+}
+
+VIOLATIONS = [
+    ("bank", "should have 3000", [fact("audit", balances=[1000, 1000, 999])]),
+    ("bank", "lost a write", [transfer(0), transfer(0)]),
+    ("bank", "lost a write", [transfer(0), fact("closed", sequences={"ada": 0})]),
+    ("bank", "only 1 were written", [transfer(0), transfer(2)]),
+    ("bank", "only 0 were written", [transfer(None, "not_applied"), transfer(1)]),
+    ("bank", "only 1 were written", [transfer(None, "unknown"), transfer(2)]),
+    ("archive", "wrong contents", [read(0, is_intact=False)]),
+    ("archive", "lost a write", [read(0), REVISED, read(0)]),
+    ("archive", "4 of 5", [fact("scanned", found=4, stored=5)]),
+    ("queue", "finished twice", [SUBMITTED, FINISHED, FINISHED]),
+    ("queue", "is lost", [SUBMITTED, fact("drained", results={})]),
+    ("queue", "not submitted", [fact("drained", results={"1": "ada"})]),
+    ("queue", "lacks the result", [SUBMITTED, FINISHED, fact("drained", results={"1": "bob"})]),
+    ("cache", "instead of no change", [writing(1), delivered(1), delivered(1)]),
+    ("cache", "instead of 1", [writing(1), writing(2), delivered(2)]),
+    ("cache", "should be 1", [writing(1), fact("compared", cached={}, stored={"k": 1})]),
+    ("cache", "should be 1", [writing(1), fact("compared", cached={"k": 1}, stored={})]),
+    ("lock", "while ada holds it", [acquired("ada", 1), acquired("bob", 2)]),
+    ("lock", "fencing token", [acquired("ada", 2), fact("released"), acquired("bob", 2)]),
+    ("etcd", "is 0 after 1", [incremented(0), incremented(0, attempts=2)]),
+    ("etcd", "is 1 after 0", [incremented(1)]),
+    ("etcd", "delivers 2 after 0", [fact("watched", value=2)]),
+    ("etcd", "stopped at 0 of 1", [incremented(0), fact("stopped")]),
+    ("etcd", "reports", [fact("no such fact")]),
+]
+
+
+def reports_after(name, lines):
+    [application] = [each for each in APPLICATIONS if each.name == name]
+    reports = Reports(application, now=iter(range(1, 100)).__next__)
+    for line in lines:
+        reports.feed(json.dumps(line))
+    return reports
+
+
+@pytest.mark.parametrize("name", [each.name for each in APPLICATIONS])
+def test_Invariants_AllowedHistory_PassesAndIsCompleteAtItsEnd(name):
+    assert not reports_after(name, ALLOWED[name][:-1]).invariants.is_complete
+    reports = reports_after(name, ALLOWED[name])
+    assert reports.take_calls() == []
+    assert reports.invariants.is_complete
+
+
+@pytest.mark.parametrize("name, message, lines", VIOLATIONS)
+def test_Invariants_Violation_IsRejectedAtItsLastFact(name, message, lines):
+    reports_after(name, lines[:-1]).take_calls()
+    with pytest.raises(Finding, match=message):
+        reports_after(name, lines).take_calls()
+
+
+def test_Reports_KeepAnOpenCallAndHandOverAnErrorOnce():
+    reports = reports_after("bank", [
+        {"begin": 1, "call": "audit"}, {"begin": 2, "call": "transfer"}, {"end": 2, "error": "503"},
+        {"begin": 3, "call": "transfer"}, {"end": 3}])
+    assert [call.error for call in reports.take_calls()] == ["503", "", ""]
+    assert [call.name for call in reports.take_calls()] == ["audit"]
+    assert not reports.has_worked_since(2)
+    reports.feed('{"end": 1}')
+    assert reports.has_worked_since(2)
+    assert not reports.has_worked_since(5)
