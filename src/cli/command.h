@@ -23,10 +23,15 @@ enum class Exit : int {
   kUnhealthy = 8,
 };
 
+/// What "-" means in place of a path. Arguments and option values that are called FILE, DIR or
+/// CERTIFICATE are paths, and the command line refuses a URL for them.
+enum class Dash : uint8_t { kRefused, kStandardStream };
+
 struct ArgumentSpec {
   std::string_view name;  ///< "KEY"
   std::string_view help;
   bool required = true;
+  Dash dash = Dash::kRefused;
 };
 
 /// The name of an argument that takes all words after `--`.
@@ -36,6 +41,7 @@ struct OptionSpec {
   std::string_view name;   ///< "ttl", given as --ttl
   std::string_view value;  ///< "SECONDS" and "SIZE" accept units (2m, 8GiB); empty: a switch
   std::string_view help;
+  Dash dash = Dash::kRefused;
 };
 
 /// The given arguments and options, by name.

@@ -14,6 +14,7 @@
 #include "multiraft/status.h"
 
 #include "base/typed_duration.h"
+#include "base/typed_path.h"
 #include "base/typed_text.h"
 #include "cli/suggestion.h"
 
@@ -28,6 +29,8 @@ struct Slot {
   bool is_switch = false;
   bool is_seconds = false;
   bool is_size = false;
+  bool is_path = false;
+  Dash dash = Dash::kRefused;
 };
 
 struct Parser {
@@ -37,12 +40,18 @@ struct Parser {
   std::map<const CLI::App*, const Command*> command_of;
 };
 
+bool names_path(std::string_view placeholder) {
+  return placeholder == "FILE" || placeholder == "DIR" || placeholder == "CERTIFICATE";
+}
+
 void add_option(Parser& parser, CLI::App& app, const OptionSpec& spec) {
   Slot& slot = parser.slots_of[&app].emplace_back();
   slot.name = &app == &parser.app && spec.name == "key" ? kClientKeyArgument : spec.name;
   slot.is_switch = spec.value.empty();
   slot.is_seconds = spec.value == "SECONDS";
   slot.is_size = spec.value == "SIZE";
+  slot.is_path = names_path(spec.value);
+  slot.dash = spec.dash;
   const std::string flags = (spec.name.size() == 1 ? "-" : "--") + std::string(spec.name) +
                             (spec.name == "output"  ? ",-o"
                              : spec.name == "group" ? ",-g"
@@ -66,6 +75,8 @@ void add_argument(Parser& parser, CLI::App& app, const ArgumentSpec& spec) {
   }
   Slot& slot = parser.slots_of[&app].emplace_back();
   slot.name = spec.name;
+  slot.is_path = names_path(spec.name);
+  slot.dash = spec.dash;
   slot.option = app.add_option(std::string(spec.name), slot.value, std::string(spec.help));
   slot.option->required(spec.required);
 }
@@ -162,12 +173,21 @@ Result<std::string> without_unit(const Slot& slot) {
                                                   slot.value + "\": " + number.status().message());
 }
 
+Status check_path(const Slot& slot) {
+  if (!slot.is_path || (slot.dash == Dash::kStandardStream && slot.value == "-")) {
+    return Status::ok();
+  }
+  const Status local = check_local_path(slot.value);
+  return local ? local : Status(local.code(), slot.option->get_name() + ": " + local.message());
+}
+
 Status collect(const Parser& parser, const CLI::App& app, std::span<const char* const> words,
                Arguments& out) {
   const auto slots = parser.slots_of.find(&app);
   if (slots == parser.slots_of.end()) return Status::ok();
   for (const Slot& slot : slots->second) {
     if (slot.option->count() == 0) continue;
+    MR_RETURN_IF_ERROR(check_path(slot));
     if (!slot.is_switch) {
       const Result<std::string> value = without_unit(slot);
       if (!value) return value.status();

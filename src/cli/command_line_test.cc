@@ -30,6 +30,58 @@ TEST(CommandLine, Verb_WithArgumentsAndOptionsAnywhere) {
   }
 }
 
+/// Command lines that lack only a path at their end.
+const std::vector<std::vector<const char*>> kBeforeAPath = {
+    {"backup", "save"},
+    {"backup", "inspect"},
+    {"backup", "verify"},
+    {"backup", "restore"},
+    {"group", "restore", "7", "1"},
+    {"set-aside", "export", "1", "7-1"},
+    {"security", "init"},
+    {"security", "tenant"},
+    {"security", "rotate"},
+    {"security", "node", "admin", "--out"},
+    {"security", "cert", "admin", "--out"},
+    {"get", "k", "--security-dir"},
+    {"get", "k", "--cacert"},
+    {"get", "k", "--token-file"},
+    {"get", "k", "--cert"},
+    {"get", "k", "--key"}};
+const std::vector<std::vector<const char*>> kBeforeAPathOrStream = {
+    {"txn"},
+    {"import"},
+    {"export", "--file"},
+    {"security", "revoke"},
+    {"group", "set", "7", "--client-ca"}};
+
+CommandLine parse_with(std::vector<const char*> words, const char* path) {
+  words.push_back(path);
+  return parse(words);
+}
+
+TEST(CommandLine, Url_IsNoPath_UnlessItIsMarkedAsRelative) {
+  for (const auto* lines : {&kBeforeAPath, &kBeforeAPathOrStream}) {
+    for (const auto& words : *lines) {
+      const CommandLine refused = parse_with(words, "s3://bucket/x");
+      EXPECT_EQ(refused.exit, Exit::kUsage) << words.back();
+      EXPECT_NE(refused.text.find("is a URL"), std::string::npos) << refused.text;
+      EXPECT_NE(parse_with(words, "./s3://bucket/x").command, nullptr) << words.back();
+    }
+  }
+  EXPECT_NE(parse({"put", "s3://key", "s3://value"}).command, nullptr);
+}
+
+TEST(CommandLine, Dash_IsOnlyAcceptedForAStandardStream) {
+  for (const auto& words : kBeforeAPath) {
+    EXPECT_NE(parse_with(words, "-").text.find("./-"), std::string::npos) << words.back();
+    EXPECT_NE(parse_with(words, "./-").command, nullptr) << words.back();
+  }
+  for (const auto& words : kBeforeAPathOrStream) {
+    EXPECT_NE(parse_with(words, "-").command, nullptr) << words.back();
+  }
+}
+
 TEST(CommandLine, VerbOfTwoWords) {
   const CommandLine line = parse({"member", "add", "4", "--learner"});
   ASSERT_NE(line.command, nullptr) << line.text;

@@ -86,7 +86,8 @@ void warn_of_rights_after_recovery(Session& session) {
 
 std::vector<Command> revocation_commands() {
   const ArgumentSpec certificate = {"CERTIFICATE",
-                                    "a PEM file, or the fingerprint of the certificate's key"};
+                                    "a PEM file, or the fingerprint of the certificate's key", true,
+                                    Dash::kStandardStream};
   return {
       {"security revoke",
        "Revokes a certificate in the whole cluster, and closes its connections.",

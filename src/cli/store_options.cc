@@ -51,7 +51,8 @@ std::vector<OptionSpec> store_options(std::vector<OptionSpec> more) {
       {"snapshot-format", "FORMAT", "what `etcdctl snapshot save` gets: etcd or multiraft (etcd)"},
       {"client-ca", "FILE",
        "require TLS and a client certificate from this CA; a running store closes its connections "
-       "and rejects plaintext clients immediately, even on permissive nodes"}};
+       "and rejects plaintext clients immediately, even on permissive nodes",
+       Dash::kStandardStream}};
   options.insert(options.end(), more.begin(), more.end());
   return options;
 }

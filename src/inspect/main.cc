@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "base/commit.h"
+#include "base/typed_path.h"
 #include "env/posix/posix_env.h"
 #include "inspect/read_only_files.h"
 #include "inspect/report.h"
@@ -95,6 +96,7 @@ Result<Arguments> parse(int argc, char** argv) {
   while (out.path.size() > 1 && out.path.back() == '/') out.path.pop_back();
   if (out.command.empty()) return usage("a command is missing");
   if (out.path.empty()) return usage("-state_dir or a path is missing");
+  MR_RETURN_IF_ERROR(check_local_path(out.path));
   if (out.has("o") && out.flags["o"] != "text" && out.flags["o"] != "json") {
     return usage("-o must be text or json");
   }

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "api/text.h"
+#include "base/typed_path.h"
 #include "base/typed_text.h"
 #include "env/whole_file.h"
 
@@ -41,6 +42,9 @@ Result<std::string> setting_value(env::FileSystem& fs, std::string_view name,
 }  // namespace
 
 Result<std::vector<Setting>> read_config_file(env::FileSystem& fs, const std::string& path) {
+  if (const Status local = check_local_path(path); !local) {
+    return misconfigured("-config: " + local.message());
+  }
   const Result<std::string> content = env::read_whole_file(fs, path, /*mib_max=*/1);
   if (!content) return misconfigured("-config: " + content.status().message());
   const Result<std::vector<TypedLine>> lines = typed_lines(*content);
@@ -65,8 +69,10 @@ Result<std::vector<Setting>> read_config_file(env::FileSystem& fs, const std::st
 }
 
 Status check_typed_path(env::FileSystem& fs, const std::string& path) {
+  if (has_node_state(fs, path)) return Status::ok();
+  MR_RETURN_IF_ERROR(check_local_path(path));
   const bool needs_shell = path.find_first_of("~$\"'") == 0 || path.find("${") != std::string::npos;
-  if ((!needs_shell && trim_blanks(path) == path) || has_node_state(fs, path)) return Status::ok();
+  if (!needs_shell && trim_blanks(path) == path) return Status::ok();
   return misconfigured("\"" + path + "\" " +
                        (needs_shell ? "has a ~, a variable or quotes, which only a shell replaces"
                                     : "begins or ends with whitespace") +

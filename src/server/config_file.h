@@ -19,8 +19,8 @@ struct Setting {
 /// names the line and the cause, also for a name that comes twice with different values.
 Result<std::vector<Setting>> read_config_file(env::FileSystem& fs, const std::string& path);
 
-/// Refuses a path that was written for a shell, such as ~/data, $HOME/data or one in quotes, unless
-/// a node's state is there.
+/// Refuses a URL, "-", and a path that was written for a shell, such as ~/data, $HOME/data or one
+/// in quotes, unless a node's state is there.
 Status check_typed_path(env::FileSystem& fs, const std::string& path);
 
 }  // namespace multiraft::server

@@ -277,6 +277,20 @@ TEST_F(Options, ListsAndKeys_MayHaveBlanks) {
   EXPECT_EQ(line->options.gossip_keys.size(), 2u);
 }
 
+TEST_F(Options, UrlOrDash_IsNoPath) {
+  for (const std::string name : {"state_dir", "restore", "security_dir", "gossip_keys", "config"}) {
+    for (const char* path : {"s3://bucket/x", "-"}) {
+      SetUp();
+      const std::string flag = "-" + name + "=" + path;
+      const std::string said = refusal({"-id=1", flag.c_str()});
+      EXPECT_THAT(said, ::testing::StartsWith("-" + name + ": ")) << flag;
+      EXPECT_THAT(said, ::testing::HasSubstr("./")) << flag;
+    }
+  }
+  SetUp();
+  EXPECT_EQ(refusal({"-id=1", "-state_dir=./-"}), "");
+}
+
 TEST_F(Options, PathForAShell_AndHostThatIsNotAscii_AreRefused) {
   EXPECT_THAT(refusal({"-state_dir=~/x", "-id=1"}), ::testing::HasSubstr("full path"));
   EXPECT_THAT(refusal({"-state_dir=/x", "-id=1", "-advertise_api=m\xfcnchen:1"}),

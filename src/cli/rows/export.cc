@@ -200,13 +200,14 @@ Exit run_export(Session& session, const Arguments& arguments) {
 }  // namespace
 
 Command export_command() {
-  return {"export",
-          "Writes keys and values as JSON Lines or CSV.",
-          {{"PREFIX", "only keys with this prefix", false}},
-          {{"file", "FILE", "write to this new file instead of standard output"},
-           kRowFormatOption,
-           {"continue", "", "finish the file of an export that was interrupted"}},
-          run_export};
+  return {
+      "export",
+      "Writes keys and values as JSON Lines or CSV.",
+      {{"PREFIX", "only keys with this prefix", false}},
+      {{"file", "FILE", "write to this new file instead of standard output", Dash::kStandardStream},
+       kRowFormatOption,
+       {"continue", "", "finish the file of an export that was interrupted"}},
+      run_export};
 }
 
 }  // namespace multiraft::cli

@@ -317,7 +317,8 @@ Command import_command() {
           "Checks a file of JSON Lines or CSV, and then writes its keys.",
           {{"FILE",
             "a file written by `export`, a JSON export of Consul or etcd, or a table with the "
-            "columns key and value; - reads standard input"}},
+            "columns key and value; - reads standard input",
+            true, Dash::kStandardStream}},
           {kRowFormatOption,
            {"encoding", "NAME",
             "the encoding of a file that is neither UTF-8 nor UTF-16, such as windows-1252"},
