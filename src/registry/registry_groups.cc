@@ -36,6 +36,15 @@ std::string other_kind(const GroupRecord& group, const NewGroup& wanted) {
   return {};
 }
 
+std::string unfinished_deletion_text(const RegistryView& view, GroupId group) {
+  std::string nodes;
+  for (const RemainingReplica& left : view.remaining()) {
+    if (left.group == group) nodes += (nodes.empty() ? "" : ", ") + node_text(left.replica.node());
+  }
+  return group_text(group) + " was deleted, but its data is still on " + nodes +
+         ". Try again later. If such a node is down, start it or remove it from the cluster";
+}
+
 }  // namespace
 
 NewGroupOutcome Registry::create(const NewGroup& wanted) {
@@ -101,9 +110,8 @@ NewGroupOutcome Registry::create(const NewGroup& wanted) {
     edit().put_group(std::move(found));
     return {RegistryCode::kOk, true, wanted.group, {}};
   }
-  if (const size_t left = view_->remaining_count(wanted.group); wanted.group && left > 0) {
-    return refused(conflict(group_text(wanted.group) + " was deleted, but " + std::to_string(left) +
-                            " of its nodes have not yet confirmed that they removed its data"));
+  if (wanted.group && view_->remaining_count(wanted.group) > 0) {
+    return refused(conflict(unfinished_deletion_text(*view_, wanted.group)));
   }
   for (const MemberPlace& member : members) {
     const NodeRecord* node = view_->node(member.node);

@@ -109,10 +109,7 @@ void then_new_groups(http::ExchangePtr exchange, const service::ChangeAnswer& an
 
 void send_operation(http::ExchangePtr exchange, service::OperationId id, int64_t wait_ns) {
   service::Administration& admin = context_of(*exchange).admin;
-  admin.operation(id, wait_ns,
-                  json_if_ok(std::move(exchange), [](const service::OperationPage& page) {
-                    return operation_text(*page.operations.front());
-                  }));
+  admin.operation(id, wait_ns, json_if_ok(std::move(exchange), operation_text));
 }
 
 }  // namespace

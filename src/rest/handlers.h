@@ -126,6 +126,7 @@ void update_restore(Call& call);
 
 // -- Backups of groups, and the way back (recovery_handler.cc).
 void send_backup(Call& call);
+void renew_cut(Call& call);
 void load_backup(Call& call);
 void recover_groups(Call& call);
 void rebuild_registry(Call& call);

@@ -62,7 +62,8 @@ std::string waits_for(const service::OperationRecord& operation) {
   return {};
 }
 
-json::object operation_json(const service::OperationRecord& operation) {
+json::object operation_json(const service::OperationRecord& operation,
+                            const service::OperationPage& page) {
   json::object out;
   // Strings, because JavaScript would lose digits of 64-bit numbers.
   out["id"] = to_string(operation.id);
@@ -74,6 +75,9 @@ json::object operation_json(const service::OperationRecord& operation) {
   out["progress"] = static_cast<double>(total - std::min(total, operation.steps_left)) / total;
   out["steps"] = {{"total", operation.steps_total}, {"left", operation.steps_left}};
   out["detail"] = operation.is_running() ? waits_for(operation) : operation.detail;
+  if (const auto nodes = page.pending_nodes.find(operation.id); nodes != page.pending_nodes.end()) {
+    out["pending_nodes"] = api::numbers_json(nodes->second);
+  }
   out["started"] = api::time_text(operation.started_ms);
   return out;
 }
@@ -115,13 +119,13 @@ std::string operation_reference_text(service::OperationId id) {
   return id ? "{\"operation\":\"" + to_string(id) + "\"}\n" : "{}\n";
 }
 
-std::string operation_text(const service::OperationRecord& operation) {
-  return json::serialize(operation_json(operation)) + "\n";
+std::string operation_text(const service::OperationPage& page) {
+  return json::serialize(operation_json(*page.operations.front(), page)) + "\n";
 }
 
 std::string operations_text(const service::OperationPage& page) {
   json::array list;
-  for (const auto& operation : page.operations) list.push_back(operation_json(*operation));
+  for (const auto& operation : page.operations) list.push_back(operation_json(*operation, page));
   json::object out{{"operations", std::move(list)}};
   if (page.more) {
     out["next_page_token"] = std::to_string(page.operations.back()->id.value + 1);

@@ -15,7 +15,8 @@ const char* operation_kind_name(service::OperationKind kind);
 
 /// {"operation":"N"}, or {} if there was nothing to do.
 std::string operation_reference_text(service::OperationId id);
-std::string operation_text(const service::OperationRecord& operation);
+/// The first operation of the page.
+std::string operation_text(const service::OperationPage& page);
 /// {"operations":[...],"next_page_token"?}
 std::string operations_text(const service::OperationPage& page);
 

@@ -51,6 +51,15 @@ class BackupStream final : public http::BodyStream {
   std::string text_;  ///< Not handed out yet.
 };
 
+/// Returns what is wrong, or nothing.
+std::string take_view(const api::Query& query, bool is_required, service::KeptView& view) {
+  std::string wrong = query.take_number("view", 1, UINT64_MAX, view.number);
+  if (wrong.empty()) wrong = query.take_number("keeper", 1, limits::kNodeIdMax, view.node.value);
+  const bool is_wanted = is_required || view.number != 0 || view.node;
+  if (!wrong.empty() || !is_wanted || (view.number != 0 && view.node)) return wrong;
+  return "give both \"view\" and \"keeper\", as POST /v1/ranges/cut names them";
+}
+
 }  // namespace
 
 Callback<void(service::Reply<service::BackupAnswer>)> then_send_backup(Call& call) {
@@ -76,11 +85,7 @@ Callback<void(service::Reply<service::BackupAnswer>)> then_send_backup(Call& cal
 
 void send_backup(Call& call) {
   service::KeptView view;
-  std::string wrong = call.query.take_number("view", 1, UINT64_MAX, view.number);
-  if (wrong.empty())
-    wrong = call.query.take_number("keeper", 1, limits::kNodeIdMax, view.node.value);
-  if (wrong.empty() && (view.number == 0) != !view.node)
-    wrong = "give both \"view\" and \"keeper\", as POST /v1/ranges/cut names them";
+  std::string wrong = take_view(call.query, /*is_required=*/false, view);
   if (const std::string* locked = call.query.find("locked")) {
     view.skips_locks = true;
     if (*locked != "skip") wrong = "\"locked\" must be skip";
@@ -90,6 +95,16 @@ void send_backup(Call& call) {
   Task wake = [stream = &*call.exchange] { stream->resume(); };
   call.context.admin.backup(call.caller, call.path.group, view, std::move(wake),
                             then_send_backup(call));
+}
+
+void renew_cut(Call& call) {
+  service::KeptView view;
+  if (std::string wrong = take_view(call.query, /*is_required=*/true, view); !wrong.empty()) {
+    return send_problem(*call.exchange, std::move(wrong));
+  }
+  const auto error = call.context.admin.renew_cut(call.caller, call.path.group, view);
+  if (!error) return send_no_content(*call.exchange);
+  if (!forward_if_elsewhere(call.exchange, *error)) send_error(*call.exchange, *error);
 }
 
 void load_backup(Call& call) {

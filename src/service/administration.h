@@ -6,7 +6,9 @@
 // Calls that name their Caller fail with the reason kForbidden if its user may not make them.
 
 #include <cstdint>
+#include <map>
 #include <memory>
+#include <optional>
 #include <variant>
 #include <vector>
 
@@ -78,6 +80,8 @@ struct ChangeAnswer {
 struct OperationPage {
   std::vector<std::shared_ptr<const OperationRecord>> operations;  ///< Sorted by id.
   bool more = false;
+  /// For each running deletion of a group: the nodes that still have to remove their replica.
+  std::map<OperationId, std::vector<NodeId>> pending_nodes = {};
 };
 
 struct RestoreList {
@@ -183,6 +187,9 @@ class Administration {
   /// With a `view` it sends that state instead of the present one, and only once.
   virtual void backup(const Caller& caller, GroupId group, KeptView view, Task wake,
                       Callback<void(Reply<BackupAnswer>)> done) = 0;
+  /// Keeps `view`, and the other states of its cut on this node, from expiring. Returns the error
+  /// that backup() would give if the state is on another node or gone.
+  virtual std::optional<Error> renew_cut(const Caller& caller, GroupId group, KeptView view) = 0;
   /// Recovers the groups that have lost their majority for good, or plans it.
   virtual void recover(const Caller& caller, RecoveryRequest request,
                        Callback<void(Reply<RecoveryAnswer>)> done) = 0;

@@ -67,6 +67,18 @@ auto replying_to(Callback<void(Reply<PlacementStatus>)> done) {
   };
 }
 
+void add_operation(const registry::RegistryView& view,
+                   const std::shared_ptr<const OperationRecord>& operation, OperationPage& page) {
+  page.operations.push_back(operation);
+  if (operation->kind != OperationKind::kDeleteGroup || !operation->is_running()) return;
+  std::vector<NodeId>& nodes = page.pending_nodes[operation->id];
+  auto left = std::ranges::lower_bound(view.remaining(), operation->group, {},
+                                       &registry::RemainingReplica::group);
+  for (; left != view.remaining().end() && left->group == operation->group; ++left) {
+    nodes.push_back(left->replica.node());
+  }
+}
+
 }  // namespace
 
 Error NodeAdministration::to_error(const cluster::ChangeResult& result, GroupId group,
@@ -212,7 +224,7 @@ void NodeAdministration::list_operations(OperationId from, size_t limit,
       if (operation->id < from) continue;
       page.more = page.operations.size() == limit;
       if (page.more) break;
-      page.operations.push_back(operation);
+      add_operation(*view, operation, page);
     }
     done({std::move(page)});
   });
@@ -227,7 +239,7 @@ void NodeAdministration::operation(OperationId id, int64_t wait_ns,
         // Even if this fails, its failure is what the client wants to know.
         const auto view = context_.controller->view();
         for (const auto& known : view->operations().all()) {
-          if (known->id == id) page.operations.push_back(known);
+          if (known->id == id) add_operation(*view, known, page);
         }
         if (!page.operations.empty()) return done({std::move(page)});
         done({to_error(result, GroupId(), "no_such_operation")});

@@ -40,6 +40,7 @@ class NodeAdministration final : public Administration {
                      Callback<void(Reply<SnapshotAnswer>)> done) override;
   void backup(const Caller& caller, GroupId group, KeptView view, Task wake,
               Callback<void(Reply<BackupAnswer>)> done) override;
+  std::optional<Error> renew_cut(const Caller& caller, GroupId group, KeptView view) override;
   void recover(const Caller& caller, RecoveryRequest request,
                Callback<void(Reply<RecoveryAnswer>)> done) override;
   void rebuild_registry(const Caller& caller, bool dry_run,

@@ -92,7 +92,7 @@ def roles_for(method, path):
         return None
     if path == "/v1/auth/whoami":
         return ["nothing", *ROLES]
-    if re.search(r"^/v1/(auth|unsafe)/|/(backup|load|cut)$|/set-aside", path):
+    if re.search(r"^/v1/(auth|unsafe)/|/(backup|renew|load|cut)$|/set-aside", path):
         return ["admin"]
     if (method, path) in [("DELETE", "/v1/groups/{group}"), ("POST", "/v1/restores")]:
         return ["admin"]

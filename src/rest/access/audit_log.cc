@@ -20,6 +20,8 @@ constexpr size_t kRepeatedTargetBytes = 128;
 
 bool is_audited(const Route& route) {
   if (route.access != Access::kOperator && route.access != Access::kAdmin) return false;
+  // A backup renews its cut every second, which neither reveals nor changes any data.
+  if (route.path.ends_with("/backup/renew")) return false;
   return !http::is_safe(route.method) || route.returns == Body::kBackup;
 }
 

@@ -72,6 +72,9 @@ class FakeAdministration final : public service::Administration {
   }
   void backup(const Caller& caller, GroupId group, service::KeptView view, Task wake,
               Callback<void(service::Reply<service::BackupAnswer>)> done) override;
+  std::optional<service::Error> renew_cut(const Caller&, GroupId, service::KeptView) override {
+    return service::Error{StatusCode::kConflict, "that state is no longer kept", {}};
+  }
 
  private:
   template <class T>

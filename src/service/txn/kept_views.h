@@ -16,7 +16,7 @@ namespace multiraft::service {
 class KeptViews {
  public:
   /// A view keeps old versions of keys on disk. So those of a cut are dropped when none of them was
-  /// read for this long, or when there are too many cuts.
+  /// read or renewed for this long, or when there are too many cuts.
   static constexpr int64_t kUnusedNs = 900 * env::kSecond;
   static constexpr size_t kCutsMax = 8;
 
@@ -26,11 +26,13 @@ class KeptViews {
   uint64_t keep(uint64_t cut, GroupId range, std::unique_ptr<SnapshotReader> view);
   /// Each view can be read once. Null if it is gone.
   std::unique_ptr<SnapshotReader> take(GroupId range, uint64_t number);
+  /// Counts as a use of all views of this view's cut. False if the view is gone.
+  bool renew(GroupId range, uint64_t number);
   void drop_unused();
 
  private:
   struct Cut {
-    bool is_read = false;
+    bool is_claimed = false;  ///< It has been read or renewed.
     env::MonotonicTime used;
     std::map<std::pair<GroupId, uint64_t>, std::unique_ptr<SnapshotReader>> views;
   };

@@ -116,6 +116,10 @@ RANGE_CASES: dict[str, Case] = {
     "POST /v1/ranges/cut": [
         Shape("many ranges", sample("POST", "/v1/ranges/cut"), 50, needs=(many_ranges,)),
     ],
+    "POST /v1/groups/{group}/backup/renew": Fixed(
+        "it sets the time of one cut",
+        sample("POST", "/v1/groups/{range}/backup/renew?view=1&keeper=999"),
+        expected=("409",)),
     "POST /v1/ranges/{id}/merge": missing(OPERATION, "POST", f"/v1/ranges/{MISSING}/merge"),
     "POST /v1/ranges/{id}/move": missing(
         OPERATION, "POST", f"/v1/ranges/{MISSING}/move", {"from": 1, "to": 2}),
