@@ -1,11 +1,13 @@
 # Backups of groups and clusters: formats, and the programs that save and restore over HTTP.
 mr_module(backup COLD
-  PUBLIC answers.h archive.h placer.h restore.h retrying_client.h save.h state_reader.h
+  PUBLIC balance_wait.h cut_renewer.h restore_obstacles.h
+         answers.h archive.h placer.h restore.h retrying_client.h save.h state_reader.h
          set_aside.h stream_format.h restore_journal.h restore_json.h store_snapshot.h
   SOURCES answers.cc archive.cc restore.cc save.cc state_reader.cc stream_format.cc
           key_loader.cc restore_journal.cc restore_json.cc restore_keys.cc
           retrying_client.cc restore_users.cc restore_stores.cc placer.cc
           set_aside.cc store_snapshot.cc
+          balance_wait.cc cut_renewer.cc restore_obstacles.cc
   DEPS mr_auth mr_kv mr_registry mr_env mr_base
   PRIVATE_DEPS mr_client mr_etcd_snapshot mr_mvcc Boost::headers Boost::json absl::strings
                absl::time)
@@ -13,3 +15,6 @@ mr_module(backup COLD
 mr_test(backup_test
   SOURCES archive_test.cc restore_test.cc stream_format_test.cc
   DEPS mr_backup mr_env_sim Boost::json)
+mr_test(backup_steps_test
+  SOURCES balance_wait_test.cc cut_renewer_test.cc restore_obstacles_test.cc
+  DEPS mr_backup mr_env_posix)

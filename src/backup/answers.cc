@@ -72,22 +72,105 @@ Status no_answer(const std::string& what) {
   return {StatusCode::kInternal, "the response is not " + what};
 }
 
+/// Empty if there is no such list.
+const json::array& items_of(const json::value& document, std::string_view name) {
+  static const json::array kNone;
+  const json::value* list = field(document, name);
+  return list != nullptr && list->is_array() ? list->get_array() : kNone;
+}
+
+/// Visits the items on all pages of /v1/`name`.
+Status for_each_listed(client::Client& client, const std::string& name,
+                       const std::function<void(const json::value&)>& visit) {
+  std::string page;
+  do {
+    const auto answer = get(client, "/v1/" + name + "?limit=1000" + page);
+    if (!answer) return answer.status();
+    if (field(*answer, name) == nullptr) return no_answer("a list of " + name);
+    for (const json::value& item : items_of(*answer, name)) visit(item);
+    const std::string next = text(*answer, "next_page_token");
+    page = next.empty() ? "" : "&page_token=" + client::percent_encode(next);
+  } while (!page.empty());
+  return Status::ok();
+}
+
+std::vector<NodeId> listed_voters_of(const json::value& group) {
+  std::vector<NodeId> voters;
+  for (const json::value& member : items_of(group, "members")) {
+    if (text(member, "type") == "voter") voters.emplace_back(number(member, "id").value_or(0));
+  }
+  return voters;
+}
+
+Status status_for(uint64_t http_status, std::string message) {
+  const bool may_pass = http_status >= 500 || http_status == 429 || http_status == 421;
+  const StatusCode code = may_pass             ? StatusCode::kUnavailable
+                          : http_status == 404 ? StatusCode::kNotFound
+                          : http_status == 409 ? StatusCode::kConflict
+                                               : StatusCode::kInvalidArgument;
+  return {code, std::move(message)};
+}
+
 }  // namespace
 
 Status problem_of(const client::Response& response) {
   const std::string code(client::problem_code(response));
-  const bool may_pass = response.status >= 500 || response.status == 429 || response.status == 421;
-  if (code.empty()) {
-    return {may_pass ? StatusCode::kUnavailable : StatusCode::kInternal,
-            response.endpoint + " responded with HTTP status " + std::to_string(response.status) +
-                ", but not as a multiraft node does; check the endpoint and any proxy before it"};
+  const std::string detail = text(parse(response.body), "detail");
+  Status problem = status_for(static_cast<uint64_t>(response.status),
+                              detail + " (" + code + ", " + response.endpoint + ")");
+  if (!code.empty()) return problem;
+  return {problem.code() == StatusCode::kUnavailable ? problem.code() : StatusCode::kInternal,
+          response.endpoint + " responded with HTTP status " + std::to_string(response.status) +
+              ", but not as a multiraft node does; check the endpoint and any proxy before it"};
+}
+
+Result<std::vector<GroupRefusal>> refused_groups(const client::Response& response) {
+  if (response.status / 100 != 2) return problem_of(response);
+  const json::value results = parse(response.body);
+  if (!results.is_array()) return no_answer("a list of new groups");
+  std::vector<GroupRefusal> refusals;
+  for (const json::value& result : results.get_array()) {
+    const auto id = number(result, "id");
+    const auto status = number(result, "status");
+    if (!id || !status) return no_answer("a list of new groups");
+    if (*status / 100 == 2) continue;
+    refusals.push_back(
+        {GroupId(*id), status_for(*status, "cannot create group " + std::to_string(*id) + ": " +
+                                               text(result, "detail"))});
   }
-  const StatusCode status = may_pass                 ? StatusCode::kUnavailable
-                            : response.status == 404 ? StatusCode::kNotFound
-                            : response.status == 409 ? StatusCode::kConflict
-                                                     : StatusCode::kInvalidArgument;
-  return {status,
-          text(parse(response.body), "detail") + " (" + code + ", " + response.endpoint + ")"};
+  return refusals;
+}
+
+Result<ClusterSurvey> survey_cluster(client::Client& client) {
+  ClusterSurvey survey;
+  // This list comes first, because a node brings its registry up to date for it.
+  MR_RETURN_IF_ERROR(for_each_listed(client, "operations", [&](const json::value& operation) {
+    if (text(operation, "kind") != "delete_group" || text(operation, "state") != "running") return;
+    std::vector<NodeId>& nodes = survey.deletions[GroupId(number(operation, "group").value_or(0))];
+    for (const json::value& node : items_of(operation, "pending_nodes")) {
+      if (node.is_int64()) nodes.emplace_back(static_cast<uint64_t>(node.get_int64()));
+    }
+  }));
+  bool is_any_down = false;
+  MR_RETURN_IF_ERROR(for_each_listed(client, "nodes", [&](const json::value& node) {
+    const std::string state = text(node, "state");
+    const bool is_down = state == "suspect" || state == "dead";
+    is_any_down |= is_down;
+    survey.nodes[NodeId(number(node, "id").value_or(0))] = {
+        state == "live", is_down, {text(node, "raft_address"), text(node, "api_address")}};
+  }));
+  MR_RETURN_IF_ERROR(for_each_listed(client, "groups", [&](const json::value& group) {
+    const json::value* store = field(group, "etcd");
+    survey.groups[GroupId(number(group, "id").value_or(0))] = {
+        listed_voters_of(group), store == nullptr ? 0 : number(*store, "port").value_or(0)};
+  }));
+  if (!is_any_down) return survey;
+  MR_RETURN_IF_ERROR(for_each_listed(client, "ranges", [&](const json::value& range) {
+    const GroupId id(number(range, "id").value_or(0));
+    survey.ranges.push_back(
+        {{id, key(range, "start"), key(range, "end")}, listed_voters_of(range)});
+  }));
+  return survey;
 }
 
 Result<RangeAnswer> ask_ranges(client::Client& client, std::string_view wanted) {
@@ -141,8 +224,8 @@ Result<std::vector<KeptRange>> ask_for_cut(client::Client& client) {
     const auto view = number(range, "view");
     const auto keeper = number(range, "keeper");
     if (!id || !view || !keeper) return no_answer("a cut");
-    kept.push_back(
-        {GroupId(*id), "view=" + std::to_string(*view) + "&keeper=" + std::to_string(*keeper)});
+    kept.push_back({GroupId(*id), NodeId(*keeper),
+                    "view=" + std::to_string(*view) + "&keeper=" + std::to_string(*keeper)});
   }
   if (kept.empty()) return no_answer("a cut");
   return kept;
@@ -188,8 +271,14 @@ Result<PlacementAnswer> ask_placement(client::Client& client) {
   if (!answer) return answer.status();
   const json::value* paused = field(*answer, "paused");
   if (paused == nullptr || !paused->is_bool()) return no_answer("the state of placement");
-  return PlacementAnswer{paused->get_bool(), number(*answer, "moves").value_or(0),
-                         number(*answer, "unmet_ranges").value_or(0)};
+  const json::value* enabled = field(*answer, "enabled");
+  PlacementAnswer placement{paused->get_bool(), number(*answer, "moves").value_or(0),
+                            number(*answer, "unmet_ranges").value_or(0),
+                            enabled == nullptr || *enabled != false, text(*answer, "waiting")};
+  for (const json::value& node : items_of(*answer, "nodes")) {
+    placement.replicas.push_back(number(node, "replicas").value_or(0));
+  }
+  return placement;
 }
 
 Result<uint64_t> ask_key_count(client::Client& client, const std::string& keyspace,

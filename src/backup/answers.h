@@ -2,6 +2,7 @@
 // What nodes answer to a program that saves or restores a cluster.
 
 #include <functional>
+#include <map>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,6 +23,7 @@ struct RangeAnswer {
 /// A state of a range that a node keeps for a backup.
 struct KeptRange {
   GroupId group;
+  NodeId keeper;
   std::string query;  ///< Names it in the request for the group's backup.
 };
 
@@ -53,11 +55,45 @@ Result<uint64_t> ask_restore_epoch(client::Client& client, GroupId group);
 
 struct PlacementAnswer {
   bool is_paused = false;
-  uint64_t moves = 0;         ///< Replicas that are being moved.
-  uint64_t unmet_ranges = 0;  ///< Ranges that break their rule.
+  uint64_t moves = 0;                   ///< Replicas that are being moved.
+  uint64_t unmet_ranges = 0;            ///< Ranges that break their rule.
+  bool is_enabled = true;               ///< Otherwise it repairs ranges, but does not balance them.
+  std::string waiting = {};             ///< Why it plans nothing at the moment.
+  std::vector<uint64_t> replicas = {};  ///< Of each node.
+  friend bool operator==(const PlacementAnswer&, const PlacementAnswer&) = default;
 };
 Result<PlacementAnswer> ask_placement(client::Client& client);
 Result<ClusterId> ask_cluster(client::Client& client);
+
+/// The parts of a cluster that can be in the way of a restore.
+struct ClusterSurvey {
+  struct Node {
+    bool is_live = true;   ///< It may get new replicas.
+    bool is_down = false;  ///< Unreachable. A drained node is neither live nor down.
+    std::vector<std::string> addresses = {};
+  };
+  struct Group {
+    std::vector<NodeId> voters = {};
+    uint64_t store_port = 0;  ///< 0: it is no store.
+  };
+  struct Range {
+    RangeAnswer keys;
+    std::vector<NodeId> voters = {};
+  };
+  std::map<NodeId, Node> nodes = {};
+  std::map<GroupId, Group> groups = {};
+  std::vector<Range> ranges = {};  ///< Only listed if a node is down.
+  /// Deleted groups, and the nodes that still have their data. Nodes of 0.3.0 name none.
+  std::map<GroupId, std::vector<NodeId>> deletions = {};
+};
+Result<ClusterSurvey> survey_cluster(client::Client& client);
+
+struct GroupRefusal {
+  GroupId group;
+  Status why;
+};
+/// POST /v1/groups returns 200 for a list, even if it has refused some of the groups.
+Result<std::vector<GroupRefusal>> refused_groups(const client::Response& response);
 
 struct LockedKeys {
   GroupId range;

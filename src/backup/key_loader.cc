@@ -3,6 +3,7 @@
 #include <absl/strings/numbers.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "backup/answers.h"
 #include "backup/retrying_client.h"
@@ -118,9 +119,15 @@ Result<bool> KeyLoader::post(GroupId group, kv::Load piece) {
   SharedBytes command = kv::encode_load(piece);
   if (piece.needs_stamp()) command = kv::with_stamp(command, {});
   const std::string target = "/v1/groups/" + to_string(group) + "/load";
-  std::string body(command.view());
-  const auto answer =
-      client_.call({"POST", target, {}, std::move(body), "application/octet-stream"});
+  const auto send_to = [&](std::string route) {
+    return client_.call(
+        {"POST", std::move(route), {}, std::string(command.view()), "application/octet-stream"});
+  };
+  auto answer = send_to(asks_for_forwarding_ ? target + "?forward=1" : target);
+  // A node with -redirect=false refuses the groups of other nodes, unless it is asked to forward.
+  if (answer && answer->status == 421 && !std::exchange(asks_for_forwarding_, true)) {
+    answer = send_to(target + "?forward=1");
+  }
   if (!answer) return answer.status();
   if (answer->status == 204) return true;
   const std::string_view code = client::problem_code(*answer);

@@ -61,6 +61,7 @@ class KeyLoader {
   kv::Revision fence_;
   std::vector<std::pair<std::string, std::string>> rows_;  ///< Keys and what is stored for them.
   size_t row_bytes_ = 0;
+  bool asks_for_forwarding_ = false;
 };
 
 }  // namespace multiraft::backup

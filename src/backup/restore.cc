@@ -10,7 +10,9 @@
 #include <map>
 
 #include "backup/answers.h"
+#include "backup/balance_wait.h"
 #include "backup/key_loader.h"
+#include "backup/restore_obstacles.h"
 #include "base/range_groups.h"
 #include "base/typed_text.h"
 #include "kv/revision_floor.h"
@@ -92,7 +94,7 @@ Status Restorer::run() {
   if (options_.on_started) options_.on_started();
   const Status restored = restore(former);
   options_.progress("");
-  if (!restored) {
+  if (!restored && !withdraw(restored)) {
     options_.warn(journal_.is_recorded()
                       ? "the keys of an unfinished restore are unavailable until it is resumed "
                         "with --continue, or abandoned with multiraftctl backup abandon"
@@ -100,6 +102,20 @@ Status Restorer::run() {
                         "resumed with --continue");
   }
   return restored;
+}
+
+/// The cluster may have changed since the checks. A record without any keys would then only block
+/// clients and backups. It stays for a caller that would take an abandoned restore for complete.
+bool Restorer::withdraw(const Status& failure) {
+  const bool is_refusal =
+      failure.code() == StatusCode::kConflict || failure.code() == StatusCode::kInvalidArgument;
+  const bool has_begun_it = journal_.is_recorded() && journal_.unfinished() == nullptr;
+  if (!is_refusal || has_groups_ || !has_begun_it || options_.accepts_abandoned) return false;
+  if (!journal_.withdraw()) return false;
+  options_.warn(
+      "no key was loaded, so the restore is recorded as abandoned. Once the cause is corrected, "
+      "run the command with --again");
+  return true;
 }
 
 Status Restorer::await_turn() {
@@ -122,12 +138,31 @@ Result<bool> Restorer::start(const registry::RegistryView& former) {
   Result<bool> has_work = check_history();
   if (!has_work || !*has_work) return has_work;
   MR_RETURN_IF_ERROR(find_stores(former));
+  // A restore that is already recorded has nothing to gain from a refusal.
+  if (journal_.unfinished() == nullptr) MR_RETURN_IF_ERROR(check_obstacles(former));
   if (!options_.goes_on) MR_RETURN_IF_ERROR(check_all_empty(former));
 
   const Result<kv::Revision> floor = journal_.start(source_, scope_, file_numbers_.size(), floor_);
   if (!floor) return floor.status();
   floor_ = *floor;
   return true;
+}
+
+Status Restorer::check_obstacles(const registry::RegistryView& former) {
+  RestoreNeeds needs{{}, scope_.spans};
+  for (const GroupId group : explicit_groups()) needs.groups[group] = 0;
+  for (const auto& [group, settings] : stores_) needs.groups[group] = settings.port;
+  if (!is_part() && former.ranges().size() > 0) needs.spans = {Span()};
+  for (const env::MonotonicTime began = env_.clock().now();; wait_for(env_, kTurnPollNs)) {
+    const Result<ClusterSurvey> cluster = survey_cluster(client_);
+    if (!cluster) return cluster.status();
+    const auto [refusal, patience_ns] = find_restore_obstacle(needs, *cluster);
+    if (refusal.is_ok()) return refusal;
+    if (env_.clock().now() - began >= patience_ns) {
+      return {refusal.code(), refusal.message() + ". Nothing was changed"};
+    }
+    options_.progress("waiting: " + refusal.message());
+  }
 }
 
 Result<bool> Restorer::check_history() {
@@ -168,6 +203,7 @@ Status Restorer::restore(const registry::RegistryView& former) {
     MR_RETURN_IF_ERROR(restore_revocations(former));
     MR_RETURN_IF_ERROR(create_groups(former));
   }
+  has_groups_ = true;
   // Also where there are no keys, the revisions continue above those of the former cluster.
   MR_RETURN_IF_ERROR(close_groups(former));
   MR_RETURN_IF_ERROR(is_part() ? load_files() : restore_all(former));
@@ -237,26 +273,24 @@ Status Restorer::prepare_ranges(const registry::RegistryView& former) {
   // The rules say where ranges may be cut and where their keys may be, so they come first.
   MR_RETURN_IF_ERROR(set_rules(former.rules()));
   MR_RETURN_IF_ERROR(divide_ranges(former));
-  const auto restricts = [](const placement::Rule& rule) { return !rule.constraints.empty(); };
-  const bool may_move =
-      former.ranges().size() > 0 && std::ranges::any_of(former.rules(), restricts);
-  return may_move ? await_moves() : Status::ok();
+  return former.ranges().size() > 0 ? await_balance() : Status::ok();
 }
 
-/// Lets the empty ranges go to the nodes that their rules allow, so that no key is ever on another.
-/// Rules that the nodes of this cluster cannot meet do not stop the restoration.
-Status Restorer::await_moves() {
-  constexpr int kLooksIfMet = 3;
-  constexpr int kLooksIfUnmet = 15;
-  options_.progress("waiting for placement to follow the rules");
-  const env::MonotonicTime deadline = env_.clock().now() + kPatienceNs;
-  for (int quiet_looks = 0; env_.clock().now() < deadline; wait_for(env_, kPlacementPollNs)) {
+/// Lets the empty ranges go to the nodes that their rules allow, so that no key is ever on another,
+/// and lets them spread, because placement is paused while they fill. Rules or a balance that this
+/// cluster cannot meet do not stop the restore.
+Status Restorer::await_balance() {
+  for (BalanceWait wait(env_.clock().now());; wait_for(env_, kPlacementPollNs)) {
     const auto placement = ask_placement(client_);
     if (!placement) return placement.status();
-    quiet_looks = placement->moves == 0 ? quiet_looks + 1 : 0;
-    if (quiet_looks >= (placement->unmet_ranges == 0 ? kLooksIfMet : kLooksIfUnmet)) break;
+    const BalanceWait::Verdict verdict = wait.observe(*placement, env_.clock().now());
+    if (verdict == BalanceWait::Verdict::kGivenUp) {
+      options_.warn("the keys are loaded although placement has not finished (" + wait.describe() +
+                    "). It continues after the restore; until then, watch the free disk space");
+    }
+    if (verdict != BalanceWait::Verdict::kWait) return Status::ok();
+    options_.progress("waiting for placement to spread the empty ranges: " + wait.describe());
   }
-  return Status::ok();
 }
 
 Status Restorer::pause_placement(bool paused) {
@@ -370,8 +404,7 @@ Status Restorer::create_groups(const registry::RegistryView& former) {
   json::array groups;
   const auto create = [&]() -> Status {
     if (groups.empty()) return Status::ok();
-    // The answer comes before the client gives up; leaders may come later.
-    return call("/v1/groups?wait=500ms", json::serialize(std::exchange(groups, {})));
+    return create_listed_groups(json::serialize(std::exchange(groups, {})));
   };
   for (const GroupId id : explicit_groups()) {
     const registry::GroupRecord* group = former.group(id);
@@ -385,6 +418,21 @@ Status Restorer::create_groups(const registry::RegistryView& former) {
   }
   MR_RETURN_IF_ERROR(create());
   return create_stores(former, placer);
+}
+
+Status Restorer::create_listed_groups(std::string list_json) {
+  // The response comes before the client gives up; leaders may come later.
+  const auto response = send("/v1/groups?wait=500ms", std::move(list_json), "POST");
+  if (!response) return response.status();
+  const auto refusals = refused_groups(*response);
+  if (!refusals) return refusals.status();
+  for (const GroupRefusal& refusal : *refusals) {
+    // A group that exists keeps its members, as group 1 of a new cluster does.
+    const Result<GroupKind> kind = ask_group_kind(client_, refusal.group);
+    if (!kind) return kind.status();
+    if (*kind != GroupKind::kNative) return refusal.why;
+  }
+  return Status::ok();
 }
 
 Status Restorer::check_empty(const std::string& keyspace, const Span& keys) {
@@ -451,12 +499,16 @@ Status Restorer::set_rules(const std::vector<placement::Rule>& rules) {
   return Status::ok();
 }
 
-Status Restorer::call(std::string target, std::string body, std::string method) {
+Result<client::Response> Restorer::send(std::string target, std::string body, std::string method) {
   // This fails if another run has taken over, so that a run that was suspended for a long time does
   // not bring back the users and rules that were removed since.
   MR_RETURN_IF_ERROR(journal_.advance({}));
-  const auto response =
-      client_.call({std::move(method), std::move(target), {}, std::move(body), "application/json"});
+  return client_.call(
+      {std::move(method), std::move(target), {}, std::move(body), "application/json"});
+}
+
+Status Restorer::call(std::string target, std::string body, std::string method) {
+  const auto response = send(std::move(target), std::move(body), std::move(method));
   if (!response) return response.status();
   return response->status / 100 == 2 ? Status::ok() : problem_of(*response);
 }

@@ -59,7 +59,8 @@ class Restorer {
 
   /// Changes nothing before backup and cluster have been checked. kConflict: the cluster has keys
   /// already, or is the one that was saved and gets all of the backup, or the backup is partial,
-  /// or this run contradicts the cluster's record of restores.
+  /// or this run contradicts the cluster's record of restores. kUnavailable names the nodes that
+  /// the restore needs if they are down.
   Status run();
 
   /// The snapshot of a single store or of an etcd, and the new group that gets it.
@@ -85,15 +86,20 @@ class Restorer {
   Result<bool> start(const registry::RegistryView& former);
   /// Compares this run with the recorded restores. False if there is nothing left to do.
   Result<bool> check_history();
+  /// Waits a little for nodes and deletions that are in the way, and then refuses.
+  Status check_obstacles(const registry::RegistryView& former);
+  /// Ends the record if the cluster has refused the groups of a new restore. False if it stays.
+  bool withdraw(const Status& failure);
   Status restore(const registry::RegistryView& former);
   Status restore_all(const registry::RegistryView& former);
   Status prepare_ranges(const registry::RegistryView& former);
-  Status await_moves();
+  Status await_balance();
   Status pause_placement(bool paused);
   Status check_empty(const std::string& keyspace, const Span& keys = {});
   /// The explicit groups of the backup, also those that it lacks. Without the stores.
   std::vector<GroupId> explicit_groups() const;
   Status create_groups(const registry::RegistryView& former);
+  Status create_listed_groups(std::string list_json);
   /// Makes the groups close the keys of this restore. It may raise floor_.
   Status close_groups(const registry::RegistryView& former);
   /// Sends a piece without rows to each group of this restore.
@@ -114,6 +120,8 @@ class Restorer {
   Result<bool> needs_restoration(GroupId store, const RowSource& rows);
   Status create_stores(const registry::RegistryView& former, Placer& placer);
   Status open_store(GroupId store);
+  Result<client::Response> send(std::string target, std::string body, std::string method);
+  /// Like send(), for requests whose HTTP status is their whole result.
   Status call(std::string target, std::string body, std::string method = "POST");
   uint64_t now_ms() const;
 
@@ -130,6 +138,7 @@ class Restorer {
   std::map<std::string, Span> chosen_keys_;  ///< By the name of a file. The default is all keys.
   std::map<GroupId, registry::StoreSettings> stores_;
   kv::Revision floor_;
+  bool has_groups_ = false;  ///< The groups exist, so keys may have been closed or loaded.
   uint64_t pieces_loaded_ = 0;
   uint64_t bytes_loaded_ = 0;
 };

@@ -76,6 +76,12 @@ Status RestoreJournal::abandon() {
   return record({Action::kAbandon, unfinished()->run});
 }
 
+Status RestoreJournal::withdraw() {
+  if (record({Action::kAbandon, run_})) return Status::ok();
+  // Deleting one of the groups raises the number by one. That of a later run is higher still.
+  return record({Action::kAbandon, run_ + 1});
+}
+
 Status RestoreJournal::record(const registry::UpdateRestore& update) {
   if (!is_recorded()) return Status::ok();
   const auto response =

@@ -38,6 +38,8 @@ class RestoreJournal {
   Status finish();
   /// Ends the unfinished restore, which must exist, without completing it.
   Status abandon();
+  /// The same for the restore that this run has started, unless another run has taken it over.
+  Status withdraw();
 
  private:
   Status record(const registry::UpdateRestore& update);

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "backup/answers.h"
+#include "backup/cut_renewer.h"
 #include "backup/retrying_client.h"
 #include "base/backoff.h"
 #include "base/limits.h"
@@ -94,6 +95,7 @@ Status Saver::save_keyspace() {
   Status saved;
   // A state is sent only once, and ends with its node. After a failure all ranges begin again.
   for (int attempt = 0; attempt < kSaveAttempts; ++attempt) {
+    if (!saved) progress_("saving all ranges again: " + saved.message());
     const Result<std::vector<KeptRange>> cut = ask_for_cut(client_);
     if (cut && cut->empty()) return save_ranges();
     saved = cut ? save_cut(*cut) : cut.status();
@@ -113,7 +115,9 @@ Status Saver::save_keyspace() {
 }
 
 Status Saver::save_cut(const std::vector<KeptRange>& ranges) {
+  CutRenewer renewer(renewal_client_, env_, ranges);
   for (size_t i = 0; i < ranges.size(); ++i) {
+    MR_RETURN_IF_ERROR(renewer.begin_reading(i));
     StateReader reader;
     view_ = ranges[i].query;
     const auto saved = save(ranges[i].group, "range-" + std::to_string(i + 1), reader);

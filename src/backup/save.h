@@ -29,9 +29,12 @@ using Progress = std::function<void(const std::string&)>;
 /// key is missing however they divide and merge meanwhile.
 class Saver {
  public:
-  /// All outlive it. `client` takes no other calls meanwhile.
-  Saver(client::Client& client, env::Environment& env, std::string directory, Progress progress)
+  /// All outlive it. The clients take no other calls meanwhile. `renewal_client` is used on another
+  /// thread to keep the cut from expiring, and should have a short timeout.
+  Saver(client::Client& client, client::Client& renewal_client, env::Environment& env,
+        std::string directory, Progress progress)
       : client_(client),
+        renewal_client_(renewal_client),
         env_(env),
         directory_(std::move(directory)),
         progress_(std::move(progress)) {}
@@ -66,6 +69,7 @@ class Saver {
   void report(const std::string& name, uint64_t bytes);
 
   client::Client& client_;
+  client::Client& renewal_client_;
   env::Environment& env_;
   const std::string directory_;
   const Progress progress_;

@@ -20,6 +20,8 @@ namespace multiraft::cli {
 namespace {
 
 const ArgumentSpec kDirectory = {"DIR", "the backup directory"};
+/// A frozen node delays the renewal of a cut on the other nodes by this much.
+constexpr int64_t kRenewalTimeoutMs = 5'000;
 
 Exit explain(Session& session, const Status& status) {
   session.show_progress("");
@@ -94,7 +96,11 @@ void show(Session& session, const backup::Archive& archive) {
 Exit run_save(Session& session, const Arguments& arguments) {
   const auto env = env::make_posix_environment();
   using Extent = backup::Saver::Extent;
-  backup::Saver saver(session.client(), *env, arguments.text("DIR"), progress_of(session));
+  client::Options limits = session.options().client;
+  limits.timeout_ms = std::min(limits.timeout_ms, kRenewalTimeoutMs);
+  const auto renewal_client = client::make_client(session.environment(), session.access(), limits);
+  backup::Saver saver(session.client(), *renewal_client, *env, arguments.text("DIR"),
+                      progress_of(session));
   const auto saved = saver.run(arguments.has("partial") ? Extent::kReachable : Extent::kWhole);
   if (!saved) return explain_remote(session, saved.status());
   show(session, *saved);

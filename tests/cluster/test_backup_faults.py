@@ -7,7 +7,6 @@ import os
 import shutil
 import stat
 import threading
-import types
 
 import pytest
 from harness import STEADY, eventually
@@ -35,7 +34,7 @@ def proxy(node, decide):
 
         do_PUT = do_POST = do_GET
 
-    with http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         server.url = f"http://127.0.0.1:{server.server_port}"
         threading.Thread(target=server.serve_forever, args=(0.01,)).start()
         try:
@@ -154,9 +153,6 @@ def test_NodeThatDoesNotRedirect_SavesAndRestoresTheGroupsOfOthers(new_cluster, 
     former.kill_all()
 
     restored = new_cluster(flags=flags).start(2)
-    restore = ("backup", "restore", tmp_path / "b", "--yes")
-    assert "--endpoints" in ctl(restored[1], *restore, status=5)
-    both = types.SimpleNamespace(url=",".join(node.url for node in restored))
-    ctl(both, *restore, "--continue")
+    ctl(restored[1], "backup", "restore", tmp_path / "b", "--yes")
     assert restored[2].ask("GET", "/v1/groups/7/kv/k").body == b"v"
     eventually(lambda: restored[1].ask("GET", "/v1/placement").json()["paused"], "the pause")
