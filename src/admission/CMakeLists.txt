@@ -1,6 +1,7 @@
 mr_module(admission
   PUBLIC account.h accounts.h apply_cost.h caller.h controller.h disk_wait.h fair_queue.h meter.h
          parent_budget.h read_pool.h scheduler.h share.h tenants.h write_windows.h
+         command_costs.h span_estimate.h
   SOURCES accounts.cc parent_budget.cc read_pool.cc scheduler.cc share.cc tenants.cc write_windows.cc
   DEPS mr_env mr_base absl::function_ref)
 

@@ -31,7 +31,13 @@ class Meter {
   Meter& operator=(const Meter&) = delete;
 
   /// Returns false if the work must stop. Without a meter, it always returns true.
-  static bool count(Cost cost) { return current_ == nullptr || current_->add(cost); }
+  static bool count(Cost cost) {
+    thread_total_ += cost;
+    return current_ == nullptr || current_->add(cost);
+  }
+  /// All that this thread has counted. The difference between two calls measures a piece of work
+  /// without hiding it from the current meter.
+  static Cost thread_total() { return thread_total_; }
 
   Cost cost() const { return cost_; }
   bool has_stopped() const { return has_stopped_; }
@@ -49,6 +55,7 @@ class Meter {
   }
 
   static inline thread_local Meter* current_ = nullptr;
+  static inline thread_local Cost thread_total_ = 0;
   const std::optional<MayContinue> may_continue_;
   Meter* const outer_;
   Cost cost_ = 0;

@@ -31,10 +31,10 @@ Status waited_too_long() {
 
 }  // namespace
 
-WriteWindows::Slot::Slot(std::shared_ptr<Window> window, Cost cost, bool may_read,
-                         env::MonotonicTime now)
-    : window_(std::move(window)), cost_(cost), may_read_(may_read), since_(now) {
-  if (may_read) {
+WriteWindows::Slot::Slot(std::shared_ptr<Window> window, const Write& write, env::MonotonicTime now)
+    : window_(std::move(window)), write_(write), cost_(write.cost), since_(now) {
+  if (write.spans > 0) cost_ += write.spans * window_->span_cost.get(now);
+  if (write.may_read) {
     if (now >= window_->result_cost_expires) window_->result_cost = kUnknownResultCost;
     cost_ += window_->result_cost;
   }
@@ -75,7 +75,7 @@ std::optional<WriteWindows::Slot> WriteWindows::try_enter(const Account& account
   const std::shared_ptr<Window>& window = window_of(key);
   if ((waiting_.contains(key) || !window->has_room()) && !lifetime_.ended()) return std::nullopt;
   if (window->used.load(std::memory_order_relaxed) == 0) window->fastest_ns.reset();
-  return Slot(window, write.cost, write.may_read, clock_.now());
+  return Slot(window, write, clock_.now());
 }
 
 bool WriteWindows::is_full(const Account& account, GroupId group) const {
@@ -139,21 +139,25 @@ void WriteWindows::enqueue(const Account& account, const Write& write, Start sta
   MR_COVERAGE("admission: write waits for its window");
   const int64_t wait_ns = std::min(kWaitNsMax, (account.wait_until(now) - now) / 2);
   Queue& queue = waiting_[key];
-  queue.writes.push_back(
-      {account, write.cost, write.may_read, bytes, now + wait_ns, std::move(start)});
+  queue.writes.push_back({account, write, bytes, now + wait_ns, std::move(start)});
   queue.bytes += bytes;
   waiting_bytes_.add(bytes);
   schedule_tick();
 }
 
-void WriteWindows::finish(Slot slot, size_t result_bytes) {
+void WriteWindows::finish(Slot slot, std::optional<Measured> measured) {
   const std::shared_ptr<Window> window = std::move(slot.window_);
   if (window == nullptr) return;
   window->used.fetch_sub(slot.cost_, std::memory_order_relaxed);
   const env::MonotonicTime now = clock_.now();
   window->fastest_ns = std::min(window->fastest_ns.value_or(INT64_MAX), now - slot.since_);
-  if (slot.may_read_) {
-    window->result_cost = std::max<Cost>(result_bytes, window->result_cost / 8 * 7);
+  const Write& write = slot.write_;
+  if (measured && write.spans > 0) {
+    window->span_cost.learn(measured->cost - std::min(measured->cost, write.cost), write.spans,
+                            now);
+  }
+  if (measured && write.may_read) {
+    window->result_cost = std::max<Cost>(measured->result_bytes, window->result_cost / 8 * 7);
     window->result_cost_expires = now + kResultCostLifetimeNs;
   }
   advance(window->key);
@@ -202,7 +206,7 @@ void WriteWindows::advance(Key key) {
     queue->second.bytes -= next.bytes;
     waiting_bytes_.subtract(next.bytes);
     if (queue->second.writes.empty()) waiting_.erase(queue);
-    next.start(status, status ? Slot(window, next.cost, next.may_read, clock_.now()) : Slot());
+    next.start(status, status ? Slot(window, next.write, clock_.now()) : Slot());
   }
 }
 

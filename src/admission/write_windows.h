@@ -12,6 +12,7 @@
 
 #include "admission/account.h"
 #include "admission/meter.h"
+#include "admission/span_estimate.h"
 #include "base/counter.h"
 #include "base/lifetime.h"
 #include "base/limits.h"
@@ -21,9 +22,6 @@
 #include "multiraft/types.h"
 
 namespace multiraft::admission {
-
-/// The cost that is assumed for a write to a span, whose number of keys is not known in advance.
-inline constexpr Cost kUnknownSpanCost = 256 * kRowCost;
 
 /// A proposed write can be neither refused nor overtaken, and every replica has to apply it. So a
 /// tenant may have only a window of work in progress in each group. Its further writes wait here,
@@ -41,6 +39,21 @@ class WriteWindows {
   /// A write waits for at most this time or half of its own, and keeps the rest for its commit.
   static constexpr int64_t kWaitNsMax = 2'500 * env::kMillisecond;
 
+  struct Write {
+    GroupId group;
+    Cost cost = 0;     ///< Without its spans and its result.
+    size_t bytes = 0;  ///< What it keeps in memory while it waits.
+    /// It may return stored values, whose size is assumed to be that of the window's last results.
+    bool may_read = false;
+    /// Its operations on an unknown number of keys, which are assumed to cost as much as the last.
+    size_t spans = 0;
+  };
+  /// What an applied write has shown.
+  struct Measured {
+    size_t result_bytes = 0;
+    Cost cost = 0;  ///< What applying it has cost this replica. Only writes with spans need it.
+  };
+
   /// The part of a window that one write occupies. Pass it to finish(). It may also be destroyed on
   /// any thread, but then the waiting writes notice the room a little later.
   class Slot {
@@ -52,23 +65,15 @@ class WriteWindows {
 
    private:
     friend class WriteWindows;
-    Slot(std::shared_ptr<Window> window, Cost cost, bool may_read, env::MonotonicTime now);
+    Slot(std::shared_ptr<Window> window, const Write& write, env::MonotonicTime now);
 
     std::shared_ptr<Window> window_;
-    Cost cost_ = 0;
-    bool may_read_ = false;
+    Write write_;
+    Cost cost_ = 0;  ///< With the estimates.
     env::MonotonicTime since_;
   };
   /// After an error the slot is empty, and the write must not be proposed.
   using Start = Callback<void(const Status&, Slot)>;
-
-  struct Write {
-    GroupId group;
-    Cost cost = 0;
-    size_t bytes = 0;  ///< What it keeps in memory while it waits.
-    /// It may return stored values, whose size is assumed to be that of the window's last results.
-    bool may_read = false;
-  };
 
   /// `bytes_max` is the memory for waiting writes. Short queues may exceed it by a sixteenth, so
   /// that a flood does not cause refusals for other tenants.
@@ -90,8 +95,8 @@ class WriteWindows {
   /// would be refused. Ask before parsing a large request, or the worker spends its time on writes
   /// that it then drops. Without a group, this must hold for all ranges that the tenant writes to.
   Status check_backlog(const Account& account, std::optional<GroupId> group) const;
-  /// The write has been applied or has failed. This may start waiting writes.
-  void finish(Slot slot, size_t result_bytes = 0);
+  /// The write has been applied, or has failed and was not measured. This may start waiting writes.
+  void finish(Slot slot, std::optional<Measured> measured = std::nullopt);
   /// Refuses the waiting writes. Later ones start at once, and the stopping host refuses them.
   void stop();
   /// The memory of the waiting writes. Any thread.
@@ -106,13 +111,13 @@ class WriteWindows {
     std::optional<int64_t> fastest_ns;
     Cost result_cost = 0;
     env::MonotonicTime result_cost_expires;
+    SpanEstimate span_cost;
 
     bool has_room() const;
   };
   struct Waiting {
     Account account;
-    Cost cost = 0;
-    bool may_read = false;
+    Write write;
     size_t bytes = 0;
     env::MonotonicTime deadline;
     Start start;

@@ -17,6 +17,9 @@ class WriteWindowsTest : public ::testing::Test {
  protected:
   static constexpr Cost kHalf = WriteWindows::kCostMin / 2;
   static constexpr size_t kMemory = limits::kMiB;
+  static constexpr WriteWindows::Write kOneSpan{.group = GroupId(1), .spans = 1};
+  static constexpr size_t kUnknownSpans = WriteWindows::kCostMin / SpanEstimate::kUnknown;
+  static constexpr size_t kSmallSpans = WriteWindows::kCostMin / SpanEstimate::kMin;
 
   /// Adds one write for each character, which is appended to `started_` when the write starts.
   void write(const Account& account, const std::string& marks,
@@ -29,8 +32,8 @@ class WriteWindowsTest : public ::testing::Test {
       });
     }
   }
-  void finish_oldest(size_t result_bytes = 0) {
-    windows_.finish(std::move(slots_.front()), result_bytes);
+  void finish_oldest(WriteWindows::Measured measured = {}) {
+    windows_.finish(std::move(slots_.front()), measured);
     slots_.pop_front();
   }
   /// Leaves `waiting` writes of the noisy tenant in a queue that starts one every 10 ms.
@@ -41,6 +44,21 @@ class WriteWindowsTest : public ::testing::Test {
       env_.advance(10 * env::kMillisecond);
       finish_oldest();
     }
+  }
+
+  /// Applies writes with one span, one after the other, and leaves the window empty.
+  void apply_spans(int count, Cost cost) {
+    for (int i = 0; i < count; ++i) {
+      write(noisy_, "s", kOneSpan);
+      finish_oldest({.cost = cost});
+    }
+  }
+  /// How many writes with one span the empty window admits. All of them fail.
+  size_t admitted_spans(const Account& account) {
+    while (!windows_.is_full(account, kOneSpan.group)) write(account, "s", kOneSpan);
+    const size_t admitted = slots_.size();
+    for (; !slots_.empty(); slots_.pop_front()) windows_.finish(std::move(slots_.front()));
+    return admitted;
   }
 
   env::SimEnvironment env_;
@@ -165,10 +183,42 @@ TEST_F(WriteWindowsTest, DelayFromTheWritesThemselves_DoesNotEnlargeTheWindow) {
 TEST_F(WriteWindowsTest, WritesThatRead_CostAsMuchAsTheLastResults) {
   write(noisy_, std::string(400, 'a'), {GroupId(1), kRowCost, 0, /*may_read=*/true});
   ASSERT_EQ(slots_.size(), 16U);
-  for (int i = 0; i < 20; ++i) finish_oldest(8 * limits::kMiB);
+  for (int i = 0; i < 20; ++i) finish_oldest({.result_bytes = 8 * limits::kMiB});
   EXPECT_EQ(slots_.size(), 1U);
   for (int i = 0; i < 100; ++i) finish_oldest();
   EXPECT_GT(slots_.size(), 200U);
+}
+
+TEST_F(WriteWindowsTest, SmallSpans_GetMoreRoom_OnlyForTheirTenantAndWhileTheyContinue) {
+  EXPECT_EQ(admitted_spans(noisy_), kUnknownSpans);
+  EXPECT_EQ(admitted_spans(noisy_), kUnknownSpans) << "failed writes teach nothing";
+  apply_spans(100, kRowCost);
+  EXPECT_EQ(admitted_spans(noisy_), kSmallSpans);
+  EXPECT_EQ(admitted_spans(quiet_), kUnknownSpans);
+  env_.advance(2 * env::kSecond);
+  EXPECT_EQ(admitted_spans(noisy_), kUnknownSpans);
+}
+
+TEST_F(WriteWindowsTest, HugeSpanAmongSmallOnes_RunsAloneFromThenOn) {
+  apply_spans(100, kRowCost);
+  for (int round = 0; round < 10; ++round) {
+    apply_spans(1, 100'000 * kRowCost);
+    EXPECT_EQ(admitted_spans(noisy_), 1U);
+    apply_spans(1, kRowCost);
+    EXPECT_LE(admitted_spans(noisy_), 2U);
+  }
+}
+
+TEST_F(WriteWindowsTest, SmallSpansAfterHugeOnes_GetMoreRoomOnlyAfterAMultipleOfTheirTime) {
+  apply_spans(10, 100'000 * kRowCost);  // About a second of work.
+  for (int second = 0; second < 15; ++second) {
+    apply_spans(100, kRowCost);
+    EXPECT_EQ(admitted_spans(noisy_), kUnknownSpans) << second;
+    env_.advance(env::kSecond);
+  }
+  env_.advance(2 * env::kSecond);
+  apply_spans(100, kRowCost);
+  EXPECT_EQ(admitted_spans(noisy_), kSmallSpans);
 }
 
 TEST_F(WriteWindowsTest, DroppedSlots_FreeTheWindow) {

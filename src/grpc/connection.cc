@@ -412,7 +412,8 @@ class Http2Connection final : public Connection,
     // The client does not read, so it would not see trailers either.
     if (call.is_overdue() && call.unsent_bytes() > 0) return drop(id, stream);
     // Clients report trailers within a message as an internal error, whatever their status. They
-    // report a refused stream as Unavailable, and retry.
+    // report a refused stream as Unavailable, and may retry it silently, so only calls without
+    // effects may send a message in pieces.
     if (call.is_truncated() && call.outcome()->code == Code::kUnavailable) {
       return drop(id, stream, NGHTTP2_REFUSED_STREAM);
     }

@@ -23,6 +23,8 @@ struct WriteResult {
   LogIndex index;
   Term term;
   ReplicaId leader;
+  /// What the state machine has reported for the command (admission/command_costs.h), or 0.
+  uint64_t cost = 0;
 
   static WriteResult failure(Status why, ReplicaId leader = {}) {
     return {std::move(why), {}, {}, {}, leader};

@@ -9,6 +9,7 @@
 #include <string>
 #include <utility>
 
+#include "admission/command_costs.h"
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "kv/counter.h"
@@ -651,15 +652,19 @@ Status Applier::apply(std::span<const Command> commands, RangeDescriptor& descri
       results[i] = {};
       continue;
     }
-    if (!view.options.token.empty()) {
+    const admission::Cost before = admission::Meter::thread_total();
+    if (view.options.token.empty()) {
+      Outcome outcome;
+      MR_RETURN_IF_ERROR(Runner(rows, view, revision).run(outcome));
+      results[i] = encode_outcome(outcome, command.index);
+    } else {
       Result<ApplyResult> result = apply_once(keyed_request(command, view, descriptor), rows);
       if (!result) return result.status();
       results[i] = std::move(*result);
-      continue;
     }
-    Outcome outcome;
-    MR_RETURN_IF_ERROR(Runner(rows, view, revision).run(outcome));
-    results[i] = encode_outcome(outcome, command.index);
+    if (view.kind == CommandKind::kDeleteRange) {
+      admission::CommandCosts::report(command.index, admission::Meter::thread_total() - before);
+    }
   }
   return Status::ok();
 }

@@ -40,7 +40,7 @@ class RowStore {
   virtual void erase(Space space, std::string_view key, Revision at) = 0;
   /// A value of this size is being erased.
   virtual void count_erased(size_t /*value_bytes*/) {}
-  /// In Space::kData.
+  /// In Space::kData. Counts its work with admission::Meter.
   virtual Status erase_range(std::string_view start, std::string_view end, Revision at) = 0;
   /// Watchers cannot be told what the command at this revision has changed: for them history
   /// begins again behind it.

@@ -1,6 +1,7 @@
 // Applying an entry and scanning keys have a bounded cost, whatever the stored data.
 
 #include "admission/apply_cost.h"
+#include "admission/command_costs.h"
 
 #include <gtest/gtest.h>
 
@@ -91,6 +92,22 @@ TEST_F(ApplyCostTest, DeletionAtTheLimit_ReachesWatchers_AndEndsTheBatchOfTheWor
   EXPECT_TRUE(cost.is_used_up());
   EXPECT_EQ(feed_.changes, count);
   EXPECT_FALSE(feed_.has_gap);
+}
+
+TEST(DeletionCostTest, OnEachEngine_IsReportedByTheNumberOfKeys) {
+  for (const auto engine : {testing::EngineKind::kRocks, testing::EngineKind::kMemory}) {
+    testing::KeyspaceRanges ranges(engine);
+    ranges.run("k", encode_transaction(puts_of(keys_from(0, 510, 10))));
+    const auto rows_until = [&](std::string_view end) {
+      admission::CommandCosts costs;
+      ranges.run("k", encode_delete_range("k", end));
+      return costs.of(ranges["k"].applied_index()) / admission::kRowCost;
+    };
+    const admission::Cost few = rows_until("k1000010");
+    EXPECT_GE(few, 10U);
+    EXPECT_LT(few, 32U);
+    EXPECT_GE(rows_until("l"), 500U);
+  }
 }
 
 TEST_F(ApplyCostTest, LocksWithALongHome_ShareIt_AlsoAfterARestart) {

@@ -70,6 +70,7 @@ struct StoreEffect {
   bool has_spilled_rows = false;
   size_t removed_bytes = 0;  ///< Size of the rows that are removed.
   size_t other_bytes = 0;    ///< Memory that the derived class holds.
+  uint64_t cost = 0;         ///< The admission::Cost on this replica, which the engine sets.
 };
 
 /// What this node wants to know about commands, besides their rows.

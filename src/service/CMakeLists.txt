@@ -30,6 +30,8 @@ mr_test(lock_queue_test SOURCES txn/lock_queue_test.cc DEPS mr_service mr_kv_tes
 
 mr_test(kept_views_test SOURCES txn/kept_views_test.cc DEPS mr_service mr_env_sim)
 
+mr_test(admitted_write_test SOURCES admitted_write_test.cc DEPS mr_service mr_host_testing)
+
 mr_test(history_test
   SOURCES watch/audience_test.cc watch/change_history_test.cc
   DEPS mr_service mr_env_sim)

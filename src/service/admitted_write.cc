@@ -10,9 +10,9 @@ namespace multiraft::service {
 admission::WriteWindows::Write measure_command(GroupId group, std::string_view command) {
   if (!kv::step_kind(command)) {
     const std::optional<size_t> rows = kv::count_named_keys(command);
-    const admission::Cost of_rows =
-        rows ? *rows * admission::kRowCost : admission::kUnknownSpanCost;
-    return {group, command.size() + of_rows, command.size(), /*may_read=*/rows.value_or(0) > 1};
+    if (!rows) return {.group = group, .cost = command.size(), .bytes = command.size(), .spans = 1};
+    return {group, command.size() + *rows * admission::kRowCost, command.size(),
+            /*may_read=*/*rows > 1};
   }
   const std::optional<kv::Step> step = kv::decode_step(command);
   if (!step || !step->takes_locks()) return {group};

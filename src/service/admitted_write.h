@@ -1,6 +1,7 @@
 #pragma once
 // The way from a request's account into the log of a group.
 
+#include <optional>
 #include <string_view>
 #include <utility>
 
@@ -13,6 +14,12 @@ namespace multiraft::service {
 /// An estimate of the work that a command causes on each replica. The cost is 0 for the steps that
 /// end transactions, which must never wait behind the writes that wait for their locks.
 admission::WriteWindows::Write measure_command(GroupId group, std::string_view command);
+
+inline std::optional<admission::WriteWindows::Measured> measured_by(
+    const host::WriteResult& result) {
+  if (!result.status) return std::nullopt;
+  return admission::WriteWindows::Measured{result.result.data.size(), result.cost};
+}
 
 /// Like NodeHost::write(), but the command first waits for room in its tenant's window. `windows`
 /// and `executor` are those of the calling worker.
@@ -36,7 +43,7 @@ void write_admitted(host::NodeHost& host, admission::WriteWindows& windows, env:
                         if (result.status.code() == StatusCode::kOverloaded) {
                           account.tenant().count_denial(admission::Resource::kWrites);
                         }
-                        windows.finish(std::move(slot), result.result.data.size());
+                        windows.finish(std::move(slot), measured_by(result));
                         done(std::move(result));
                       });
   };

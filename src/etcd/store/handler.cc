@@ -72,6 +72,9 @@ void Handler::on_end() {
 
 void Handler::reply(Reply reply) {
   if (reply.large) {
+    // A response that fails between two pieces resets its stream as refused. gRPC clients then
+    // retry the call without telling the application, which would apply a write twice.
+    MR_ASSERT_MSG(!has_proposed_, "the response to a write must not be sent in pieces");
     pieces_ = std::make_unique<PieceSender>(store_->context(), store_->rows(), account_, *call_,
                                             std::move(reply.large));
     return;
@@ -126,8 +129,11 @@ void Handler::propose_in_turn(mvcc::Kind kind, std::unique_ptr<google::protobuf:
     self->propose_at_once(
         kind, std::move(request),
         [&windows, slot = std::move(slot), done = std::move(done)](mvcc::Applied& applied) mutable {
+          std::optional<admission::WriteWindows::Measured> measured;
+          // Only a command that was not applied here has no cost.
+          if (applied.cost > 0) measured = admission::WriteWindows::Measured{.cost = applied.cost};
           done(applied);
-          windows.finish(std::move(slot));
+          windows.finish(std::move(slot), measured);
         });
   };
   windows.run(account_, size, std::move(start));

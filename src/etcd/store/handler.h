@@ -42,7 +42,7 @@ class Handler : public grpc::CallHandler, public std::enable_shared_from_this<Ha
   Store& store() { return *store_; }
   bool has_ended() const { return is_released_ || call_->has_ended(); }
   void fail(Error error);
-  /// Sends the last message, or the error.
+  /// Sends the last message, or the error. After a proposal, the reply must not be `large`.
   void reply(Reply reply);
   /// The same for a message with the replica's own header.
   template <class Response>

@@ -1,7 +1,10 @@
 // The service Lease.
 
+#include <absl/container/flat_hash_set.h>
+
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "base/assert.h"
 #include "base/lifetime.h"
@@ -11,6 +14,27 @@
 
 namespace multiraft::etcd {
 namespace {
+
+/// Only the worker knows the deadlines, and every waiting call holds a copy of their order.
+constexpr size_t kOrderedLeasesMax = 1'000;
+
+/// Lists the leases of `first` that still exist, in that order, and then all others.
+Result<mvcc::Answer> list_leases(kv::StoreRows& rows, const std::vector<int64_t>& first) {
+  const auto meta = mvcc::read_meta(rows);
+  if (!meta) return meta.status();
+  const auto leases = mvcc::read_leases(rows);
+  if (!leases) return leases.status();
+  absl::flat_hash_set<int64_t> unlisted(leases->size());
+  for (const mvcc::Lease& lease : *leases) unlisted.insert(lease.id);
+  mvcc::Answer answer;
+  auto& response = answer.begin<etcdserverpb::LeaseLeasesResponse>(meta->revision);
+  const auto list = [&](int64_t id) {
+    if (unlisted.erase(id) > 0) response.add_leases()->set_id(id);
+  };
+  for (const int64_t id : first) list(id);
+  for (const mvcc::Lease& lease : *leases) list(lease.id);
+  return answer;
+}
 
 /// Each keep-alive is answered when this node has applied its renewal.
 class KeepAliveStream final : public Handler {
@@ -106,17 +130,15 @@ void serve_time_to_live(Handler& handler, std::string_view message) {
 void serve_leases(Handler& handler, std::string_view message) {
   etcdserverpb::LeaseLeasesRequest request;
   if (!handler.parse(message, request)) return;
-  handler.answer(host::ReadMode::kLinearizable, RowReader::Effort::kSomeKeys,
-                 [](kv::StoreRows& rows) -> Result<mvcc::Answer> {
-                   const auto meta = mvcc::read_meta(rows);
-                   if (!meta) return meta.status();
-                   const auto leases = mvcc::read_leases(rows);
-                   if (!leases) return leases.status();
-                   mvcc::Answer answer;
-                   auto& response = answer.begin<etcdserverpb::LeaseLeasesResponse>(meta->revision);
-                   for (const mvcc::Lease& lease : *leases) response.add_leases()->set_id(lease.id);
-                   return answer;
-                 });
+  // As for the time to live, the deadlines are current only after the first read.
+  const auto respond = [&handler](const mvcc::Meta&) {
+    std::vector<int64_t> first = handler.store().status().leases.next_to_end(kOrderedLeasesMax);
+    if (!handler.hold(first.capacity() * sizeof(int64_t))) return;
+    handler.answer(
+        host::ReadMode::kLocal, RowReader::Effort::kSomeKeys,
+        [first = std::move(first)](kv::StoreRows& rows) { return list_leases(rows, first); });
+  };
+  handler.read(host::ReadMode::kLinearizable, RowReader::Effort::kOneKey, mvcc::read_meta, respond);
 }
 
 std::shared_ptr<Handler> start_keep_alive(std::shared_ptr<Store> store,

@@ -85,6 +85,15 @@ std::vector<mvcc::Lease> LeaseTable::due(env::MonotonicTime now, size_t count_ma
   return leases;
 }
 
+std::vector<int64_t> LeaseTable::next_to_end(size_t count_max) const {
+  std::vector<int64_t> ids;
+  for (const auto& [deadline, id] : deadlines_) {
+    if (ids.size() == count_max) break;
+    ids.push_back(id);
+  }
+  return ids;
+}
+
 std::optional<int64_t> LeaseTable::seconds_left(int64_t id, env::MonotonicTime now) const {
   const auto entry = leases_.find(id);
   if (entry == leases_.end()) return std::nullopt;

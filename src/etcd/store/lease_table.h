@@ -34,6 +34,8 @@ class LeaseTable {
   size_t size() const { return leases_.size(); }
   std::optional<env::MonotonicTime> next_deadline() const;
   std::vector<mvcc::Lease> due(env::MonotonicTime now, size_t count_max) const;
+  /// The ids of the leases that end first, in that order.
+  std::vector<int64_t> next_to_end(size_t count_max) const;
   /// Whole seconds.
   std::optional<int64_t> seconds_left(int64_t id, env::MonotonicTime now) const;
 

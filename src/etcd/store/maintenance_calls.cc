@@ -28,6 +28,8 @@ void reply_status(Handler& handler, const raft::RaftStatus& raft) {
   response.set_version(kEtcdVersion);
   response.set_dbsize(bytes);
   response.set_dbsizeinuse(bytes);
+  response.set_dbsizequota(
+      static_cast<int64_t>(std::min<uint64_t>(meta.settings.quota_bytes, INT64_MAX)));
   response.set_leader(raft.soft_state.leader.node().value);
   response.set_raftindex(raft.hard_state.commit.value);
   response.set_raftterm(raft.hard_state.term.value);

@@ -2,6 +2,7 @@
 #include <vector>
 
 #include "etcd/store/testing/sim_store.h"
+#include "etcd_api/cluster.pb.h"
 #include "etcd_api/lock.pb.h"
 #include "kv/revision_floor.h"
 
@@ -17,6 +18,73 @@ TEST_F(Writes, ThroughAFollower_AreThereWhenTheyAreAnswered) {
     EXPECT_EQ(put(1, "k"), version + 1);
     EXPECT_EQ(version_of(1, "k"), version);
   }
+}
+
+class Spans : public testing::SimStoreTest {
+ protected:
+  /// The transaction with which etcd's Go client takes the mutex `name`.
+  Client start_mutex(const std::string& name, int64_t client) {
+    const std::string key = name + "/" + std::to_string(client);
+    etcdserverpb::TxnRequest txn;
+    etcdserverpb::Compare& is_new = *txn.add_compare();
+    is_new.set_key(key);
+    is_new.set_target(etcdserverpb::Compare::CREATE);
+    txn.add_success()->mutable_request_put()->set_key(key);
+    txn.add_failure()->mutable_request_range()->set_key(key);
+    etcdserverpb::RangeRequest& owner = *txn.add_success()->mutable_request_range();
+    owner.set_key(name + "/");
+    owner.set_range_end(name + "0");
+    owner.set_sort_target(etcdserverpb::RangeRequest::CREATE);
+    owner.set_limit(1);
+    *txn.add_failure()->mutable_request_range() = owner;
+    return start(0, "/etcdserverpb.KV/Txn", txn);
+  }
+  /// Takes many mutexes at once, and returns how many of them were proposed without waiting.
+  uint64_t burst(const std::string& prefix, bool is_contended = false) {
+    const Counter& proposals = members_[0].context->counters.proposals;
+    const uint64_t before = proposals.value();
+    std::vector<Client> clients;
+    for (int i = 0; i < 60; ++i) {
+      clients.push_back(start_mutex(is_contended ? prefix : prefix + std::to_string(i), i));
+    }
+    const uint64_t admitted = proposals.value() - before;
+    for (const Client& client : clients) EXPECT_EQ(outcome(client), "");
+    return admitted;
+  }
+};
+
+TEST_F(Spans, OfFewKeys_EnlargeTheNextBurst_AndThoseOfManyKeysShrinkIt) {
+  for (int first = 0; first < 1'000; first += 100) {
+    etcdserverpb::TxnRequest fill;
+    for (int i = first; i < first + 100; ++i) {
+      fill.add_success()->mutable_request_put()->set_key("many/waiter" + std::to_string(i));
+    }
+    ASSERT_EQ(outcome(start(0, "/etcdserverpb.KV/Txn", fill)), "");
+  }
+  EXPECT_LE(burst("a"), 8U);
+  EXPECT_GE(burst("b"), 50U);
+  burst("many", /*is_contended=*/true);
+  EXPECT_LE(burst("c"), 2U);
+}
+
+class Listings : public testing::SimStoreTest {};
+
+TEST_F(Listings, OfLeases_AreInTheOrderOfExpiry) {
+  std::vector<int64_t> expected(6);
+  for (const size_t place : {3U, 0U, 5U, 1U, 4U, 2U}) {
+    expected[place] = grant(0, static_cast<int64_t>(100 + 10 * place));
+  }
+  const auto response = next<etcdserverpb::LeaseLeasesResponse>(
+      start(1, "/etcdserverpb.Lease/LeaseLeases", etcdserverpb::LeaseLeasesRequest()));
+  std::vector<int64_t> listed;
+  for (const auto& lease : response.leases()) listed.push_back(lease.id());
+  EXPECT_EQ(listed, expected);
+}
+
+TEST_F(Listings, OfTheStatus_HaveTheQuota) {
+  const auto status = next<etcdserverpb::StatusResponse>(
+      start(1, "/etcdserverpb.Maintenance/Status", etcdserverpb::StatusRequest()));
+  EXPECT_EQ(static_cast<uint64_t>(status.dbsizequota()), record_.settings.quota_bytes);
 }
 
 TEST_F(Writes, LostWithTheirLeader_AreRepeatedForTheNext) {

@@ -1,32 +1,48 @@
 #include "etcd/store/write_size.h"
 
+#include <algorithm>
+
 #include "etcd_api/validation.h"
 
 namespace multiraft::etcd {
 namespace {
+
+using WriteSize = admission::WriteWindows::Write;
 
 /// A change reads the key's row, and writes that row and one of the history.
 constexpr admission::Cost kKeyChangeCost = 3 * admission::kRowCost;
 /// The objects of one parsed operation, without its key and value.
 constexpr size_t kParsedOperationBytes = 256;
 
-void count_operation(bool is_span, admission::WriteWindows::Write& size) {
-  size.cost += is_span ? admission::kUnknownSpanCost : kKeyChangeCost;
+void count_operation(bool is_span, WriteSize& size) {
+  if (is_span) {
+    ++size.spans;
+  } else {
+    size.cost += kKeyChangeCost;
+  }
   size.bytes += kParsedOperationBytes;
 }
 
-void count_operations(const etcdserverpb::TxnRequest& txn, admission::WriteWindows::Write& size) {
+void count_operations(const etcdserverpb::TxnRequest& txn, WriteSize& size) {
   for (const etcdserverpb::Compare& compare : txn.compare()) {
     count_operation(!compare.range_end().empty(), size);
   }
-  for (const auto* branch : {&txn.success(), &txn.failure()}) {
-    for (const etcdserverpb::RequestOp& operation : *branch) {
+  const auto measure_branch = [](const auto& operations) {
+    WriteSize branch;
+    for (const etcdserverpb::RequestOp& operation : operations) {
       count_operation(!operation.request_range().range_end().empty() ||
                           !operation.request_delete_range().range_end().empty(),
-                      size);
-      if (operation.has_request_txn()) count_operations(operation.request_txn(), size);
+                      branch);
+      if (operation.has_request_txn()) count_operations(operation.request_txn(), branch);
     }
-  }
+    return branch;
+  };
+  // Both branches take memory, but only one of them runs.
+  const WriteSize success = measure_branch(txn.success());
+  const WriteSize failure = measure_branch(txn.failure());
+  size.bytes += success.bytes + failure.bytes;
+  size.cost += std::max(success.cost, failure.cost);
+  size.spans += std::max(success.spans, failure.spans);
 }
 
 }  // namespace

@@ -250,7 +250,7 @@ class Replica {
   /// The error for clients while the replica is blocked, or its disk or engine is stalled.
   Status stall_status() const;
   void flush_commands(LogIndex last_index, Term last_term);
-  void answer_applied(const raft::Entry& entry, ApplyResult result);
+  void answer_applied(const raft::Entry& entry, ApplyResult result, uint64_t cost = 0);
   ApplyResult apply_split(const raft::Entry& entry, Offspring offspring);
   void deliver_births();
   void apply_conf_change(const raft::Entry& entry);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "admission/command_costs.h"
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "host/replica/replica.h"
@@ -102,13 +103,15 @@ size_t Replica::apply_entries(std::span<const raft::Entry> entries) {
   size_t first_in_batch = 0;
   auto flush = [&](size_t end) {
     if (first_in_batch == end) return;
+    admission::CommandCosts costs;
     flush_commands(entries[end - 1].index, entries[end - 1].term);
     for (const ApplyResult& each : batch_.results) result_bytes += each.data.size();
     size_t result = 0;
     for (size_t i = first_in_batch; i < end; ++i) {
       const raft::Entry& entry = entries[i];
       const bool command = entry.type == raft::EntryType::kNormal && !entry.data.empty();
-      answer_applied(entry, command ? std::move(batch_.results[result++]) : ApplyResult{});
+      answer_applied(entry, command ? std::move(batch_.results[result++]) : ApplyResult{},
+                     costs.of(entry.index));
     }
     first_in_batch = end;
   };
@@ -138,13 +141,14 @@ size_t Replica::apply_entries(std::span<const raft::Entry> entries) {
   return result_bytes;
 }
 
-void Replica::answer_applied(const raft::Entry& entry, ApplyResult result) {
+void Replica::answer_applied(const raft::Entry& entry, ApplyResult result, uint64_t cost) {
   PendingWrite write;
   if (!writes_.applied(entry.index, entry.term, write)) return;
   MR_ASSERT_MSG(write.command.empty() == entry.data.empty(),
                 "the write of a client became an entry without a command");
   writes_.note_latency(services_.now() - write.proposed_at);
   services_.count_committed(write.proposed_at);
+  write.cost = cost;
   writes_.answer_at_commit(std::move(write), std::move(result));
 }
 

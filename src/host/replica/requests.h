@@ -30,6 +30,7 @@ struct PendingWrite {
   bool forwarded = false;
   Admission::Ticket ticket;
   Patience patience = {};
+  uint64_t cost = 0;  ///< For WriteResult, once the write is applied.
 };
 
 struct PendingRead {

@@ -120,6 +120,7 @@ size_t WriteQueue::committed(ReplicaId leader) {
     result.index = write.index;
     result.term = write.term;
     result.leader = leader;
+    result.cost = write.cost;
     write.done(std::move(result));
   }
   answered.clear();

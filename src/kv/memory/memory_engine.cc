@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "admission/meter.h"
 #include "base/assert.h"
 #include "base/mutex.h"
 #include "kv/answer_budget.h"
@@ -73,6 +74,7 @@ class MemoryRows final : public RowStore {
       rows_.drop_expiry(key.view());
       map.erase(key.view());
     }
+    admission::Meter::count(keys.size() * admission::kRowCost + key_bytes);
     if (keys.size() > kRangeChangesMax || key_bytes > kRangeChangeBytesMax) {
       forget_changes(at);
       return Status::ok();

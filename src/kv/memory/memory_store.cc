@@ -15,7 +15,8 @@ namespace {
 /// Reads a map that does not change meanwhile.
 class MapRows final : public StoreRows {
  public:
-  explicit MapRows(const CowMap& map) : map_(map) {}
+  MapRows(const CowMap& map, std::optional<ReadAllowance> allowance)
+      : map_(map), allowance_(std::move(allowance)) {}
   explicit MapRows(CowMap&& frozen)
       : frozen_(std::move(frozen)), map_(frozen_), allowance_(ReadTier::kAny) {}
 
@@ -37,7 +38,7 @@ class MapRows final : public StoreRows {
  private:
   const CowMap frozen_{};
   const CowMap& map_;
-  std::optional<ReadAllowance> allowance_;  ///< Only for reads on the pool.
+  std::optional<ReadAllowance> allowance_;  ///< Not set if the caller counts the rows.
   SharedBytes found_;
 };
 
@@ -45,7 +46,9 @@ class MapRows final : public StoreRows {
 class LiveRows final : public StoreRows {
  public:
   explicit LiveRows(const MemoryState& state) MR_REQUIRES(state.mutex)
-      : state_(state), index_(state.position.index), rows_(state.rows.of(Space::kData)) {}
+      : state_(state),
+        index_(state.position.index),
+        rows_(state.rows.of(Space::kData), std::nullopt) {}
 
   Result<std::string_view> find(std::string_view key) override {
     const std::unique_lock lock = lock_once();
@@ -86,7 +89,7 @@ class LiveRows final : public StoreRows {
 }  // namespace
 
 std::unique_ptr<StoreRows> rows_of_store(const CowMap& map) {
-  return std::make_unique<MapRows>(map);
+  return std::make_unique<MapRows>(map, ReadAllowance(ReadTier::kAny));
 }
 
 Result<std::unique_ptr<StoreRows>> MemoryState::store_rows(ReadTier tier) const {

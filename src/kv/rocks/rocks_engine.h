@@ -57,6 +57,7 @@ struct ListedSpan {
   std::vector<std::string> keys{};
   uint64_t bytes = 0;     ///< Of their rows.
   bool complete = false;  ///< There are no more.
+  uint64_t steps = 0;     ///< The rows that were visited to find them, including deleted ones.
 };
 
 /// Shared by a state machine, its readers and its snapshot writers.

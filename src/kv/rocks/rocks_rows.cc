@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "admission/meter.h"
 #include "base/coverage.h"
 #include "base/progress.h"
 #include "kv/range_merge.h"
@@ -45,6 +46,7 @@ rocksdb::Status list_more(RocksEngine& engine, rocksdb::ReadOptions options, uin
     if (!take(to_view(it->key()))) break;
   }
   listed.complete = !it->Valid();
+  listed.steps += steps.rows();
   if (steps.is_high(listed.keys.size())) engine.garbage().stepped_over(listed.span, steps.rows());
   return it->status();
 }
@@ -164,6 +166,9 @@ Status RocksRows::erase_span(const KeySpan& span, Revision at, size_t& key_bytes
   if (!listed) return listed.status();
   prefetched_.clear();
   std::vector<std::string>& keys = listed->keys;
+  // Most of the listing may have run on the pool, but the group has waited for it.
+  admission::Meter::count(std::max<uint64_t>(listed->steps, keys.size()) * admission::kRowCost +
+                          listed->bytes);
   if (keys.empty()) return Status::ok();
   state_.expiry_doubts = kExpiryDoubtsMax;
   batch_.deleted_bytes += listed->bytes + keys.size() * kTombstoneBytes;

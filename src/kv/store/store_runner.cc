@@ -37,6 +37,18 @@ size_t memory_of(const StoreEffect& effect) {
   return bytes;
 }
 
+Result<std::unique_ptr<StoreEffect>> run_metered(const StoreMachine& machine,
+                                                 std::string_view command, StoreRows& rows,
+                                                 const StoreInterest& interest) {
+  const admission::Cost before = admission::Meter::thread_total();
+  Result<std::unique_ptr<StoreEffect>> made = machine.run(command, rows, interest);
+  if (!made) return made;
+  StoreEffect& effect = **made;
+  effect.cost = admission::Meter::thread_total() - before +
+                effect.rows.size() * admission::kRowCost + memory_of(effect);
+  return made;
+}
+
 }  // namespace
 
 /// The effects of successive commands.
@@ -140,7 +152,7 @@ struct StoreRunner::Prepared {
       // ChangedRows cannot spill, because the effects of the earlier commands are not written yet.
       ChangedRows changed(below, changes);
       Result<std::unique_ptr<StoreEffect>> effect =
-          machine.run(view.value, items.empty() ? below : changed, interest);
+          run_metered(machine, view.value, items.empty() ? below : changed, interest);
       if (!effect) {
         error = effect.status();
         break;
@@ -238,7 +250,7 @@ Result<ResultCode> StoreRunner::apply(const Command& entry, const CommandView& c
   if (is_too_late(entry, command)) return ResultCode::kEnded;
   if (effect == nullptr) {
     Result<std::unique_ptr<StoreEffect>> made =
-        machine_->run(command.value, *rows.store_rows(), machine_->interest(group_));
+        run_metered(*machine_, command.value, *rows.store_rows(), machine_->interest(group_));
     if (!made) return made.status();
     effect = std::move(*made);
   }

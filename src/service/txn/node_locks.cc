@@ -47,7 +47,8 @@ void NodeService::write_in_turn(const Account& account, GroupId range, SharedByt
                  command = std::move(command),
                  written = std::move(written)](const Status& status) mutable {
       if (!status) return written(host::WriteResult::failure(status));
-      admission::Meter::count(measure_command(range, command).cost);
+      const admission::WriteWindows::Write write = measure_command(range, command);
+      admission::Meter::count(write.cost + write.spans * admission::SpanEstimate::kUnknown);
       queue->write(std::move(account), range, std::move(reader), std::move(command),
                    std::move(written));
     };
