@@ -254,6 +254,12 @@ def test_LargeJson_KeepsItsOrder_AndMayBeAbandoned(store):
     assert answers.count(b64(values[-1]).encode()) == 2
 
 
+def test_Gateway_IgnoresUnknownFields(store):
+    store.put("k", "v")
+    compare = {"new": [{}], "key": b64("k"), "target": "VALUE", "result": 0, "value": b64("v")}
+    assert store.call("kv/txn", {"new": {"target": "other"}, "compare": [compare]})["succeeded"]
+
+
 def test_Gateway_RefusesBadRequestsClearly(store):
     def post(path, body, fields=b""):
         head = b"POST %s HTTP/1.1\r\nHost: x\r\nConnection: close\r\n" % path
@@ -266,6 +272,8 @@ def test_Gateway_RefusesBadRequestsClearly(store):
         (post(b"/v3/kv/put", b"[1]"), 400),
         (post(b"/v3/kv/put", b'{"key":"\xff"}'), 400),
         (post(b"/v3/kv/txn", b'{"compare":[{"key":"YQ==","target":"VALEU"}]}'), 400),
+        (post(b"/v3/kv/txn", b'{"new":1,"compare":[{"key":"YQ==","target":"VALEU"}]}'), 400),
+        (post(b"/v3/watch", b'{"new":1,"createRequest":{"key":"YQ==","filters":["NO"]}}'), 400),
         (post(b"/v3/kv/txn", b'{"success":[{"request_txn":' * 5000), 400),
         (post(b"/v3/kv/put", bytes(4 << 20)), 413),
         (post(b"/v3/kv/put", b"zz\r\n", chunked), 400),

@@ -4,4 +4,4 @@ mr_module(etcd_port FOLDER etcd/port
   SOURCES rate_limit.cc gateway.cc gateway_request.cc json_mapping.cc ports.cc relay.cc store_port.cc
           grpc_health.cc json_converter.cc json_pieces.cc memory_gate.cc
   DEPS mr_grpc mr_env mr_base
-  PRIVATE_DEPS mr_etcd_api mr_http mr_security)
+  PRIVATE_DEPS mr_etcd_api mr_http mr_security Boost::json)

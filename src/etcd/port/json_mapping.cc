@@ -7,6 +7,8 @@
 #include <google/protobuf/util/type_resolver_util.h>
 
 #include <algorithm>
+#include <boost/json/monotonic_resource.hpp>
+#include <boost/json/parse.hpp>
 #include <map>
 
 #include "etcd_api/auth.pb.h"
@@ -25,6 +27,7 @@ namespace protobuf = google::protobuf;
 constexpr std::string_view kJsonSpace = " \t\r\n";
 constexpr size_t kJsonRequestsMax = 1024;
 constexpr size_t kJsonErrorBytesMax = 200;
+constexpr size_t kJsonDepthMax = 256;
 
 struct PathAndMethod {
   std::string_view path;
@@ -130,6 +133,42 @@ size_t json_object_bytes(std::string_view text) {
   return text.size();
 }
 
+/// Only names are checked, because protobuf keeps unknown numbers.
+bool is_enum(const protobuf::EnumDescriptor& type, const boost::json::value& value) {
+  if (const boost::json::array* list = value.if_array()) {
+    return std::ranges::all_of(*list, [&](const auto& item) { return is_enum(type, item); });
+  }
+  if (!value.is_string()) return true;
+  const std::string name(value.get_string());
+  for (int i = 0; i < type.value_count(); ++i) {
+    if (name == type.value(i)->name() || name == std::to_string(type.value(i)->number()))
+      return true;
+  }
+  return false;
+}
+
+/// `value` is a message of this type, or a list of them.
+Status check_enums(const protobuf::Descriptor& type, const boost::json::value& value) {
+  if (const boost::json::array* list = value.if_array()) {
+    for (const boost::json::value& item : *list) MR_RETURN_IF_ERROR(check_enums(type, item));
+  }
+  const boost::json::object* const object = value.if_object();
+  for (int i = 0; object != nullptr && i < type.field_count(); ++i) {
+    const protobuf::FieldDescriptor& field = *type.field(i);
+    for (const auto& member : *object) {
+      const std::string_view name = member.key();
+      if (name != field.name() && name != field.json_name()) continue;
+      if (field.message_type() != nullptr) {
+        MR_RETURN_IF_ERROR(check_enums(*field.message_type(), member.value()));
+      } else if (field.enum_type() != nullptr && !is_enum(*field.enum_type(), member.value())) {
+        return {StatusCode::kInvalidArgument,
+                "the field " + std::string(name) + " has an unknown value; check its spelling"};
+      }
+    }
+  }
+  return Status::ok();
+}
+
 Status append_json_request(const protobuf::Descriptor& type, std::string_view json,
                            std::string& to) {
   if (!json.starts_with('{'))
@@ -142,9 +181,21 @@ Status append_json_request(const protobuf::Descriptor& type, std::string_view js
     return protobuf::util::JsonToBinaryString(type_resolver(), "/" + type.full_name(),
                                               {json.data(), json.size()}, &message, options);
   };
-  // The option also ignores a misspelled value of an enum, so it is used only where it is needed.
+  // Unknown fields are ignored, as in etcd. But the option also ignores a misspelled value of an
+  // enum, and only the text of an error tells the two apart. That text differs between versions of
+  // protobuf, so enums are checked here whenever the option is needed.
   auto status = convert(false);
-  if (std::string(status.message()).ends_with("Cannot find field.")) status = convert(true);
+  if (!status.ok()) {
+    boost::json::monotonic_resource memory;
+    boost::json::parse_options limits;
+    limits.max_depth = kJsonDepthMax;
+    boost::system::error_code error;
+    const boost::json::value parsed = boost::json::parse(json, error, &memory, limits);
+    if (!error) {
+      MR_RETURN_IF_ERROR(check_enums(type, parsed));
+      status = convert(true);
+    }
+  }
   if (!status.ok()) {
     return {StatusCode::kInvalidArgument,
             std::string(status.message()).substr(0, kJsonErrorBytesMax)};
