@@ -12,4 +12,5 @@ mr_module(security
 
 mr_test(security_test
   SOURCES expiry_test.cc rotation_test.cc names_test.cc node_security_test.cc trust_records_test.cc
+          foreign_certificates_test.cc
   DEPS mr_security mr_env_posix mr_nodes mr_env_sim OpenSSL::SSL OpenSSL::Crypto)

@@ -103,6 +103,25 @@ const EVP_MD* digest_for(const EVP_PKEY* key) {
   return EVP_PKEY_is_a(key, "ED25519") || EVP_PKEY_is_a(key, "ED448") ? nullptr : EVP_sha256();
 }
 
+/// A copy without a key usage, and with another subject than its issuer. The subject is extended at
+/// its end, so that the name constraints of a CA still apply. Null after an error.
+Certificate ordinary_copy_of(const X509* original) {
+  Certificate copy(X509_dup(original), X509_free);
+  const std::unique_ptr<X509_NAME, decltype(&X509_NAME_free)> subject(
+      X509_NAME_dup(X509_get_subject_name(original)), X509_NAME_free);
+  const auto* mark = reinterpret_cast<const unsigned char*>("copy");
+  if (!copy || !subject ||
+      X509_NAME_add_entry_by_NID(subject.get(), NID_dnQualifier, MBSTRING_ASC, mark, -1, -1, 0) !=
+          1 ||
+      X509_set_subject_name(copy.get(), subject.get()) != 1) {
+    ERR_clear_error();
+    return nullptr;
+  }
+  const int usage = X509_get_ext_by_NID(copy.get(), NID_key_usage, -1);
+  if (usage >= 0) X509_EXTENSION_free(X509_delete_ext(copy.get(), usage));
+  return copy;
+}
+
 }  // namespace
 
 Result<std::vector<Certificate>> parse_certificates(std::string_view pem) {
@@ -256,6 +275,15 @@ Result<Identity> new_authority(const std::string& of_whom, int64_t now) {
   return issue({Subject::Use::kAuthority, name, {}, kAuthorityLifetimeSeconds}, nullptr, now);
 }
 
+bool lacks_signing_usage(X509* certificate) {
+  // Without the extension, all bits are set.
+  return (X509_get_key_usage(certificate) & KU_DIGITAL_SIGNATURE) == 0;
+}
+
+bool has_subject_of_issuer(const X509* certificate) {
+  return X509_NAME_cmp(X509_get_subject_name(certificate), X509_get_issuer_name(certificate)) == 0;
+}
+
 Authorities::Authorities(std::vector<Certificate> certificates)
     : certificates_(std::move(certificates)), store_(X509_STORE_new(), X509_STORE_free) {
   MR_ASSERT(store_ != nullptr);
@@ -265,6 +293,47 @@ Authorities::Authorities(std::vector<Certificate> certificates)
 
 Authorities::Verdict Authorities::verify(X509* leaf, STACK_OF(X509) * others, Purpose purpose,
                                          int64_t now) const {
+  return verify_chain(leaf, others, purpose, now, nullptr);
+}
+
+// OpenSSL has no option for either case, and overriding its errors would skip the checks that come
+// after them. So it verifies a copy without the two traits. The signature of that copy means
+// nothing, and the signature of the original is checked against the issuer that OpenSSL has found.
+Authorities::Verdict Authorities::verify_etcd_client(X509* leaf, STACK_OF(X509) * others,
+                                                     int64_t now) const {
+  Verdict strict = verify(leaf, others, Purpose::kClient, now);
+  const bool may_differ = lacks_signing_usage(leaf) || has_subject_of_issuer(leaf);
+  const bool is_ca_or_invalid =
+      (X509_get_extension_flags(leaf) & (EXFLAG_CA | EXFLAG_INVALID)) != 0;
+  if (strict.error == X509_V_OK || !may_differ || is_ca_or_invalid) return strict;
+  const Certificate copy = ordinary_copy_of(leaf);
+  if (!copy) return strict;
+  // A peer's list begins with its own certificate, which must not be taken for its issuer.
+  const auto intermediates = stack_of({});
+  for (int i = 0; i < sk_X509_num(others); ++i) {
+    X509* const other = sk_X509_value(others, i);
+    if (X509_cmp(other, leaf) != 0) sk_X509_push(intermediates.get(), other);
+  }
+  const auto skip_signature_of_copy = [](int is_ok, X509_STORE_CTX* context) -> int {
+    return is_ok != 0 || (X509_STORE_CTX_get_error_depth(context) == 0 &&
+                          X509_STORE_CTX_get_error(context) == X509_V_ERR_CERT_SIGNATURE_FAILURE);
+  };
+  Verdict verdict =
+      verify_chain(copy.get(), intermediates.get(), Purpose::kClient, now, skip_signature_of_copy);
+  if (verdict.error != X509_V_OK) return verdict;
+  if (verdict.chain.size() < 2) return strict;
+  if (X509_verify(leaf, X509_get0_pubkey(verdict.chain[1].get())) != 1) {
+    ERR_clear_error();
+    return {X509_V_ERR_CERT_SIGNATURE_FAILURE};
+  }
+  X509_up_ref(leaf);
+  verdict.chain.front() = Certificate(leaf, X509_free);
+  return verdict;
+}
+
+Authorities::Verdict Authorities::verify_chain(X509* leaf, STACK_OF(X509) * others, Purpose purpose,
+                                               int64_t now,
+                                               X509_STORE_CTX_verify_cb on_step) const {
   const std::unique_ptr<X509_STORE_CTX, decltype(&X509_STORE_CTX_free)> context(
       X509_STORE_CTX_new(), X509_STORE_CTX_free);
   Verdict verdict{X509_V_ERR_UNSPECIFIED};
@@ -276,11 +345,13 @@ Authorities::Verdict Authorities::verify(X509* leaf, STACK_OF(X509) * others, Pu
                                                   ? X509_PURPOSE_SSL_SERVER
                                                   : X509_PURPOSE_SSL_CLIENT);
   }
+  if (on_step != nullptr) X509_STORE_CTX_set_verify_cb(context.get(), on_step);
   X509_STORE_CTX_set_time(context.get(), 0, now);
   X509_VERIFY_PARAM_set_auth_level(X509_STORE_CTX_get0_param(context.get()), kAuthenticationLevel);
   if (X509_verify_cert(context.get()) != 1) {
     const int error = X509_STORE_CTX_get_error(context.get());
     if (error != X509_V_OK) verdict.error = error;
+    verdict.error_depth = X509_STORE_CTX_get_error_depth(context.get());
     ERR_clear_error();
     return verdict;
   }

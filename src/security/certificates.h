@@ -77,6 +77,10 @@ Result<Identity> new_authority(const std::string& of_whom, int64_t now);
 /// The form in which OpenSSL takes a chain. The certificates must outlive the result.
 std::shared_ptr<STACK_OF(X509)> stack_of(const std::vector<Certificate>& certificates);
 
+/// True if it has a key usage without digitalSignature.
+bool lacks_signing_usage(X509* certificate);
+bool has_subject_of_issuer(const X509* certificate);
+
 /// The certificates of a file such as ca.crt. Each is trusted, whether it is a root or not.
 class Authorities {
  public:
@@ -85,6 +89,7 @@ class Authorities {
     int error = X509_V_OK;
     int64_t issuers_valid_until = INT64_MAX;  ///< The earliest end among those that were needed.
     std::vector<Certificate> chain = {};      ///< From the leaf to the trusted certificate.
+    int error_depth = 0;                      ///< The place in the chain of the one at fault.
   };
 
   explicit Authorities(std::vector<Certificate> certificates = {});
@@ -92,10 +97,17 @@ class Authorities {
   /// `others`: intermediate certificates, which are not trusted; may be null.
   Verdict verify(X509* leaf, STACK_OF(X509) * others, Purpose purpose, int64_t now) const;
   Verdict verify(const Identity& identity, Purpose purpose, int64_t now) const;
+  /// Verifies a client as etcd does, whose TLS library accepts two more kinds of certificate: those
+  /// whose key usage lacks digitalSignature, and those that look self-signed because they have the
+  /// subject of their CA. All other checks of verify() apply.
+  Verdict verify_etcd_client(X509* leaf, STACK_OF(X509) * others, int64_t now) const;
   const std::vector<Certificate>& certificates() const { return certificates_; }
   X509_STORE* store() const { return store_.get(); }
 
  private:
+  Verdict verify_chain(X509* leaf, STACK_OF(X509) * others, Purpose purpose, int64_t now,
+                       X509_STORE_CTX_verify_cb on_step) const;
+
   std::vector<Certificate> certificates_;
   std::shared_ptr<X509_STORE> store_;
 };

@@ -61,7 +61,8 @@ Result<int64_t> add_own_identity(const Files& files, const std::string& name,
   }
   const auto verdict = issuers->of_nodes.anchors.verify(identity, Purpose::kAny, now);
   if (verdict.error != X509_V_OK) {
-    return files.error(name, start + describe_verify_error(verdict.error));
+    return files.error(name, start + describe_refusal(verdict, identity.leaf(),
+                                                      issuers->of_nodes.anchors, PeerKind::kNode));
   }
   issuers->set_own_chain(verdict.chain);
   MR_RETURN_IF_ERROR(issuers->check_purposes(files));

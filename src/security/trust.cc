@@ -1,5 +1,6 @@
 #include "security/trust.h"
 
+#include <openssl/err.h>
 #include <openssl/x509v3.h>
 
 #include <algorithm>
@@ -22,6 +23,29 @@ bool is_unknown_issuer(int error) {
          error == X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE ||
          error == X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT ||
          error == X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN;
+}
+
+bool is_signed_by_any(X509* leaf, const Authorities& cas) {
+  const bool is_signed = std::ranges::any_of(cas.certificates(), [leaf](const Certificate& ca) {
+    return X509_NAME_cmp(X509_get_subject_name(ca.get()), X509_get_issuer_name(leaf)) == 0 &&
+           X509_verify(leaf, X509_get0_pubkey(ca.get())) == 1;
+  });
+  ERR_clear_error();
+  return is_signed;
+}
+
+/// OpenSSL has one error for three extensions, in any certificate of the chain.
+std::string describe_wrong_usage(const Authorities::Verdict& verdict, X509* leaf, PeerKind kind) {
+  const bool is_node = kind == PeerKind::kNode;
+  const std::string needed = is_node ? "serverAuth and clientAuth" : "clientAuth";
+  if (verdict.error_depth > 0) return "the usages of its CA certificate must allow " + needed;
+  const uint32_t bits = XKU_SSL_CLIENT | (is_node ? XKU_SSL_SERVER : 0U);
+  if ((X509_get_extended_key_usage(leaf) & bits) != bits) {
+    return "its extended key usage is wrong; issue it with " + needed;
+  }
+  if (lacks_signing_usage(leaf))
+    return "its key usage lacks digitalSignature; issue it with that usage";
+  return "its nsCertType is wrong; issue it without that extension";
 }
 
 bool has_peer_name(const Issuers& issuers, const X509* leaf) {
@@ -87,11 +111,11 @@ struct Candidate {
   int64_t now;
 
   Identification prove(PeerKind kind, const CaSet& cas) const {
-    const auto verdict = cas.anchors.verify(leaf, others, Authorities::Purpose::kClient, now);
+    const auto verdict = kind == PeerKind::kStoreClient
+                             ? cas.anchors.verify_etcd_client(leaf, others, now)
+                             : cas.anchors.verify(leaf, others, Authorities::Purpose::kClient, now);
     if (verdict.error != X509_V_OK) {
-      const bool is_foreign = kind != PeerKind::kNode && is_unknown_issuer(verdict.error);
-      return nobody(is_foreign ? "it is from another CA" : describe_verify_error(verdict.error),
-                    verdict.error);
+      return nobody(describe_refusal(verdict, leaf, cas.anchors, kind), verdict.error);
     }
     Identification peer{kind};
     for (const Certificate& each : verdict.chain) peer.keys.push_back(key_fingerprint(each.get()));
@@ -111,8 +135,10 @@ struct Candidate {
     Identification peer = prove(PeerKind::kNode, trust.issuers->of_nodes);
     if (peer.kind == PeerKind::kNobody) return peer;
     const Authorities& anchors = trust.issuers->of_nodes.anchors;
-    const int error = anchors.verify(leaf, others, Authorities::Purpose::kServer, now).error;
-    if (error != X509_V_OK) return nobody(describe_verify_error(error), error);
+    const auto verdict = anchors.verify(leaf, others, Authorities::Purpose::kServer, now);
+    if (verdict.error != X509_V_OK) {
+      return nobody(describe_refusal(verdict, leaf, anchors, PeerKind::kNode), verdict.error);
+    }
     if (has_peer_name(*trust.issuers, leaf)) return peer;
     return nobody("no name of " + quoted_name(leaf) + " matches -peer_names");
   }
@@ -162,18 +188,33 @@ std::string Trust::objection_to(const Identification& peer, const Audience& audi
   return "it was not identified";
 }
 
-std::string describe_verify_error(int error) {
-  if (is_unknown_issuer(error)) return "it is signed by a CA that is not in ca.crt";
-  switch (error) {
+std::string describe_refusal(const Authorities::Verdict& verdict, X509* leaf,
+                             const Authorities& cas, PeerKind kind) {
+  if (is_unknown_issuer(verdict.error)) {
+    if (has_subject_of_issuer(leaf) && is_signed_by_any(leaf, cas)) {
+      return "it has the same subject as its CA, so it looks self-signed; issue it with another "
+             "subject";
+    }
+    return kind == PeerKind::kNode
+               ? "it is signed by a CA that is not in ca.crt"
+               : "it is from another CA, or was sent without its intermediate certificates";
+  }
+  switch (verdict.error) {
     case X509_V_ERR_CERT_HAS_EXPIRED:
       return "it has expired, or its CA certificate has";
     case X509_V_ERR_CERT_NOT_YET_VALID:
       return "it is not valid yet; check the clocks";
+    case X509_V_ERR_CERT_SIGNATURE_FAILURE:
+      return "its signature does not match, so it is probably from another CA with the same name";
     case X509_V_ERR_INVALID_PURPOSE:
-      return "its extended key usage is wrong; a node needs serverAuth and clientAuth, a user "
-             "clientAuth";
+      return describe_wrong_usage(verdict, leaf, kind);
+    case X509_V_ERR_EE_KEY_TOO_SMALL:
+    case X509_V_ERR_CA_KEY_TOO_SMALL:
+      return "its key or that of its CA is too short; an RSA key needs at least 2048 bits";
+    case X509_V_ERR_CA_MD_TOO_WEAK:
+      return "it or its CA is signed with a weak hash such as SHA-1; issue it with SHA-256";
     default:
-      return X509_verify_cert_error_string(error);
+      return X509_verify_cert_error_string(verdict.error);
   }
 }
 

@@ -45,7 +45,8 @@ struct Trust {
   std::string objection_to(const Identification& peer, const Audience& audience) const;
 };
 
-/// Explains an error of Authorities::verify() for the CAs of nodes.
-std::string describe_verify_error(int error);
+/// Explains why `cas` have refused `leaf` as the certificate of this kind of peer.
+std::string describe_refusal(const Authorities::Verdict& verdict, X509* leaf,
+                             const Authorities& cas, PeerKind kind);
 
 }  // namespace multiraft::security

@@ -27,6 +27,8 @@ class Pair:
         is_authority: bool = False,
         usages: tuple[x509.ObjectIdentifier, ...] = BOTH_USAGES,
         age_days: float = 10,
+        may_sign: bool = True,
+        has_issuer_key_id: bool = True,
     ) -> None:
         self.key = ec.generate_private_key(ec.SECP256R1())
         self.subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, name)])
@@ -43,9 +45,11 @@ class Pair:
         )
         extensions: list[x509.ExtensionType] = [
             x509.SubjectKeyIdentifier.from_public_key(self.key.public_key()),
-            x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.key.public_key()),
-            x509.KeyUsage(True, False, False, False, False, is_authority, False, False, False),
+            x509.KeyUsage(may_sign, False, not may_sign, False, False, is_authority, *[False] * 3),
         ]
+        if has_issuer_key_id:
+            issuer_key = signer.key.public_key()
+            extensions.append(x509.AuthorityKeyIdentifier.from_issuer_public_key(issuer_key))
         if not is_authority:
             hosts = [x509.DNSName(name), x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]
             extensions += [x509.SubjectAlternativeName(hosts), x509.ExtendedKeyUsage(usages)]

@@ -6,6 +6,7 @@ import pytest
 
 import http_client
 from certificates import Pair
+from credentials import store_admits
 from harness import PORTS, STEADY, eventually
 from stores import Store, Tenant, b64, etcd_host, start_with_stores
 
@@ -60,6 +61,23 @@ def test_PortOfAStore_GoesToAnotherOne_OnlyByAnAdmin(secure, operator, tmp_path)
     assert [create(store.group, port, operator) for port in (store.port, second)] == [403, 403]
     assert [create(7, unused, operator) for _ in range(2)] == [201, 200]
     assert create(8, second) == 201
+
+
+def test_CertificatesThatEtcdAccepts_AreAdmitted_AndARefusalHasItsReason(secure):
+    node, port, ca = secure[1], PORTS.take(), Pair("kubernetes")
+    group = {"id": port, "members": [1], "etcd": {"port": port, "client_ca": ca.pem.decode()}}
+    assert node.ask("POST", "/v1/groups", group).status in (200, 201)
+    eventually(lambda: store_admits(node, port, Pair("client", ca)), "the store serves")
+    assert store_admits(node, port, Pair("of OpenSSL's recipe", ca, may_sign=False))
+    assert store_admits(node, port, Pair("kubernetes", ca, has_issuer_key_id=False))
+    stranger = Pair("kubernetes", Pair("kubernetes"), has_issuer_key_id=False)
+
+    def is_explained():
+        assert not store_admits(node, port, stranger)
+        return "another CA with the same name" in node.log_path.read_text(errors="replace")
+
+    eventually(is_explained, "the node logs the reason")
+    assert node.ask("DELETE", f"/v1/groups/{port}").status == 204
 
 
 def test_CaOfAStore_IsReportedBeforeItExpires(secure, tmp_path):
