@@ -20,6 +20,7 @@
 #include "cluster/recovery/registry_restore.h"
 #include "cluster/recovery/set_aside_store.h"
 #include "env/sim/sim_file_system.h"
+#include "etcd_snapshot/testing/packed_samples.h"
 #include "fuzz/backup/etcd_seeds.h"
 #include "fuzz/log/directory.h"
 #include "host/replica/propose_codec.h"
@@ -574,6 +575,9 @@ void server_seeds() {
 
 void backup_seeds() {
   for (const auto& [name, bytes] : fuzz::etcd_seeds()) put("backup/corpus/etcd", name, bytes);
+  for (const auto& [name, bytes] : etcd_snapshot::testing::packed_samples()) {
+    put("backup/corpus/unpack", name, bytes);
+  }
   backup::StreamWriter writer;
   std::string stream("\x20");  // Parts of 33 bytes.
   writer.header({ClusterId(5), GroupId(7), LogIndex(40), Term(3)}, stream);

@@ -213,6 +213,13 @@ Status Restorer::run(const StoreFile& file) {
   for (const auto& setting : given.as_object()) store[setting.key()] = setting.value();
   MR_RETURN_IF_ERROR(check_settings(store, *snapshot));
   if (!snapshot->warning.empty()) options_.warn(snapshot->warning);
+  if (snapshot->may_rely_on_auto_compaction && !given.as_object().contains("compact_after_s")) {
+    options_.warn(
+        "this etcd's history has been compacted, but a store does not compact by default and would "
+        "reach its quota. If etcd ran with --auto-compaction-retention, run multiraftctl group "
+        "set " +
+        to_string(file.group) + " --compact-after SECONDS");
+  }
   const std::string client_ca(store["client_ca"].as_string());
   boost::json::array voters;
   for (const NodeId node : file.voters) voters.emplace_back(node.value);

@@ -70,10 +70,14 @@ StateSummary StateReader::summary() const {
 Result<uint64_t> read_path(env::FileSystem& fs, const std::string& path, StateReader& reader) {
   auto opened = fs.open(path, env::OpenMode::kRead);
   if (!opened) return opened.status();
+  return read_open_file(**opened, path, reader);
+}
+
+Result<uint64_t> read_open_file(env::File& file, const std::string& path, StateReader& reader) {
   std::vector<char> buffer(kReadBytes);
   uint64_t offset = 0;
   while (true) {
-    auto n = (*opened)->read_at(offset, std::span(buffer));
+    auto n = file.read_at(offset, std::span(buffer));
     if (!n) return n.status();
     if (*n == 0) break;
     offset += *n;

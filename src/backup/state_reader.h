@@ -62,6 +62,8 @@ class StateReader {
 /// Reads the backup of one group into `reader`, to its end, and returns its length. An error names
 /// file and offset.
 Result<uint64_t> read_path(env::FileSystem& fs, const std::string& path, StateReader& reader);
+/// The same for an open file, which errors call `path`.
+Result<uint64_t> read_open_file(env::File& file, const std::string& path, StateReader& reader);
 /// Reads only the beginning of such a file.
 Result<StreamHeader> read_header(env::FileSystem& fs, const std::string& path);
 

@@ -1,10 +1,12 @@
 #include "backup/store_snapshot.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "base/field_codec.h"
 #include "etcd_snapshot/importer.h"
+#include "etcd_snapshot/unpack.h"
 #include "kv/stored_value.h"
 
 namespace multiraft::backup {
@@ -14,16 +16,23 @@ namespace {
 /// themselves.
 constexpr kv::Revision kImportedRowRevision(1);
 
-Result<StoreSnapshot> open_backup(env::FileSystem& fs, const std::string& path) {
+bool has_either_format(std::string_view start) {
+  return etcd_snapshot::has_etcd_format(start) || has_backup_format(start);
+}
+
+Result<StoreSnapshot> open_backup(const std::shared_ptr<env::File>& file, const std::string& path) {
   StateReader reader;
-  MR_RETURN_IF_ERROR(read_path(fs, path, reader).status());
+  MR_RETURN_IF_ERROR(read_open_file(*file, path, reader).status());
   const StateSummary summary = reader.summary();
   if (!summary.header.store) {
     return Status(StatusCode::kInvalidArgument,
                   path + " is the backup of a group that is not an etcd store");
   }
-  StoreSnapshot snapshot{rows_of_backup(fs, path), summary.revision(),
-                         summary.header.store->settings};
+  const auto rows = [file, path](const RecordSink& sink) {
+    StateReader again(sink);
+    return read_open_file(*file, path, again).status();
+  };
+  StoreSnapshot snapshot{rows, summary.revision(), summary.header.store->settings};
   if (summary.header.store->restoring) {
     snapshot.warning =
         "the store was saved during its own restore, so keys may be missing; restore the original "
@@ -54,6 +63,7 @@ Result<StoreSnapshot> open_database(env::Environment& env, const std::shared_ptr
   };
   StoreSnapshot snapshot{rows, kImportedRowRevision};
   snapshot.quota_bytes_min = contents.bytes_used + 1;
+  snapshot.may_rely_on_auto_compaction = contents.may_rely_on_auto_compaction;
   if (!contents.settings.empty()) {
     registry::StoreRecord store;
     if (!decode_fields(contents.settings, store)) {
@@ -83,14 +93,23 @@ RowSource rows_of_backup(env::FileSystem& fs, std::string path) {
 
 Result<StoreSnapshot> open_store_snapshot(env::Environment& env, const std::string& path,
                                           const StoreSnapshotOptions& options) {
-  auto file = env.file_system().open(path, env::OpenMode::kRead);
-  if (!file) return file.status();
-  const Result<bool> is_database = etcd_snapshot::has_etcd_format(**file);
-  if (!is_database) return is_database.status();
-  if (!*is_database) return open_backup(env.file_system(), path);
-  Result<StoreSnapshot> snapshot = open_database(env, std::move(*file), options);
-  if (snapshot) return snapshot;
-  return Status(snapshot.status().code(), path + ": " + snapshot.status().message());
+  const auto with_path = [&path](const Status& error) {
+    return Status(error.code(), path + ": " + error.message());
+  };
+  auto opened = env.file_system().open(path, env::OpenMode::kRead);
+  if (!opened) return opened.status();
+  auto unpacked = etcd_snapshot::unpack(
+      env, std::move(*opened),
+      {options.temporary_directory, etcd_snapshot::kFileBytesMax, has_either_format});
+  if (!unpacked) return with_path(unpacked.status());
+  const std::shared_ptr<env::File> file = std::move(*unpacked);
+  std::array<char, etcd_snapshot::UnpackOptions::kStartBytes> start{};
+  const Result<size_t> bytes = file->read_at(0, start);
+  if (!bytes) return bytes.status();
+  if (!etcd_snapshot::has_etcd_format({start.data(), *bytes})) return open_backup(file, path);
+  Result<StoreSnapshot> snapshot = open_database(env, file, options);
+  if (!snapshot) return with_path(snapshot.status());
+  return snapshot;
 }
 
 }  // namespace multiraft::backup

@@ -20,11 +20,10 @@ using RowSource = std::function<Status(const RecordSink&)>;
 /// The rows of a file in the format of backups. `fs` must outlive the result.
 RowSource rows_of_backup(env::FileSystem& fs, std::string path);
 
-/// These options concern only files in etcd's format.
 struct StoreSnapshotOptions {
   std::string temporary_directory;
-  bool skips_hash_check = false;
-  bool ignores_auth = false;  ///< Accepts the file of an etcd that has authentication enabled.
+  bool skips_hash_check = false;  ///< For files in etcd's format.
+  bool ignores_auth = false;      ///< Accepts the file of an etcd that has authentication enabled.
 };
 
 struct StoreSnapshot {
@@ -34,10 +33,12 @@ struct StoreSnapshot {
   registry::StoreSettings settings = {};
   /// The lowest quota with which the store may be restored; 0 if that is not checked.
   uint64_t quota_bytes_min = 0;
-  std::string warning = {};  ///< What cannot be restored as it was, if anything.
+  std::string warning = {};                  ///< What cannot be restored as it was, if anything.
+  bool may_rely_on_auto_compaction = false;  ///< See etcd_snapshot::Contents.
 };
 
-/// Recognizes the format, and checks the whole file. Blocks. `env` must outlive the result.
+/// Unpacks the file if it is compressed, recognizes its format, and checks all of it. Blocks. `env`
+/// must outlive the result.
 Result<StoreSnapshot> open_store_snapshot(env::Environment& env, const std::string& path,
                                           const StoreSnapshotOptions& options);
 

@@ -154,4 +154,6 @@ Status StreamReader::finish() const {
   return corrupt_at(offset_ + buffer_.size(), "the backup is truncated here");
 }
 
+bool has_backup_format(std::string_view start) { return start.starts_with(encode_fields(kMagic)); }
+
 }  // namespace multiraft::backup

@@ -70,4 +70,7 @@ class StreamReader {
   Status error_;
 };
 
+/// True if a file that begins with these bytes looks like the backup of a group.
+bool has_backup_format(std::string_view start);
+
 }  // namespace multiraft::backup

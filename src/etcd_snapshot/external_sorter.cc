@@ -8,6 +8,7 @@
 #include "base/assert.h"
 #include "base/bytes.h"
 #include "base/limits.h"
+#include "etcd_snapshot/unnamed_file.h"
 
 namespace multiraft::etcd_snapshot {
 namespace {
@@ -91,11 +92,9 @@ Status ExternalSorter::visit_buffer(Visit visit) {
 
 Status ExternalSorter::write_run() {
   if (!file_) {
-    const std::string path = directory_ + "/multiraft-sort-" + std::to_string(env_.random_u64());
-    auto opened = env_.file_system().open(path, env::OpenMode::kCreateNew);
+    auto opened = create_unnamed_file(env_, directory_);
     if (!opened) return opened.status();
     file_ = std::move(*opened);
-    MR_RETURN_IF_ERROR(env_.file_system().remove(path));
   }
   uint64_t end = run_ends_.empty() ? 0 : run_ends_.back();
   std::string piece;

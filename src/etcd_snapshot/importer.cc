@@ -26,11 +26,22 @@ namespace {
 
 using mvcc::Table;
 
-/// These two limits bound the memory: a buffer for each sorted run, and a bit for each record.
-constexpr uint64_t kFileBytesMax = uint64_t{32} << 30;
+/// Each record takes a bit of memory.
 constexpr uint64_t kRecordsMax = 250'000'000;
 /// For records besides those of keys. A parsed message can be many times as large as its bytes.
 constexpr size_t kSmallRecordBytesMax = 2 * mvcc::kListBytesMax;
+
+/// Files of etcd 3.4 have no storage version. CONTRIBUTING.md says when to extend this list.
+constexpr std::string_view kStorageVersions[] = {"3.5.", "3.6.", "3.7."};
+/// Kubernetes writes this key whenever it compacts the history.
+constexpr std::string_view kKubernetesCompactionKey = "compact_rev_key";
+
+bool is_known_storage_version(std::string_view version) {
+  return version.empty() ||
+         std::ranges::any_of(kStorageVersions, [version](std::string_view known) {
+           return version.starts_with(known);
+         });
+}
 
 std::string in_quotes(std::string_view text) {
   constexpr size_t kShownBytes = 200;
@@ -172,20 +183,21 @@ class FileImporter final : public Importer {
 
   Status read_metadata() {
     bool was_used_by_etcd = false;
+    bool was_compacted = false;
     const auto take_meta = [&](std::string_view key, std::string_view value) -> Status {
       was_used_by_etcd |= key == "consistent_index";
-      if (key == "storageVersion" && !value.empty() && !value.starts_with("3.5.") &&
-          !value.starts_with("3.6.")) {
-        return {StatusCode::kUnsupported, "the snapshot has the storage version " +
-                                              in_quotes(value) +
-                                              ", but only etcd 3.4 to 3.6 are supported; downgrade "
-                                              "etcd, and save a new snapshot"};
+      if (key == "storageVersion" && !is_known_storage_version(value)) {
+        return {StatusCode::kUnsupported,
+                "the snapshot has the storage version " + in_quotes(value) +
+                    ", but only etcd 3.4 to 3.7 are supported; use a newer multiraftctl, or "
+                    "downgrade etcd and save a new snapshot"};
       }
       if (key != kFinishedCompaction && key != kScheduledCompaction) return Status::ok();
       // A compaction can remove the record of the current revision, if that is a deletion.
       const std::optional<RevisionKey> mark = decode_revision(value);
       if (!mark) return damaged("its compacted revision is not valid");
       contents_.revision = std::max(contents_.revision, mark->position.revision);
+      was_compacted |= mark->position.revision > 0;
       return Status::ok();
     };
     const auto take_auth = [this](std::string_view key, std::string_view value) {
@@ -199,6 +211,8 @@ class FileImporter final : public Importer {
     };
     MR_RETURN_IF_ERROR(for_each_in_required(kMetaBucket, take_meta));
     MR_RETURN_IF_ERROR(database_.for_each(kAuthBucket, take_auth).status());
+    // The export of a store always has a compaction mark.
+    contents_.may_rely_on_auto_compaction = was_used_by_etcd && was_compacted;
     // An etcd that was restored from a store still carries the port and the CA that the store had.
     if (was_used_by_etcd) return Status::ok();
     return database_.for_each(kStoreBucket, take_settings).status();
@@ -273,6 +287,7 @@ class FileImporter final : public Importer {
       MR_RETURN_IF_ERROR(check_limit(newest.value_bytes, etcd_api::kRequestBytesMax, [&] {
         return "the size in bytes of the value of " + in_quotes(key);
       }));
+      if (key == kKubernetesCompactionKey) contents_.may_rely_on_auto_compaction = false;
       is_current_[newest.record] = true;
       contents_.bytes_used += newest.head.history_bytes + row_overhead + key.size();
       return newest.head.lease == 0 ? Status::ok() : attach(key, newest.head.lease);
@@ -365,12 +380,11 @@ class FileImporter final : public Importer {
 
 }  // namespace
 
-Result<bool> has_etcd_format(env::File& file) {
-  const Result<std::string> start = read_bytes(file, 0, kPageHeaderBytes + sizeof kBoltMagic);
-  if (!start) return start.status();
+bool has_etcd_format(std::string_view start) {
+  start = start.substr(0, kPageHeaderBytes + sizeof kBoltMagic);
   // Either sign is enough, so that a file with a damaged start is still reported as damaged.
-  return start->starts_with(encode_page_header({0, PageType::kMeta})) ||
-         start->ends_with(encode_fields(uint32_t{0}, kBoltMagic));
+  return start.starts_with(encode_page_header({0, PageType::kMeta})) ||
+         start.ends_with(encode_fields(uint32_t{0}, kBoltMagic));
 }
 
 Result<std::unique_ptr<Importer>> Importer::open(env::Environment& env, env::File& file,

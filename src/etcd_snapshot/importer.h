@@ -1,5 +1,5 @@
 #pragma once
-// Reads a snapshot file of etcd 3.4 to 3.6 as the rows of a store.
+// Reads a snapshot file of etcd 3.4 to 3.7 as the rows of a store.
 
 #include <absl/functional/function_ref.h>
 
@@ -14,8 +14,11 @@
 
 namespace multiraft::etcd_snapshot {
 
-/// True if the file begins like a bbolt database.
-Result<bool> has_etcd_format(env::File& file);
+/// The largest database that can be imported. This bounds the memory for sorted runs.
+inline constexpr uint64_t kFileBytesMax = uint64_t{32} << 30;
+
+/// True if a file that begins with these bytes looks like a bbolt database. It needs 20 bytes.
+bool has_etcd_format(std::string_view start);
 
 struct ImportOptions {
   /// Where the keys, without their values, are sorted if they exceed `sort_buffer_bytes`.
@@ -30,6 +33,9 @@ struct Contents {
   /// Keys that name a lease which does not exist. They are imported without a lease.
   uint64_t keys_without_lease = 0;
   bool has_auth_enabled = false;
+  /// The history of an etcd was compacted, but not by Kubernetes. The cause was probably a flag of
+  /// that etcd, which the file does not record.
+  bool may_rely_on_auto_compaction = false;
   std::string settings;  ///< What the Exporter was given; empty if etcd has written the file.
 };
 

@@ -1,5 +1,5 @@
 #pragma once
-// How etcd 3.4 to 3.6 use the buckets of their database (docs/formats/etcd-snapshot.md).
+// How etcd 3.4 to 3.7 use the buckets of their database (docs/formats/etcd-snapshot.md).
 
 #include <optional>
 #include <string>

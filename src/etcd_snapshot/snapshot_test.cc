@@ -136,12 +136,29 @@ TEST_F(EtcdSnapshotTest, KeyOfAMissingLease_IsKeptWithoutIt) {
 }
 
 TEST_F(EtcdSnapshotTest, NewerEtcdOrAnotherDatabase_IsRefused) {
-  buckets_["meta"]["storageVersion"] = "3.6.0";
-  EXPECT_EQ(refusal(), "");
-  buckets_["meta"]["storageVersion"] = "3.7.0";
-  EXPECT_THAT(refusal(), HasSubstr("only etcd 3.4 to 3.6"));
+  for (const char* version : {"3.5.0", "3.6.0", "3.7.0"}) {
+    buckets_["meta"]["storageVersion"] = version;
+    EXPECT_EQ(refusal(), "");
+  }
+  buckets_["meta"]["storageVersion"] = "3.8.0";
+  EXPECT_THAT(refusal(), HasSubstr("only etcd 3.4 to 3.7"));
   buckets_.erase("meta");
   EXPECT_THAT(refusal(), HasSubstr("not a snapshot of etcd"));
+}
+
+TEST_F(EtcdSnapshotTest, AutoCompaction_IsSuspected_IfEtcdWasCompactedWithoutKubernetes) {
+  const auto is_suspected = [this] {
+    return import_bytes(database())->contents.may_rely_on_auto_compaction;
+  };
+  put("k", "v");
+  buckets_["meta"]["consistent_index"] = "any";
+  EXPECT_FALSE(is_suspected());
+  buckets_["meta"]["finishedCompactRev"] = encode_revision({2, 0});
+  EXPECT_TRUE(is_suspected());
+  const auto exported = import_bytes(*export_bytes(*import_bytes(database())));
+  EXPECT_FALSE(exported->contents.may_rely_on_auto_compaction);
+  put("compact_rev_key", "2");
+  EXPECT_FALSE(is_suspected());
 }
 
 TEST_F(EtcdSnapshotTest, MetaPages_TheNewestValidOneCounts) {

@@ -4,9 +4,11 @@ tests/etcd/record_snapshot has recorded the files, and tests/compat has a snapsh
 """
 
 import gzip
+import io
 import json
 import os
 import struct
+import zipfile
 
 import pytest
 from harness import PORTS, ROOT, eventually
@@ -86,6 +88,31 @@ def test_Export_PassesTheChecksOfEtcd_AndAFullStoreIsRestored(store_cluster, res
     assert listing(restore(used.read_bytes(), "--skip-hash-check"))["kvs"] == expected["kvs"]
 
 
+@pytest.mark.smoke
+def test_CompressedFile_IsRestored_AndLeavesNoTemporaryFile(restore, tmp_path, monkeypatch):
+    scratch, data, archive = tmp_path / "scratch", recorded("3.5.30.db"), io.BytesIO()
+    with zipfile.ZipFile(archive, "w", zipfile.ZIP_DEFLATED) as writer:
+        writer.writestr("cluster.rkestate", "{}")
+        writer.writestr("backup/snapshot", data)
+    monkeypatch.setenv("TMPDIR", str(scratch))
+    assert "set TMPDIR" in restore(archive.getvalue(), status=1)
+    scratch.mkdir()
+    for packed in (archive.getvalue(), gzip.compress(data)):
+        assert "truncated" in restore(packed[:-10], status=1)
+        assert restore(packed).get("key-20") == b"again"
+    assert not list(scratch.iterdir())
+
+
+def test_EtcdThatWasCompacted_GivesAdvice_UnlessTheSettingIsGiven(store_cluster, tmp_path):
+    file = tmp_path / "etcd.db"
+    file.write_bytes(recorded("3.5.30.db"))
+    for flags in ([], ["--compact-after", 0]):
+        port = PORTS.take()
+        words = ["group", "restore", port, 1, file, "--etcd-port", port, *flags]
+        output = ctl(store_cluster[1], *words)
+        assert (f"group set {port} --compact-after" in output) == (not flags)
+
+
 def test_BadFile_IsRefusedWithItsCause_BeforeAnythingChanges(restore):
     good = recorded("3.5.30.db")
     for data, cause in [
@@ -132,6 +159,7 @@ def test_Setting_ChoosesTheFormat(store_cluster, restore, tmp_path):
     store.put("k", "v")
     assert snapshot(store, file).startswith(b"MRMTBACK")
     assert restore(file.read_bytes()).get("k") == b"v"
+    assert restore(gzip.compress(file.read_bytes())).get("k") == b"v"
     ctl(store_cluster[1], "group", "set", store.group, "--snapshot-format", "etcd")
     eventually(lambda: snapshot(store, file)[16:20] == b"\xed\xda\x0c\xed", "etcd's format")
     backup = store_cluster[1].ask("GET", f"/v1/groups/{store.group}/backup")

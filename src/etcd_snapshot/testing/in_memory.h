@@ -2,13 +2,16 @@
 // Imports and exports without a disk or an engine, for the tests and the fuzzer.
 
 #include <map>
+#include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "base/assert.h"
 #include "env/sim/sim_environment.h"
 #include "etcd_snapshot/exporter.h"
 #include "etcd_snapshot/importer.h"
+#include "etcd_snapshot/unpack.h"
 
 namespace multiraft::etcd_snapshot::testing {
 
@@ -49,6 +52,21 @@ inline Result<ImportedStore> import_bytes(std::string_view bytes, size_t sort_bu
   });
   MR_ASSERT(read.is_ok());
   return store;
+}
+
+/// Any file that begins with "snap" counts as a snapshot. Asserts that no file is left behind.
+inline Result<std::string> unpack_bytes(std::string_view bytes, uint64_t bytes_max) {
+  env::SimEnvironment env;
+  MR_RETURN_IF_ERROR(env.file_system().create_directories("work"));
+  MR_RETURN_IF_ERROR(env.file_system().write_file_atomically("work/db", bytes));
+  const auto file =
+      unpack(env, std::move(*env.file_system().open("work/db", env::OpenMode::kRead)),
+             {"work", bytes_max, [](std::string_view start) { return start.starts_with("snap"); }});
+  MR_ASSERT(env.file_system().list("work")->size() == 1);
+  if (!file) return file.status();
+  std::string unpacked(*(*file)->size(), '\0');
+  MR_RETURN_IF_ERROR((*file)->read_at(0, std::span(unpacked)).status());
+  return unpacked;
 }
 
 inline Result<std::string> export_bytes(kv::StoreRows& rows) {
