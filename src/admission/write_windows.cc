@@ -152,7 +152,8 @@ void WriteWindows::finish(Slot slot, std::optional<Measured> measured) {
   const env::MonotonicTime now = clock_.now();
   window->fastest_ns = std::min(window->fastest_ns.value_or(INT64_MAX), now - slot.since_);
   const Write& write = slot.write_;
-  if (measured && write.spans > 0) {
+  // A leader of an older release reports no cost, which must not count as a cheap span.
+  if (measured && measured->cost > 0 && write.spans > 0) {
     window->span_cost.learn(measured->cost - std::min(measured->cost, write.cost), write.spans,
                             now);
   }

@@ -192,6 +192,8 @@ TEST_F(WriteWindowsTest, WritesThatRead_CostAsMuchAsTheLastResults) {
 TEST_F(WriteWindowsTest, SmallSpans_GetMoreRoom_OnlyForTheirTenantAndWhileTheyContinue) {
   EXPECT_EQ(admitted_spans(noisy_), kUnknownSpans);
   EXPECT_EQ(admitted_spans(noisy_), kUnknownSpans) << "failed writes teach nothing";
+  apply_spans(100, 0);
+  EXPECT_EQ(admitted_spans(noisy_), kUnknownSpans) << "an older leader reports no cost";
   apply_spans(100, kRowCost);
   EXPECT_EQ(admitted_spans(noisy_), kSmallSpans);
   EXPECT_EQ(admitted_spans(quiet_), kUnknownSpans);

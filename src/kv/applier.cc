@@ -663,7 +663,8 @@ Status Applier::apply(std::span<const Command> commands, RangeDescriptor& descri
       results[i] = std::move(*result);
     }
     if (view.kind == CommandKind::kDeleteRange) {
-      admission::CommandCosts::report(command.index, admission::Meter::thread_total() - before);
+      const admission::Cost of_keys = admission::Meter::thread_total() - before;
+      admission::CommandCosts::report(command.index, admission::kRowCost + of_keys);
     }
   }
   return Status::ok();

@@ -19,6 +19,8 @@ void PeerVersions::on_cluster_version(uint32_t cluster_version) {
 
 Status PeerVersions::admit(NodeId node, uint32_t announced) {
   const MutexLock lock(mutex_);
+  announcing_.erase(node.value);
+  if (announced >= kOldestPeerVersion) announcing_.insert(node.value);
   if (announced == 0 ? !needs_announcement_ : announced >= kOldestPeerVersion) {
     too_old_.erase(node.value);
     return Status::ok();
@@ -33,8 +35,14 @@ bool PeerVersions::is_too_old(NodeId node) const {
   return too_old_.contains(node.value);
 }
 
+bool PeerVersions::has_announced(NodeId node) const {
+  const MutexLock lock(mutex_);
+  return announcing_.contains(node.value);
+}
+
 void PeerVersions::forget(NodeId node) {
   const MutexLock lock(mutex_);
+  announcing_.erase(node.value);
   too_old_.erase(node.value);
 }
 

@@ -31,12 +31,15 @@ class PeerVersions {
   Status admit(NodeId node, uint32_t announced);
   /// True if the last handshake with the node was refused.
   bool is_too_old(NodeId node) const;
+  /// True if the node has announced a version in its last handshake, and so is newer than 0.3.0.
+  bool has_announced(NodeId node) const;
   void forget(NodeId node);
 
  private:
   mutable Mutex mutex_;
   bool needs_announcement_ MR_GUARDED_BY(mutex_);
   absl::flat_hash_set<uint64_t> too_old_ MR_GUARDED_BY(mutex_);
+  absl::flat_hash_set<uint64_t> announcing_ MR_GUARDED_BY(mutex_);
 };
 
 }  // namespace multiraft::nodes

@@ -16,10 +16,10 @@ using host::testing::SimHosts;
 class AdmittedWriteTest : public ::testing::Test {
  protected:
   /// Deletes the span through a follower until the window is full, and returns how often that was.
-  size_t fill_window(std::string_view start, std::string_view end) {
+  size_t fill_window(std::string_view start, std::string_view end, size_t count_max = SIZE_MAX) {
     size_t admitted = 0;
     size_t applied = 0;
-    for (; !windows_.is_full(account_, SimHosts::kGroup); ++admitted) {
+    for (; admitted < count_max && !windows_.is_full(account_, SimHosts::kGroup); ++admitted) {
       write_admitted(follower_, windows_, follower_.executor(0), account_, SimHosts::kGroup,
                      kv::encode_delete_range(start, end),
                      [&applied](const host::WriteResult& result) {
@@ -39,15 +39,14 @@ class AdmittedWriteTest : public ::testing::Test {
 
 TEST_F(AdmittedWriteTest, DeletionsOfSmallPrefixes_GetMoreRoom_UntilALargeOneIsMeasured) {
   for (int i = 0; i < 999; ++i) {
-    hosts_.start_write(0, kv::encode_put("large/" + std::to_string(i), std::string(1, 'v')));
+    hosts_.start_write(0, kv::encode_put("large/" + std::to_string(i), "v"));
   }
   ASSERT_TRUE(hosts_.put(0, "large/last", "v"));
   EXPECT_EQ(fill_window("small/", "small0"), 8U);
   fill_window("small/", "small0");
   EXPECT_GE(fill_window("small/", "small0"), 60U);
-  // Only the first of these finds keys, but the others must not make up for it at once.
-  fill_window("large/", "large0");
-  EXPECT_EQ(fill_window("small/", "small0"), 8U);
+  fill_window("large/", "large0", 1);
+  EXPECT_LE(fill_window("small/", "small0"), 3U);
 }
 
 }  // namespace

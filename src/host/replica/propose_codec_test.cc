@@ -59,5 +59,18 @@ TEST(ProposeCodec, CutOffAnswer_IsAnUnknownOutcome) {
   }
 }
 
+TEST(ProposeCodec, Cost_FollowsTheCode_AndIsAnnouncedInTheTerm) {
+  WriteResult sent = applied();
+  std::string expected(encode_write_result(sent).view());
+  expected[23] = '\x80';
+  expected.insert(32, std::string("\x05\0\0\0\0\0\0\0", 8));
+  sent.cost = 5;
+  EXPECT_EQ(encode_write_result(sent).view(), expected);
+  const WriteResult received = decode_write_result(StatusCode::kOk, expected);
+  EXPECT_EQ(received.cost, 5U);
+  EXPECT_EQ(received.term, sent.term);
+  EXPECT_EQ(received.result.data.view(), sent.result.data.view());
+}
+
 }  // namespace
 }  // namespace multiraft::host

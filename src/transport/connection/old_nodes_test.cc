@@ -65,11 +65,13 @@ TEST_F(OldNodesTest, OldMemberAccepts_IsSentNothing) {
 TEST_F(OldNodesTest, NewMembers_WorkTogetherAtAnOldClusterVersion) {
   TestNode first(*env_, 1, at_version(kFirstClusterVersion));
   EXPECT_EQ(greet(first, hello_from(2, first)).code, StatusCode::kUnsupported);
+  EXPECT_FALSE(versions_of(first).has_announced(NodeId(2)));
   TestNode upgraded(*env_, 2, at_version(kFirstClusterVersion));
   upgraded.meet(first);
   upgraded.send(first.id(), 1);
   EXPECT_TRUE(first.seen().wait_for([](const Seen& s) { return !s.messages.empty(); }));
   EXPECT_FALSE(versions_of(first).is_too_old(NodeId(2)));
+  EXPECT_TRUE(versions_of(first).has_announced(NodeId(2)));
 }
 
 TEST_F(OldNodesTest, AfterTheClusterVersionHasRisen_ADowngradedMemberIsAdmitted) {
