@@ -157,7 +157,7 @@ Summary Planner::State::summary() const {
   }
   summary.imbalance = excess(data);
   summary.leader_imbalance = excess(load);
-  summary.unfit_ranges = unmet_.size() + spreadable_.size();
+  summary.unfit_ranges = unmet_.size() + exposed_.size() + spreadable_.size();
   summary.unmet_ranges = unmet_.size();
   summary.moves = model_.moves();
   const std::vector<const Labels*> labels = model_.lasting_labels();

@@ -8,6 +8,8 @@
 namespace multiraft::placement {
 namespace {
 
+constexpr uint64_t kHashSeed = 0xcbf29ce484222325;
+
 /// FNV-1a with 64 bits. A collision would only make the distribution slightly worse.
 uint64_t hash_into(uint64_t hash, std::string_view text) {
   for (const char c : text) hash = (hash ^ static_cast<uint8_t>(c)) * 0x100000001b3;
@@ -37,6 +39,24 @@ bool all_admit(const std::vector<Constraint>& constraints, const Labels& labels)
                      [&](const Constraint& constraint) { return constraint.admits(labels); });
 }
 
+/// Adds the places that a living seat shares with those before it.
+void add_sharing(Fit& fit, Headcount wanted, const Seat& seat, std::span<const Seat> earlier) {
+  uint32_t voters_in_zone = 0;
+  for (const Seat& other : earlier) {
+    if (other.presence == Presence::kDead) continue;
+    const bool both_vote = seat.role == Role::kVoter && other.role == Role::kVoter;
+    if (both_vote && seat.site->zone != 0 && seat.site->zone == other.site->zone) ++voters_in_zone;
+    for (uint32_t level = 0; level < seat.site->levels; ++level) {
+      const uint64_t place = seat.site->places[level];
+      if (place == 0 || place != other.site->places[level]) continue;
+      ++fit.sharing[level];
+      if (both_vote) ++fit.voter_sharing[level];
+      if (level + 1 == seat.site->isolated) ++fit.not_isolated;
+    }
+  }
+  if (wanted.voters >= 3 && voters_in_zone >= (wanted.voters - 1) / 2) ++fit.zone_excess;
+}
+
 }  // namespace
 
 Site site_of(const Rule& rule, const Labels& labels) {
@@ -49,7 +69,10 @@ Site site_of(const Rule& rule, const Labels& labels) {
     const auto at = std::find(rule.spread.begin(), rule.spread.end(), rule.isolation);
     site.isolated = static_cast<uint32_t>(at - rule.spread.begin()) + 1;
   }
-  uint64_t path = 0xcbf29ce484222325;
+  if (const std::string_view zone = labels.value(kZoneLabel); !zone.empty()) {
+    site.zone = std::max<uint64_t>(hash_into(kHashSeed, zone), 1);
+  }
+  uint64_t path = kHashSeed;
   for (uint32_t level = 0; level < site.levels; ++level) {
     const std::string_view value = labels.value(rule.spread[level]);
     path = hash_into(path, value);
@@ -69,16 +92,7 @@ Fit fit(Headcount wanted, std::span<const Seat> seats) {
     ++(seat.role == Role::kVoter ? voters : learners);
     if (seat.presence == Presence::kDeparting) ++fit.departing;
     if (!seat.site->admitted) ++fit.broken_constraints;
-    for (size_t j = 0; j < i; ++j) {
-      if (seats[j].presence == Presence::kDead) continue;
-      const Site& other = *seats[j].site;
-      for (uint32_t level = 0; level < seat.site->levels; ++level) {
-        const uint64_t place = seat.site->places[level];
-        if (place == 0 || place != other.places[level]) continue;
-        ++fit.sharing[level];
-        if (level + 1 == seat.site->isolated) ++fit.not_isolated;
-      }
-    }
+    add_sharing(fit, wanted, seat, seats.first(i));
   }
   const auto all = static_cast<uint32_t>(seats.size());
   const uint32_t present = voters + learners;
@@ -126,6 +140,10 @@ std::string Fit::describe(const Rule& rule) const {
     const bool is_isolated = rule.spread[level] == rule.isolation;
     add(count(sharing[level], "pair shares", "pairs share") + " a " + rule.spread[level] +
         (is_isolated ? ", which the rule forbids" : ""));
+  }
+  // Otherwise the pairs that share a zone have been named already.
+  if (zone_excess > 0 && std::ranges::count(rule.spread, kZoneLabel) == 0) {
+    add("one zone has too many of the voters");
   }
   return text;
 }

@@ -33,6 +33,7 @@ struct Site {
   /// the same place have equal numbers. 0: the node has no such label, which counts as a separate
   /// place. If the rule isolates, all nodes without the label count as one place instead.
   std::array<uint64_t, Rule::kSpreadMax> places{};
+  uint64_t zone = 0;  ///< Identifies the value of kZoneLabel. 0: the node has none.
 };
 Site site_of(const Rule& rule, const Labels& labels);
 
@@ -51,7 +52,12 @@ struct Fit {
   uint32_t wrong_roles = 0;         ///< Superfluous ones, or learners that should vote.
   uint32_t broken_constraints = 0;  ///< Replicas on nodes that do not meet the constraints.
   uint32_t not_isolated = 0;        ///< Pairs in the same place, although the rule forbids it.
-  /// Pairs in the same place, for each level of `spread`, starting with the widest.
+  /// Voters that would have to leave their zones for the majority to survive the loss of any zone.
+  /// Always 0 if fewer than three voters are wanted.
+  uint32_t zone_excess = 0;
+  /// Pairs of voters in the same place, for each level of `spread`, starting with the widest.
+  std::array<uint32_t, Rule::kSpreadMax> voter_sharing{};
+  /// The same for all replicas.
   std::array<uint32_t, Rule::kSpreadMax> sharing{};
 
   bool is_perfect() const { return *this == Fit{}; }

@@ -9,6 +9,9 @@
 
 namespace multiraft::placement {
 
+/// The label that names a node's zone. Voters are spread by it whatever a rule says.
+inline constexpr std::string_view kZoneLabel = "zone";
+
 struct Label {
   std::string name;
   std::string value;

@@ -57,6 +57,9 @@ std::vector<Member> after(std::vector<Member> members, const Action& action) {
       break;
     case ActionKind::kChangeRole:
       member_on(members, action.to) = {action.to, action.role, Phase::kChanging};
+      if (action.from) {
+        member_on(members, action.from) = {action.from, Role::kLearner, Phase::kChanging};
+      }
       break;
     case ActionKind::kCancelMove:
       member_on(members, action.to).phase = Phase::kLeaving;

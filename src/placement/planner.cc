@@ -26,6 +26,17 @@ constexpr uint64_t kAvoidMs = 1'800'000;
 /// The move of a very large range is not stuck unless it is slower than this.
 constexpr uint64_t kSlowestBytesPerMs = 1'000;
 
+/// True if a repair has a reason to move this replica of an explicit group.
+bool is_due_to_move(const Model& model, const RangeState& range, const Replica& leaving) {
+  const Seat seat = seat_of(model, range, leaving);
+  if (seat.presence == Presence::kDead) return true;
+  if (seat.role != Role::kVoter || seat.site->zone == 0) return false;
+  return std::ranges::any_of(range.replicas, [&](const Replica& other) {
+    return other.member.phase == Phase::kSettled && other.member.role == Role::kVoter &&
+           seat_of(model, range, other).site->zone == seat.site->zone;
+  });
+}
+
 }  // namespace
 
 Planner::State::State(const Options& options, uint64_t seed) : random_(seed) { adopt(options); }
@@ -82,16 +93,14 @@ void Planner::State::check(RangeIndex index) {
   };
   if (fit.missing > 0 && std::ranges::any_of(range.replicas, is_dead)) damaged_.add(model_, index);
   if (fit.departing > 0) departing_.add(model_, index);
-  if (!is_range_group(range.id)) {
-    // An explicit group has no rule that it could break.
-    if (fit.missing + fit.departing > 0) unmet_.add(model_, index);
-    return;
-  }
-  if (!fit.is_met()) {
-    unmet_.add(model_, index);
-  } else if (!fit.is_perfect()) {
-    spreadable_.add(model_, index);
-  }
+  // A range that breaks its rule is repaired from `unmet_`, which spreads its voters too.
+  const bool needs_repair =
+      is_range_group(range.id) ? !fit.is_met() : fit.missing + fit.departing > 0;
+  if (fit.zone_excess > 0 && !needs_repair) exposed_.add(model_, index);
+  if (needs_repair) unmet_.add(model_, index);
+  // An explicit group has no rule that it could break.
+  if (!is_range_group(range.id)) return;
+  if (!needs_repair && fit.zone_excess == 0 && !fit.is_perfect()) spreadable_.add(model_, index);
   if (is_led_badly(round(), index)) misled_.add(model_, index);
   if (!model_.rules().border_within(range.start, range.end).empty()) {
     divided_.add(model_, index);
@@ -142,7 +151,11 @@ std::vector<Action> Planner::State::plan(uint64_t now_ms) {
   Round round = this->round();
   give_up_stuck_moves(round);
   bool repairs_wait = false;
-  for (WorkList* list : {&damaged_, &departing_, &unmet_}) repairs_wait |= repair(round, *list);
+  for (WorkList* list : {&damaged_, &departing_}) repairs_wait |= repair(round, *list);
+  // With fewer than three zones these moves protect nothing, so the rules come first.
+  const bool is_urgent = overview_.can_survive_a_zone();
+  repairs_wait |= repair(round, is_urgent ? exposed_ : unmet_);
+  repairs_wait |= repair(round, is_urgent ? unmet_ : exposed_);
   if (options_.essentials_only) return round.take_actions();
   const bool spreads_wait = repair(round, spreadable_);
   divide(round);
@@ -177,8 +190,8 @@ void Planner::State::give_up_stuck_moves(Round& round) {
     // Changes of explicit groups belong to their users, except for a repair or a refill whose new
     // node is dead.
     if (!is_range_group(range.id)) {
-      const bool replaces = options_.explicit_groups && leaving != nullptr &&
-                            model_.nodes()[leaving->node].standing.presence == Presence::kDead;
+      const bool replaces =
+          options_.explicit_groups && leaving != nullptr && is_due_to_move(model_, range, *leaving);
       const bool is_repair = replaces || (range.target_voters != 0 && leaving == nullptr);
       if (!is_repair || !is_dead) continue;
     }

@@ -66,6 +66,8 @@ class Planner::State {
   // The urgent ones of `unmet_`. They do not wait behind ranges that only break a rule.
   WorkList damaged_{32};    ///< Ranges with a replica on a dead node.
   WorkList departing_{64};  ///< Ranges with a replica on a node that leaves the cluster.
+  /// Ranges and explicit groups that meet their rule, but would not survive the loss of a zone.
+  WorkList exposed_{128};
   RangeIndex merge_cursor_ = 0;
 };
 

@@ -37,13 +37,14 @@ class Repair {
       return replace(has_dead_voter() ? Presence::kDead : Presence::kDeparting);
     }
     if (range_.replicas.size() > wanted_.all()) return shed_surplus();
-    if (range_.replicas.size() < wanted_.all()) return grow();
-    if (fit_.missing > 0) return replace(Presence::kDead);
-    if (fit_.departing > 0) return make_do();
+    if (range_.replicas.size() < wanted_.all()) return or_spread_voters(grow());
+    if (fit_.missing > 0) return or_spread_voters(replace(Presence::kDead));
+    if (fit_.departing > 0) return or_spread_voters(make_do());
     // The remaining checks are about rules, which explicit groups do not have.
-    if (!is_range_group(range_.id)) return {};
+    if (!is_range_group(range_.id)) return fit_.zone_excess > 0 ? spread_voters() : Step{};
     if (fit_.wrong_roles > 0) return change_role(voters() < wanted_.voters);
-    return replace(Presence::kLive);
+    const Step step = spread_voters();
+    return step.obstacle == Obstacle::kNoNode ? replace(Presence::kLive) : step;
   }
 
  private:
@@ -95,6 +96,61 @@ class Repair {
       if (promotion.action) return promotion;
     }
     return remove();
+  }
+
+  /// The fit if these replicas, of which the second may be null, had the other role.
+  Fit fit_with_other_role(const Replica& one, const Replica* another = nullptr) const {
+    std::vector<Seat> seats;
+    for (const Replica& replica : range_.replicas) {
+      Seat& seat = seats.emplace_back(seat_of(model_, range_, replica));
+      if (&replica != &one && &replica != another) continue;
+      seat.role = is_voter(replica) ? Role::kLearner : Role::kVoter;
+    }
+    return fit(wanted_, seats);
+  }
+
+  /// A replica for which there is no node must not keep the voters in one zone.
+  Step or_spread_voters(const Step& step) const {
+    if (step.obstacle != Obstacle::kNoNode || round_.options().essentials_only) return step;
+    const Step spread = spread_voters();
+    return spread.action || spread.obstacle == Obstacle::kNodesReceive ? spread : step;
+  }
+
+  /// Improves the spread of the voters if that needs no copy, or if a zone has too many of them.
+  Step spread_voters() const {
+    const bool has_silent_voter = std::ranges::any_of(range_.replicas, [&](const Replica& replica) {
+      return is_voter(replica) && is_silent(replica);
+    });
+    // The learners of an explicit group were chosen not to vote.
+    if (is_range_group(range_.id) && !has_silent_voter) {
+      if (const Step swap = swap_roles(); swap.action) return swap;
+    }
+    if (fit_.zone_excess == 0 || !round_.overview().can_survive_a_zone()) {
+      return {{}, Obstacle::kNoNode};
+    }
+    if (has_silent_voter) return {{}, Obstacle::kMemberSilent};
+    return move_best(Presence::kLive, Goal::kFreeZone);
+  }
+
+  /// Lets a learner take over the vote of a voter that is too close to the others.
+  Step swap_roles() const {
+    Step best;
+    std::tuple<Fit, bool, bool> best_rank;
+    for (const Replica& learner : range_.replicas) {
+      if (is_voter(learner) || is_silent(learner) || !is_well(learner)) continue;
+      if (!node_of(learner).sites[range_.rule].admitted) continue;
+      for (const Replica& voter : range_.replicas) {
+        if (!is_voter(voter)) continue;
+        const Fit swapped = fit_with_other_role(learner, &voter);
+        const std::tuple rank(swapped, node_of(voter).sites[range_.rule].may_lead,
+                              voter.member.node == range_.leader);
+        if (swapped >= fit_ || (best.action && best_rank <= rank)) continue;
+        best = act(ActionKind::kChangeRole, voter.member.node, learner.member.node, Role::kVoter,
+                   Reason::kSpread);
+        best_rank = rank;
+      }
+    }
+    return best;
   }
 
   Step remove() const {
@@ -156,13 +212,22 @@ class Repair {
                                 [&](const Replica& replica) { return is_silent(replica); })) {
       return {{}, Obstacle::kMemberSilent};
     }
+    return move_best(presence, can_wait ? Goal::kImprove : Goal::kReplace);
+  }
+
+  /// Only an improvement can wait for the probation of a node that has returned.
+  enum class Goal : uint8_t { kImprove, kReplace, kFreeZone };
+
+  Step move_best(Presence presence, Goal goal) const {
     const Replica* from = nullptr;
     Vacancy::Choice best;
     for (const Replica& replica : range_.replicas) {
       if (node_of(replica).standing.presence != presence) continue;
       Vacancy vacancy(model_, range_, replica.member.role, &replica);
-      const auto choice = can_wait ? vacancy.best(round_) : vacancy.best_in_need(round_);
+      const auto choice =
+          goal == Goal::kImprove ? vacancy.best(round_) : vacancy.best_in_need(round_);
       if (!choice || choice->fit >= fit_) continue;
+      if (goal == Goal::kFreeZone && choice->fit.zone_excess >= fit_.zone_excess) continue;
       if (from != nullptr && std::tie(best.fit, best.waits, best.score) <=
                                  std::tie(choice->fit, choice->waits, choice->score)) {
         continue;
@@ -186,14 +251,14 @@ class Repair {
 
   Step change_role(bool promotes) const {
     const Replica* best = nullptr;
-    std::tuple<bool, bool, bool> best_rank;
+    std::tuple<bool, Fit, bool, bool> best_rank;
     for (const Replica& replica : range_.replicas) {
       if (is_voter(replica) == promotes) continue;
       if (promotes ? is_silent(replica) : !can_spare_vote_of(replica)) continue;
       // A replica that should not lead does not have to vote.
       const bool may_lead = node_of(replica).sites[range_.rule].may_lead;
-      const std::tuple rank(promotes && !is_well(replica), replica.member.node == range_.leader,
-                            may_lead != promotes);
+      const std::tuple rank(promotes && !is_well(replica), fit_with_other_role(replica),
+                            replica.member.node == range_.leader, may_lead != promotes);
       if (best != nullptr && best_rank <= rank) continue;
       best = &replica;
       best_rank = rank;

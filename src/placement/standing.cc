@@ -1,5 +1,7 @@
 #include "placement/standing.h"
 
+#include <set>
+
 #include "base/assert.h"
 #include "placement/model.h"
 
@@ -145,6 +147,16 @@ void relieve_slow_nodes(Model& model, uint32_t nodes) {
   for (const auto& [sync_us, index] : slow) model.node(index).standing.gives_up_leaders = true;
 }
 
+uint32_t count_zones(const std::vector<NodeState>& nodes) {
+  std::set<uint64_t> zones;
+  for (const NodeState& node : nodes) {
+    if (!node.facts.id || node.standing.presence != Presence::kLive) continue;
+    // The zone is the same for every rule.
+    if (node.sites.front().zone != 0) zones.insert(node.sites.front().zone);
+  }
+  return static_cast<uint32_t>(zones.size());
+}
+
 }  // namespace
 
 std::string_view refusal_text(Refusal refusal) {
@@ -204,6 +216,7 @@ Overview assess(Model& model, const Options& options, std::vector<uint32_t>& cha
     if (node.history.is_given_up) ++overview.given_up;
     if (!standing.is_silent && node.facts.disk_total_bytes == 0) ++overview.without_facts;
   }
+  overview.zones = count_zones(model.nodes());
   relieve_slow_nodes(model, overview.nodes);
   overview.load_mean = static_cast<double>(load) / std::max<uint32_t>(1, may_lead);
   for (NodeIndex i = 0; i < model.nodes().size(); ++i) {

@@ -73,12 +73,15 @@ struct Overview {
   uint32_t silent = 0;
   uint32_t given_up = 0;  ///< Those of the silent nodes that an operator has given up.
   uint32_t without_facts = 0;
+  uint32_t zones = 0;         ///< Those with a node that is neither dead nor leaving.
   double load_mean = 0;       ///< Per node that may lead.
   uint64_t replicas_max = 0;  ///< The most on a single node.
   uint64_t started_ms = 0;    ///< The planner knows nothing of the time before.
 
   /// Then the network is a more probable cause than the nodes.
   bool has_many_silent() const { return 3 * silent > nodes; }
+  /// With fewer zones, one of them has at least half of the voters, wherever they are.
+  bool can_survive_a_zone() const { return zones >= 3; }
 };
 
 /// Judges all nodes by the current information. `changed` receives those whose presence changed.

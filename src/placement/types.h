@@ -80,7 +80,7 @@ enum class ActionKind : uint8_t {
   kMoveReplica,     ///< `to` gets a replica with `role`, which replaces that of `from`.
   kAddReplica,      ///< `to` gets a replica with `role`.
   kRemoveReplica,   ///< The replica of `from` is removed.
-  kChangeRole,      ///< The replica of `to` gets `role`.
+  kChangeRole,      ///< The replica of `to` gets `role`; that of `from`, if any, stops voting.
   kCancelMove,      ///< The new replica on `to` is dropped; that of `from`, if any, stays.
   kTransferLeader,  ///< `to` becomes leader instead of `from`.
   kDivide,          ///< The range is split at `key`, where other rules apply.
@@ -130,8 +130,9 @@ struct Options {
   bool paused = false;  ///< Plans nothing.
   /// Only adds missing replicas and empties nodes that leave the cluster.
   bool essentials_only = false;
-  /// Also replace replicas of explicit groups on dead nodes, and balance their leaders. Otherwise
-  /// explicit groups only count as load of their nodes, and get the voters that their target lacks.
+  /// Also replace replicas of explicit groups on dead nodes, move their voters out of a zone that
+  /// has too many, and balance their leaders. Otherwise explicit groups only count as load of their
+  /// nodes, and get the voters that their target lacks.
   bool explicit_groups = false;
   /// Size at which a range is split. Tolerances and minimum sizes are derived from it.
   uint64_t range_bytes_max = uint64_t{128} << 20;

@@ -1,9 +1,10 @@
 #include "placement/vacancy.h"
 
 #include <algorithm>
-#include <tuple>
+#include <utility>
 
 #include "base/range_groups.h"
+#include "placement/choice.h"
 
 namespace multiraft::placement {
 namespace {
@@ -53,12 +54,12 @@ bool has_majority(const Model& model, const RangeState& range) {
 }
 
 Vacancy::Vacancy(const Model& model, const RangeState& range, Role role, const Replica* instead)
-    : model_(model), range_(range), wanted_(wanted_by(model, range)) {
+    : model_(model), range_(range), wanted_(wanted_by(model, range)), role_(role) {
   seats_.reserve(range.replicas.size() + 1);
   for (const Replica& replica : range.replicas) {
     if (&replica != instead) seats_.push_back(seat_of(model, range, replica));
   }
-  seats_.push_back({nullptr, role, Presence::kLive});
+  seats_.emplace_back();
 }
 
 bool Vacancy::shares_isolated_place(const Site& site) const {
@@ -69,7 +70,7 @@ bool Vacancy::shares_isolated_place(const Site& site) const {
   });
 }
 
-std::optional<Fit> Vacancy::fit_with(NodeIndex index) {
+Seat Vacancy::seat_on(NodeIndex index) const {
   const NodeState& node = model_.nodes()[index];
   // A missing replica is worse than a disk that is fuller than planned: the reserve of a large disk
   // is larger than hundreds of ranges.
@@ -87,27 +88,37 @@ std::optional<Fit> Vacancy::fit_with(NodeIndex index) {
   if (is_avoided && !forgives_) return {};
   if (shares_isolated_place(site) || !(uses_reserve || node.has_room(model_.weight(range_))))
     return {};
-  seats_.back().site = &site;
+  return {&site, role_, Presence::kLive};
+}
+
+std::optional<Fit> Vacancy::fit_with(NodeIndex index) {
+  seats_.back() = seat_on(index);
+  if (seats_.back().site == nullptr) return {};
   return fit(wanted_, seats_);
 }
 
 std::optional<Vacancy::Choice> Vacancy::best(const Round& round) {
-  std::optional<Choice> best;
   const auto bytes = static_cast<double>(model_.weight(range_));
-  for (NodeIndex i = 0; i < model_.nodes().size(); ++i) {
-    const std::optional<Fit> fit = fit_with(i);
-    if (!fit || (best && best->fit < *fit)) continue;
-    const Choice choice{i, *fit, model_.nodes()[i].score(bytes), !round.may_receive(i)};
-    const auto rank = [](const Choice& c) { return std::tie(c.fit, c.waits, c.score); };
-    if (!best || rank(choice) < rank(*best)) best = choice;
-  }
-  return best;
+  const auto rank_of = [&](size_t index) {
+    const bool waits = !round.may_receive(static_cast<NodeIndex>(index));
+    return std::pair(waits, model_.nodes()[index].score(bytes));
+  };
+  const std::optional<BestCandidate> found = best_candidate(
+      wanted_, seats_, model_.nodes().size(),
+      [this](size_t index) { return seat_on(static_cast<NodeIndex>(index)); }, rank_of);
+  if (!found) return {};
+  const auto [waits, score] = rank_of(found->index);
+  return Choice{static_cast<NodeIndex>(found->index), found->fit, score, waits};
 }
 
 std::optional<Vacancy::Choice> Vacancy::best_in_need(const Round& round) {
-  if (std::optional<Choice> choice = best(round)) return choice;
+  const std::optional<Choice> usual = best(round);
+  if (usual && (usual->fit.zone_excess == 0 || !round.overview().can_survive_a_zone()))
+    return usual;
   forgives_ = true;
-  return best(round);
+  const std::optional<Choice> forgiven = best(round);
+  const bool is_needed = !usual || (forgiven && forgiven->fit.zone_excess < usual->fit.zone_excess);
+  return is_needed ? forgiven : usual;
 }
 
 }  // namespace multiraft::placement

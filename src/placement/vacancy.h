@@ -36,16 +36,19 @@ class Vacancy {
   };
   /// The node with the best fit; among equal ones, one that can take it now, then the emptiest.
   std::optional<Choice> best(const Round& round);
-  /// The same, but if there is no such node, also considers those that have failed recently: a
-  /// replica there is better than none.
+  /// The same, but also considers nodes that have failed recently, if there is no other node or if
+  /// only they keep the majority out of one zone.
   std::optional<Choice> best_in_need(const Round& round);
 
  private:
   bool shares_isolated_place(const Site& site) const;
+  /// The seat of a replica on this node. It has no site if the node may not get one.
+  Seat seat_on(NodeIndex node) const;
 
   const Model& model_;
   const RangeState& range_;
   Headcount wanted_;
+  Role role_;
   std::vector<Seat> seats_;  ///< The last one is the free place.
   bool forgives_ = false;    ///< Recent failures do not exclude a node.
 };

@@ -106,9 +106,12 @@ std::optional<registry::RegistryCommand> command_for(const registry::RegistryVie
     case ActionKind::kMoveReplica:
     case ActionKind::kAddReplica:
     case ActionKind::kRemoveReplica:
-    case ActionKind::kChangeRole:
       if (action.from) command.changes.push_back({action.from, Place::kNone});
       if (action.to) command.changes.push_back({action.to, place_for(action.role)});
+      return command;
+    case ActionKind::kChangeRole:
+      if (action.from) command.changes.push_back({action.from, Place::kLearner});
+      command.changes.push_back({action.to, place_for(action.role)});
       return command;
     case ActionKind::kCancelMove:
       // The new replica may have taken over without reporting it.

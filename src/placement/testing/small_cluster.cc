@@ -97,6 +97,7 @@ void SmallCluster::finish(const Action& action) {
     case ActionKind::kChangeRole:
       for (Member& member : range.members) {
         if (member.node == action.to) member.role = action.role;
+        if (member.node == action.from) member.role = Role::kLearner;
       }
       break;
     case ActionKind::kCancelMove:
