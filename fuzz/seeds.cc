@@ -474,7 +474,8 @@ std::vector<registry::RegistryCommand> commands() {
       registry::RemoveNode{NodeId(2), {NodeId(1)}, 1},
       registry::DrainNode{NodeId(1), true, 1},
       registry::NodeDrained{NodeId(1)},
-      registry::CancelOperation{registry::OperationId(5)}};
+      registry::CancelOperation{registry::OperationId(5)},
+      registry::SetNodeLabels{NodeId(1), uuid_of(1), "rack=7,zone=a"}};
 }
 
 void registry_seeds() {

@@ -153,7 +153,9 @@ std::string take_group(const json::value& value, service::NewGroup& group) {
     }
     if (!wrong.empty()) return wrong;
   }
-  return group.members.empty() ? "a group has no \"members\"" : "";
+  const bool is_left_to_cluster =
+      !value.get_object().contains("members") && (group.store || group.target_voters != 0);
+  return group.members.empty() && !is_left_to_cluster ? "a group has no \"members\"" : "";
 }
 
 std::string take_recovery_field(const json::key_value_pair& field,

@@ -111,6 +111,19 @@ Status status_for(uint64_t http_status, std::string message) {
   return {code, std::move(message)};
 }
 
+/// A node that reports no usable labels has none.
+placement::Labels labels_of(const json::value& node) {
+  const json::value* labels = field(node, "labels");
+  if (labels == nullptr || !labels->is_object()) return {};
+  std::string list;
+  for (const auto& label : labels->get_object()) {
+    if (!label.value().is_string()) continue;
+    list.append(label.key()).append("=").append(label.value().get_string()).append(",");
+  }
+  const Result<placement::Labels> parsed = placement::Labels::parse(list);
+  return parsed ? *parsed : placement::Labels();
+}
+
 }  // namespace
 
 Status problem_of(const client::Response& response) {
@@ -231,8 +244,8 @@ Result<std::vector<KeptRange>> ask_for_cut(client::Client& client) {
   return kept;
 }
 
-Result<std::vector<NodeId>> ask_live_nodes(client::Client& client) {
-  std::vector<NodeId> live;
+Result<std::map<NodeId, placement::Labels>> ask_live_nodes(client::Client& client) {
+  std::map<NodeId, placement::Labels> live;
   std::string page;
   do {
     const auto answer = get(client, "/v1/nodes?limit=1000" + page);
@@ -241,12 +254,11 @@ Result<std::vector<NodeId>> ask_live_nodes(client::Client& client) {
     if (nodes == nullptr || !nodes->is_array()) return no_answer("a list of nodes");
     for (const json::value& node : nodes->as_array()) {
       const auto id = number(node, "id");
-      if (id && text(node, "state") == "live") live.emplace_back(*id);
+      if (id && text(node, "state") == "live") live[NodeId(*id)] = labels_of(node);
     }
     const std::string next = text(*answer, "next_page_token");
     page = next.empty() ? "" : "&page_token=" + next;
   } while (!page.empty());
-  std::sort(live.begin(), live.end());
   return live;
 }
 

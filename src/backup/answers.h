@@ -10,6 +10,7 @@
 #include "multiraft/client.h"
 #include "multiraft/status.h"
 #include "multiraft/types.h"
+#include "placement/labels.h"
 
 namespace multiraft::backup {
 
@@ -37,8 +38,8 @@ Result<RangeAnswer> ask_ranges(client::Client& client, std::string_view key);
 /// empty if the cluster is too old for transactions across ranges.
 Result<std::vector<KeptRange>> ask_for_cut(client::Client& client);
 Result<uint64_t> ask_cluster_version(client::Client& client);
-/// The nodes that are live, ids ascending.
-Result<std::vector<NodeId>> ask_live_nodes(client::Client& client);
+/// The nodes that are live, with their labels.
+Result<std::map<NodeId, placement::Labels>> ask_live_nodes(client::Client& client);
 /// How many keys in [start, end) there are below "/v1" or "/v1/groups/7". An empty `end` is the end
 /// of the keyspace.
 Result<uint64_t> ask_key_count(client::Client& client, const std::string& keyspace,

@@ -4,6 +4,8 @@
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
+#include <string_view>
+#include <tuple>
 
 #include "base/cluster_version.h"
 #include "registry/targets.h"
@@ -27,25 +29,41 @@ bool contains(const std::vector<NodeId>& nodes, NodeId node) {
 
 }  // namespace
 
-Placer::Placer(const std::vector<NodeId>& nodes, uint64_t cluster_version)
+Placer::Placer(const std::map<NodeId, placement::Labels>& nodes,
+               const registry::RegistryView& former, uint64_t cluster_version)
     : has_targets_(has_feature(cluster_version, Feature::kVoterTargets)) {
-  for (const NodeId node : nodes) load_.emplace_back(0, node);
+  for (const auto& [node, labels] : nodes) {
+    topology_.add(node, labels);
+    load_[node] = 0;
+    const registry::NodeRecord* record = former.node(node);
+    const std::string_view zone = record ? record->labels.value(placement::kZoneLabel) : "";
+    if (zone != labels.value(placement::kZoneLabel)) rezoned_.insert(node);
+  }
 }
 
 std::vector<NodeId> Placer::place(const std::vector<NodeId>& former,
-                                  const std::vector<NodeId>& taken) {
+                                  const std::vector<NodeId>& voters) {
+  const auto role = voters.empty() ? placement::Role::kVoter : placement::Role::kLearner;
   std::vector<NodeId> chosen;
-  const auto take = [&](std::pair<size_t, NodeId>& node) {
-    if (chosen.size() == former.size() || contains(chosen, node.second)) return;
-    if (contains(taken, node.second)) return;
-    chosen.push_back(node.second);
-    ++node.first;
-  };
-  for (auto& node : load_) {
-    if (contains(former, node.second)) take(node);
+  std::vector<placement::Holder> kept;
+  std::vector<placement::Holder> candidates;
+  for (const auto& [node, load] : load_) {
+    if (contains(voters, node)) {
+      kept.push_back({node});
+    } else if (contains(former, node) && !rezoned_.contains(node)) {
+      kept.push_back({node, role});
+      chosen.push_back(node);
+    } else {
+      candidates.push_back({node, role});
+    }
   }
-  std::sort(load_.begin(), load_.end());  // The emptiest first.
-  for (auto& node : load_) take(node);
+  std::ranges::sort(candidates, {}, [&](const placement::Holder& candidate) {
+    return std::tuple(!contains(former, candidate.node), load_.at(candidate.node), candidate.node);
+  });
+  for (const NodeId node : topology_.choose(kept, candidates, former.size() - chosen.size())) {
+    chosen.push_back(node);
+  }
+  for (const NodeId node : chosen) ++load_[node];
   std::sort(chosen.begin(), chosen.end());
   return chosen;
 }

@@ -2,31 +2,36 @@
 // Chooses the members of the groups that a restoration creates.
 
 #include <cstddef>
+#include <map>
+#include <set>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "multiraft/types.h"
-#include "registry/types.h"
+#include "placement/choice.h"
+#include "registry/view.h"
 
 namespace multiraft::backup {
 
-/// Where the groups of a former cluster are to be in this one: on the same nodes where these are
-/// there, else on those with the fewest groups, and never on more nodes than there are.
+/// Where the groups of a former cluster are to be in this one. A member stays on its node if that
+/// is still in the same zone. The others are spread over the zones, preferring their former nodes
+/// and then those with the fewest groups.
 class Placer {
  public:
-  /// `nodes` has at least one id, in ascending order.
-  explicit Placer(const std::vector<NodeId>& nodes,
-                  uint64_t cluster_version = kSupportedVersions.max);
-  /// Voters or learners that were on `former`, besides those on `taken`.
-  std::vector<NodeId> place(const std::vector<NodeId>& former, const std::vector<NodeId>& taken);
+  /// `nodes` is not empty. `former` is the registry of the backup.
+  Placer(const std::map<NodeId, placement::Labels>& nodes, const registry::RegistryView& former,
+         uint64_t cluster_version = kSupportedVersions.max);
+  /// Voters that were on `former`; or, if `voters` is given, learners beside them.
+  std::vector<NodeId> place(const std::vector<NodeId>& former, const std::vector<NodeId>& voters);
   /// The body of the request that creates the group. If there are too few nodes, it also has the
   /// number of voters that the group should regain.
   std::string group_json(const registry::GroupRecord& former);
 
  private:
-  std::vector<std::pair<size_t, NodeId>> load_;  ///< Replicas given to each node.
-  bool has_targets_;  ///< Older clusters refuse the field `target_voters`.
+  placement::Topology topology_;
+  std::map<NodeId, size_t> load_;  ///< Replicas given to each node.
+  std::set<NodeId> rezoned_;       ///< Nodes whose zone is not the one in the backup.
+  bool has_targets_;               ///< Older clusters refuse the field `target_voters`.
 };
 
 }  // namespace multiraft::backup

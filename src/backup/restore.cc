@@ -400,7 +400,7 @@ Status Restorer::create_groups(const registry::RegistryView& former) {
   if (nodes->empty()) return {StatusCode::kUnavailable, "no node of the cluster is live"};
   const auto version = ask_cluster_version(client_);
   if (!version) return version.status();
-  Placer placer(*nodes, *version);
+  Placer placer(*nodes, former, *version);
   json::array groups;
   const auto create = [&]() -> Status {
     if (groups.empty()) return Status::ok();

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "kv/revision_floor.h"
+#include "registry/testing/commands.h"
 
 namespace multiraft::backup {
 namespace {
@@ -16,20 +17,51 @@ std::vector<NodeId> ids(std::initializer_list<uint64_t> numbers) {
   return out;
 }
 
+/// The n-th node is in the zone of the n-th letter, if there is one.
+std::map<NodeId, placement::Labels> nodes(std::initializer_list<uint64_t> numbers,
+                                          std::string_view zones = "") {
+  std::map<NodeId, placement::Labels> all;
+  for (const uint64_t number : numbers) {
+    const std::string zone(zones.substr(std::min(all.size(), zones.size()), 1));
+    all[NodeId(number)] = *placement::Labels::parse(zone.empty() ? "" : "zone=" + zone);
+  }
+  return all;
+}
+
+TEST(Placer, OtherNodes_AreInDifferentZones) {
+  Placer placer(nodes({11, 12, 13, 14, 15, 16}, "aabbcc"), {});
+  EXPECT_EQ(placer.place(ids({1, 2, 3}), {}), ids({11, 13, 15}));
+  EXPECT_EQ(placer.place(ids({1, 2, 3}), {}), ids({12, 14, 16}));
+}
+
+TEST(Placer, SameIds_StayOnlyIfTheirZonesAreThoseOfTheBackup) {
+  registry::testing::Applied former;
+  former(registry::testing::bootstrap());
+  for (const auto& [node, labels] : nodes({1, 2, 3}, "aab")) {
+    former(registry::testing::join(node.value));
+    former(
+        registry::SetNodeLabels{node, registry::testing::uuid_of(node.value), labels.to_string()});
+  }
+  EXPECT_EQ(Placer(nodes({1, 2, 3, 4}, "aabc"), former.view()).place(ids({1, 2, 3}), {}),
+            ids({1, 2, 3}));
+  EXPECT_EQ(Placer(nodes({1, 2, 3, 4}, "abbc"), former.view()).place(ids({1, 2, 3}), {}),
+            ids({1, 3, 4}));
+}
+
 TEST(Placer, SameNodes_KeepTheirGroups) {
-  Placer placer(ids({1, 2, 3, 4}));
+  Placer placer(nodes({1, 2, 3, 4}), {});
   EXPECT_EQ(placer.place(ids({2, 4}), {}), ids({2, 4}));
 }
 
 TEST(Placer, OtherNodes_ShareTheGroups) {
-  Placer placer(ids({11, 12, 13}));
+  Placer placer(nodes({11, 12, 13}), {});
   EXPECT_EQ(placer.place(ids({1}), {}), ids({11}));
   EXPECT_EQ(placer.place(ids({1}), {}), ids({12}));
   EXPECT_EQ(placer.place(ids({1, 2}), {}), ids({11, 13}));
 }
 
 TEST(Placer, FewerNodes_HaveOneReplicaEach) {
-  Placer placer(ids({1, 9}));
+  Placer placer(nodes({1, 9}), {});
   EXPECT_EQ(placer.place(ids({1, 2, 3, 4, 5}), {}), ids({1, 9}));
   EXPECT_EQ(placer.place(ids({1}), ids({1, 9})), ids({}));
 }

@@ -112,13 +112,24 @@ std::optional<json::array> parse_members(std::string_view text) {
 Exit run_group_create(Session& session, const Arguments& arguments) {
   const auto group = parse_number(arguments.text("GROUP"));
   const auto members = parse_members(arguments.text("NODES"));
-  if (!group || !members) return session.refuse_usage("as in: group create 7 1,2,3:learner");
+  const auto voters = parse_number(arguments.text("voters"));
+  const bool is_left_to_cluster =
+      !arguments.has("NODES") && (arguments.has("voters") || arguments.has("etcd-port"));
+  if (!group || !(members || is_left_to_cluster)) {
+    return session.refuse_usage(
+        "as in: group create 7 1,2,3:learner, or group create 7 --voters 3");
+  }
+  if (arguments.has("voters") && voters.value_or(0) == 0) {
+    return session.refuse_usage("--voters must be a number, 1 or more");
+  }
   const Result<json::object> store = read_store_options(session, arguments);
   if (!store) return session.refuse_usage(store.status().message());
   if (!store->empty() && !store->contains("port")) {
     return session.refuse_usage("these options are for an etcd store: add --etcd-port");
   }
-  json::object body{{"id", *group}, {"members", *members}};
+  json::object body{{"id", *group}};
+  if (members && !is_left_to_cluster) body["members"] = *members;
+  if (voters) body["target_voters"] = *voters;
   if (!store->empty()) body["etcd"] = *store;
   const Answer answer =
       session.call(make_request("POST", "/v1/groups?" + session.wait_parameter(), body));
@@ -269,8 +280,11 @@ std::vector<Command> change_commands() {
   return {
       {"group create",
        "Creates a group and waits for its leader. For an etcd store it prints the endpoints.",
-       {kGroup, nodes},
-       store_options({{"first-revision", "N", "the revision of the empty store (default: 1)"}}),
+       {kGroup,
+        {"NODES", "such as 1,2,3 or 1,2,3:learner; optional with --voters or --etcd-port", false}},
+       store_options({{"voters", "N",
+                       "the number of voters; the cluster chooses the nodes that are not named"},
+                      {"first-revision", "N", "the revision of the empty store (default: 1)"}}),
        run_group_create},
       {"group set",
        "Changes the settings of an etcd store.",

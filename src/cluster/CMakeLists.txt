@@ -25,7 +25,8 @@ mr_module(cluster COLD
           recovery/recovery_plan.cc recovery/registry_restore.cc recovery/replica_reports.cc
           lifecycle/return_check.cc recovery/registry_recovery.cc cluster_agent_recovery.cc
           recovery/missed_merges.cc recovery/copy_saver.cc recovery/remnants.cc
-          recovery/serving_check.cc recovery/set_aside_store.cc
+          recovery/serving_check.cc recovery/set_aside_store.cc recovery/unused_group.cc
+          placer/default_group.cc
   DEPS mr_host mr_registry mr_placement mr_state_dir mr_nodes mr_transport mr_raft mr_env mr_base
   PRIVATE_DEPS mr_kv mr_wire)
 
@@ -37,7 +38,7 @@ mr_testing(mr_cluster_testing
 mr_test(cluster_plan_test
   SOURCES common/merge_rules_test.cc members/plan_test.cc members/registry_voters_test.cc
           recovery/rebuild_plan_test.cc recovery/recovery_plan_test.cc recovery/missed_merges_test.cc
-          recovery/set_aside_store_test.cc
+          recovery/set_aside_store_test.cc placer/default_group_test.cc
   DEPS mr_cluster mr_kv mr_env_sim rapidcheck rapidcheck_gtest)
 
 mr_test(progress_tracker_test SOURCES replication/progress_tracker_test.cc DEPS mr_cluster)

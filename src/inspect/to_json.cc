@@ -87,7 +87,7 @@ constexpr std::array<std::string_view, std::variant_size_v<registry::CommandVari
         "RecordComparison", "RecordCopy",        "GiveUpNodes",     "FillGap",
         "PutUser",          "DeleteUser",        "AddToken",        "RevokeToken",
         "ChangeStore",      "SetEtcdHost",       "RevokeKey",       "ReinstateKey",
-        "SetNodeKey",       "UpdateRestore"};
+        "SetNodeKey",       "UpdateRestore",     "SetNodeLabels"};
 // Fails to compile if a command has no name.
 static_assert(!kRegistryCommands.back().empty());
 

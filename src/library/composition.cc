@@ -75,6 +75,10 @@ Status check_keyspace(const KeyspaceOptions& keyspace) {
   if (const auto labels = placement::Labels::parse(keyspace.labels); !labels) {
     return wrong("keyspace.labels: " + labels.status().message());
   }
+  if (keyspace.labels.size() > registry::NodeRecord::kLabelsBytesMax) {
+    return wrong("keyspace.labels must have at most " +
+                 std::to_string(registry::NodeRecord::kLabelsBytesMax) + " bytes");
+  }
   if (keyspace.dead_after_ms <= 0 || keyspace.dead_after_ms > kYearMs) {
     return wrong("keyspace.dead_after_ms must be positive and at most a year");
   }

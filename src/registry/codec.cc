@@ -23,6 +23,10 @@ constexpr uint32_t kRangesSnapshotVersion = 4;
 constexpr uint32_t kSnapshotVersion = 5;
 /// From cluster version 4 on: adds the sections that follow the users.
 constexpr uint32_t kSectionsVersion = 6;
+/// From cluster version 5 on: adds the labels of nodes, and marks an automatic group.
+constexpr uint32_t kZonesVersion = 7;
+
+bool has_labels(const NodeRecord& node) { return !node.labels.all().empty(); }
 
 bool has_voters_to_regain(const RegistryView& view) {
   bool found = false;
@@ -32,6 +36,11 @@ bool has_voters_to_regain(const RegistryView& view) {
 
 uint32_t version_to_write(const RegistryView& view, RegistryWriter::Purpose purpose) {
   if (!has_feature(view.cluster_version(), Feature::kRanges)) return kOldestVersion;
+  if (has_feature(view.cluster_version(), Feature::kZones) &&
+      (purpose == RegistryWriter::Purpose::kSnapshot ||
+       std::ranges::any_of(view.nodes(), has_labels))) {
+    return kZonesVersion;
+  }
   if (has_feature(view.cluster_version(), Feature::kRegistrySections) &&
       (purpose == RegistryWriter::Purpose::kSnapshot || has_voters_to_regain(view) ||
        !view.keys()->revoked.empty() || !view.keys()->pending.empty())) {
@@ -63,10 +72,17 @@ constexpr uint8_t kMergeFlag = 4;
 constexpr uint8_t kStickyFlag = 8;
 constexpr uint8_t kStoreFlag = 16;          ///< From version 5 on.
 constexpr uint8_t kEtcdSnapshotsFlag = 32;  ///< From version 6 on, and only for a store.
+constexpr uint8_t kAutomaticFlag = 64;      ///< From version 7 on, and only for group 1.
 
 // Flags of a node (since version 4).
 constexpr uint8_t kDrainingFlag = 1;
 constexpr uint8_t kEtcdHostFlag = 2;  ///< From version 5 on.
+constexpr uint8_t kLabelsFlag = 4;    ///< From version 7 on.
+
+uint8_t highest_node_flag(uint32_t version) {
+  if (version < 5) return kDrainingFlag;
+  return version < kZonesVersion ? kEtcdHostFlag : kLabelsFlag;
+}
 
 /// The fields that a node has in every version.
 template <class Io, MaybeConst<NodeRecord> T>
@@ -90,8 +106,10 @@ void encode(const NodeRecord& node, uint32_t version, FieldEncoder& io) {
   node_fields(io, node);
   if (version < 4) return;
   const bool has_host = version >= 5 && !node.etcd_host.empty();
-  io(static_cast<uint8_t>((node.draining ? kDrainingFlag : 0) | (has_host ? kEtcdHostFlag : 0)));
+  io(static_cast<uint8_t>((node.draining ? kDrainingFlag : 0) | (has_host ? kEtcdHostFlag : 0) |
+                          (has_labels(node) ? kLabelsFlag : 0)));
   if (has_host) io(node.etcd_host);
+  if (has_labels(node)) io(node.labels.to_string());
 }
 
 void encode(const GroupRecord& group, uint32_t version, FieldEncoder& io) {
@@ -114,7 +132,8 @@ void encode(const GroupRecord& group, uint32_t version, FieldEncoder& io) {
   io(static_cast<uint8_t>((group.range ? kRangeFlag : 0) | (group.takeover ? kTakeoverFlag : 0) |
                           (merges ? kMergeFlag : 0) | (is_sticky ? kStickyFlag : 0) |
                           (group.store ? kStoreFlag : 0) |
-                          (has_etcd_snapshots ? kEtcdSnapshotsFlag : 0)));
+                          (has_etcd_snapshots ? kEtcdSnapshotsFlag : 0) |
+                          (group.is_automatic && version >= kZonesVersion ? kAutomaticFlag : 0)));
   if (group.takeover) io(group.takeover->from, group.takeover->to);
   if (group.store) io(*group.store);
   if (!group.range) return;
@@ -127,11 +146,19 @@ void encode(const GroupRecord& group, uint32_t version, FieldEncoder& io) {
 bool decode(FieldDecoder& io, uint32_t version, NodeRecord& node) {
   node_fields(io, node);
   const uint8_t flags = version >= 4 ? io.in.u8() : 0;
-  io.require(flags < 2 * (version >= 5 ? kEtcdHostFlag : kDrainingFlag));
+  io.require(flags < 2 * highest_node_flag(version));
   node.draining = flags & kDrainingFlag;
   if (flags & kEtcdHostFlag) {
     io(node.etcd_host);
     io.require(!node.etcd_host.empty());
+  }
+  if (flags & kLabelsFlag) {
+    std::string text;
+    io(text);
+    if (text.size() > NodeRecord::kLabelsBytesMax) return false;
+    Result<placement::Labels> labels = placement::Labels::parse(text);
+    if (!labels || text.empty() || labels->to_string() != text) return false;
+    node.labels = std::move(*labels);
   }
   return !io.in.failed();
 }
@@ -148,7 +175,9 @@ void decode_kind(FieldDecoder& io, uint32_t version, GroupRecord& group) {
   int allowed =
       flags & kRangeFlag ? 2 * kStickyFlag - 1 : kTakeoverFlag | (version >= 5 ? kStoreFlag : 0);
   if ((flags & kStoreFlag) && version >= kSectionsVersion) allowed |= kEtcdSnapshotsFlag;
+  if (group.id == kDefaultGroup && version >= kZonesVersion) allowed |= kAutomaticFlag;
   io.require((flags & ~allowed) == 0);
+  group.is_automatic = flags & kAutomaticFlag;
   if (flags & kTakeoverFlag) {
     Takeover& takeover = group.takeover.emplace();
     io(takeover.from, takeover.to);
@@ -334,10 +363,10 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   ByteReader in(bytes);
   const uint32_t version = in.u32();
   if (in.failed() || version < kOldestVersion) return corrupt("unknown version");
-  if (version > kSectionsVersion) {
+  if (version > kZonesVersion) {
     return Status(StatusCode::kUnsupported,
                   "registry snapshot of version " + std::to_string(version) +
-                      ", and this binary supports " + std::to_string(kSectionsVersion) +
+                      ", and this binary supports " + std::to_string(kZonesVersion) +
                       ": a newer version of multiraft has written it, upgrade this node");
   }
   RegistryView view;

@@ -14,7 +14,7 @@ namespace multiraft::registry {
 /// Encodes a state piece by piece. The size of the pieces does not change the bytes.
 class RegistryWriter {
  public:
-  /// A backup has the oldest format that can hold its users, stores and targets, so that
+  /// A backup has the oldest format that can hold its users, stores, targets and labels, so that
   /// older programs can read it. What that leaves out says nothing about a restored cluster.
   enum class Purpose : uint8_t { kSnapshot, kBackup };
 

@@ -506,7 +506,7 @@ TEST(RegistrySnapshot, CutOrExtended_IsCorrupt) {
 
 TEST(RegistrySnapshot, OfANewerProgram_IsUnsupportedAndSaysSo) {
   std::string bytes = encoded_state();
-  bytes[0] = 7;
+  bytes[0] = 8;
   const Status status = RegistryReader::read(bytes).status();
   EXPECT_EQ(status.code(), StatusCode::kUnsupported);
   EXPECT_NE(status.message().find("upgrade this node"), std::string::npos);

@@ -118,6 +118,7 @@ struct CommandFields {
   void operator()(ReinstateKey& c) { io(c.fingerprint); }
   void operator()(SetNodeKey& c) { io(c.node, c.uuid, c.fingerprint); }
   void operator()(UpdateRestore& c) { io(c); }
+  void operator()(SetNodeLabels& c) { io(c.node, c.uuid, c.labels); }
 };
 
 /// The commands up to this number exist in clusters of this version.
@@ -134,6 +135,7 @@ constexpr Addition kAdditions[] = {
     {46, version_of(Feature::kStores)},            // SetEtcdHost.
     {49, version_of(Feature::kRevocations)},       // SetNodeKey.
     {50, version_of(Feature::kRestoreRecords)},    // UpdateRestore.
+    {51, version_of(Feature::kZones)},             // SetNodeLabels.
 };
 static_assert(std::end(kAdditions)[-1].last_number == std::variant_size_v<CommandVariant>);
 

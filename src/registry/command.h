@@ -475,6 +475,14 @@ struct SetNodeKey {
   friend bool operator==(const SetNodeKey&, const SetNodeKey&) = default;
 };
 
+/// Sets NodeRecord::labels.
+struct SetNodeLabels {
+  NodeId node;
+  StateDirId uuid;
+  std::string labels;  ///< As placement::Labels::parse() takes them.
+  friend bool operator==(const SetNodeLabels&, const SetNodeLabels&) = default;
+};
+
 /// The position in this list, from 1, is the number of the command in the log: only append here.
 using CommandVariant =
     std::variant<Bootstrap, RegisterNode, CreateGroup, AddMember, RemoveMember, ReplicaRemoved,
@@ -485,7 +493,7 @@ using CommandVariant =
                  DeleteRule, PausePlacement, PlaceReplicas, MergeRanges, MergeDecided, RangeThawed,
                  ResumeMerge, KeepBorders, RecordComparison, RecordCopy, GiveUpNodes, FillGap,
                  PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, SetEtcdHost, RevokeKey,
-                 ReinstateKey, SetNodeKey, UpdateRestore>;
+                 ReinstateKey, SetNodeKey, UpdateRestore, SetNodeLabels>;
 
 /// Code that copies, moves, destroys or compares so large a variant takes seconds to compile. With
 /// this class only command.cc has such code.

@@ -111,8 +111,8 @@ class OperationTable {
   const OperationRecord* of_node(OperationKind kind, NodeId node) const;
   const OperationRecord* of_group(OperationKind kind, GroupId group) const;
   /// True if the voters must not change before all new ones are ready: several join the group in
-  /// one change, or a replica of a range moves.
-  bool brings_voters_together(GroupId group) const;
+  /// one change, or a vote moves to another node in a range or in a group that `has_zones`.
+  bool brings_voters_together(GroupId group, bool has_zones = false) const;
 
   /// Adds an operation, which must have the highest id, or replaces the record of an existing one.
   void put(OperationRecord record);

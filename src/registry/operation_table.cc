@@ -66,7 +66,7 @@ const OperationRecord* OperationTable::of_group(OperationKind kind, GroupId grou
   });
 }
 
-bool OperationTable::brings_voters_together(GroupId group) const {
+bool OperationTable::brings_voters_together(GroupId group, bool has_zones) const {
   return find_running(*this, [&](const OperationRecord& record) {
            const bool moves_it =
                record.kind == OperationKind::kMergeRanges
@@ -77,9 +77,11 @@ bool OperationTable::brings_voters_together(GroupId group) const {
            size_t going = 0;
            for (const OperationTarget& target : record.left) {
              if (target.wanted == Place::kVoter && target.before != Place::kVoter) ++coming;
-             if (target.wanted == Place::kNone) ++going;
+             const bool is_demoted =
+                 target.before == Place::kVoter && target.wanted == Place::kLearner;
+             if (target.wanted == Place::kNone || is_demoted) ++going;
            }
-           return coming > 1 || (is_range_group(group) && coming > 0 && going > 0);
+           return coming > 1 || ((is_range_group(group) || has_zones) && coming > 0 && going > 0);
          }) != nullptr;
 }
 

@@ -17,10 +17,6 @@ namespace {
 /// More than a group 0 could have used before the surviving node learned of it.
 constexpr uint32_t kSerialsSkipped = 1'000'000;
 
-/// The group of a node that names none. Such a node may be meant for ranges only, so it joins the
-/// cluster even if this group is full or deleted.
-constexpr GroupId kDefaultGroup{1};
-
 bool valid_node_id(NodeId node) { return node.value >= 1 && node.value <= limits::kNodeIdMax; }
 bool valid_address(const std::string& address) {
   return !address.empty() && address.size() <= limits::kAddressBytesMax;
@@ -125,6 +121,7 @@ RegistryOutcome Registry::run(const Bootstrap& c) {
   view.put_node({c.node, c.uuid, NodeState::kMember, 0, c.raft_address, c.api_address, c.versions});
   view.put_group(founded(kRegistryGroup, {take_serial(c.node)}));
   view.put_group(founded(c.initial_group, {take_serial(c.node)}));
+  if (has_feature(view.cluster_version_, Feature::kZones)) adopt_default_group();
   return done();
 }
 

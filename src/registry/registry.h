@@ -104,6 +104,10 @@ class Registry {
   bool update_targets(const RegistryCommand& command, const RegistryView* before,
                       std::optional<GroupId> named);
   void remember_lost_voters(const RegistryView& before);
+  // -- registry_zones.cc
+  RegistryOutcome run(const SetNodeLabels& command);
+  /// Sets GroupRecord::is_automatic when the cluster reaches Feature::kZones.
+  void adopt_default_group();
   // -- registry_users.cc
   RegistryOutcome run(const PutUser& command);
   RegistryOutcome run(const DeleteUser& command);

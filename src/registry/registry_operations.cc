@@ -6,9 +6,9 @@
 
 #include "base/coverage.h"
 #include "base/limits.h"
+#include "registry/node_choice.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
-#include "registry/successors.h"
 
 namespace multiraft::registry {
 namespace {
@@ -208,7 +208,7 @@ RegistryOutcome Registry::run(const RemoveNode& c) {
   if (view_->nodes().size() == 1) return conflict("it is the last node of the cluster");
   OperationRecord operation{
       .kind = OperationKind::kRemoveNode, .node = c.node, .started_ms = c.now_ms};
-  Successors successors(*view_, c);
+  NodeChooser successors(*view_, c.successors);
   const bool has_other_nodes =
       std::any_of(view_->nodes().begin(), view_->nodes().end(), [&](const NodeRecord& other) {
         return other.id != c.node && other.state == NodeState::kMember;
@@ -220,7 +220,7 @@ RegistryOutcome Registry::run(const RemoveNode& c) {
     operation.left.push_back({id, c.node, Place::kNone, place});
     if (place == Place::kNone) continue;           // Being removed.
     if (group.range && has_other_nodes) continue;  // Placement finds the successor.
-    const NodeId successor = successors.take(group);
+    const NodeId successor = successors.take_successor(group, c.node);
     if (successor) {
       operation.left.push_back({id, successor, place, Place::kNone});
     } else if (place == Place::kVoter &&

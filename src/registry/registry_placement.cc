@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/cluster_version.h"
+#include "registry/node_choice.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
 
@@ -55,19 +56,16 @@ NodeId learner_to_promote(const RegistryView& view, const GroupRecord& range, No
       place_of(range, leaving) != Place::kVoter) {
     return {};
   }
-  uint32_t voters = 0;
-  NodeId learner;
+  std::vector<NodeId> voters;
+  std::vector<NodeId> learners;
   for (const MemberPlace& member : places_of(range)) {
     const NodeRecord* node = view.node(member.node);
     if (!node || node->state == NodeState::kLeaving) continue;
-    if (member.place == Place::kVoter) {
-      ++voters;
-    } else if (!learner) {
-      learner = member.node;
-    }
+    (member.place == Place::kVoter ? voters : learners).push_back(member.node);
   }
   const placement::Rule& rule = view.rule_set().governing(range.range->start, range.range->end);
-  return voters < rule.voters ? learner : NodeId();
+  if (voters.size() >= rule.voters || learners.empty()) return {};
+  return choose_range_voters(view, *range.range, voters, learners, 1).front();
 }
 
 }  // namespace

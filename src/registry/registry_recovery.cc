@@ -6,9 +6,9 @@
 
 #include "base/limits.h"
 #include "base/range_groups.h"
+#include "registry/node_choice.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
-#include "registry/successors.h"
 
 namespace multiraft::registry {
 namespace {
@@ -17,19 +17,18 @@ namespace {
 constexpr uint64_t kVersionsSkipped = 4;
 constexpr size_t kGapVotersMax = 3;
 
-/// The nodes with the fewest ranges. Placement moves the range if its rule wants others.
-std::vector<NodeId> gap_voters(const RegistryView& view, const std::vector<NodeId>& alive) {
+/// Prefers the nodes with the fewest ranges. Placement adds replicas if the rule wants more.
+std::vector<NodeId> gap_voters(const RegistryView& view, const FillGap& gap) {
   std::vector<std::pair<size_t, NodeId>> loads;
   for (const NodeRecord& node : view.nodes()) {
     if (node.state != NodeState::kMember) continue;
-    if (std::find(alive.begin(), alive.end(), node.id) == alive.end()) continue;
+    if (std::ranges::count(gap.nodes, node.id) == 0) continue;
     loads.emplace_back(view.range_count_of(node.id), node.id);
   }
   std::sort(loads.begin(), loads.end());
-  loads.resize(std::min(loads.size(), kGapVotersMax));
   std::vector<NodeId> nodes;
   for (const auto& load : loads) nodes.push_back(load.second);
-  return nodes;
+  return choose_range_voters(view, {gap.start, gap.end}, {}, nodes, kGapVotersMax);
 }
 
 bool is_gap_without(const RangeMap& ranges, const FillGap& gap) {
@@ -86,7 +85,7 @@ RegistryOutcome Registry::run(const GiveUpNodes& c) {
     edit().erase_remaining([node](const RemainingReplica& r) { return r.replica.node() == node; });
   }
   for (const NodeId node : c.nodes) {
-    Successors successors(*view_, RemoveNode{node, c.successors});
+    NodeChooser successors(*view_, c.successors);
     std::vector<GroupId> groups = view_->groups_of(node);
     groups.push_back(kRegistryGroup);
     for (const GroupId id : groups) {
@@ -94,7 +93,7 @@ RegistryOutcome Registry::run(const GiveUpNodes& c) {
       const Place place = place_of(group, node);
       // Placement finds the successors in ranges.
       const bool is_replaced = place != Place::kNone && id != kRegistryGroup && !group.range;
-      const NodeId successor = is_replaced ? successors.take(group) : NodeId();
+      const NodeId successor = is_replaced ? successors.take_successor(group, node) : NodeId();
       dismiss_members(*view_, group, node);
       if (successor) add_member(group, take_serial(successor), place == Place::kVoter);
       edit().put_group(std::move(group));
@@ -241,7 +240,7 @@ RegistryOutcome Registry::run(const FillGap& c) {
     view_->ranges().for_each([&](const RangeEntry& r) { version = std::max(version, r.version); });
   }
   version += kVersionsSkipped;
-  const std::vector<NodeId> nodes = gap_voters(*view_, c.nodes);
+  const std::vector<NodeId> nodes = gap_voters(*view_, c);
   const GroupId id = heir ? c.heir : GroupId(kFirstRangeGroup.value + view_->next_serial());
   if (!heir) {
     if (nodes.empty()) return conflict("no node can take a new range");

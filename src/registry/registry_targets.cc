@@ -1,5 +1,6 @@
-// Keeps GroupRecord::voters_to_regain. A list of members that shrinks because a node has gone no
-// longer says what the operator wants, whereas a list that the operator shortens does.
+// Keeps GroupRecord::voters_to_regain and is_automatic. A list of members that shrinks because a
+// node has gone no longer says what the operator wants, whereas a list that the operator changes
+// does.
 
 #include <algorithm>
 #include <utility>
@@ -36,7 +37,9 @@ bool Registry::update_targets(const RegistryCommand& command, const RegistryView
                               std::optional<GroupId> named) {
   if (loses_members(command)) remember_lost_voters(*before);
   const GroupRecord* group = named ? view_->group(*named) : nullptr;
-  if (!group || group->voters_to_regain == 0) return false;
+  if (!group || (group->voters_to_regain == 0 && !group->is_automatic)) return false;
+  GroupRecord updated = *group;
+  if (chooses_members(command) || is_any_of<AddMember>(command)) updated.is_automatic = false;
 
   const auto* change = std::get_if<ChangeMembers>(&command);
   const bool is_chosen =
@@ -44,10 +47,9 @@ bool Registry::update_targets(const RegistryCommand& command, const RegistryView
       (chooses_members(command) && listed_voters(*group) < listed_voters(*before->group(*named)));
   // A voter that is still being added does not count, because its addition may be cancelled.
   const bool is_regained = voters_without(*group, {}) >= group->voters_to_regain;
-  if (!is_chosen && !is_regained) return false;
-  GroupRecord complete = *group;
-  complete.voters_to_regain = 0;
-  edit().put_group(std::move(complete));
+  if (is_chosen || is_regained) updated.voters_to_regain = 0;
+  if (updated == *group) return false;
+  edit().put_group(std::move(updated));
   return true;
 }
 
@@ -58,6 +60,8 @@ void Registry::remember_lost_voters(const RegistryView& before) {
     const GroupRecord* former = before.group(id);
     const GroupRecord* group = view_->group(id);
     if (!former || !group || group->range || id == kRegistryGroup) return;
+    // A voter that has become a learner for the sake of the zones is not lost.
+    if (group->is_automatic && places_of(*group).size() == places_of(*former).size()) return;
     const uint32_t voters = listed_voters(*former);
     if (voters <= std::max(listed_voters(*group), group->voters_to_regain)) return;
     shrunk.emplace_back(*group).voters_to_regain = voters;

@@ -24,6 +24,10 @@ RegistryOutcome Registry::run(const RaiseClusterVersion& c) {
       has_feature(c.version, Feature::kComparisons)) {
     distrust_all_groups();
   }
+  if (!has_feature(view_->cluster_version(), Feature::kZones) &&
+      has_feature(c.version, Feature::kZones)) {
+    adopt_default_group();
+  }
   edit().cluster_version_ = c.version;
   return done();
 }

@@ -39,7 +39,10 @@ uint32_t target_voters(const RegistryView& view, const GroupRecord& group) {
     return std::max(listed, has_nodes ? kTolerantVoters : 1);
   }
   const uint32_t former = group.voters_to_regain;
-  return std::max({listed, std::min(former, kTolerantVoters), staying_nodes(view, former)});
+  const auto learns = [](const MemberRecord& member) { return !member.voter && !member.leaving; };
+  const bool is_limited_by_zones = group.is_automatic && std::ranges::any_of(group.members, learns);
+  return std::max({listed, std::min(former, kTolerantVoters),
+                   is_limited_by_zones ? 0 : staying_nodes(view, former)});
 }
 
 }  // namespace multiraft::registry

@@ -16,6 +16,7 @@ uint32_t listed_voters(const GroupRecord& group);
 /// - An explicit group or a store should have as many as its operator gave it, even if some of
 ///   their nodes have left the cluster since. More than three are expected only while the cluster
 ///   has the nodes for them, so that a cluster can shrink from five nodes to three.
+/// - Group 1 lacks no voters beyond three while the cluster keeps some of its members as learners.
 /// - A range should have the voters of its rule. The built-in rule expects at most one per node.
 /// - Group 0 should have at least three in a cluster of three or more nodes.
 uint32_t target_voters(const RegistryView& view, const GroupRecord& group);

@@ -8,12 +8,16 @@
 
 #include "base/version_range.h"
 #include "multiraft/types.h"
+#include "placement/labels.h"
 #include "registry/store.h"
 
 namespace multiraft::registry {
 
 /// Group 0. Its state machine is the registry itself.
 inline constexpr GroupId kRegistryGroup{0};
+/// The group of a node that names none. Such a node may be meant for ranges only, so it joins the
+/// cluster even if this group is full or deleted.
+inline constexpr GroupId kDefaultGroup{1};
 
 enum class NodeState : uint8_t {
   kMember = 1,
@@ -22,6 +26,8 @@ enum class NodeState : uint8_t {
 constexpr NodeState last_of(NodeState) { return NodeState::kLeaving; }
 
 struct NodeRecord {
+  static constexpr size_t kLabelsBytesMax = 4096;  ///< As text.
+
   NodeId id;
   StateDirId uuid;
   NodeState state = NodeState::kMember;
@@ -33,6 +39,7 @@ struct NodeRecord {
   bool draining = false;  ///< It should not lead any group.
   /// Where clients and other nodes reach its ports of stores. Empty: it opens none.
   std::string etcd_host = {};
+  placement::Labels labels = {};  ///< Those of its last start. Empty below Feature::kZones.
   friend bool operator==(const NodeRecord&, const NodeRecord&) = default;
 };
 
@@ -124,6 +131,9 @@ struct GroupRecord {
   /// The number of voters that an explicit group had before it lost some without a successor. 0: it
   /// lacks none. Use target_voters() of registry/targets.h to learn how many it should have now.
   uint32_t voters_to_regain = 0;
+  /// Only for kDefaultGroup, from Feature::kZones on. No operator has changed its members, so the
+  /// cluster decides which of them vote.
+  bool is_automatic = false;
 
   bool differs() const { return agreement >= Agreement::kMinorityDiffers; }
   bool is_reserved() const { return range && range->version == 0; }

@@ -365,11 +365,25 @@ class Cluster:
         for node in self:
             node.start()
         self.wait_ready()
-        self.wait_voters(1, range(1, count + 1))
+        if any("zone=" in str(flag) for node in self for flag in node.flags):
+            # Uneven zones leave some nodes as learners.
+            self.wait_members(1, count)
+        else:
+            self.wait_voters(1, range(1, count + 1))
         self.wait_placed(min(count, 3))
         if count >= 3:
             self.wait_registry(5 if count >= 5 else 3)
         return self
+
+    def wait_members(self, group, count):
+        """Until the group has that many members, and at least three of them vote."""
+
+        def complete():
+            members = self[1].request("GET", f"/v1/groups/{group}").json().get("members", [])
+            voters = sum(member["type"] == "voter" for member in members)
+            return len(members) == count and voters >= min(count, 3)
+
+        eventually(complete, f"group {group} has {count} members")
 
     def wait_registry(self, voters):
         """Until group 0 has that many voters. Before that, one failure can stop it."""

@@ -73,6 +73,14 @@ void Registration::bootstrap() {
   });
 }
 
+const placement::Labels& Registration::labels() {
+  if (labels_) return *labels_;
+  NodeLoad load;
+  if (options_.placement.describe) options_.placement.describe(load);
+  const Result<placement::Labels> parsed = placement::Labels::parse(load.labels);
+  return labels_.emplace(parsed ? *parsed : placement::Labels());
+}
+
 void Registration::publish() {
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   const registry::NodeRecord* self = view->node(context_.self);
@@ -85,6 +93,8 @@ void Registration::publish() {
   } else if (self->etcd_host != options_.etcd_host &&
              has_feature(view->cluster_version(), Feature::kStores)) {
     command = registry::SetEtcdHost{context_.self, context_.uuid, options_.etcd_host};
+  } else if (has_feature(view->cluster_version(), Feature::kZones) && self->labels != labels()) {
+    command = registry::SetNodeLabels{context_.self, context_.uuid, labels().to_string()};
   } else {
     publish_backoff_.reset();
     return;

@@ -1,6 +1,8 @@
 #pragma once
 // Keeps the node's own record in the registry up to date, and raises the version of the cluster.
 
+#include <optional>
+
 #include "base/backoff.h"
 #include "cluster/common/node_context.h"
 #include "cluster/common/node_files.h"
@@ -21,8 +23,7 @@ class Registration {
 
   /// Proposes the first command of a new cluster, at the node that founds it.
   void bootstrap();
-  /// Updates the node's record if it was started with other addresses or another
-  /// program.
+  /// Updates the node's record if it was started with other addresses, labels or another binary.
   void publish();
   /// At the leader of group 0: raises the version when every registered node supports a newer one.
   void raise_version();
@@ -31,9 +32,12 @@ class Registration {
   bool check_version(const registry::RegistryView& view);
 
  private:
+  const placement::Labels& labels();
+
   NodeContext& context_;
   NodeFiles& files_;
   const ControllerOptions& options_;
+  std::optional<placement::Labels> labels_;  ///< They do not change while the node runs.
   bool bootstrapping_ = false;
   bool publishing_ = false;
   bool raising_ = false;

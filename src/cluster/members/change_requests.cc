@@ -3,11 +3,15 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/limits.h"
 #include "base/small_limits.h"
 #include "base/sorted_ids.h"
 #include "cluster/common/roll_call.h"
 #include "cluster/members/quorum_check.h"
+#include "cluster/recovery/unused_group.h"
+#include "registry/node_choice.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -38,6 +42,32 @@ bool removes(const registry::RegistryCommand& command, NodeId node) {
 /// A voter that has just restarted needs a moment, which is no reason to refuse a change.
 env::MonotonicTime lag_deadline(NodeContext& context) {
   return context.now() + std::min(3 * context.timing.election_ns, 3 * env::kSecond);
+}
+
+bool lacks_founders(const registry::NewGroup& group) {
+  return group.members.empty() && (group.store || group.target_voters != 0);
+}
+
+/// Without a target, a group gets as many voters as a range, if the cluster has the nodes.
+void add_founders(const registry::RegistryView& view, registry::NodeChooser& chooser,
+                  registry::NewGroup& group) {
+  if (const registry::GroupRecord* existing = group.group ? view.group(group.group) : nullptr) {
+    // The request may be a retry. The registry compares everything else.
+    group.members = registry::places_of(*existing);
+    group.target_voters = 0;
+    return;
+  }
+  const auto nodes = static_cast<uint32_t>(
+      std::ranges::count(view.nodes(), registry::NodeState::kMember, &registry::NodeRecord::state));
+  const uint32_t wanted = group.target_voters != 0
+                              ? group.target_voters
+                              : std::min(view.rule_set().governing("", "").voters, nodes);
+  const size_t count = std::min<size_t>(wanted, limits::kGroupMembersMax);
+  for (const NodeId node : chooser.take_founders(count, group.store.has_value())) {
+    group.members.push_back({node, registry::Place::kVoter});
+  }
+  const bool has_targets = has_feature(view.cluster_version(), Feature::kVoterTargets);
+  group.target_voters = has_targets && group.members.size() < wanted ? wanted : 0;
 }
 
 }  // namespace
@@ -73,8 +103,31 @@ void ChangeRequests::begin(registry::RegistryCommand command, const ChangeOption
                 judge_removal(request, *removal);
               });
     return;
+  } else if (const auto* creation = std::get_if<registry::CreateGroups>(&request->command)) {
+    if (std::ranges::any_of(creation->groups, lacks_founders)) return choose_founders(request);
   }
   propose(request);
+}
+
+void ChangeRequests::choose_founders(const RequestPtr& request) {
+  const auto choose = [this, request](const std::vector<NodeId>& answered) {
+    const auto view = context_.view();
+    registry::NodeChooser chooser(*view, answered);
+    for (registry::NewGroup& group : std::get<registry::CreateGroups>(request->command).groups) {
+      if (!lacks_founders(group)) continue;
+      add_founders(*view, chooser, group);
+      if (!group.members.empty()) continue;
+      return refuse(request, Status(StatusCode::kConflict,
+                                    "every live node is drained or leaving: undrain a node, or "
+                                    "name the members of the group"));
+    }
+    propose(request);
+  };
+  // A retry must find the group that its first attempt has created through another node.
+  context_.read_barrier([this, request, choose](const Status& fresh) {
+    if (!fresh) return refuse(request, fresh);
+    call_roll(context_, registered_nodes(*context_.view()), Patience::kElection, choose);
+  });
 }
 
 void ChangeRequests::judge_members(const RequestPtr& request, registry::ChangeMembers& change) {
@@ -100,12 +153,29 @@ void ChangeRequests::judge_members(const RequestPtr& request, registry::ChangeMe
 
 void ChangeRequests::judge_removal(const RequestPtr& request, registry::RemoveNode& removal) {
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
-  std::string why = stuck_without(*view, removal.node, removal.successors);
-  if (why.empty()) why = lost_quorum_without(*view, removal.node, removal.successors, nullptr);
-  if (!why.empty()) return refuse(request, Status(StatusCode::kConflict, why), "would_lose_quorum");
-  const auto check = [removal](ReplicationView& replication) {
+  const auto why_not = [&](GroupId except) {
+    std::string why = stuck_without(*view, removal.node, removal.successors, except);
+    if (!why.empty()) return why;
+    return lost_quorum_without(*view, removal.node, removal.successors, nullptr, except);
+  };
+  const std::string why = why_not({});
+  if (why.empty()) return remove_unless_behind(request, {});
+  auto decide = [this, request, why](bool is_recovered) {
+    if (is_recovered) return remove_unless_behind(request, registry::kDefaultGroup);
+    refuse(request, Status(StatusCode::kConflict, why), "would_lose_quorum");
+  };
+  if (contains(removal.successors, removal.node) || !why_not(registry::kDefaultGroup).empty() ||
+      !has_lost_half_of_default_group(*view, removal.successors)) {
+    return decide(false);
+  }
+  recover_unused_default_group(context_, removal.successors, std::move(decide));
+}
+
+void ChangeRequests::remove_unless_behind(const RequestPtr& request, GroupId except) {
+  const auto check = [removal = std::get<registry::RemoveNode>(request->command),
+                      except](ReplicationView& replication) {
     return lost_quorum_without(replication.registry(), removal.node, removal.successors,
-                               &replication);
+                               &replication, except);
   };
   propose_unless_behind(request, check, context_.reports, lag_deadline(context_));
 }

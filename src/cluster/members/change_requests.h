@@ -52,7 +52,8 @@ class ChangeRequests {
       : context_(context), leaders_(leaders) {}
 
   /// Starts CreateGroups, DeleteGroup, ChangeMembers, RemoveNode, DrainNode, CancelOperation or a
-  /// command of placement. Times and successors are filled in here.
+  /// command of placement. Times and successors are filled in here, and so are the voters of a new
+  /// group that names no members but is a store or has a target.
   void begin(registry::RegistryCommand command, const ChangeOptions& options, Done done);
   /// Waits for the end of an operation that was started earlier. kNotFound: unknown number.
   void await(registry::OperationId operation, int64_t wait_ns, Done done);
@@ -80,6 +81,9 @@ class ChangeRequests {
                              bool is_last = false);
   void judge_members(const RequestPtr& request, registry::ChangeMembers& change);
   void judge_removal(const RequestPtr& request, registry::RemoveNode& removal);
+  /// The last part of the check. The group `except` has just been recovered.
+  void remove_unless_behind(const RequestPtr& request, GroupId except);
+  void choose_founders(const RequestPtr& request);
   void propose(const RequestPtr& request);
   void unless_answered_in(int64_t delay_ns, const RequestPtr& request,
                           Callback<void(const RequestPtr&)> then);

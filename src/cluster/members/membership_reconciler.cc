@@ -30,13 +30,22 @@ bool may_be_refilling(const registry::GroupRecord& record, const raft::RaftStatu
          raft.conf_state.voters == record.founders && raft.conf_state.learners.empty();
 }
 
+/// Placement moves the votes of such a group away from healthy nodes, which must keep them until
+/// their successors are ready.
+bool has_zones(const registry::RegistryView& view, const registry::GroupRecord& record) {
+  return std::ranges::any_of(record.members, [&](const registry::MemberRecord& member) {
+    const registry::NodeRecord* node = view.node(member.replica.node());
+    return node && !node->labels.value(placement::kZoneLabel).empty();
+  });
+}
+
 /// The next step for this registry record and this status of the replica.
 Step step_for(const registry::RegistryView& view, const registry::GroupRecord& record,
               const raft::RaftStatus& raft, LogIndex last_index,
               std::optional<std::vector<NodeId>> answered) {
   GroupFacts facts;
   facts.group = record.id;
-  facts.together = view.operations().brings_voters_together(record.id);
+  facts.together = view.operations().brings_voters_together(record.id, has_zones(view, record));
   for (const registry::MemberRecord& member : record.members) {
     if (registry::may_stay_after_cancellation(view, record, member))
       facts.may_stay.push_back(member.replica);

@@ -67,11 +67,12 @@ std::string lost_quorum(GroupId group, const std::vector<NodeId>& voters,
 }
 
 std::string lost_quorum_without(const registry::RegistryView& view, NodeId node,
-                                const std::vector<NodeId>& answered, ReplicationView* replication) {
+                                const std::vector<NodeId>& answered, ReplicationView* replication,
+                                GroupId except) {
   for (const GroupId id : view.groups_of(node)) {
     const registry::GroupRecord& group = *view.group(id);
     const registry::MemberRecord* member = group.member_on(node);
-    if (!member || !member->voter) continue;
+    if (id == except || !member || !member->voter) continue;
     registry::ChangeMembers change;
     change.members = {{node, registry::Place::kNone}};
     const auto successor = std::find_if(answered.begin(), answered.end(), [&](NodeId other) {
@@ -94,11 +95,11 @@ std::string lost_quorum_without(const registry::RegistryView& view, NodeId node,
 }
 
 std::string stuck_without(const registry::RegistryView& view, NodeId node,
-                          const std::vector<NodeId>& answered) {
+                          const std::vector<NodeId>& answered, GroupId except) {
   if (contains(answered, node)) return {};
   for (const GroupId id : view.groups_of(node)) {
     const registry::GroupRecord& group = *view.group(id);
-    if (group.takeover || group.is_reserved()) continue;
+    if (id == except || group.takeover || group.is_reserved()) continue;
     size_t live = 0;
     std::vector<NodeId> dead;
     for (const registry::MemberRecord& member : group.members) {
@@ -117,7 +118,8 @@ std::string stuck_without(const registry::RegistryView& view, NodeId node,
            (is_only ? "has the only copy of group " + to_string(id)
                     : "group " + to_string(id) + " has no majority without it") +
            ". Start it again. If it is permanently lost: multiraftctl unsafe recover --lost " +
-           lost;
+           lost +
+           (group.is_automatic ? ". If you do not use group 1, you can delete it instead" : "");
   }
   return {};
 }

@@ -24,13 +24,14 @@ std::string lost_quorum(GroupId group, const std::vector<NodeId>& voters,
 
 /// The same for all groups that the node would leave. One of `answered` takes its place, if there
 /// is one without a replica in the group that is neither draining nor leaving. Names the first
-/// group that would be lost.
+/// group that would be lost, apart from `except`.
 std::string lost_quorum_without(const registry::RegistryView& view, NodeId node,
-                                const std::vector<NodeId>& answered, ReplicationView* replication);
+                                const std::vector<NodeId>& answered, ReplicationView* replication,
+                                GroupId except = {});
 
 /// Explains why the removal of a dead node could never end: one of its groups has no majority now,
 /// so it can change nothing. Empty otherwise.
 std::string stuck_without(const registry::RegistryView& view, NodeId node,
-                          const std::vector<NodeId>& answered);
+                          const std::vector<NodeId>& answered, GroupId except = {});
 
 }  // namespace multiraft::cluster

@@ -4,8 +4,61 @@
 #include <tuple>
 
 #include "base/sorted_ids.h"
+#include "registry/node_choice.h"
 
 namespace multiraft::cluster {
+namespace {
+
+using placement::Holder;
+using placement::Presence;
+
+struct Candidate {
+  ReplicaId id;
+  bool voter;
+  Health health;
+
+  /// A silent voter may be restarting, and keeps its place. A silent learner is only better than a
+  /// dead member, which is how Fit ranks a departing one.
+  Holder holder() const {
+    const Presence presence = health == Health::kDead               ? Presence::kDead
+                              : health == Health::kSilent && !voter ? Presence::kDeparting
+                                                                    : Presence::kLive;
+    return {id.node(), placement::Role::kVoter, presence};
+  }
+};
+
+std::vector<Holder> holders_of(const std::vector<Candidate>& candidates) {
+  std::vector<Holder> holders;
+  holders.reserve(candidates.size());
+  for (const Candidate& candidate : candidates) holders.push_back(candidate.holder());
+  return holders;
+}
+
+/// The best `size` candidates, or the best three if only they survive the loss of any zone.
+std::vector<Candidate> choose_best(std::vector<Candidate> candidates, size_t size, ReplicaId leader,
+                                   const placement::Topology& topology) {
+  const auto rank = [&](const Candidate& c) {
+    const int health = static_cast<int>(c.health);
+    return std::tuple(c.id != leader, health, !c.voter, c.id.serial());
+  };
+  std::ranges::sort(candidates, {}, rank);
+  std::vector<Candidate> best;
+  if (!candidates.empty() && candidates.front().id == leader) {
+    best.push_back(candidates.front());
+    candidates.erase(candidates.begin());
+  }
+  const auto node_of = [](const Candidate& c) { return c.id.node(); };
+  for (const NodeId node :
+       topology.choose(holders_of(best), holders_of(candidates), size - best.size())) {
+    best.push_back(*std::ranges::find(candidates, node, node_of));
+  }
+  if (best.size() <= 3 || topology.survives_any_zone(holders_of(best))) return best;
+  const std::vector<Candidate> three(best.begin(), best.begin() + 3);
+  return topology.survives_any_zone(holders_of(three)) ? three : best;
+}
+
+}  // namespace
+
 size_t registry_voters_for(size_t nodes, size_t present) {
   size_t best = 1;
   size_t best_spare = 0;
@@ -29,12 +82,8 @@ std::vector<ReplicaId> registry_voters(const registry::GroupRecord& registry) {
 }
 
 std::vector<ReplicaId> choose_registry_voters(const registry::GroupRecord& registry,
-                                              ReplicaId leader, const HealthOf& health_of) {
-  struct Candidate {
-    ReplicaId id;
-    bool voter;
-    Health health;
-  };
+                                              ReplicaId leader, const HealthOf& health_of,
+                                              const placement::Topology& topology) {
   std::vector<Candidate> candidates;
   for (const registry::MemberRecord& m : registry.members) {
     if (!m.leaving) candidates.push_back({m.replica, m.voter, health_of(m.replica)});
@@ -43,24 +92,24 @@ std::vector<ReplicaId> choose_registry_voters(const registry::GroupRecord& regis
     return static_cast<size_t>(std::count_if(candidates.begin(), candidates.end(), matches));
   };
   const size_t dead = count([](const Candidate& c) { return c.health == Health::kDead; });
-  const size_t size = registry_voters_for(candidates.size(), candidates.size() - dead);
+  const std::vector<Candidate> best =
+      choose_best(candidates, registry_voters_for(candidates.size(), candidates.size() - dead),
+                  leader, topology);
   const bool dead_votes =
       count([](const Candidate& c) { return c.voter && c.health == Health::kDead; }) > 0;
   const bool live_learns =
       count([](const Candidate& c) { return !c.voter && c.health == Health::kLive; }) > 0;
-  std::vector<ReplicaId> today = registry_voters(registry);
-  if (today.size() == size && !(dead_votes && live_learns)) return today;
-
-  const auto rank = [&](const Candidate& c) {
-    const int health = static_cast<int>(c.health);
-    return std::tuple(c.id != leader, health, !c.voter, c.id.serial());
-  };
-  std::sort(candidates.begin(), candidates.end(),
-            [&](const Candidate& a, const Candidate& b) { return rank(a) < rank(b); });
-  std::vector<ReplicaId> chosen;
-  for (const Candidate& c : candidates) {
-    if (chosen.size() < size) chosen.push_back(c.id);
+  std::vector<Candidate> today = std::move(candidates);
+  std::erase_if(today, [](const Candidate& c) { return !c.voter; });
+  const placement::Fit best_fit = topology.fit_of(holders_of(best));
+  const bool is_further_apart =
+      best_fit.departing == 0 && best_fit < topology.fit_of(holders_of(today));
+  if (today.size() == best.size() && !(dead_votes && live_learns) && !is_further_apart) {
+    return registry_voters(registry);
   }
+  std::vector<ReplicaId> chosen;
+  chosen.reserve(best.size());
+  for (const Candidate& c : best) chosen.push_back(c.id);
   std::sort(chosen.begin(), chosen.end());
   return chosen;
 }
@@ -104,7 +153,8 @@ std::optional<std::vector<ReplicaId>> RegistryVoters::choose(
                       (!answered || contains(*answered, id.node()));
     return live ? Health::kLive : Health::kSilent;
   };
-  std::vector<ReplicaId> chosen = choose_registry_voters(registry, raft.id, health);
+  std::vector<ReplicaId> chosen =
+      choose_registry_voters(registry, raft.id, health, registry::topology_of(*context_.view()));
   if (chosen.empty() || chosen == registry_voters(registry)) return std::nullopt;
   return chosen;
 }

@@ -1,7 +1,8 @@
 #pragma once
 // Chooses the voters of group 0. Its leader decides, because it knows which nodes are alive, and
 // announces them with a command (SetRegistryVoters). A live learner replaces a voter that is dead
-// for a while, so group 0 survives if nodes fail one after the other and are replaced.
+// for a while, so group 0 survives if nodes fail one after the other and are replaced. A live
+// learner also replaces a voter at once if that spreads the voters better over the zones.
 
 #include <absl/container/flat_hash_map.h>
 
@@ -11,6 +12,7 @@
 #include <vector>
 
 #include "cluster/common/node_context.h"
+#include "placement/choice.h"
 
 namespace multiraft::cluster {
 
@@ -25,11 +27,13 @@ using HealthOf = std::function<Health(ReplicaId)>;
 /// three nodes on 3, from five on 5; fewer if that survives more failures.
 size_t registry_voters_for(size_t nodes, size_t present);
 
-/// The replicas that should vote, sorted. Keeps the current ones if possible. Otherwise prefers the
-/// leader, then live voters, live learners, silent and dead ones; older replicas first. Empty if
-/// all members are leaving.
-std::vector<ReplicaId> choose_registry_voters(const registry::GroupRecord& registry,
-                                              ReplicaId leader, const HealthOf& health);
+/// The replicas that should vote, sorted. Keeps the current ones unless others are alive or further
+/// apart. The leader is always chosen. Among equally placed members it prefers live voters, then
+/// live learners, silent and dead ones; older replicas first. There are three instead of five if
+/// only three survive the loss of any zone. Empty if all members are leaving.
+std::vector<ReplicaId> choose_registry_voters(
+    const registry::GroupRecord& registry, ReplicaId leader, const HealthOf& health,
+    const placement::Topology& topology = placement::Topology());
 /// The voters according to the registry, sorted.
 std::vector<ReplicaId> registry_voters(const registry::GroupRecord& registry);
 

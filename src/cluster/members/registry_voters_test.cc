@@ -30,6 +30,13 @@ class Members {
     silent_.insert(nodes.begin(), nodes.end());
     return *this;
   }
+  /// Node n is in the zone of the n-th letter.
+  Members& zones(std::string_view letters) {
+    for (size_t i = 0; i < letters.size(); ++i) {
+      topology_.add(NodeId(i + 1), *placement::Labels::parse(std::string("zone=") + letters[i]));
+    }
+    return *this;
+  }
   std::vector<uint64_t> chosen_by(uint32_t leader) {
     const auto health = [this](ReplicaId id) {
       const auto node = static_cast<uint32_t>(id.node().value);
@@ -38,7 +45,7 @@ class Members {
                                       : Health::kLive;
     };
     std::vector<uint64_t> nodes;
-    for (ReplicaId id : choose_registry_voters(record_, r(leader), health)) {
+    for (ReplicaId id : choose_registry_voters(record_, r(leader), health, topology_)) {
       nodes.push_back(id.node().value);
     }
     return nodes;
@@ -55,6 +62,7 @@ class Members {
     return *this;
   }
   registry::GroupRecord record_;
+  placement::Topology topology_;
   std::set<uint32_t> dead_;
   std::set<uint32_t> silent_;
 };
@@ -92,6 +100,36 @@ TEST(RegistryVoters, DeadVoter_GivesItsPlaceToALiveLearner) {
 TEST(RegistryVoters, FewerAreNeeded_TheSilentOneGoesAndNotALiveOne) {
   EXPECT_THAT(Members().voters({1, 2, 3, 5}).leaving({4}).silent({1}).chosen_by(2),
               ElementsAre(2, 3, 5));
+}
+
+TEST(RegistryVoters, ZoneThatReturns_GetsAVoteBackAtOnce) {
+  Members members;
+  members.zones("abcabcabc").voters({1, 2, 4, 5, 7}).learners({3, 6, 8, 9});
+  EXPECT_THAT(members.chosen_by(1), ElementsAre(1, 2, 3, 4, 5));
+  EXPECT_THAT(members.silent({3, 6, 9}).chosen_by(1), ElementsAre(1, 2, 4, 5, 7));
+  EXPECT_THAT(Members().zones("abca").voters({1, 3, 4}).learners({2}).chosen_by(4),
+              ElementsAre(2, 3, 4));
+}
+
+TEST(RegistryVoters, DeadVoter_IsReplacedInItsZoneOrElseInAnother) {
+  Members members;
+  members.zones("abcabcabc").voters({1, 2, 3, 4, 5}).learners({6, 7, 8, 9});
+  EXPECT_THAT(members.dead({3, 6}).chosen_by(1), ElementsAre(1, 2, 4, 5, 9));
+  EXPECT_THAT(members.dead({9}).chosen_by(1), ElementsAre(1, 2, 4, 5, 7));
+}
+
+TEST(RegistryVoters, SpreadVoters_StayWhileOneRestarts) {
+  EXPECT_THAT(
+      Members().zones("abcabc").voters({2, 3, 4, 5, 6}).learners({1}).silent({4}).chosen_by(2),
+      ElementsAre(2, 3, 4, 5, 6));
+}
+
+TEST(RegistryVoters, UnevenZones_HaveThreeVotersIfFiveWouldNotSurvive) {
+  EXPECT_THAT(Members().zones("aaabc").voters({1, 2, 3, 4, 5}).chosen_by(2), ElementsAre(2, 4, 5));
+  EXPECT_THAT(Members().zones("aaabc").voters({2, 4, 5}).learners({1, 3}).chosen_by(4),
+              ElementsAre(2, 4, 5));
+  EXPECT_THAT(Members().zones("aaabb").voters({1, 2, 3}).learners({4, 5}).chosen_by(1),
+              ElementsAre(1, 2, 3, 4, 5));
 }
 
 TEST(RegistryVoters, TwoNodesRemain_TheLeaderVotes) {

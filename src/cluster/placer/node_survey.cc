@@ -78,7 +78,10 @@ void NodeSurvey::failed(NodeId id, Entry& entry) {
 }
 
 placement::Node NodeSurvey::facts(const registry::NodeRecord& record) const {
-  placement::Node node = nodes_.at(record.id).facts;
+  const Entry& entry = nodes_.at(record.id);
+  placement::Node node = entry.facts;
+  // A node that was down when this survey began still occupies its zone.
+  if (!entry.has_answered) node.labels = record.labels;
   node.id = record.id;
   node.draining |= record.draining;
   node.leaving = record.state == registry::NodeState::kLeaving;

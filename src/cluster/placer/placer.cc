@@ -149,6 +149,30 @@ void Placer::plan() {
   for (const Action& action : planner_.plan(planner_ms(context_.now()))) start(action);
   board_.set_summary(planner_.summary());
   board_.set_scores(planner_.scores());
+  spread_default_group();
+}
+
+void Placer::spread_default_group() {
+  if (!options_.enabled || view_->is_placement_held() || changes_default_group_) return;
+  const auto presence_of = [this](NodeId id) -> std::optional<placement::Presence> {
+    const registry::NodeRecord& record = *view_->node(id);
+    const placement::Node node = survey_.facts(record);
+    // The labels of a node that has just started are on their way to the registry.
+    if (node.labels != record.labels) return std::nullopt;
+    if (survey_.answers(id)) return placement::Presence::kLive;
+    const uint64_t silent_ms = planner_ms(context_.now()) - node.silent_since_ms;
+    if (node.silent_since_ms == 0 || silent_ms < to_ms(options_.dead_after_ns)) return std::nullopt;
+    return placement::Presence::kDead;
+  };
+  const auto change = default_group_.next_change(*view_, presence_of, context_.unix_ms());
+  if (!change) return;
+  changes_default_group_ = true;
+  context_.execute(*change, if_alive(lifetime_, [this](const Status& status) {
+    changes_default_group_ = false;
+    if (!status) return;
+    context_.log(raft::LogLevel::kInfo,
+                 "placement: the voters of group 1 change to follow the zones");
+  }));
 }
 
 void Placer::force() {

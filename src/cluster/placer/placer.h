@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "cluster/placer/default_group.h"
 #include "cluster/placer/node_survey.h"
 #include "cluster/placer/placement_board.h"
 #include "cluster/placer/placement_options.h"
@@ -40,6 +41,7 @@ class Placer {
   void plan_soon();
   void plan();
   bool awaits_labels() const;
+  void spread_default_group();
   bool is_placed(const registry::GroupRecord* group) const;
   void put_range(GroupId id);
   void expire_sticky_borders();
@@ -59,6 +61,8 @@ class Placer {
   std::map<GroupId, placement::Load> loads_;            ///< The last report of each range.
   /// When the border of a range expires, by the wall clock. Outdated entries do no harm.
   std::set<std::pair<uint64_t, GroupId>> sticky_;
+  DefaultGroupRoles default_group_;
+  bool changes_default_group_ = false;
   bool plans_soon_ = false;
   Lifetime lifetime_;
 };

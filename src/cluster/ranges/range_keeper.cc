@@ -9,6 +9,7 @@
 #include "cluster/common/local_range.h"
 #include "kv/command.h"
 #include "kv/revision_floor.h"
+#include "registry/node_choice.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -61,12 +62,13 @@ void RangeKeeper::look() {
 
 void RangeKeeper::create(const std::vector<NodeId>& live) {
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
-  registry::EnableRanges command;
+  std::vector<NodeId> staying;
   for (const NodeId id : live) {
     const registry::NodeRecord* node = view->node(id);
-    const bool stays = node && node->state == registry::NodeState::kMember;
-    if (stays && command.nodes.size() < kFoundersMax) command.nodes.push_back(id);
+    if (node && node->state == registry::NodeState::kMember) staying.push_back(id);
   }
+  const registry::EnableRanges command{
+      registry::choose_range_voters(*view, {}, {}, staying, kFoundersMax)};
   if (command.nodes.empty()) return look_again();
   context_.propose(command, [this](const Outcome&) { look_again(); });
 }

@@ -5,6 +5,7 @@
 
 #include "base/limits.h"
 #include "base/range_groups.h"
+#include "cluster/recovery/unused_group.h"
 #include "kv/reader_of.h"
 
 namespace multiraft::cluster {
@@ -87,6 +88,10 @@ void CopySaver::take_snapshot(std::unique_ptr<Job> job, const host::ReadPermit& 
     const kv::RangeDescriptor keys = kv::reader_of(*permit.state_machine)->descriptor();
     // The rows of a range that was merged on this node belong to its neighbour.
     if (keys.frozen && state.status().code() == StatusCode::kUnavailable) return job->done(false);
+    // Every node has a replica of group 1, and health would ask operators to review its copy.
+    if (job->copy.group == registry::kDefaultGroup && holds_no_data(*permit.state_machine)) {
+      return job->done(false);
+    }
     CopyLabel& label = job->copy.label;
     if (keys.kind == kv::RangeDescriptor::Kind::kStore && !label.store) label.store.emplace();
     if (is_range_group(job->copy.group)) {
