@@ -96,7 +96,8 @@ void Planner::State::check(RangeIndex index) {
   // A range that breaks its rule is repaired from `unmet_`, which spreads its voters too.
   const bool needs_repair =
       is_range_group(range.id) ? !fit.is_met() : fit.missing + fit.departing > 0;
-  if (fit.zone_excess > 0 && !needs_repair) exposed_.add(model_, index);
+  const bool may_spread = is_range_group(range.id) || overview_.can_survive_a_zone();
+  if (fit.zone_excess > 0 && !needs_repair && may_spread) exposed_.add(model_, index);
   if (needs_repair) unmet_.add(model_, index);
   // An explicit group has no rule that it could break.
   if (!is_range_group(range.id)) return;
@@ -135,7 +136,10 @@ std::vector<Action> Planner::State::plan(uint64_t now_ms) {
   if (started_ms_ == 0) started_ms_ = now_ms;
   for (const RangeIndex index : model_.advance(now_ms)) check_later(index);
   std::vector<NodeIndex> changed;
+  const bool had_three_zones = overview_.can_survive_a_zone();
   overview_ = assess(model_, options_, changed);
+  // Explicit groups are not listed as exposed while there is no third zone.
+  if (!had_three_zones && overview_.can_survive_a_zone()) check_all_later();
   overview_.started_ms = started_ms_;
   for (const NodeIndex index : changed) check_node_later(index);
   for (size_t i = 0; i < kChecksMax && unchecked_.size() > 0; ++i) check(unchecked_.take(model_));
