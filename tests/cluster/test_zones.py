@@ -145,4 +145,4 @@ def test_HalfOfGroupOneIsDead_OnlyItsDataKeepsTheNodesFromBeingRemoved(
         ctl(one, "node", "remove", str(node_id), "--yes")
     cluster.wait_voters(1, [1, 2])
     one.write(1, "key", "value")
-    assert get_json(one, "/v1/nodes/2/set-aside")["copies"] == []
+    assert get_json(cluster[2], "/v1/nodes/2/set-aside")["copies"] == []
