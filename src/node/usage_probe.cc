@@ -2,8 +2,8 @@
 
 #include <utility>
 
-#include "cluster/replication/replication_view.h"
 #include "kv/reader_of.h"
+#include "registry/types.h"
 
 namespace multiraft::node {
 namespace {
@@ -42,8 +42,8 @@ void UsageProbe::stop() {
 
 void UsageProbe::check() {
   // Keys such as locks may come and go between two checks.
-  if (feed_->has_changes(cluster::kInitialGroup)) return finish(GroupUsage::kUsed, {});
-  host_->status(cluster::kInitialGroup, host_->executor(0),
+  if (feed_->has_changes(registry::kDefaultGroup)) return finish(GroupUsage::kUsed, {});
+  host_->status(registry::kDefaultGroup, host_->executor(0),
                 if_alive(lifetime_, [this](const Result<host::ReplicaStatus>& replica) {
                   if (!replica) return finish(GroupUsage::kUnknown, {});
                   // Entries that are not applied yet may be writes, for example after a restart.
@@ -59,7 +59,7 @@ void UsageProbe::read_state(LogIndex applied) {
     finish(found, found == GroupUsage::kUnknown ? LogIndex() : applied);
   });
   host_->read(
-      cluster::kInitialGroup, host::ReadMode::kLocal,
+      registry::kDefaultGroup, host::ReadMode::kLocal,
       [host = host_, done = env::posted_to(host_->executor(0), std::move(done))](
           const host::ReadPermit& permit) mutable { find_usage(*host, permit, std::move(done)); });
 }

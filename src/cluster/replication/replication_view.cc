@@ -104,7 +104,7 @@ const NodeCondition& ReplicationView::condition(NodeId node) {
 }
 
 bool ReplicationView::is_unused(const registry::GroupRecord& group) {
-  if (group.id != kInitialGroup || group.store) return false;
+  if (group.id != registry::kDefaultGroup || group.store) return false;
   size_t voters = 0;
   size_t witnesses = 0;
   for (const registry::MemberRecord& member : group.members) {

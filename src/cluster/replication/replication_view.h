@@ -17,9 +17,6 @@
 
 namespace multiraft::cluster {
 
-/// The explicit group that every node joins by default, even in a cluster that never uses it.
-inline constexpr GroupId kInitialGroup{1};
-
 using CopyFilter = absl::FunctionRef<bool(const nodes::Copy&)>;
 
 /// The number of voters that pass the filter, minus the quorum. In a joint configuration it is the
@@ -76,7 +73,7 @@ class ReplicationView {
   const registry::RegistryView& registry() const { return view_; }
   GroupReplication of(const registry::GroupRecord& group);
   const NodeCondition& condition(NodeId node);
-  /// True only for kInitialGroup, if its members report that it has no keys and that they have seen
+  /// True only for group 1, if its members report that it has no keys and that they have seen
   /// no write. No client needs such a group.
   bool is_unused(const registry::GroupRecord& group);
 

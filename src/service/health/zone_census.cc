@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/cluster_version.h"
+#include "placement/choice.h"
 #include "registry/targets.h"
 #include "service/health/names.h"
 
@@ -253,24 +254,27 @@ std::string ZoneCensus::better_members(const registry::GroupRecord& group) const
     return std::tuple(!member, !(member && member->voter), group.store && node->etcd_host.empty(),
                       view.group_count_of(node->id));
   });
-  for (size_t voters = registry::target_voters(view, group); voters >= kZonesNeeded; --voters) {
-    std::map<std::string_view, size_t> taken;
-    std::set<NodeId> chosen;
-    for (const registry::NodeRecord* node : candidates) {
-      if (chosen.size() < voters && ++taken[zones_.of(node->id)] <= voters_per_zone_max(voters)) {
-        chosen.insert(node->id);
-      }
-    }
-    if (chosen.size() < voters) continue;
-    std::string text;
-    for (const NodeId node : chosen) text += (text.empty() ? "" : ",") + to_string(node);
-    for (const registry::MemberRecord& member : group.members) {
-      if (member.voter || member.leaving || chosen.contains(member.replica.node())) continue;
-      text += "," + to_string(member.replica.node()) + ":learner";
-    }
-    return text;
+  placement::Topology topology;
+  std::vector<placement::Holder> offers;
+  for (const registry::NodeRecord* node : candidates) {
+    topology.add(node->id, *zones_.labels(node->id));
+    offers.push_back({node->id});
   }
-  return {};
+  std::vector<placement::Holder> voters;
+  for (const NodeId node : topology.choose({}, offers, registry::target_voters(view, group))) {
+    voters.push_back({node});
+  }
+  while (voters.size() >= kZonesNeeded && !topology.survives_any_zone(voters)) voters.pop_back();
+  if (voters.size() < kZonesNeeded) return {};
+  std::set<NodeId> chosen;
+  for (const placement::Holder& voter : voters) chosen.insert(voter.node);
+  std::string text;
+  for (const NodeId node : chosen) text += (text.empty() ? "" : ",") + to_string(node);
+  for (const registry::MemberRecord& member : group.members) {
+    if (member.voter || member.leaving || chosen.contains(member.replica.node())) continue;
+    text += "," + to_string(member.replica.node()) + ":learner";
+  }
+  return text;
 }
 
 void ZoneCensus::report_unknown_zones(std::vector<Problem>& problems) const {

@@ -10,8 +10,11 @@ Zones::Zones(const registry::RegistryView& view, const std::vector<NodeInfo>& kn
   std::set<std::string_view> staying;
   for (const registry::NodeRecord& node : view.nodes()) {
     const auto info = std::ranges::lower_bound(known, node.id, {}, &NodeInfo::id);
-    if (info == known.end() || info->id != node.id || !info->age_ms) continue;
-    Result<placement::Labels> parsed = placement::Labels::parse(info->labels);
+    const bool is_heard = info != known.end() && info->id == node.id && info->age_ms;
+    // The registry still knows the labels of a node that has been down since this one started.
+    if (!is_heard && node.labels.all().empty()) continue;
+    Result<placement::Labels> parsed =
+        is_heard ? placement::Labels::parse(info->labels) : Result<placement::Labels>(node.labels);
     if (!parsed) continue;
     labels_.emplace(node.id, std::move(*parsed));
     const std::string_view zone = of(node.id);
