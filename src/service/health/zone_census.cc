@@ -103,7 +103,9 @@ void ZoneCensus::check_layout(const registry::GroupRecord& group, const GroupRep
   }
   Remedy remedy = Remedy::kAutomatic;
   if (!later.empty() && reach == Reach::kDoesNotSpread) remedy = Remedy::kChangeRule;
-  if (!later.empty() && !rule && group.id != registry::kRegistryGroup) remedy = Remedy::kSetMembers;
+  const bool is_chosen_by_operator =
+      !rule && !group.is_automatic && group.id != registry::kRegistryGroup;
+  if (!later.empty() && is_chosen_by_operator) remedy = Remedy::kSetMembers;
   Exposed& exposed = exposed_[{later.empty() ? today : later, remedy}];
   add_group(exposed.groups, group);
   if (!exposed.first) exposed.first = &group;
@@ -241,38 +243,36 @@ bool ZoneCensus::advise_on_missing_zone(Problem& problem) const {
 /// has fewer voters than today only if the zones leave no other choice, as with four voters.
 std::string ZoneCensus::better_members(const registry::GroupRecord& group) const {
   const registry::RegistryView& view = replication_.registry();
-  std::vector<const registry::NodeRecord*> candidates;
-  for (const registry::NodeRecord& node : view.nodes()) {
-    if (node.state == registry::NodeState::kMember && !zones_.of(node.id).empty() &&
-        replication_.condition(node.id).state != CopyState::kDown &&
-        (!node.draining || group.member_on(node.id))) {
-      candidates.push_back(&node);
-    }
-  }
-  std::ranges::stable_sort(candidates, {}, [&](const registry::NodeRecord* node) {
-    const registry::MemberRecord* const member = group.member_on(node->id);
-    return std::tuple(!member, !(member && member->voter), group.store && node->etcd_host.empty(),
-                      view.group_count_of(node->id));
-  });
   placement::Topology topology;
-  std::vector<placement::Holder> offers;
-  for (const registry::NodeRecord* node : candidates) {
-    topology.add(node->id, *zones_.labels(node->id));
-    offers.push_back({node->id});
+  std::vector<placement::Holder> candidates;
+  for (const registry::NodeRecord& node : view.nodes()) {
+    if (node.state != registry::NodeState::kMember || zones_.of(node.id).empty()) continue;
+    if (replication_.condition(node.id).state == CopyState::kDown) continue;
+    if (node.draining && !group.member_on(node.id)) continue;
+    topology.add(node.id, *zones_.labels(node.id));
+    candidates.push_back({node.id});
   }
+  std::ranges::stable_sort(candidates, {}, [&](const placement::Holder& candidate) {
+    const registry::MemberRecord* const member = group.member_on(candidate.node);
+    const bool lacks_port = group.store && view.node(candidate.node)->etcd_host.empty();
+    return std::tuple(!member, !(member && member->voter), lacks_port,
+                      view.group_count_of(candidate.node));
+  });
   std::vector<placement::Holder> voters;
-  for (const NodeId node : topology.choose({}, offers, registry::target_voters(view, group))) {
+  for (const NodeId node : topology.choose({}, candidates, registry::target_voters(view, group))) {
     voters.push_back({node});
   }
   while (voters.size() >= kZonesNeeded && !topology.survives_any_zone(voters)) voters.pop_back();
   if (voters.size() < kZonesNeeded) return {};
-  std::set<NodeId> chosen;
-  for (const placement::Holder& voter : voters) chosen.insert(voter.node);
-  std::string text;
-  for (const NodeId node : chosen) text += (text.empty() ? "" : ",") + to_string(node);
+
+  std::map<NodeId, std::string_view> suffixes;
   for (const registry::MemberRecord& member : group.members) {
-    if (member.voter || member.leaving || chosen.contains(member.replica.node())) continue;
-    text += "," + to_string(member.replica.node()) + ":learner";
+    if (!member.voter && !member.leaving) suffixes[member.replica.node()] = ":learner";
+  }
+  for (const placement::Holder& voter : voters) suffixes[voter.node] = "";
+  std::string text;
+  for (const auto& [node, suffix] : suffixes) {
+    text.append(text.empty() ? "" : ",").append(to_string(node)).append(suffix);
   }
   return text;
 }

@@ -1,22 +1,38 @@
 #include "service/health/zones.h"
 
 #include <algorithm>
+#include <optional>
 #include <set>
 #include <utility>
 
+#include "base/cluster_version.h"
+
 namespace multiraft::service {
+namespace {
+
+/// Gossip also has the labels of older versions. The registry also has those of nodes that do not
+/// gossip their labels, or that were down before this node started.
+std::optional<placement::Labels> find_labels(const registry::RegistryView& view,
+                                             const registry::NodeRecord& node,
+                                             const std::vector<NodeInfo>& known) {
+  const auto info = std::ranges::lower_bound(known, node.id, {}, &NodeInfo::id);
+  const bool is_heard = info != known.end() && info->id == node.id && info->age_ms;
+  if (is_heard && !info->labels.empty()) {
+    if (Result<placement::Labels> parsed = placement::Labels::parse(info->labels))
+      return std::move(*parsed);
+  }
+  if (is_heard || has_feature(view.cluster_version(), Feature::kZones)) return node.labels;
+  return std::nullopt;
+}
+
+}  // namespace
 
 Zones::Zones(const registry::RegistryView& view, const std::vector<NodeInfo>& known) {
   std::set<std::string_view> staying;
   for (const registry::NodeRecord& node : view.nodes()) {
-    const auto info = std::ranges::lower_bound(known, node.id, {}, &NodeInfo::id);
-    const bool is_heard = info != known.end() && info->id == node.id && info->age_ms;
-    // The registry still knows the labels of a node that has been down since this one started.
-    if (!is_heard && node.labels.all().empty()) continue;
-    Result<placement::Labels> parsed =
-        is_heard ? placement::Labels::parse(info->labels) : Result<placement::Labels>(node.labels);
-    if (!parsed) continue;
-    labels_.emplace(node.id, std::move(*parsed));
+    std::optional<placement::Labels> found = find_labels(view, node, known);
+    if (!found) continue;
+    labels_.emplace(node.id, std::move(*found));
     const std::string_view zone = of(node.id);
     if (zone.empty()) continue;
     nodes_[std::string(zone)].push_back(node.id);
@@ -32,7 +48,7 @@ const placement::Labels* Zones::labels(NodeId node) const {
 
 std::string_view Zones::of(NodeId node) const {
   const placement::Labels* const known = labels(node);
-  return known ? known->value("zone") : std::string_view();
+  return known ? known->value(placement::kZoneLabel) : std::string_view();
 }
 
 }  // namespace multiraft::service

@@ -150,6 +150,17 @@ TEST_F(ZonesTest, ChosenMembersInOneZone_GetTheCommandThatSpreadsThem) {
   EXPECT_THAT(objections("b"), IsEmpty());
 }
 
+TEST_F(ZonesTest, CommandForFiveVoters_KeepsTheirNumberAndTheLearners) {
+  start("abcabca");
+  add_group(7, {1, 4, 7, 2, 3});
+  registry::ChangeMembers change;
+  change.group = GroupId(7);
+  change.members = {{NodeId(6), registry::Place::kLearner}, {NodeId(5), registry::Place::kLearner}};
+  apply_(change);
+  apply_.settle_all();
+  EXPECT_THAT(problems(), ElementsAre(EndsWith("member set 1,2,3,4,5,6:learner")));
+}
+
 TEST_F(ZonesTest, RegistryInOneZone_IsRepairedByTheCluster_IfAThirdZoneCanTakeIt) {
   start("abac");
   EXPECT_THAT(problems(), ElementsAre(AllOf(HasSubstr("zone a: the registry"),
@@ -194,9 +205,23 @@ TEST_F(ZonesTest, UnknownZone_NeverCountsAsSafe) {
   EXPECT_THAT(problems(), ElementsAre(HasSubstr("nodes without a zone")));
   EXPECT_THAT(objections("a"), ElementsAre(HasSubstr("node 4 has no known zone")));
   EXPECT_THAT(objections("c"), IsEmpty());
-  nodes_[3].age_ms.reset();
+}
+
+TEST_F(ZonesTest, LabelsThatWereNeverHeard_DegradeAnOlderCluster) {
+  start("abc", {3, 4});
+  nodes_[1].age_ms.reset();
   EXPECT_EQ(assess().status(), "degraded");
+  EXPECT_THAT(problems(), ElementsAre(HasSubstr("has not learned yet: 2")));
   EXPECT_EQ(tolerance(), 0u);
+}
+
+TEST_F(ZonesTest, LabelsThatWereNeverHeard_ComeFromTheRegistry) {
+  start("a-c");
+  nodes_[1].age_ms.reset();
+  apply_(registry::SetNodeLabels{NodeId(2), uuid_of(2), "zone=b"});
+  EXPECT_EQ(tolerance(), 1u);
+  nodes_[1].dead = true;
+  EXPECT_TRUE(stop({NodeId(), false, "b"}).is_down);
 }
 
 TEST_F(ZonesTest, SmallGroup_IsANotice_AndStopsOnlyWithConsent) {
@@ -231,7 +256,7 @@ TEST_F(ZonesTest, GroupOne_CountsOnceAnyMemberHasSeenAWrite_OrTooFewCanTell) {
   EXPECT_THAT(problems(), IsEmpty());
   EXPECT_THAT(objections("a"), IsEmpty());
   usage_[4] = GroupUsage::kUsed;
-  EXPECT_THAT(problems(), ElementsAre(HasSubstr("zone a: group 1")));
+  EXPECT_THAT(problems(), ElementsAre(HasSubstr("zone a: group 1. The cluster is moving")));
   EXPECT_THAT(objections("a"), ElementsAre(HasSubstr("group 1")));
   usage_[3] = usage_[4] = GroupUsage::kUnknown;
   EXPECT_EQ(tolerance(), 1u);
