@@ -111,6 +111,11 @@ class StopDrill {
     operators_.view()->for_each_group([&](const registry::GroupRecord& group) {
       const registry::MemberRecord* member = group.member_on(NodeId(id));
       if (group.is_reserved() || !member || !votes(*member)) return;
+      // The check ignores group 1 while it is unused.
+      if (group.id == registry::kDefaultGroup) {
+        const GroupModel* const model = machines_.agreement().model(group.id);
+        if (!model || model->content_at(LogIndex(UINT64_MAX)).empty()) return;
+      }
       if (std::ranges::count_if(group.members, votes) >= 3) groups.insert(group.id);
     });
     return groups;
