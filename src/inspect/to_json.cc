@@ -87,7 +87,7 @@ constexpr std::array<std::string_view, std::variant_size_v<registry::CommandVari
         "RecordComparison", "RecordCopy",        "GiveUpNodes",     "FillGap",
         "PutUser",          "DeleteUser",        "AddToken",        "RevokeToken",
         "ChangeStore",      "SetEtcdHost",       "RevokeKey",       "ReinstateKey",
-        "SetNodeKey",       "UpdateRestore",     "SetNodeLabels"};
+        "SetNodeKey",       "UpdateRestore",     "SetNodeLabels",   "CheckedCommand"};
 // Fails to compile if a command has no name.
 static_assert(!kRegistryCommands.back().empty());
 
@@ -95,6 +95,11 @@ object registry_command(std::string_view data) {
   if (data.starts_with(registry::kImportedChange)) return {{"registry", "ImportedChange"}};
   auto command = registry::decode_command(data);
   if (!command) return {{"error", command.status().message()}};
+  if (const auto* checked = std::get_if<registry::CheckedCommand>(&*command)) {
+    object inner = registry_command(checked->command);
+    if (!checked->requester.user.empty()) inner["user"] = printable(checked->requester.user);
+    return inner;
+  }
   return {{"registry", std::string(kRegistryCommands[command->index()])}};
 }
 

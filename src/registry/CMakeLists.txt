@@ -7,7 +7,7 @@ mr_module(registry COLD
           registry_restores.cc former_ports.cc
           registry_ranges.cc registry_recovery.cc view.cc registry_comparisons.cc registry_versions.cc
           registry_users.cc registry_stores.cc store.cc
-          key_table.cc registry_keys.cc node_choice.cc registry_zones.cc
+          key_table.cc registry_keys.cc node_choice.cc registry_zones.cc registry_requesters.cc
   DEPS mr_auth mr_placement mr_base absl::flat_hash_map)
 
 mr_test(registry_test
@@ -15,5 +15,5 @@ mr_test(registry_test
           registry_operations_test.cc targets_test.cc registry_restores_test.cc
           registry_placement_test.cc registry_ranges_test.cc registry_recovery_test.cc registry_test.cc
           registry_comparisons_test.cc registry_users_test.cc registry_stores_test.cc
-          registry_keys_test.cc registry_zones_test.cc
+          registry_keys_test.cc registry_zones_test.cc registry_requesters_test.cc
   DEPS mr_registry mr_env_sim absl::strings rapidcheck rapidcheck_gtest)

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <type_traits>
 #include <utility>
 
 #include "base/bytes.h"
@@ -13,6 +14,10 @@ namespace multiraft::registry {
 namespace {
 
 constexpr uint8_t kCommandVersion = 1;
+constexpr uint8_t kCheckedCommandNumber = 52;
+static_assert(std::is_same_v<std::variant_alternative_t<kCheckedCommandNumber - 1, CommandVariant>,
+                             CheckedCommand>);
+constexpr std::string_view kDenialPrefix = "the registry has denied the change, because ";
 
 bool creates_stores(const CreateGroups& c) {
   return std::any_of(c.groups.begin(), c.groups.end(),
@@ -119,6 +124,12 @@ struct CommandFields {
   void operator()(SetNodeKey& c) { io(c.node, c.uuid, c.fingerprint); }
   void operator()(UpdateRestore& c) { io(c); }
   void operator()(SetNodeLabels& c) { io(c.node, c.uuid, c.labels); }
+  void operator()(CheckedCommand& c) {
+    io(c.requester.user, c.requester.token_id, c.requester.fingerprint, c.requester.role,
+       c.command);
+    io.require(c.command.size() >= 2 &&
+               static_cast<uint8_t>(c.command[1]) != kCheckedCommandNumber);
+  }
 };
 
 /// The commands up to this number exist in clusters of this version.
@@ -136,6 +147,7 @@ constexpr Addition kAdditions[] = {
     {49, version_of(Feature::kRevocations)},       // SetNodeKey.
     {50, version_of(Feature::kRestoreRecords)},    // UpdateRestore.
     {51, version_of(Feature::kZones)},             // SetNodeLabels.
+    {52, version_of(Feature::kCheckedCallers)},    // CheckedCommand.
 };
 static_assert(std::end(kAdditions)[-1].last_number == std::variant_size_v<CommandVariant>);
 
@@ -183,8 +195,16 @@ Status status_of(RegistryCode code, const std::string& text) {
       return {StatusCode::kConflict, text};
     case RegistryCode::kStaleDecision:
       return {StatusCode::kUnavailable, text};
+    case RegistryCode::kDenied:
+      return {StatusCode::kInvalidArgument,
+              std::string(kDenialPrefix) + text + "; ask an admin for access"};
   }
   return {StatusCode::kInternal, "unknown outcome of a registry command"};
+}
+
+bool is_denial(const Status& status) {
+  return status.code() == StatusCode::kInvalidArgument &&
+         status.message().starts_with(kDenialPrefix);
 }
 
 uint32_t version_needed(const RegistryCommand& command) {
@@ -224,6 +244,10 @@ Result<RegistryCommand> decode_command(std::string_view bytes) {
   FieldDecoder io{in};
   std::visit(CommandFields<FieldDecoder>{io}, command);
   if (!in.complete()) return Status(StatusCode::kCorruption, "malformed registry command");
+  // A replica must also stop at a command of a newer version if that has a requester.
+  if (const auto* checked = std::get_if<CheckedCommand>(&command)) {
+    MR_RETURN_IF_ERROR(decode_command(checked->command).status());
+  }
   return command;
 }
 

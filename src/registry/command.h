@@ -483,6 +483,22 @@ struct SetNodeLabels {
   friend bool operator==(const SetNodeLabels&, const SetNodeLabels&) = default;
 };
 
+/// The credentials with which an operator has asked for a change.
+struct Requester {
+  std::string user = {};  ///< Empty for a node and for the built-in admin.
+  std::optional<uint64_t> token_id = {};
+  std::string fingerprint = {};          ///< Of the certificate; empty if there was none.
+  auth::Role role = auth::Role::kAdmin;  ///< What `user` must have.
+  friend bool operator==(const Requester&, const Requester&) = default;
+};
+
+/// Executes another command, unless the requester's access has been withdrawn (kDenied).
+struct CheckedCommand {
+  Requester requester;
+  std::string command;  ///< Encoded. Never a CheckedCommand itself.
+  friend bool operator==(const CheckedCommand&, const CheckedCommand&) = default;
+};
+
 /// The position in this list, from 1, is the number of the command in the log: only append here.
 using CommandVariant =
     std::variant<Bootstrap, RegisterNode, CreateGroup, AddMember, RemoveMember, ReplicaRemoved,
@@ -493,7 +509,7 @@ using CommandVariant =
                  DeleteRule, PausePlacement, PlaceReplicas, MergeRanges, MergeDecided, RangeThawed,
                  ResumeMerge, KeepBorders, RecordComparison, RecordCopy, GiveUpNodes, FillGap,
                  PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, SetEtcdHost, RevokeKey,
-                 ReinstateKey, SetNodeKey, UpdateRestore, SetNodeLabels>;
+                 ReinstateKey, SetNodeKey, UpdateRestore, SetNodeLabels, CheckedCommand>;
 
 /// Code that copies, moves, destroys or compares so large a variant takes seconds to compile. With
 /// this class only command.cc has such code.
@@ -518,8 +534,9 @@ enum class RegistryCode : uint64_t {
   kStaleDecision = 5,  ///< Based on an outdated state of the registry.
   kInProgress = 6,     ///< Contradicts the operation in the outcome.
   kMerging = 7,        ///< The range is being merged.
+  kDenied = 8,         ///< See CheckedCommand.
 };
-constexpr RegistryCode last_of(RegistryCode) { return RegistryCode::kMerging; }
+constexpr RegistryCode last_of(RegistryCode) { return RegistryCode::kDenied; }
 
 /// The result for one group of CreateGroups.
 struct NewGroupOutcome {
@@ -555,6 +572,8 @@ struct RegistryOutcome {
 };
 /// Converts an error into a Status with this text.
 Status status_of(RegistryCode code, const std::string& text);
+/// True for the status of RegistryCode::kDenied.
+bool is_denial(const Status& status);
 
 /// The oldest version of the cluster in which this command may be proposed. In older clusters every
 /// replica that knows the command refuses it.

@@ -55,6 +55,8 @@ RegistryOutcome Registry::apply(const RegistryCommand& command, LogIndex index) 
                     ", but the cluster is at " + std::to_string(view_->cluster_version()));
   }
   index_ = index;
+  // The command inside passes through this function itself.
+  if (const auto* checked = std::get_if<CheckedCommand>(&command)) return run(*checked);
   const auto nodes_before = view_->nodes_;
   const auto before = can_shrink_groups(command) ? std::make_unique<RegistryView>(*view_) : nullptr;
   std::optional<GroupId> changed;  // The group that the command names, if it is about a single one.

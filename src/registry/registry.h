@@ -127,6 +127,9 @@ class Registry {
   /// Makes `table` that of the registry, and decides its pending revocations if that is possible.
   RegistryOutcome store_keys(KeyTable table);
 
+  // -- registry_requesters.cc
+  RegistryOutcome run(const CheckedCommand& command);
+
   // -- registry_restores.cc
   RegistryOutcome run(const UpdateRestore& command);
   /// After each command: if it may have lost loaded keys, an unfinished restore must start over.
