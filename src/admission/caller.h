@@ -3,6 +3,8 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
+#include <string>
 #include <utility>
 
 #include "admission/account.h"
@@ -11,6 +13,12 @@ namespace multiraft {
 namespace auth {
 struct User;
 }
+
+/// What a caller has presented.
+struct Credential {
+  std::optional<uint64_t> token_id;
+  std::string fingerprint;  ///< Of the connection's certificate; empty if it has none.
+};
 
 /// Goes with every request through the layers below the protocols, which check what its user may
 /// do (service/authorization.h) and charge its account.
@@ -28,6 +36,8 @@ struct Caller {
   /// Without a user, everything is allowed. This is a node, the program that embeds one, or a
   /// client of a cluster that asks for no credentials.
   bool is_unrestricted = false;
+  /// Only for requests that may change the registry, which checks it again (service/requester.h).
+  std::shared_ptr<const Credential> credential = nullptr;
 
   static Caller unrestricted(admission::Account payer) {
     return {.account = std::move(payer), .is_unrestricted = true};

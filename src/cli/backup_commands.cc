@@ -25,6 +25,7 @@ constexpr int64_t kRenewalTimeoutMs = 5'000;
 
 Exit explain(Session& session, const Status& status) {
   session.show_progress("");
+  if (is_revoked_certificate(status)) return session.refuse_certificate(status.message());
   session.complain(status.message());
   switch (status.code()) {
     case StatusCode::kAlreadyExists:

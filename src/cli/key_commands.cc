@@ -359,7 +359,8 @@ Exit run_watch(Session& session, const Arguments& arguments) {
       const bool can_resume = position.is_known() || !merged_id.empty();
       const bool waits = response
                              ? has_begun && is_outage(response->status)
-                             : can_resume && response.status().code() != StatusCode::kWrongNode;
+                             : can_resume && response.status().code() != StatusCode::kWrongNode &&
+                                   !is_revoked_certificate(response.status());
       if (!waits) return end_watch(session, std::move(response), has_begun);
       if (!std::exchange(is_outage_reported, true)) session.report_outage(response);
       std::this_thread::sleep_for(kPause);

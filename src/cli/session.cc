@@ -157,6 +157,7 @@ Answer Session::conclude(Result<client::Response> response, bool is_write) {
     if (response.status().code() == StatusCode::kWrongNode) {
       return {fail(Exit::kUnavailable, why), {}, /*is_other_cluster=*/true};
     }
+    if (is_revoked_certificate(response.status())) return {refuse_certificate(why), {}};
     complain(why + (unknown ? kUnknownOutcomeAdvice
                             : "; nothing was changed. " + next_step(why, options_.client)));
     return {unknown ? Exit::kUnknown : Exit::kUnavailable, {}};
@@ -165,7 +166,24 @@ Answer Session::conclude(Result<client::Response> response, bool is_write) {
   if (response->status / 100 != 2 || response->field("Content-Type").starts_with("text/html")) {
     return {explain(*response, is_write), std::move(*response)};
   }
+  if (const std::string_view nodes = response->field(kUnconfirmedNodesField); !nodes.empty()) {
+    show_progress("");
+    complain("the change is committed, but these nodes have not confirmed it: " + printable(nodes) +
+             ". A node that is partitioned may still accept what was withdrawn, so check "
+             "multiraftctl health, and stop such a node");
+  }
   return {Exit::kOk, std::move(*response)};
+}
+
+Exit Session::refuse_certificate(const std::string& why) {
+  return fail(Exit::kNotAllowed,
+              "the client certificate is revoked; ask an admin for a new one (" + why + ")");
+}
+
+/// The text is OpenSSL's name for the alert. An earlier attempt in doubt makes the outcome unknown.
+bool is_revoked_certificate(const Status& failure) {
+  return failure.code() == StatusCode::kUnavailable &&
+         failure.message().find("alert certificate revoked") != std::string::npos;
 }
 
 Answer Session::read(client::Request request) {

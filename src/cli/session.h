@@ -23,6 +23,9 @@ namespace multiraft::cli {
 void write_or_exit(std::string_view text, std::FILE* out);
 void flush_or_exit(std::FILE* out);
 
+/// Lists the nodes that may not enforce a change of access yet.
+inline constexpr std::string_view kUnconfirmedNodesField = "Multiraft-Unconfirmed-Nodes";
+
 /// The answer to a successful request, or the exit status after a failed one.
 struct Answer {
   Exit exit = Exit::kOk;
@@ -119,6 +122,8 @@ class Session {
   /// Complains, and returns `exit`.
   Exit fail(Exit exit, std::string_view text);
   Exit refuse_usage(std::string_view text) { return fail(Exit::kUsage, text); }
+  /// For a failure for which is_revoked_certificate() holds.
+  Exit refuse_certificate(const std::string& why);
   bool out_is_terminal() const;
   /// Shows progress on stderr: on a terminal in a single line that is overwritten, otherwise in a
   /// new line if the text has changed. An empty text ends it.
@@ -142,6 +147,8 @@ class Session {
 
 /// Says in a few words why a request has failed.
 std::string describe_failure(const Result<client::Response>& response);
+/// True if a node has refused the client certificate as revoked, so that no retry can help.
+bool is_revoked_certificate(const Status& failure);
 /// True for a successful response to a watch, unless it is a proxy's page.
 bool is_stream(const Result<client::Response>& response);
 /// True if a node or a proxy cannot serve now, but may later.

@@ -167,7 +167,10 @@ Exit follow_events(Session& session, const client::Response& first, std::string 
     if (!last_id.empty()) request.target += "&since=" + client::percent_encode(last_id);
     request.retry = false;
     const auto response = client->call(std::move(request));
-    if (response.status().code() == StatusCode::kWrongNode) return session.judge(response).exit;
+    if (response.status().code() == StatusCode::kWrongNode ||
+        is_revoked_certificate(response.status())) {
+      return session.judge(response).exit;
+    }
     const json::value document = is_stream(response) ? parse_json(response->body) : nullptr;
     const json::array* events = find_list(document, "events");
     if (events == nullptr) {

@@ -11,7 +11,7 @@ mr_module(cluster COLD
           common/local_range.cc common/merge_meter.cc common/merge_rules.cc common/messages.cc
           common/node_context.cc common/node_files.cc common/range_stats_query.cc
           common/roll_call.cc lifecycle/join.cc lifecycle/node_search.cc lifecycle/registration.cc
-          lifecycle/trust_link.cc
+          lifecycle/trust_link.cc lifecycle/registry_lag.cc lifecycle/confirmations.cc
           lifecycle/removal_watcher.cc lifecycle/rollback_guard.cc members/admin_operations.cc
           members/change_requests.cc members/deletion_reporter.cc members/former_leader.cc
           members/leader_fitness.cc members/leader_hints.cc members/leadership_drain.cc
@@ -42,6 +42,10 @@ mr_test(cluster_plan_test
   DEPS mr_cluster mr_kv mr_env_sim rapidcheck rapidcheck_gtest)
 
 mr_test(progress_tracker_test SOURCES replication/progress_tracker_test.cc DEPS mr_cluster)
+
+mr_test(cluster_access_test
+  SOURCES lifecycle/registry_lag_test.cc lifecycle/trust_link_test.cc
+  DEPS mr_cluster_testing)
 
 mr_test(cluster_test
   SOURCES churn_test.cc controller_test.cc group_zero_test.cc common/messages_test.cc

@@ -235,7 +235,11 @@ void Controller::ClusterAgent::accepted(const JoinAnswer& answer) {
         facts.cluster = answer.cluster;
         facts.serial_floor = std::max(facts.serial_floor, answer.serial_floor);
       },
-      [this, answer] { enter_registry(answer); });
+      [this, answer] {
+        // As soon as the node knows its cluster, it accepts the connections of other nodes.
+        trust_link_.adopt_revoked_keys(answer.revoked_keys,
+                                       [this, answer] { enter_registry(answer); });
+      });
 }
 
 void Controller::ClusterAgent::enter_registry(const JoinAnswer& answer) {

@@ -49,6 +49,7 @@ class Controller::ClusterAgent {
   /// Call it after stop(): afterwards no thread of the controller is running. Blocks; not on the
   /// controller's executor.
   void close_files() {
+    trust_link_.close();
     files_.close();
     if (restore_) restore_->close();
   }
@@ -57,6 +58,7 @@ class Controller::ClusterAgent {
   AdminOperations& operations() { return operations_; }
   ChangeRequests& changes() { return changes_; }
   RemovalNotices& notices() { return notices_; }
+  TrustLink& trust_link() { return trust_link_; }
   LeaderHints& leader_hints() { return leader_hints_; }
   RangeDivider& divider() { return divider_; }
   const RangeMerger& merger() const { return merger_; }

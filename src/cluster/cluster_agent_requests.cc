@@ -118,6 +118,11 @@ void Controller::ClusterAgent::answer(NodeId from, const AdminRequest& request, 
       if (found) return respond(StatusCode::kOk, encode(*found));
       respond(found.status().code(), text_bytes(found.status().message()));
     });
+  } else if (const auto* required = std::get_if<RegistryNotice>(&request)) {
+    trust_link_.on_notice(required->mark);
+    respond(StatusCode::kOk, {});
+  } else if (std::get_if<EnforcementCheck>(&request)) {
+    trust_link_.check_enforcement(with_status(std::move(respond)));
   } else if (std::get_if<MembersQuery>(&request)) {
     Members members{search_.registry_version(), context_.self, addresses_.all()};
     members.nodes.push_back({context_.self, options_.raft_address, context_.uuid});

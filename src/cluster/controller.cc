@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "cluster/cluster_agent.h"
+#include "cluster/lifecycle/confirmations.h"
 
 namespace multiraft::cluster {
 
@@ -100,6 +101,13 @@ void Controller::await_operation(registry::OperationId operation, int64_t wait_n
   });
 }
 
+void Controller::find_unconfirmed_nodes(int64_t wait_ns, env::Executor& reply_on,
+                                        Callback<void(Result<std::vector<NodeId>>)> done) {
+  request(reply_on, std::move(done), [wait_ns](ClusterAgent& agent, auto to) {
+    cluster::find_unconfirmed_nodes(agent.context(), agent.trust_link(), wait_ns, std::move(to));
+  });
+}
+
 void Controller::recover_groups(RecoveryRequest recovery, env::Executor& reply_on,
                                 Callback<void(RecoveryResult)> done) {
   request(reply_on, std::move(done),
@@ -109,17 +117,19 @@ void Controller::recover_groups(RecoveryRequest recovery, env::Executor& reply_o
 }
 
 void Controller::rebuild_registry(bool dry_run, env::Executor& reply_on,
-                                  Callback<void(RebuildResult)> done) {
-  request(reply_on, std::move(done), [dry_run](ClusterAgent& agent, auto to) {
-    begin_rebuild(agent.context(), dry_run, std::move(to));
+                                  Callback<void(RebuildResult)> done,
+                                  const std::optional<registry::Requester>& requester) {
+  request(reply_on, std::move(done), [dry_run, requester](ClusterAgent& agent, auto to) {
+    begin_rebuild(agent.context(), dry_run, requester, std::move(to));
   });
 }
 
 void Controller::create_group(GroupId group, std::vector<NodeId> nodes, env::Executor& reply_on,
-                              Callback<void(Status)> done) {
+                              Callback<void(Status)> done,
+                              const std::optional<registry::Requester>& requester) {
   request(reply_on, std::move(done),
-          [group, nodes = std::move(nodes)](ClusterAgent& agent, auto to) {
-            agent.operations().create_group(group, nodes, std::move(to));
+          [group, requester, nodes = std::move(nodes)](ClusterAgent& agent, auto to) {
+            agent.operations().create_group(group, nodes, requester, std::move(to));
           });
 }
 

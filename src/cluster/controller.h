@@ -7,6 +7,7 @@
 #include <atomic>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -26,6 +27,20 @@
 #include "state_dir/node_identity.h"
 
 namespace multiraft::cluster {
+
+/// How the controller reaches the security of its node. None of these may block. `enforced` is
+/// called on any thread once the records are in force, unless later ones have replaced them.
+struct SecurityHooks {
+  /// Called when the leader of group 0 has first confirmed this node's registry, and then whenever
+  /// its revocations or stores change.
+  std::function<void(const registry::RegistryView&, Task enforced)> on_records;
+  /// Adds the revoked keys that the response to a join has listed.
+  std::function<void(std::vector<std::string>, Task enforced)> on_revoked_keys;
+  /// The registry here has become too old for decisions about access, or has caught up. Any thread.
+  std::function<void(bool is_behind)> on_behind;
+  /// The key to report in registry::SetNodeKey.
+  std::function<std::string()> certificate_key;
+};
 
 struct ControllerOptions {
   std::string raft_address;  ///< The address at which others reach this node.
@@ -64,11 +79,7 @@ struct ControllerOptions {
   nodes::ReportCollector collect_reports = {};
   /// Optional. Starts the parts of the node that must know its cluster, just before it is ready.
   std::function<void()> before_ready;
-  /// Only on a secure node. Called when the leader of group 0 has first confirmed this node's
-  /// registry, and then whenever its revocations or stores change.
-  std::function<void(const registry::RegistryView&)> on_trust_records;
-  /// Required with `on_trust_records`: the key to report in registry::SetNodeKey.
-  std::function<std::string()> certificate_key;
+  std::optional<SecurityHooks> security = {};  ///< Only on a secure node.
   /// Optional. Called before a range with a replica on this node is split. Makes the states of the
   /// ranges durable without blocking, then calls `done` on any thread, also after a failure.
   std::function<void(Task done)> flush_engine;
@@ -105,11 +116,18 @@ class Controller final : public host::HostListener {
   void await_operation(registry::OperationId operation, int64_t wait_ns, env::Executor& reply_on,
                        Callback<void(ChangeResult)> done);
 
+  /// Asks all nodes, including this one, to confirm that they enforce the changes of access that
+  /// were committed before this call. Returns those that have not done so within `wait_ns`,
+  /// ascending. A node without security returns none.
+  void find_unconfirmed_nodes(int64_t wait_ns, env::Executor& reply_on,
+                              Callback<void(Result<std::vector<NodeId>>)> done);
+
   /// Recovers groups whose majority is lost for good, or says what it would do.
   void recover_groups(RecoveryRequest recovery, env::Executor& reply_on,
                       Callback<void(RecoveryResult)> done);
   /// Adds to the registry what it lacks and the replicas know, or says what that is.
-  void rebuild_registry(bool dry_run, env::Executor& reply_on, Callback<void(RebuildResult)> done);
+  void rebuild_registry(bool dry_run, env::Executor& reply_on, Callback<void(RebuildResult)> done,
+                        const std::optional<registry::Requester>& requester = {});
   /// The copies that recoveries have set aside on this node.
   SetAsideStore& set_aside() { return set_aside_; }
 
@@ -117,7 +135,8 @@ class Controller final : public host::HostListener {
   /// nodes; kConflict: it has other members; kUnavailable: not created; kUnknownOutcome: created or
   /// not, or still without a leader.
   void create_group(GroupId group, std::vector<NodeId> nodes, env::Executor& reply_on,
-                    Callback<void(Status)> done);
+                    Callback<void(Status)> done,
+                    const std::optional<registry::Requester>& requester = {});
   /// For clusters of version 1, which do not know ChangeMembers.
   /// `done` comes when the group has committed the change. If this was the node's last group, it
   /// has also left group 0. kNotFound: no such group or member; kConflict: the last voter. After

@@ -22,10 +22,16 @@ void connect_security(security::NodeSecurity& node_security, NodeOptions& option
   if (node_security.mode() == security::Mode::kOff) return;
   options.gossip.current_keys = [&node_security] { return node_security.gossip_keys(); };
   options.gossip.has_former_nodes = node_security.mode() == security::Mode::kPermissive;
-  options.cluster.certificate_key = [&node_security] { return node_security.certificate_key(); };
-  options.cluster.on_trust_records = [&node_security](const registry::RegistryView& view) {
-    node_security.follow_registry(trust_in(view));
+  cluster::SecurityHooks hooks;
+  hooks.on_records = [&node_security](const registry::RegistryView& view, Task enforced) {
+    node_security.follow_registry(trust_in(view), std::move(enforced));
   };
+  hooks.on_revoked_keys = [&node_security](std::vector<std::string> keys, Task enforced) {
+    node_security.add_revoked_keys(std::move(keys), std::move(enforced));
+  };
+  hooks.on_behind = [&node_security](bool is_behind) { node_security.set_behind(is_behind); };
+  hooks.certificate_key = [&node_security] { return node_security.certificate_key(); };
+  options.cluster.security = std::move(hooks);
 }
 
 }  // namespace multiraft::node

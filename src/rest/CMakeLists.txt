@@ -11,7 +11,7 @@ mr_module(rest
           console_handler.cc traffic_history.cc traffic_handler.cc restore_handlers.cc
           answers.cc charged_text.cc safeguards.cc time_limits.cc
           access/audit_log.cc access/authenticator.cc access/gate.cc access/audited_body.cc
-          access/user_handler.cc
+          access/user_handler.cc access/confirmation.cc
           access/revocation_handler.cc
   DEPS mr_keyspace mr_service mr_http mr_security mr_env mr_base
   PRIVATE_DEPS mr_api mr_backup mr_client mr_kv Boost::headers Boost::json absl::strings)

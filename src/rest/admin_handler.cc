@@ -8,6 +8,7 @@
 #include "api/problem.h"
 #include "api/text.h"
 #include "base/limits.h"
+#include "rest/access/confirmation.h"
 #include "rest/handlers.h"
 #include "rest/listing.h"
 #include "rest/operation_text.h"
@@ -107,9 +108,27 @@ void then_new_groups(http::ExchangePtr exchange, const service::ChangeAnswer& an
   send_json(*exchange, new_groups_text(answer.groups));
 }
 
+/// Removing a node revokes its certificates. That node cannot wait for confirmations itself,
+/// because it is about to exit.
+bool needs_confirmations(NodeId removed, http::Exchange& exchange) {
+  return removed != context_of(exchange).service.node();
+}
+
 void send_operation(http::ExchangePtr exchange, service::OperationId id, int64_t wait_ns) {
   service::Administration& admin = context_of(*exchange).admin;
-  admin.operation(id, wait_ns, json_if_ok(std::move(exchange), operation_text));
+  auto respond = [wait_ns](http::ExchangePtr waiting, const service::OperationPage& page) {
+    const service::OperationRecord& operation = *page.operations.front();
+    auto send = [text = operation_text(page)](http::ExchangePtr ready) {
+      send_json(*ready, text);
+    };
+    const bool has_removed_node = operation.kind == service::OperationKind::kRemoveNode &&
+                                  operation.state == service::OperationState::kDone;
+    if (wait_ns > 0 && has_removed_node && needs_confirmations(operation.node, *waiting)) {
+      return await_confirmations(std::move(waiting), std::move(send));
+    }
+    send(std::move(waiting));
+  };
+  admin.operation(id, wait_ns, if_ok(std::move(exchange), std::move(respond)));
 }
 
 }  // namespace
@@ -177,7 +196,9 @@ void change_store(Call& call) {
     wrong = judge_client_ca(*request.change.client_ca, call.context);
   }
   if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
-  start_change(call, std::move(request), then_describe(call.path.group, group_text));
+  AfterChange then = then_describe(call.path.group, group_text);
+  if (request.change.client_ca) then = once_confirmed(std::move(then));
+  start_change(call, std::move(request), std::move(then));
 }
 
 void delete_group(Call& call) {
@@ -241,7 +262,9 @@ void take_snapshot(Call& call) {
 void remove_node(Call& call) {
   NodeId id;
   if (!take_id(call, "no_such_node", id.value)) return;
-  start_change(call, service::RemoveNode{id, {}}, then_operation_reference);
+  AfterChange then = then_operation_reference;
+  if (needs_confirmations(id, *call.exchange)) then = once_confirmed(std::move(then));
+  start_change(call, service::RemoveNode{id, {}}, std::move(then));
 }
 
 void show_node(Call& call) {

@@ -234,10 +234,13 @@ void probe_ready(Call& call) {
     checks.push_back(call.context.admin.voters_caught_up());
   }
   if (call.context.draining) checks.push_back({"draining", false, "the node is about to stop"});
-  if (const security::Policy* policy = call.context.options.security;
-      policy != nullptr && policy->freshness() != security::Freshness::kConfirmed) {
-    checks.push_back(
-        {"credentials", false, "this node has not heard from group 0 since its start"});
+  const security::Policy* policy = call.context.options.security;
+  const auto freshness = policy != nullptr ? policy->freshness() : security::Freshness::kConfirmed;
+  if (freshness != security::Freshness::kConfirmed) {
+    checks.push_back({"credentials", false,
+                      freshness == security::Freshness::kBehind
+                          ? "this node's copy of the registry is behind, so it refuses users"
+                          : "this node has not heard from group 0 since its start"});
   }
 
   bool all_ok = true;

@@ -59,7 +59,8 @@ Caller RequestState::caller() const {
           .forwarded = is_for_keys && forwarding != Forwarding::kByRouter,
           .user = user,
           .first_attempt_ms = first_attempt_ms,
-          .is_unrestricted = is_unrestricted};
+          .is_unrestricted = is_unrestricted,
+          .credential = credential};
 }
 
 void RequestState::clear() {
@@ -69,6 +70,7 @@ void RequestState::clear() {
   first_attempt_ms = 0;
   is_retry = false;
   is_impatient = false;
+  respond_by.reset();
   account.reset();
   group.reset();
   term = {};
@@ -86,6 +88,7 @@ void RequestState::clear() {
   is_admitted = false;
   forwarded_for.clear();
   token_id.reset();
+  credential.reset();
   stream_check.reset();
 }
 

@@ -35,7 +35,8 @@ struct RequestState final : http::HandlerState {
   bool is_retry = false;  ///< The client says that an earlier attempt may have been applied.
   /// The client has limited its wait, so it paces its retries itself.
   bool is_impatient = false;
-  std::optional<admission::Account> account;  ///< Opened once the user is known.
+  std::optional<env::MonotonicTime> respond_by;  ///< From Multiraft-Timeout.
+  std::optional<admission::Account> account;     ///< Opened once the user is known.
   std::optional<GroupId> group;
   Term term;                       ///< The group's term, if the service has reported it.
   LimitedLog* failures = nullptr;  ///< Valid until the exchange is abandoned. Can be null.
@@ -60,7 +61,8 @@ struct RequestState final : http::HandlerState {
   AuditLog* audit = nullptr;  ///< Valid like `failures`.
   bool is_admitted = false;   ///< Its handler has got it.
   std::string forwarded_for;  ///< The client's address, if another node has forwarded the request.
-  std::optional<uint64_t> token_id;    ///< Of the token that the request has presented.
+  std::optional<uint64_t> token_id;              ///< Of the token that the request has presented.
+  std::shared_ptr<const Credential> credential;  ///< As in Caller.
   std::shared_ptr<void> stream_check;  ///< The gate checks the credentials while this exists.
 
   /// Only for a request that was admitted.

@@ -39,7 +39,10 @@ std::optional<api::Problem> take_time_limits(const http::RequestHead& head, Fami
         "Multiraft-Timeout and Multiraft-Leader-Wait must be whole numbers of milliseconds");
   }
   state_of(exchange).is_impatient = true;
-  if (timeout_ns) exchange.respond_by(exchange.started() + *timeout_ns);
+  if (timeout_ns) {
+    state_of(exchange).respond_by = exchange.started() + *timeout_ns;
+    exchange.respond_by(*state_of(exchange).respond_by);
+  }
   // The changes that operators make consist of several steps, which continue without a client.
   if (family.subject == Subject::kCluster || family.counted_as == RouteClass::kManagement) {
     return std::nullopt;

@@ -20,7 +20,14 @@ Trust LiveTrust::get() const {
 
 void LiveTrust::set(Trust trust) {
   MutexLock lock(mutex_);
+  trust.is_behind = trust_.is_behind;
   std::swap(trust_, trust);
+  generation_.fetch_add(1, std::memory_order_release);
+}
+
+void LiveTrust::set_behind(bool is_behind) {
+  MutexLock lock(mutex_);
+  trust_.is_behind = is_behind;
   generation_.fetch_add(1, std::memory_order_release);
 }
 

@@ -21,8 +21,10 @@ class LiveTrust {
   explicit LiveTrust(const env::Clock& clock) : clock_(clock) {}
 
   Trust get() const;
+  /// Keeps Trust::is_behind, which another thread decides.
   void set(Trust trust);
-  /// Grows with every set().
+  void set_behind(bool is_behind);
+  /// Grows with every change.
   uint64_t generation() const { return generation_.load(std::memory_order_acquire); }
   const env::Clock& clock() const { return clock_; }
   ClientExpiries& client_expiries() const { return client_expiries_; }

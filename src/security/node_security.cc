@@ -66,12 +66,10 @@ class WatchedDirectory final : public NodeSecurity {
   uint64_t generation() const override { return generation_.load(std::memory_order_acquire); }
   bool is_admin_token(std::string_view token) const override;
   Freshness freshness() const override {
+    if (is_behind_.load(std::memory_order_acquire)) return Freshness::kBehind;
     if (is_confirmed_.load(std::memory_order_acquire)) return Freshness::kConfirmed;
     return env_.clock().now().ns < isolated_at_ns_.load() ? Freshness::kStarting
                                                           : Freshness::kIsolated;
-  }
-  bool is_revoked(const std::string& fingerprint) const override {
-    return trust_->get().records->is_revoked(fingerprint);
   }
   Status check_revocable(const std::string& fingerprint) const override;
   Status check_client_ca(std::string_view pem) const override {
@@ -82,7 +80,9 @@ class WatchedDirectory final : public NodeSecurity {
   void reload() override {
     if (thread_) thread_->post([this] { look(/*is_asked=*/true); });
   }
-  void follow_registry(RegistryTrust records) override;
+  void follow_registry(RegistryTrust records, Task enforced) override;
+  void add_revoked_keys(std::vector<std::string> keys, Task enforced) override;
+  void set_behind(bool is_behind) override;
   std::string certificate_key() const override {
     const auto credentials = current();
     return credentials->issued_at || !credentials->issuers ? "" : credentials->issuers->own_key;
@@ -130,6 +130,7 @@ class WatchedDirectory final : public NodeSecurity {
   std::atomic<uint64_t> generation_{0};
   const std::shared_ptr<LiveTrust> trust_ = std::make_shared<LiveTrust>(env_.clock());
   std::atomic<bool> is_confirmed_{false};  ///< A copy from `trust_` that needs no lock.
+  std::atomic<bool> is_behind_{false};     ///< Likewise.
   std::atomic<int64_t> isolated_at_ns_{INT64_MAX};
   StoreExpiries store_expiries_;
 
@@ -139,6 +140,7 @@ class WatchedDirectory final : public NodeSecurity {
   std::string misplaced_ MR_GUARDED_BY(mutex_);  ///< See misplaced_secrets().
   std::string failure_ MR_GUARDED_BY(mutex_);    ///< Why the present files are not in force.
   std::optional<RegistryTrust> next_records_ MR_GUARDED_BY(mutex_);
+  Task on_next_enforced_ MR_GUARDED_BY(mutex_);
 
   // -- Used on the thread only, once it runs.
   TrustFile trust_file_{env_.file_system(), options_.state_dir};
@@ -282,17 +284,40 @@ Status WatchedDirectory::adopt(const Files& files) {
   return Status::ok();
 }
 
-void WatchedDirectory::follow_registry(RegistryTrust records) {
+void WatchedDirectory::follow_registry(RegistryTrust records, Task enforced) {
   MutexLock lock(mutex_);
   if (!next_records_) thread_->post([this] { adopt_records(); });
   next_records_ = std::move(records);
+  on_next_enforced_ = std::move(enforced);
+}
+
+void WatchedDirectory::add_revoked_keys(std::vector<std::string> keys, Task enforced) {
+  thread_->post([this, added = std::move(keys), done = std::move(enforced)]() mutable {
+    trust_file_.add_revoked(added);
+    save_records();
+    Trust trust = trust_->get();
+    trust.records = std::make_shared<TrustRecords>(trust_file_.records());
+    enforce(std::move(trust));
+    done();
+  });
+}
+
+void WatchedDirectory::set_behind(bool is_behind) {
+  trust_->set_behind(is_behind);
+  is_behind_.store(is_behind, std::memory_order_release);
+  if (!is_behind) return env_.event_log().info("the registry has caught up on this node");
+  env_.event_log().warn(
+      "the registry is behind on this node, which refuses users until it has caught up; run "
+      "multiraftctl health for the cause");
 }
 
 void WatchedDirectory::adopt_records() {
   std::optional<RegistryTrust> records;
+  Task enforced;
   {
     MutexLock lock(mutex_);
     records.swap(next_records_);
+    enforced = std::exchange(on_next_enforced_, nullptr);
   }
   store_expiries_.update(records->client_cas);
   trust_file_.update(std::move(*records));
@@ -300,6 +325,7 @@ void WatchedDirectory::adopt_records() {
   save_records();
   enforce({trust_->get().issuers, std::make_shared<TrustRecords>(trust_file_.records()), true});
   is_confirmed_.store(true, std::memory_order_release);
+  enforced();
 }
 
 /// A full disk must not keep a certificate valid, so a failure is only reported, and retried.

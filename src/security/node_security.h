@@ -52,7 +52,12 @@ class NodeSecurity : public Policy {
   virtual void reload() = 0;
   /// Saves the records soon, and then enforces them. They must be at least as new as the registry
   /// was when this process started: the first call leads to Freshness::kConfirmed.
-  virtual void follow_registry(RegistryTrust records) = 0;
+  /// `enforced` is called on another thread, unless a later call replaces the records before.
+  virtual void follow_registry(RegistryTrust records, Task enforced) = 0;
+  /// The same for keys that the node has learned of before it has the registry.
+  virtual void add_revoked_keys(std::vector<std::string> keys, Task enforced) = 0;
+  /// Begins or ends Freshness::kBehind. It takes effect at once, even if the disk hangs.
+  virtual void set_behind(bool is_behind) = 0;
 
   /// `env` with a network that listens as `port` does, and connects to that port of other nodes.
   /// With Mode::kOff the network is that of `env`.

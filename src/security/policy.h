@@ -24,6 +24,8 @@ enum class Freshness : uint8_t {
   kStarting,   ///< It has just started, and waits for the leader of group 0.
   kIsolated,   ///< It has waited in vain for some seconds, and relies on its saved revocations.
   kConfirmed,  ///< It has caught up with the leader of group 0 since its start.
+  kBehind,  ///< It knows that its copy of the registry is out of date, or that it would not learn
+            ///< so.
 };
 
 /// Thread-safe.
@@ -38,8 +40,6 @@ class Policy {
   /// Grows whenever files of the security directory have been replaced. One atomic load.
   virtual uint64_t generation() const = 0;
   virtual Freshness freshness() const = 0;
-  /// True if this node refuses the certificates with this key.
-  virtual bool is_revoked(const std::string& fingerprint) const = 0;
   /// kConflict if the key belongs to this node or to a CA of the security directory.
   virtual Status check_revocable(const std::string& fingerprint) const = 0;
   /// kInvalidArgument completes a sentence about `pem`: why it cannot be a store's `client_ca`.

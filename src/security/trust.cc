@@ -92,6 +92,7 @@ std::string objection_to_user(const Trust& trust, const ChainKeys& keys) {
 /// A tenant may delegate to CAs below its own, so the nearest CA that has a purpose decides.
 std::string objection_to_store_client(const Trust& trust, const ChainKeys& keys, const CaSet& cas) {
   if (!trust.is_confirmed) return "this node has not heard from group 0 since its start";
+  if (trust.is_behind) return "this node's copy of the registry is behind";
   if (cas.has(keys.front())) return {};
   for (size_t i = 1; i < keys.size(); ++i) {
     if (cas.has(keys[i])) return {};

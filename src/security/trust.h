@@ -35,6 +35,7 @@ struct Trust {
   std::shared_ptr<const TrustRecords> records = std::make_shared<TrustRecords>();
   /// The leader of group 0 has confirmed the records since this process started.
   bool is_confirmed = false;
+  bool is_behind = false;  ///< See Freshness::kBehind.
 
   /// `others` are the untrusted certificates that the peer has sent along; may be null.
   Identification identify(X509* leaf, STACK_OF(X509) * others, const Audience& audience,

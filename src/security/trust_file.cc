@@ -38,6 +38,14 @@ void TrustFile::update(RegistryTrust registry) {
   is_saved_ = false;
 }
 
+void TrustFile::add_revoked(const std::vector<std::string>& keys) {
+  std::vector<std::string>& revoked = records_.revoked;
+  revoked.insert(revoked.end(), keys.begin(), keys.end());
+  std::ranges::sort(revoked);
+  revoked.erase(std::unique(revoked.begin(), revoked.end()), revoked.end());
+  is_saved_ = false;
+}
+
 Status TrustFile::save() {
   if (is_saved_ || path_.empty()) return Status::ok();
   MR_RETURN_IF_ERROR(fs_.write_file_atomically(path_, encode_trust_records(records_)));

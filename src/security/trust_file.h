@@ -21,6 +21,8 @@ class TrustFile {
   Status load();
   /// Replaces records() without saving them.
   void update(RegistryTrust registry);
+  /// Adds to records() without saving them.
+  void add_revoked(const std::vector<std::string>& keys);
   /// Makes records() durable, unless they already are.
   Status save();
   const TrustRecords& records() const { return records_; }

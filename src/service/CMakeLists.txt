@@ -16,7 +16,7 @@ mr_module(service
           watch/contact_probe.cc authorization.cc store_roles.cc admitted_write.cc restore_gate.cc
           fresh_health.cc node_writes.cc
           txn/kept_views.cc txn/lock_queue.cc txn/lock_wait.cc txn/node_locks.cc node_borders.cc
-          forgotten_stores.cc patience.cc
+          forgotten_stores.cc patience.cc requester.cc
   DEPS mr_admission mr_auth mr_cluster mr_registry mr_host mr_nodes mr_kv mr_env mr_base)
 
 mr_test(service_test

@@ -167,6 +167,10 @@ class Administration {
   /// The revoked keys and those of the nodes, equally up to date.
   virtual void list_revocations(const Caller& caller,
                                 Callback<void(Reply<CertificateKeys>)> done) = 0;
+  /// The nodes that have not confirmed within `wait_ns` that they enforce all earlier changes of
+  /// access, ascending.
+  virtual void find_unconfirmed_nodes(int64_t wait_ns,
+                                      Callback<void(std::vector<NodeId>)> done) = 0;
 
   virtual void health(Callback<void(const Health&)> done) = 0;
   /// Asks all nodes whether every group would keep a quorum of current voters without the node.

@@ -12,6 +12,7 @@
 #include "service/health/stop_check.h"
 #include "service/node_service.h"
 #include "service/replies.h"
+#include "service/requester.h"
 #include "service/store_roles.h"
 
 namespace multiraft::service {
@@ -83,8 +84,8 @@ void add_operation(const registry::RegistryView& view,
 
 Error NodeAdministration::to_error(const cluster::ChangeResult& result, GroupId group,
                                    std::string_view not_found) const {
-  Error error = service::to_error(result.status);
-  error.reason = result.reason;
+  Error error = change_error(result.status);
+  if (error.reason.empty()) error.reason = result.reason;
   error.operation = result.operation.value;
   if (error.code != StatusCode::kNotFound) return error;
   if (error.reason.empty()) error.reason = not_found;
@@ -92,9 +93,11 @@ Error NodeAdministration::to_error(const cluster::ChangeResult& result, GroupId 
   return error;
 }
 
-void NodeAdministration::change(const Caller& caller, Change change, const ChangeOptions& options,
+void NodeAdministration::change(const Caller& caller, Change change, const ChangeOptions& given,
                                 Callback<void(Reply<ChangeAnswer>)> done) {
   if (Refusal refused = authorize(caller, role_for(change))) return done({*refused});
+  ChangeOptions options = given;
+  options.requester = requester_of(caller);
   const bool is_admin = !authorize(caller, auth::Role::kAdmin);
   if (is_admin || !concerns_stores(change)) {
     return change_authorized(caller, std::move(change), options, std::move(done));
@@ -284,6 +287,19 @@ void NodeAdministration::list_revocations(const Caller& caller,
       [this, done = std::move(done)]() mutable { done({context_.controller->view()->keys()}); });
 }
 
+void NodeAdministration::find_unconfirmed_nodes(int64_t wait_ns,
+                                                Callback<void(std::vector<NodeId>)> done) {
+  auto report = [this, done = std::move(done)](Result<std::vector<NodeId>> found) mutable {
+    if (found) return done(std::move(*found));
+    // This node is shutting down, and has asked no other.
+    const auto view = context_.controller->view();
+    std::vector<NodeId> all;
+    for (const registry::NodeRecord& node : view->nodes()) all.push_back(node.id);
+    done(std::move(all));
+  };
+  context_.controller->find_unconfirmed_nodes(wait_ns, executor_, std::move(report));
+}
+
 void NodeAdministration::list_rules(
     Callback<void(std::shared_ptr<const placement::RuleSet>)> done) {
   refresh_registry([this, done = std::move(done)]() mutable {
@@ -394,14 +410,15 @@ void NodeAdministration::take_snapshot(const Caller& caller, GroupId group,
 void NodeAdministration::recover(const Caller& caller, RecoveryRequest request,
                                  Callback<void(Reply<RecoveryAnswer>)> done) {
   if (Refusal refused = authorize(caller, auth::Role::kAdmin)) return done({*refused});
+  request.requester = requester_of(caller);
   context_.controller->recover_groups(
       std::move(request), executor_,
       [done = std::move(done)](cluster::RecoveryResult result) mutable {
         if (result.status) {
           return done({RecoveryAnswer{std::move(result.plan), std::move(result.led)}});
         }
-        Error error = service::to_error(result.status);
-        error.reason = result.reason;
+        Error error = change_error(result.status);
+        if (error.reason.empty()) error.reason = result.reason;
         done({std::move(error)});
       });
 }
@@ -410,12 +427,12 @@ void NodeAdministration::rebuild_registry(const Caller& caller, bool dry_run,
                                           Callback<void(Reply<RebuildAnswer>)> done) {
   if (Refusal refused = authorize(caller, auth::Role::kAdmin)) return done({*refused});
   context_.controller->rebuild_registry(
-      dry_run, executor_, [done = std::move(done)](cluster::RebuildResult result) mutable {
-        if (!result.status) {
-          return done({service::to_error(result.status)});
-        }
+      dry_run, executor_,
+      [done = std::move(done)](cluster::RebuildResult result) mutable {
+        if (!result.status) return done({change_error(result.status)});
         done({RebuildAnswer{std::move(result.plan), std::move(result.silent)}});
-      });
+      },
+      requester_of(caller));
 }
 
 }  // namespace multiraft::service

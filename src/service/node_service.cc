@@ -13,6 +13,7 @@
 #include "service/leader_transfer.h"
 #include "service/node_directory.h"
 #include "service/replies.h"
+#include "service/requester.h"
 #include "service/restore_gate.h"
 
 namespace multiraft::service {
@@ -320,10 +321,12 @@ void NodeService::cluster_info(Callback<void(Reply<ClusterInfo>)> done) {
 void NodeService::create_group(const Caller& caller, GroupId group, std::vector<NodeId> nodes,
                                Callback<void(Reply<Done>)> done) {
   if (Refusal refused = authorize(caller, auth::Role::kOperator)) return done({*refused});
-  context_.controller->create_group(group, std::move(nodes), executor_,
-                                    [done = std::move(done)](const Status& status) mutable {
-                                      status ? done({Done{}}) : done({to_error(status)});
-                                    });
+  context_.controller->create_group(
+      group, std::move(nodes), executor_,
+      [done = std::move(done)](const Status& status) mutable {
+        status ? done({Done{}}) : done({change_error(status)});
+      },
+      requester_of(caller));
 }
 
 void NodeService::split_range(const Caller& caller, GroupId range, std::string key,

@@ -56,7 +56,10 @@ void LockKey::note_failure(Attempt& attempt) {
   const int status = attempt.response ? attempt.response->status : 0;
   const bool is_final = status >= 400 && exit_of(status) != Exit::kUnavailable && status < 500 &&
                         !client::problem_code(*attempt.response).empty();
-  if (is_final || attempt.is_in_other_cluster()) attempt.kind = Attempt::Kind::kRefused;
+  if (is_final || attempt.is_in_other_cluster() ||
+      is_revoked_certificate(attempt.response.status())) {
+    attempt.kind = Attempt::Kind::kRefused;
+  }
   client_.reset();
   ++endpoint_;
   ++failures_;

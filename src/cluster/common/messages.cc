@@ -1,6 +1,7 @@
 #include "cluster/common/messages.h"
 
 #include "base/field_codec.h"
+#include "registry/key_table.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -30,6 +31,8 @@ struct AdminFields {
   void operator()(ForceOrder&) {}
   void operator()(RestoreOrder& m) { io(m.lost); }
   void operator()(RemnantsQuery&) {}
+  void operator()(RegistryNotice& m) { io(m.mark.restorations, m.mark.version); }
+  void operator()(EnforcementCheck&) {}
 };
 
 template <size_t I = 0>
@@ -83,6 +86,14 @@ template <class Io, MaybeConst<JoinAnswer> M>
 void fields(Io& io, M& m) {
   io(m.kind, m.text, m.leader_address, m.cluster, m.registry_replica, m.serial_floor, m.nodes);
   io.require(m.kind >= JoinAnswer::Kind::kAccepted);
+  if constexpr (Io::kDecodes) {
+    if (io.in.remaining() == 0) return;
+  } else {
+    if (m.revoked_keys.empty()) return;
+  }
+  io(m.revoked_keys);
+  io.require(!m.revoked_keys.empty() &&
+             m.revoked_keys.size() <= registry::KeyTable::kRevocationsMax);
 }
 
 template <class Io, MaybeConst<Members> M>

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "cluster/common/range_stats.h"
+#include "cluster/common/registry_mark.h"
 #include "cluster/placer/placement_messages.h"
 #include "cluster/recovery/replica_reports.h"
 #include "multiraft/bytes.h"
@@ -50,6 +51,9 @@ struct JoinAnswer {
   uint32_t serial_floor = 0;
   /// A refusal because the id has another state directory lists that registered node.
   std::vector<state_dir::NodeAddress> nodes = {};
+  /// If accepted: the fingerprints of all revoked keys. Only for a node that supports
+  /// Feature::kCheckedCallers, because older ones cannot decode them.
+  std::vector<std::string> revoked_keys = {};
   friend bool operator==(const JoinAnswer&, const JoinAnswer&) = default;
 };
 
@@ -131,11 +135,21 @@ struct RestoreOrder {
 struct RemnantsQuery {
   friend bool operator==(const RemnantsQuery&, const RemnantsQuery&) = default;
 };
+/// -> nothing. "Your copy of the registry should have this state by now." Only secure nodes send
+/// it. Nodes of 0.3.0 and earlier refuse this request and the next one as malformed.
+struct RegistryNotice {
+  RegistryMark mark;
+  friend bool operator==(const RegistryNotice&, const RegistryNotice&) = default;
+};
+/// -> nothing, or why not. "Do you enforce every change of access that is committed now?"
+struct EnforcementCheck {
+  friend bool operator==(const EnforcementCheck&, const EnforcementCheck&) = default;
+};
 using AdminRequest =
     std::variant<MembershipCheck, RemovedNotice, LeaderQuery, IdentityProbe, MembersQuery,
                  LeaderHint, RegistryQuery, ReplicasQuery, RangeStatsQuery, LoadQuery,
                  TransferOrder, BorderOrder, PlacementQuery, FlushHint, MergeReadyQuery, ForceOrder,
-                 RestoreOrder, RemnantsQuery>;
+                 RestoreOrder, RemnantsQuery, RegistryNotice, EnforcementCheck>;
 
 enum class MembershipStatus : uint8_t {
   kUnknown = 0,

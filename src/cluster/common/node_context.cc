@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/cluster_version.h"
+
 namespace multiraft::cluster {
 
 void NodeContext::propose(const registry::RegistryCommand& command, Callback<void(Outcome)> done) {
@@ -21,6 +23,18 @@ void NodeContext::propose(const registry::RegistryCommand& command, Callback<voi
   };
   host.write(registry::kRegistryGroup, registry::encode_command(command), executor,
              guard_posted<host::WriteResult>(std::move(written)));
+}
+
+void NodeContext::propose_for(const std::optional<registry::Requester>& requester,
+                              const registry::RegistryCommand& command,
+                              Callback<void(Outcome)> done) {
+  const uint32_t version = view()->cluster_version();
+  if (!requester || !has_feature(version, Feature::kCheckedCallers) ||
+      registry::version_needed(command) > version) {
+    return propose(command, std::move(done));
+  }
+  const SharedBytes bytes = registry::encode_command(command);
+  propose(registry::CheckedCommand{*requester, std::string(bytes.view())}, std::move(done));
 }
 
 void NodeContext::execute(const registry::RegistryCommand& command, Callback<void(Status)> done) {

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -92,7 +93,12 @@ class NodeContext {
   // -- Calls of the host and the transport. Their callbacks are guarded, and run on the executor.
   /// Commits a command in group 0, also from nodes that do not lead it.
   void propose(const registry::RegistryCommand& command, Callback<void(Outcome)> done);
-  /// The same with one status for both: ok if it was committed and the registry has accepted it.
+  /// The same for every change that an operator asks for. The registry checks the requester, if
+  /// there is one and the cluster version allows it.
+  void propose_for(const std::optional<registry::Requester>& requester,
+                   const registry::RegistryCommand& command, Callback<void(Outcome)> done);
+  /// Like propose(), with one status for both: ok if it was committed and the registry has accepted
+  /// it.
   void execute(const registry::RegistryCommand& command, Callback<void(Status)> done);
   /// Calls `done` when the view includes every command that was acknowledged before.
   void read_barrier(Callback<void(Status)> done);

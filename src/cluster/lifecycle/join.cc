@@ -269,16 +269,19 @@ void JoinServer::enter(const JoinRequest& request, StateDirId replaces, Answer a
   command.initial_group = request.initial_group;
   // Every binary starts at any older cluster version, whatever versions_for_join() has said.
   command.versions = {kFirstClusterVersion, request.versions.max};
-  context_.propose(command, [this, answer = std::move(answer)](const Outcome& outcome) mutable {
+  context_.propose(command, [this, version_max = request.versions.max,
+                             answer = std::move(answer)](const Outcome& outcome) mutable {
     if (!outcome) return answer(try_again_later(outcome.status().message()));
-    if (outcome->code == registry::RegistryCode::kOk) return answer(accepted(*outcome));
+    if (outcome->code == registry::RegistryCode::kOk)
+      return answer(accepted(*outcome, version_max));
     if (outcome->code == registry::RegistryCode::kStaleDecision)
       return answer(try_again_later(outcome->text));
     answer(join_refusal(outcome->text));
   });
 }
 
-JoinAnswer JoinServer::accepted(const registry::RegistryOutcome& outcome) const {
+JoinAnswer JoinServer::accepted(const registry::RegistryOutcome& outcome,
+                                uint32_t version_max) const {
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   JoinAnswer answer;
   answer.kind = JoinAnswer::Kind::kAccepted;
@@ -287,6 +290,11 @@ JoinAnswer JoinServer::accepted(const registry::RegistryOutcome& outcome) const 
   answer.serial_floor = outcome.serial_floor;
   for (const registry::NodeRecord& node : view->nodes()) {
     answer.nodes.push_back({node.id, node.raft_address, node.uuid});
+  }
+  if (!has_feature(version_max, Feature::kCheckedCallers)) return answer;
+  // The registry does not know which of the keys that an admin has revoked belong to nodes.
+  for (const registry::Revocation& each : view->keys()->revoked) {
+    answer.revoked_keys.push_back(each.fingerprint);
   }
   return answer;
 }

@@ -1,29 +1,80 @@
 #include "cluster/lifecycle/trust_link.h"
 
-#include "base/cluster_version.h"
-
-#include <string>
+#include <algorithm>
+#include <atomic>
+#include <cstdint>
 #include <utility>
 
-namespace multiraft::cluster {
+#include "base/cluster_version.h"
+#include "cluster/common/ask.h"
 
-/// The certificate can be replaced at any time, so the link looks at it regularly.
-void TrustLink::start() {
-  if (!options_.on_trust_records) return;
-  update();
-  context_.after(env::kSecond, [this] { start(); });
+namespace multiraft::cluster {
+namespace {
+
+constexpr int64_t kTrustLookNs = env::kSecond;
+constexpr size_t kNoticesPerLook = 4;
+/// A change that does not concern access is required of others after at least this many looks.
+constexpr int kAgingLooks = 3;
+constexpr int64_t kWorkerStallMinNs = 2 * env::kSecond;
+constexpr int64_t kPollNs = 5 * env::kMillisecond;
+/// Records are saved before they are enforced, which may take this long.
+constexpr int64_t kEnforcementNs = 5 * env::kSecond;
+
+RegistryMark mark_of(const registry::RegistryView& view) {
+  return {static_cast<uint32_t>(view.restorations()), view.version().value};
 }
 
+Status copy_is_behind() { return {StatusCode::kUnavailable, "its copy of the registry is behind"}; }
+
+}  // namespace
+
+TrustLink::TrustLink(NodeContext& context, const ControllerOptions& options)
+    : context_(context), options_(options), next_node_(context.self.value) {
+  if (!options.security) return;
+  lag_ = std::make_shared<RegistryLag>(context.env.clock(),
+                                       std::max(kWorkerStallMinNs, context.timing.election_ns),
+                                       options.security->on_behind);
+}
+
+void TrustLink::start() {
+  if (!is_secure()) return;
+  watchdog_ = context_.env.start_executor("registry-lag");
+  watchdog_->post([this] { watch(); });
+  look();
+}
+
+void TrustLink::close() {
+  if (watchdog_) watchdog_->stop();
+}
+
+/// On the watchdog's thread.
+void TrustLink::watch() {
+  if (lag_->tick()) context_.post([this] { lag_->worker_responded(); });
+  watchdog_->run_at(context_.now() + RegistryLag::kTickNs, [this] { watch(); });
+}
+
+/// The certificate can be replaced at any time and notices can be lost, so this runs regularly.
+void TrustLink::look() {
+  context_.after(kTrustLookNs, [this] { look(); });
+  update();
+  const std::shared_ptr<const registry::RegistryView> view = context_.view();
+  if (!is_confirmed_ || view->empty()) return;
+  require_old_changes(*view);
+  announce(*view, kNoticesPerLook);
+  verify_notices();
+}
+
+// -- Following the registry.
+
 void TrustLink::update() {
-  if (!options_.on_trust_records) return;
+  if (!is_secure()) return;
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   if (view->empty()) return;
-  if (!is_confirmed_) return confirm();
-  if (view->keys() != keys_ || view->stores() != stores_) {
-    keys_ = view->keys();
-    stores_ = view->stores();
-    options_.on_trust_records(*view);
+  if (!is_confirmed_) {
+    lag_->apply(mark_of(*view), /*awaits_enforcement=*/false);
+    return confirm();
   }
+  pass_on(*view);
   report_key(*view);
 }
 
@@ -42,17 +93,105 @@ void TrustLink::confirm() {
   });
 }
 
+void TrustLink::pass_on(const registry::RegistryView& view) {
+  const RegistryMark mark = mark_of(view);
+  const bool changes_trust = view.keys() != keys_ || view.stores() != stores_;
+  const bool changes_access = changes_trust || view.users() != users_;
+  keys_ = view.keys();
+  stores_ = view.stores();
+  users_ = view.users();
+  lag_->apply(mark, changes_trust);
+  if (changes_trust) {
+    options_.security->on_records(view, [lag = lag_, mark] { lag->enforce(mark); });
+  }
+  if (!changes_access) return;
+  required_ = mark;
+  if (context_.leads_registry()) announce(view, view.nodes().size());
+}
+
 void TrustLink::report_key(const registry::RegistryView& view) {
   const registry::NodeRecord* self = view.node(context_.self);
   if (is_reporting_ || !self || self->uuid != context_.uuid) return;
   if (!has_feature(view.cluster_version(), Feature::kRevocations)) return;
-  const std::string key = options_.certificate_key();
+  const std::string key = options_.security->certificate_key();
   const registry::NodeKeys* known = view.keys()->keys_of(context_.self);
   if (known && known->fingerprints.back() == key) return;
   is_reporting_ = true;
   context_.propose(registry::SetNodeKey{context_.self, context_.uuid, key}, [this](const Outcome&) {
     context_.after(context_.timing.heartbeat_ns, [this] { is_reporting_ = false; });
   });
+}
+
+/// A disk that hangs must not keep the join from continuing, where it fails with a better message.
+void TrustLink::adopt_revoked_keys(std::vector<std::string> keys, Task done) {
+  if (!is_secure() || keys.empty()) return done();
+  const auto is_enforced = std::make_shared<std::atomic<bool>>(false);
+  options_.security->on_revoked_keys(std::move(keys), [is_enforced] { *is_enforced = true; });
+  poll([is_enforced] { return is_enforced->load(); }, context_.now() + kEnforcementNs,
+       [done = std::move(done)](bool) mutable { done(); });
+}
+
+// -- Notices.
+
+/// Splits and moves change the registry all the time, and a short delay of those is ordinary load.
+/// They age only under a leader, because without one no copy can get the latest of them.
+void TrustLink::require_old_changes(const registry::RegistryView& view) {
+  const bool has_leader = context_.registry_state.leader != raft::kNoReplica;
+  if (has_leader && ++aging_looks_ < kAgingLooks) return;
+  if (has_leader) required_ = std::max(required_, aging_);
+  aging_ = mark_of(view);
+  aging_looks_ = 0;
+}
+
+/// Every node sends notices, because a node may reach others while it cannot reach the leader.
+void TrustLink::announce(const registry::RegistryView& view, size_t nodes_max) {
+  const std::vector<registry::NodeRecord>& nodes = view.nodes();
+  for (size_t left = std::min(nodes.size(), nodes_max); left > 0; --left) {
+    const NodeId node = nodes[next_node_++ % nodes.size()].id;
+    if (node == context_.self) continue;
+    ask_node(context_, node, RegistryNotice{required_}, kTrustLookNs, [](const auto&) {});
+  }
+}
+
+void TrustLink::on_notice(RegistryMark mark) {
+  if (is_secure()) lag_->hear(mark);
+}
+
+/// Without this, one notice from a group 0 that was wrongly created twice would close the node
+/// until its next start.
+void TrustLink::verify_notices() {
+  if (!lag_->is_catching_up() || std::exchange(is_verifying_, true)) return;
+  context_.read_barrier([this, began = context_.now()](const Status& status) {
+    is_verifying_ = false;
+    if (status) lag_->limit(mark_of(*context_.view()), began);
+  });
+}
+
+// -- Confirming a change.
+
+void TrustLink::check_enforcement(Callback<void(Status)> done) {
+  if (is_secure() && lag_->is_behind()) return done(copy_is_behind());
+  context_.read_barrier([this, done = std::move(done)](const Status& status) mutable {
+    if (!status) return done(copy_is_behind());
+    if (!is_secure()) return done(Status::ok());
+    update();
+    const RegistryMark mark = mark_of(*context_.view());
+    poll([this, mark] { return is_confirmed_ && lag_->has_reached(mark); },
+         context_.now() + kEnforcementNs,
+         [done = std::move(done)](bool is_enforced) mutable {
+           done(is_enforced ? Status::ok() : copy_is_behind());
+         });
+  });
+}
+
+void TrustLink::poll(Callback<bool()> condition, env::MonotonicTime deadline,
+                     Callback<void(bool)> done) {
+  if (condition()) return done(true);
+  if (context_.now() >= deadline) return done(false);
+  context_.after(kPollNs,
+                 [this, deadline, again = std::move(condition), then = std::move(done)]() mutable {
+                   poll(std::move(again), deadline, std::move(then));
+                 });
 }
 
 }  // namespace multiraft::cluster

@@ -23,23 +23,26 @@ bool is_complete(const registry::RegistryView& view, GroupId group, ReplicaId re
 }  // namespace
 
 void AdminOperations::create_group(GroupId group, std::vector<NodeId> nodes,
+                                   const std::optional<registry::Requester>& requester,
                                    Callback<void(Status)> done) {
-  begin(registry::CreateGroup{group, std::move(nodes)}, group, For::kLeader, std::move(done));
+  begin(requester, registry::CreateGroup{group, std::move(nodes)}, group, For::kLeader,
+        std::move(done));
 }
 
 void AdminOperations::remove_member(GroupId group, NodeId node, Callback<void(Status)> done) {
-  begin(registry::RemoveMember{group, node}, group, For::kRemoval, std::move(done));
+  begin(std::nullopt, registry::RemoveMember{group, node}, group, For::kRemoval, std::move(done));
 }
 
-void AdminOperations::begin(const registry::RegistryCommand& command, GroupId group, For what,
+void AdminOperations::begin(const std::optional<registry::Requester>& requester,
+                            const registry::RegistryCommand& command, GroupId group, For what,
                             Callback<void(Status)> done) {
   if (waiting_.size() >= limit_of("waiting operators", kWaitingMax, 2)) {
     return done(Status(StatusCode::kOverloaded,
                        "too many changes are being made at once; try again after a moment"));
   }
   const uint64_t id = admit({For::kRegistry, group, std::move(done)}, timeout_ns_);
-  context_.propose(command,
-                   [this, id, what](const Outcome& outcome) { registered(id, what, outcome); });
+  context_.propose_for(requester, command,
+                       [this, id, what](const Outcome& outcome) { registered(id, what, outcome); });
 }
 
 void AdminOperations::await_leader(GroupId group, int64_t timeout_ns, Callback<void(Status)> done) {

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "cluster/common/node_context.h"
@@ -19,7 +20,9 @@ class AdminOperations {
   AdminOperations(NodeContext& context, LeaderHints& leaders, int64_t timeout_ns)
       : context_(context), leaders_(leaders), timeout_ns_(timeout_ns) {}
 
-  void create_group(GroupId group, std::vector<NodeId> nodes, Callback<void(Status)> done);
+  void create_group(GroupId group, std::vector<NodeId> nodes,
+                    const std::optional<registry::Requester>& requester,
+                    Callback<void(Status)> done);
   void remove_member(GroupId group, NodeId node, Callback<void(Status)> done);
 
   /// For an existing group: `done` is posted when its members know a leader.
@@ -41,7 +44,8 @@ class AdminOperations {
     bool seen_leaving = false;  ///< Used by kRemoval.
   };
 
-  void begin(const registry::RegistryCommand& command, GroupId group, For what,
+  void begin(const std::optional<registry::Requester>& requester,
+             const registry::RegistryCommand& command, GroupId group, For what,
              Callback<void(Status)> done);
   /// Returns the id of the request.
   uint64_t admit(Waiting waiting, int64_t timeout_ns);

@@ -89,6 +89,7 @@ void ChangeRequests::begin(registry::RegistryCommand command, const ChangeOption
   const RequestPtr request = admit(options.wait_ns, std::move(done));
   if (!request) return;
   request->command = std::move(command);
+  request->requester = options.requester;
   const auto set_time = [this](auto& each) {
     if constexpr (requires { each.now_ms; }) each.now_ms = context_.unix_ms();
   };
@@ -209,9 +210,10 @@ void ChangeRequests::propose(const RequestPtr& request) {
                         "group 0 did not respond in time; GET /v1/operations shows whether the "
                         "change has begun"));
   });
-  context_.propose(request->command, [this, request](const Outcome& outcome) {
-    if (request->done) answered(request, outcome);
-  });
+  context_.propose_for(request->requester, request->command,
+                       [this, request](const Outcome& outcome) {
+                         if (request->done) answered(request, outcome);
+                       });
 }
 
 void ChangeRequests::answered(const RequestPtr& request, const Outcome& outcome) {

@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,6 +23,7 @@ struct ChangeOptions {
   int64_t wait_ns = 0;  ///< Time to wait for the operation to end.
   /// Allow groups without a live majority afterwards. Never removes the last voter.
   bool force = false;
+  std::optional<registry::Requester> requester = {};  ///< See NodeContext::propose_for().
 };
 
 /// The result for one group to be created.
@@ -66,6 +68,7 @@ class ChangeRequests {
  private:
   struct Request {
     registry::RegistryCommand command;
+    std::optional<registry::Requester> requester;
     registry::OperationId operation;  ///< Set while waiting for it.
     env::MonotonicTime deadline;
     Done done;  ///< Null once it has been answered.

@@ -39,15 +39,18 @@ constexpr int64_t kRoundElections = 4;
 using CommandQueue = std::deque<registry::RegistryCommand>;
 
 /// One after the other, up to the first that fails. If none does, the view then shows them all.
-void propose_all(NodeContext& context, CommandQueue commands, Callback<void(Status)> done) {
+void propose_all(NodeContext& context, const std::optional<registry::Requester>& requester,
+                 CommandQueue commands, Callback<void(Status)> done) {
   if (commands.empty()) return context.read_barrier(std::move(done));
   const registry::RegistryCommand command = std::move(commands.front());
   commands.pop_front();
-  context.execute(command, [&context, commands = std::move(commands),
-                            done = std::move(done)](const Status& status) mutable {
+  auto next = [&context, requester, commands = std::move(commands),
+               done = std::move(done)](const Outcome& outcome) mutable {
+    const Status status = outcome ? outcome->status() : outcome.status();
     if (!status) return done(status);
-    propose_all(context, std::move(commands), std::move(done));
-  });
+    propose_all(context, requester, std::move(commands), std::move(done));
+  };
+  context.propose_for(requester, command, std::move(next));
 }
 
 bool recovers_ranges(const RecoveryPlan& plan) {
@@ -227,7 +230,8 @@ void RecoveryRun::on_reports(const View& view, const Result<ReplicaReports>& rem
   if (!request_.dry_run && view->restorations() > 0 && !std::exchange(has_learned_, true)) {
     if (RebuildPlan missing = plan_rebuild(*view, reports_); !missing.groups.empty()) {
       // A leader may have reported the same meanwhile. The next reports show what is left.
-      return propose_all(context_, {registry::LearnGroups{std::move(missing.groups)}},
+      return propose_all(context_, request_.requester,
+                         {registry::LearnGroups{std::move(missing.groups)}},
                          [self = shared_from_this()](const Status&) { self->begin_round(); });
     }
   }
@@ -261,10 +265,11 @@ void RecoveryRun::take_back(MissedMerge missed) {
   context_.log(raft::LogLevel::kWarn,
                "range " + to_string(missed.range) + " has missed a merge, which is being undone");
   is_needed_ = true;
-  propose_all(context_, {std::move(missed.undoing)}, [self](const Status& status) {
-    if (!status) return self->refuse(status, {});
-    self->begin_round();
-  });
+  propose_all(context_, request_.requester, {std::move(missed.undoing)},
+              [self](const Status& status) {
+                if (!status) return self->refuse(status, {});
+                self->begin_round();
+              });
 }
 
 void RecoveryRun::follow_plan(const registry::RegistryView& view) {
@@ -349,18 +354,19 @@ void RecoveryRun::propose_each(CommandQueue commands) {
   }
   const registry::RegistryCommand command = std::move(commands.front());
   commands.pop_front();
-  context_.propose(command,
-                   [self, command, rest = std::move(commands)](const Outcome& outcome) mutable {
-                     if (!outcome) return self->refuse(outcome.status(), {});
-                     if (outcome->is_ok()) {
-                       self->on_accepted(command);
-                     } else if (std::holds_alternative<registry::GiveUpNodes>(command)) {
-                       return self->refuse(outcome->status(), {});
-                     } else {
-                       self->on_rejected(command, outcome->text, rest);
-                     }
-                     self->propose_each(std::move(rest));
-                   });
+  auto next = [self, command, rest = std::move(commands)](const Outcome& outcome) mutable {
+    if (!outcome) return self->refuse(outcome.status(), {});
+    if (outcome->is_ok()) {
+      self->on_accepted(command);
+    } else if (std::holds_alternative<registry::GiveUpNodes>(command) ||
+               outcome->code == registry::RegistryCode::kDenied) {
+      return self->refuse(outcome->status(), {});
+    } else {
+      self->on_rejected(command, outcome->text, rest);
+    }
+    self->propose_each(std::move(rest));
+  };
+  context_.propose_for(request_.requester, command, std::move(next));
 }
 
 void RecoveryRun::on_accepted(const registry::RegistryCommand& command) {
@@ -459,8 +465,9 @@ bool RecoveryRun::is_at_rest(const registry::RegistryView& view) const {
 }
 
 /// For begin_rebuild(), once the registry has all that the replicas know.
-void fill_holes(NodeContext& context, const std::vector<NodeId>& answered,
-                const std::vector<ReplicaReport>& reports, Callback<void(Status)> done) {
+void fill_holes(NodeContext& context, const std::optional<registry::Requester>& requester,
+                const std::vector<NodeId>& answered, const std::vector<ReplicaReport>& reports,
+                Callback<void(Status)> done) {
   const auto view = context.view();
   CommandQueue commands;
   if (has_feature(view->cluster_version(), Feature::kRecoveryRemovals) &&
@@ -469,7 +476,7 @@ void fill_holes(NodeContext& context, const std::vector<NodeId>& answered,
     if (plan.gone.empty() && plan.groups.empty())
       commands.assign(plan.gaps.begin(), plan.gaps.end());
   }
-  propose_all(context, std::move(commands), std::move(done));
+  propose_all(context, requester, std::move(commands), std::move(done));
 }
 
 }  // namespace
@@ -484,11 +491,14 @@ void begin_recovery(NodeContext& context, Remnants& remnants, RestoreNow restore
       ->start();
 }
 
-void begin_rebuild(NodeContext& context, bool dry_run, Callback<void(RebuildResult)> done) {
-  context.read_barrier([&context, dry_run, reply = std::move(done)](const Status& fresh) mutable {
+void begin_rebuild(NodeContext& context, bool dry_run,
+                   const std::optional<registry::Requester>& requester,
+                   Callback<void(RebuildResult)> done) {
+  context.read_barrier([&context, dry_run, requester,
+                        reply = std::move(done)](const Status& fresh) mutable {
     if (!fresh) return reply({fresh, {}, {}});
     const std::vector<NodeId> nodes = registered_nodes(*context.view());
-    auto on_reports = [&context, dry_run, nodes, reply = std::move(reply)](
+    auto on_reports = [&context, dry_run, requester, nodes, reply = std::move(reply)](
                           const std::vector<NodeId>& answered,
                           const std::vector<ReplicaReport>& reports) mutable {
       RebuildResult result{{}, plan_rebuild(*context.view(), reports), {}};
@@ -502,12 +512,12 @@ void begin_rebuild(NodeContext& context, bool dry_run, Callback<void(RebuildResu
         result.status = std::move(status);
         reply(std::move(result));
       };
-      propose_all(
-          context, std::move(commands),
-          [&context, answered, reports, finish = std::move(finish)](const Status& learned) mutable {
-            if (!learned) return finish(learned);
-            fill_holes(context, answered, reports, std::move(finish));
-          });
+      propose_all(context, requester, std::move(commands),
+                  [&context, requester, answered, reports,
+                   finish = std::move(finish)](const Status& learned) mutable {
+                    if (!learned) return finish(learned);
+                    fill_holes(context, requester, answered, reports, std::move(finish));
+                  });
     };
     collect_reports(context, nodes, std::move(on_reports));
   });

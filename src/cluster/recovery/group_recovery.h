@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string_view>
 #include <vector>
 
@@ -24,6 +25,7 @@ struct RecoveryRequest {
   bool remove_lost = false;
   /// It continues an incomplete recovery, so it waits for the groups even if nothing is left to do.
   bool resume = false;
+  std::optional<registry::Requester> requester = {};  ///< See NodeContext::propose_for().
 };
 
 struct RecoveryResult {
@@ -52,6 +54,8 @@ void begin_recovery(NodeContext& context, Remnants& remnants, RestoreNow restore
                     RecoveryRequest request, Callback<void(RecoveryResult)> done);
 /// Enters in the registry what the replicas of all nodes know and it lacks. If all nodes answer,
 /// keys that none of them has get empty ranges.
-void begin_rebuild(NodeContext& context, bool dry_run, Callback<void(RebuildResult)> done);
+void begin_rebuild(NodeContext& context, bool dry_run,
+                   const std::optional<registry::Requester>& requester,
+                   Callback<void(RebuildResult)> done);
 
 }  // namespace multiraft::cluster

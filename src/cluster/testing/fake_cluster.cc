@@ -103,6 +103,7 @@ Status FakeCluster::start(uint64_t id, std::optional<StartOptions> given) {
   };
   options.registry_voter_patience_ns = kVoterPatienceNs;
   options.versions = node.versions;
+  options.security = node.security;
   options.flush_engine = [&node](Task done) {
     if (!node.flush_engine) return done();
     node.flush_engine(std::move(done));

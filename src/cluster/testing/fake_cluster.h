@@ -47,6 +47,7 @@ struct FakeNode {
   VersionRange versions{1, 1};
   bool connected = true;                   ///< To all other nodes.
   bool receives = true;                    ///< False: gets no messages of leaders.
+  std::optional<SecurityHooks> security;   ///< See ControllerOptions.
   std::function<void(Task)> flush_engine;  ///< See ControllerOptions; may be set at any time.
   env::MonotonicTime seen_last;            ///< When it was last up and connected.
 

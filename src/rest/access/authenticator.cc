@@ -12,11 +12,14 @@ Identity unknown_sender(std::string detail) {
 }
 
 /// Not 401, because clients would take that for the end of their token.
-Identity users_not_known() {
+Identity users_not_known(const security::Policy& policy) {
   const service::Error error{
       StatusCode::kUnavailable,
-      "this node has not caught up with the users of the cluster yet: try again. If group 0 "
-      "has lost its majority, use the admin token, or a certificate of admin or of a node",
+      policy.freshness() == security::Freshness::kBehind
+          ? "this node's copy of the registry is behind, so it cannot check credentials: use "
+            "another node. To examine this one, use the admin token"
+          : "this node has not caught up with the users of the cluster yet: try again. If group 0 "
+            "has lost its majority, use the admin token, or a certificate of admin or of a node",
       {}};
   return {nullptr, api::status_problem(error, NodeId(), true)};
 }
@@ -25,11 +28,14 @@ Identity users_not_known() {
 
 Identity Authenticator::identify(const Claim& claim) const {
   const env::Peer& peer = claim.peer;
-  // The certificate may have been revoked while this node was down. If group 0 stays unreachable,
-  // the admin and the nodes must still get in, so that they can recover it.
-  if (claim.authorization.empty() && !peer.fingerprint.empty() &&
-      policy_.freshness() == security::Freshness::kStarting) {
-    return users_not_known();
+  // The certificate may have been revoked by a change that this node lacks. If group 0 stays
+  // unreachable after a start, the admin and the nodes must still get in, so that they can recover
+  // it.
+  if (claim.authorization.empty() && !peer.fingerprint.empty()) {
+    const security::Freshness freshness = policy_.freshness();
+    if (freshness == security::Freshness::kStarting || freshness == security::Freshness::kBehind) {
+      return users_not_known(policy_);
+    }
   }
   if (claim.authorization.empty() && peer.is_node) {
     return claim.on_behalf_of.empty() ? Identity{.is_unrestricted = true}
@@ -60,13 +66,13 @@ Identity Authenticator::by_token(std::string_view authorization) const {
   std::shared_ptr<const auth::User> user = admin_;
   if (!policy_.is_admin_token(credentials->token)) {
     const service::Users users = current_users();
-    if (!users) return users_not_known();
+    if (!users) return users_not_known(policy_);
     user = users->owner_of(hash, administration_.unix_ms());
   }
   if (user && (!credentials->user || *credentials->user == user->name)) {
     return {.user = std::move(user), .token_id = auth::id_of(hash)};
   }
-  if (!user && !administration_.has_caught_up()) return users_not_known();
+  if (!user && !administration_.has_caught_up()) return users_not_known(policy_);
   Identity refused = unknown_sender(
       "the token is unknown, revoked, expired or that of another user; an admin can create one "
       "with multiraftctl token create");
@@ -83,9 +89,9 @@ service::Users Authenticator::current_users() const {
 Identity Authenticator::by_name(std::string_view name) const {
   if (name == auth::kAdminName) return {admin_};
   const service::Users users = current_users();
-  if (!users) return users_not_known();
+  if (!users) return users_not_known(policy_);
   if (std::shared_ptr<const auth::User> user = users->find(name)) return {std::move(user)};
-  if (!administration_.has_caught_up()) return users_not_known();
+  if (!administration_.has_caught_up()) return users_not_known(policy_);
   return unknown_sender(
       "the user that the credentials name does not exist; an admin can add it with multiraftctl "
       "user set");

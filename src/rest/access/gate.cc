@@ -83,6 +83,10 @@ std::optional<api::Problem> Gate::admit(http::Exchange& exchange, const RouteMat
   state.user = std::move(identity.user);
   state.is_unrestricted = identity.is_unrestricted;
   state.token_id = identity.token_id;
+  if (path.route->access == Access::kOperator || path.route->access == Access::kAdmin) {
+    state.credential =
+        std::make_shared<Credential>(Credential{identity.token_id, peer.fingerprint});
+  }
   state.audit = &audit_;
   if (peer.is_node) state.forwarded_for = head.forwarded_for;
   if (!identity.problem) {

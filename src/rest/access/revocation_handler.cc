@@ -3,39 +3,16 @@
 #include <utility>
 
 #include "api/user_json.h"
+#include "rest/access/confirmation.h"
 #include "rest/handlers.h"
 #include "rest/listing.h"
 
 namespace multiraft::rest {
 namespace {
 
-constexpr int64_t kEnforcementPollNs = 5 * env::kMillisecond;
-constexpr int kEnforcementPollsMax = 1'000;
-
-/// The node saves a change before it enforces it. The response waits for that, so that the client
-/// sees the effect in its next request here. The wait is limited, since the change is committed.
-void respond_when_enforced(http::ExchangePtr exchange, std::string fingerprint, bool is_revoked,
-                           int polls_left) {
-  if (exchange->is_abandoned()) return;
-  Context& context = context_of(*exchange);
-  const security::Policy* policy = context.options.security;
-  if (policy == nullptr || polls_left == 0 || policy->is_revoked(fingerprint) == is_revoked) {
-    return send_no_content(*exchange);
-  }
-  context.forwarder.after(
-      kEnforcementPollNs, [waiting = std::move(exchange), key = std::move(fingerprint), is_revoked,
-                           polls_left]() mutable {
-        respond_when_enforced(std::move(waiting), std::move(key), is_revoked, polls_left - 1);
-      });
-}
-
-void change_revocation(Call& call, service::Change change, bool is_revoked) {
-  auto changed = [key = std::string(call.path.name), is_revoked](http::ExchangePtr exchange,
-                                                                 const service::ChangeAnswer&) {
-    respond_when_enforced(std::move(exchange), key, is_revoked, kEnforcementPollsMax);
-  };
+void change_revocation(Call& call, service::Change change) {
   call.context.admin.change(call.caller, std::move(change), {},
-                            if_ok(std::move(call.exchange), std::move(changed)));
+                            if_ok(std::move(call.exchange), once_confirmed(then_no_content)));
 }
 
 std::string key_table_text(const service::KeyTable& table) {
@@ -77,7 +54,7 @@ void revoke_certificate(Call& call) {
       return send_error(*call.exchange, {allowed.code(), allowed.message()});
     }
   }
-  change_revocation(call, service::RevokeKey{std::move(revocation)}, /*is_revoked=*/true);
+  change_revocation(call, service::RevokeKey{std::move(revocation)});
 }
 
 void reinstate_certificate(Call& call) {
@@ -85,7 +62,7 @@ void reinstate_certificate(Call& call) {
   if (std::string wrong = fault_of(revocation); !wrong.empty()) {
     return send_problem(*call.exchange, std::move(wrong));
   }
-  change_revocation(call, service::ReinstateKey{revocation.fingerprint}, /*is_revoked=*/false);
+  change_revocation(call, service::ReinstateKey{revocation.fingerprint});
 }
 
 }  // namespace multiraft::rest

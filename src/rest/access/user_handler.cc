@@ -5,6 +5,7 @@
 
 #include "api/user_json.h"
 #include "http/uri.h"
+#include "rest/access/confirmation.h"
 #include "rest/handlers.h"
 #include "rest/listing.h"
 
@@ -50,6 +51,12 @@ void change_users(Call& call, service::Change change, Callback<void(http::Exchan
                             if_ok(std::move(call.exchange), std::move(changed)));
 }
 
+/// The same for a change that may withdraw access.
+void restrict_users(Call& call, service::Change change, AfterChange then) {
+  call.context.admin.change(call.caller, std::move(change), {},
+                            if_ok(std::move(call.exchange), once_confirmed(std::move(then))));
+}
+
 /// Answers with what `text_of` makes of the user in the path.
 void describe_user(Call& call, std::string (*text_of)(const auth::User&)) {
   std::string name;
@@ -92,17 +99,18 @@ void put_user(Call& call) {
   if (std::string wrong = api::parse_user_body(call.body, put.grants); !wrong.empty()) {
     return send_problem(*call.exchange, std::move(wrong));
   }
-  change_users(call, put, [put](http::Exchange& exchange) {
+  // The copy here may be too old to tell whether the new grants are fewer.
+  restrict_users(call, put, [put](http::ExchangePtr exchange, const service::ChangeAnswer&) {
     auth::User user{put.name, put.grants};
-    const service::Users users = context_of(exchange).admin.known_users();
+    const service::Users users = context_of(*exchange).admin.known_users();
     if (const auto known = users ? users->find(put.name) : nullptr) user.tokens = known->tokens;
-    send_private(exchange, api::user_text(user));
+    send_private(*exchange, api::user_text(user));
   });
 }
 
 void delete_user(Call& call) {
   service::DeleteUser deletion;
-  if (take_name(call, deletion.name)) change_users(call, std::move(deletion), send_no_content);
+  if (take_name(call, deletion.name)) restrict_users(call, std::move(deletion), then_no_content);
 }
 
 // -- Tokens.
@@ -143,7 +151,7 @@ void revoke_token(Call& call) {
   const std::optional<uint64_t> id = auth::parse_id(call.path.item);
   if (!id) return send_problem(*call.exchange, kNotATokenId);
   revoke.id = *id;
-  change_users(call, std::move(revoke), send_no_content);
+  restrict_users(call, std::move(revoke), then_no_content);
 }
 
 }  // namespace multiraft::rest

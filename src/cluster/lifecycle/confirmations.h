@@ -1,0 +1,17 @@
+#pragma once
+// Finds the nodes that may not enforce a change of access yet.
+
+#include <cstdint>
+#include <vector>
+
+#include "cluster/common/node_context.h"
+
+namespace multiraft::cluster {
+
+class TrustLink;
+
+/// See Controller::find_unconfirmed_nodes(). On the controller's executor.
+void find_unconfirmed_nodes(NodeContext& context, TrustLink& link, int64_t wait_ns,
+                            Callback<void(std::vector<NodeId>)> done);
+
+}  // namespace multiraft::cluster

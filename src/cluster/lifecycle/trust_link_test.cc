@@ -1,0 +1,157 @@
+// What secure nodes learn about each other's copies of the registry.
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cluster/common/messages.h"
+#include "cluster/testing/fake_cluster.h"
+
+namespace multiraft::cluster {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::IsEmpty;
+
+const std::string kKey(64, 'a');
+const registry::PutUser kPutUser{"ann", {}};
+
+class TrustLinkTest : public ::testing::Test {
+ protected:
+  struct Security {
+    bool is_behind = false;
+    bool was_behind = false;
+    bool has_hung_disk = false;
+    std::vector<std::string> keys_of_join;
+    bool had_replica_at_join = false;
+  };
+
+  void SetUp() override {
+    for (uint64_t id = 1; id <= 3; ++id) start(id);
+    ASSERT_TRUE(cluster_.run_until([&] { return cluster_.voters(0).size() == 3; }));
+    cluster_.run_for(10 * env::kSecond);
+  }
+
+  void start(uint64_t id) {
+    Security& security = nodes_[id];
+    SecurityHooks hooks;
+    hooks.on_records = [&security](const registry::RegistryView&, Task enforced) {
+      if (!security.has_hung_disk) enforced();
+    };
+    hooks.on_revoked_keys = [this, id, &security](std::vector<std::string> keys, Task enforced) {
+      security.keys_of_join = std::move(keys);
+      security.had_replica_at_join = cluster_.hosts(id, 0);
+      enforced();
+    };
+    hooks.on_behind = [&security](bool is_behind) {
+      security.is_behind = is_behind;
+      security.was_behind |= is_behind;
+    };
+    hooks.certificate_key = [] { return std::string(); };
+    cluster_.node(id).security = std::move(hooks);
+    cluster_.node(id).versions = kSupportedVersions;
+    ASSERT_TRUE(cluster_.start(id, testing::StartOptions{id == 1 ? 0U : 1U}));
+    ASSERT_TRUE(cluster_.run_until([&] { return cluster_.ready(id); }));
+  }
+
+  std::vector<NodeId> unconfirmed() {
+    std::optional<std::vector<NodeId>> nodes;
+    cluster_.node(1).controller->find_unconfirmed_nodes(
+        2 * env::kSecond, cluster_.caller(),
+        [&](const Result<std::vector<NodeId>>& found) { nodes = *found; });
+    EXPECT_TRUE(cluster_.run_until([&] { return nodes.has_value(); }, 3 * env::kSecond));
+    return nodes.value_or(std::vector<NodeId>());
+  }
+
+  std::map<uint64_t, Security> nodes_;
+  testing::FakeCluster cluster_;
+};
+
+TEST_F(TrustLinkTest, NodeThatMissesAChangeOfAccess_IsBehindWithinTwoSeconds) {
+  cluster_.node(3).receives = false;
+  ASSERT_TRUE(cluster_.propose(1, kPutUser).is_ok());
+  EXPECT_THAT(unconfirmed(), ElementsAre(NodeId(3)));
+  EXPECT_TRUE(nodes_[3].is_behind);
+  cluster_.node(3).receives = true;
+  EXPECT_TRUE(cluster_.run_until([&] { return !nodes_[3].is_behind; }));
+  EXPECT_THAT(unconfirmed(), IsEmpty());
+  EXPECT_FALSE(nodes_[1].was_behind || nodes_[2].was_behind);
+}
+
+TEST_F(TrustLinkTest, NodeThatMissesAnotherChange_IsBehindOnlyAfterSomeSeconds) {
+  cluster_.node(3).receives = false;
+  ASSERT_TRUE(cluster_.propose(1, registry::PausePlacement{}).is_ok());
+  cluster_.run_for(4 * env::kSecond);
+  EXPECT_FALSE(nodes_[3].was_behind);
+  EXPECT_TRUE(cluster_.run_until([&] { return nodes_[3].is_behind; }, 5 * env::kSecond));
+}
+
+TEST_F(TrustLinkTest, NodeThatCannotSaveARevocation_IsBehind) {
+  nodes_[2].has_hung_disk = true;
+  ASSERT_TRUE(cluster_.propose(1, registry::RevokeKey{{kKey}}).is_ok());
+  EXPECT_THAT(unconfirmed(), ElementsAre(NodeId(2)));
+  EXPECT_TRUE(nodes_[2].is_behind);
+}
+
+TEST_F(TrustLinkTest, RegistryWithoutALeader_MakesNoNodeBehind) {
+  cluster_.node(3).receives = false;
+  ASSERT_TRUE(cluster_.propose(1, registry::PausePlacement{}).is_ok());
+  cluster_.group(0).elects = false;
+  cluster_.kill(1);
+  cluster_.run_for(60 * env::kSecond);
+  EXPECT_FALSE(nodes_[2].was_behind || nodes_[3].was_behind);
+}
+
+TEST_F(TrustLinkTest, PartitionedNode_IsUnconfirmed_AndKeepsServing) {
+  cluster_.node(3).connected = false;
+  ASSERT_TRUE(cluster_.propose(1, kPutUser).is_ok());
+  EXPECT_THAT(unconfirmed(), ElementsAre(NodeId(3)));
+  EXPECT_FALSE(nodes_[3].was_behind);
+}
+
+TEST_F(TrustLinkTest, NoticeOfAStateThatNeverComes_IsForgotten) {
+  const AdminRequest notice = RegistryNotice{{0, 1'000'000}};
+  EXPECT_EQ(encode(notice).view(), std::string_view("\1\x13\0\0\0\0\x40\x42\x0f\0\0\0\0\0", 14));
+  EXPECT_EQ(encode(AdminRequest(EnforcementCheck{})).view(), "\1\x14");
+  cluster_.node(2).controller->on_request(
+      NodeId(1), wire::Request{0, wire::RequestKind::kAdmin, {}, encode(notice)},
+      [](StatusCode code, SharedBytes) { EXPECT_EQ(code, StatusCode::kOk); });
+  cluster_.run_for(10 * env::kSecond);
+  EXPECT_FALSE(nodes_[2].was_behind);
+}
+
+TEST_F(TrustLinkTest, ChangeThroughANodeThatIsBehind_IsDeniedByTheRegistry) {
+  ASSERT_TRUE(cluster_.propose(1, registry::PutUser{"ann", {{auth::Role::kAdmin}}}).is_ok());
+  ChangeOptions options;
+  options.requester = registry::Requester{"ann"};
+  EXPECT_TRUE(cluster_.change(3, registry::PutUser{"bob", {}}, options).status);
+  cluster_.node(3).receives = false;
+  ASSERT_TRUE(cluster_.propose(1, registry::DeleteUser{"ann"}).is_ok());
+  ASSERT_TRUE(cluster_.view(3).users()->find("ann"));
+  EXPECT_TRUE(
+      registry::is_denial(cluster_.change(3, registry::PutUser{"eve", {}}, options).status));
+  EXPECT_FALSE(cluster_.view(1).users()->find("eve"));
+}
+
+TEST_F(TrustLinkTest, Join_CarriesTheRevokedKeys_BeforeTheNodeHasAReplica) {
+  ASSERT_TRUE(cluster_.propose(1, registry::RevokeKey{{kKey}}).is_ok());
+  start(4);
+  EXPECT_THAT(nodes_[4].keys_of_join, ElementsAre(kKey));
+  EXPECT_FALSE(nodes_[4].had_replica_at_join);
+}
+
+TEST(JoinAnswer, RevokedKeys_FollowTheBytesThatOlderNodesKnow) {
+  JoinAnswer response{JoinAnswer::Kind::kAccepted, ""};
+  const std::string former(encode(response).view());
+  response.revoked_keys = {"k"};
+  EXPECT_EQ(encode(response).view(), former + std::string("\1\0\0\0\1\0\0\0k", 9));
+  EXPECT_EQ(*decode_join_answer(encode(response)), response);
+  EXPECT_FALSE(decode_join_answer(former + std::string(4, '\0')));
+}
+
+}  // namespace
+}  // namespace multiraft::cluster
