@@ -43,12 +43,17 @@ class Company:
     def directory(self, node_id: int) -> pathlib.Path:
         return pathlib.Path(self.cluster.folder) / f"security-{node_id}"
 
-    def start_node(self, node_id: int, pair: Pair | None = None) -> Any:
+    def add_node(self, node_id: int, pair: Pair | None = None, serves_stores: bool = True) -> Any:
         path = self.directory(node_id)
         shutil.copytree(self.cluster.security.path, path)
         (pair or self.node_pair()).write(path)
-        flags = [f"-security_dir={path}", "-peer_names=*.db.example", f"-etcd={etcd_host(node_id)}"]
-        return self.cluster.add(node_id, self.cluster.nodes.get(1), flags).start().wait_ready()
+        flags = [f"-security_dir={path}", "-peer_names=*.db.example"]
+        if serves_stores:
+            flags.append(f"-etcd={etcd_host(node_id)}")
+        return self.cluster.add(node_id, self.cluster.nodes.get(1), flags)
+
+    def start_node(self, node_id: int, pair: Pair | None = None) -> Any:
+        return self.add_node(node_id, pair).start().wait_ready()
 
     def reload(self, node: Any, files: dict[str, bytes], refusal: str = "") -> None:
         """Waits until the node has loaded the files, or has logged the expected refusal."""
@@ -62,23 +67,32 @@ class Company:
         else:
             eventually(lambda: node.metric(LOADS) > loads, "the files are loaded")
 
-    def create_store(self, ca: Pair) -> int:
+    def create_store(self, ca: Pair, served_by: list[Any] | None = None) -> int:
         """Its only member is node 1. Returns its port, which is also its group."""
         port: int = PORTS.take()
         group = {"id": port, "members": [1], "etcd": {"port": port, "client_ca": ca.pem.decode()}}
         response = self.cluster[1].ask("POST", "/v1/groups", group)
         assert response.status in (200, 201), response
-        for node in self.cluster:
+        for node in served_by or self.cluster:
             eventually(lambda: store_admits(node, port, Pair("probe", ca)), "the store serves")
         return port
 
     def ctl(self, *words: object, status: int = 0) -> str:
         """Returns stdout and stderr."""
         options = ["--endpoints", self.cluster[1].url, "--security-dir", self.cluster.security.path]
-        command = [str(word) for word in (BIN / "multiraftctl", *options, *words)]
-        done = subprocess.run(command, capture_output=True, text=True, timeout=180, check=False)
-        assert done.returncode == status, done
-        return done.stdout + done.stderr
+        return run_ctl([*options, *words], status)
+
+    def ctl_as(self, cert: pathlib.Path, key: pathlib.Path, *words: object, status: int = 0) -> str:
+        """The same with a client certificate. The words must name the endpoints."""
+        options = ["--cacert", self.cluster.security.ca_file, "--cert", cert, "--key", key]
+        return run_ctl([*options, *words], status)
+
+
+def run_ctl(words: list[object], status: int) -> str:
+    command = [str(word) for word in (BIN / "multiraftctl", *words)]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=180, check=False)
+    assert done.returncode == status, done
+    return done.stdout + done.stderr
 
 
 @functools.lru_cache(maxsize=8)

@@ -129,6 +129,7 @@ TEST_F(TrustLinkTest, ChangeThroughANodeThatIsBehind_IsDeniedByTheRegistry) {
   ChangeOptions options;
   options.requester = registry::Requester{"ann"};
   EXPECT_TRUE(cluster_.change(3, registry::PutUser{"bob", {}}, options).status);
+  ASSERT_THAT(unconfirmed(), IsEmpty());
   cluster_.node(3).receives = false;
   ASSERT_TRUE(cluster_.propose(1, registry::DeleteUser{"ann"}).is_ok());
   ASSERT_TRUE(cluster_.view(3).users()->find("ann"));
