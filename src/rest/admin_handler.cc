@@ -12,6 +12,7 @@
 #include "rest/handlers.h"
 #include "rest/listing.h"
 #include "rest/operation_text.h"
+#include "service/authorization.h"
 
 namespace multiraft::rest {
 namespace {
@@ -61,6 +62,26 @@ void drop_unusable_client_ca(service::NewGroup& restored, const Context& context
   pem.clear();
   context.env.event_log().warn("store is restored without its client_ca",
                                {{"group", to_string(restored.group)}, {"reason", wrong}});
+}
+
+/// Only an admin may set CAs that can take clients from another store, and the event log then names
+/// that store. Returns false after it has sent the refusal.
+bool allows_effect_of_cas(Call& call, const std::string& pem, GroupId store) {
+  if (pem.empty() || call.context.security_mode() == security::Mode::kOff) return true;
+  const std::string effect = call.context.options.security->effect_of_client_ca(pem, store);
+  if (effect.empty()) return true;
+  service::Refusal refusal =
+      service::authorize(state_of(*call.exchange).caller(), auth::Role::kAdmin);
+  if (!refusal) {
+    call.context.env.event_log().warn("a new client_ca can take clients from another store",
+                                      {{"reason", "it " + effect}});
+    return true;
+  }
+  refusal->detail = "\"client_ca\" " + effect + ", so " + refusal->detail +
+                    ". Any operator may use a self-signed CA; multiraftctl security tenant DIR "
+                    "creates one";
+  send_error(*call.exchange, *refusal);
+  return false;
 }
 
 void start_change(http::ExchangePtr exchange, const api::Query& query, service::Change change,
@@ -176,15 +197,19 @@ void create_groups(Call& call) {
                         "with an Idempotency-Key every group needs its \"id\", because a retry "
                         "would create another group otherwise");
   }
+  std::string new_cas;
   for (service::NewGroup& group : request.groups) {
     if (!group.store) continue;
     if (group.store->restoring) {
       drop_unusable_client_ca(group, call.context);
       continue;
     }
-    std::string wrong = judge_client_ca(group.store->settings.client_ca, call.context);
+    const std::string& pem = group.store->settings.client_ca;
+    std::string wrong = judge_client_ca(pem, call.context);
     if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+    if (!pem.empty()) new_cas += pem + "\n";
   }
+  if (!allows_effect_of_cas(call, new_cas, GroupId())) return;
   start_change(call, service::CreateGroups{std::move(request.groups)},
                request.is_list ? then_new_groups : then_new_group);
 }
@@ -196,6 +221,7 @@ void change_store(Call& call) {
     wrong = judge_client_ca(*request.change.client_ca, call.context);
   }
   if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+  if (!allows_effect_of_cas(call, request.change.client_ca.value_or(""), request.group)) return;
   AfterChange then = then_describe(call.path.group, group_text);
   if (request.change.client_ca) then = once_confirmed(std::move(then));
   start_change(call, std::move(request), std::move(then));

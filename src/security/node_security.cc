@@ -75,6 +75,7 @@ class WatchedDirectory final : public NodeSecurity {
   Status check_client_ca(std::string_view pem) const override {
     return check_client_authority(pem, trust_->get(), now());
   }
+  std::string effect_of_client_ca(std::string_view pem, GroupId store) const override;
 
   Status start() override;
   void reload() override {
@@ -141,6 +142,7 @@ class WatchedDirectory final : public NodeSecurity {
   std::string failure_ MR_GUARDED_BY(mutex_);    ///< Why the present files are not in force.
   std::optional<RegistryTrust> next_records_ MR_GUARDED_BY(mutex_);
   Task on_next_enforced_ MR_GUARDED_BY(mutex_);
+  ClientCas client_cas_ MR_GUARDED_BY(mutex_);
 
   // -- Used on the thread only, once it runs.
   TrustFile trust_file_{env_.file_system(), options_.state_dir};
@@ -287,6 +289,7 @@ Status WatchedDirectory::adopt(const Files& files) {
 void WatchedDirectory::follow_registry(RegistryTrust records, Task enforced) {
   MutexLock lock(mutex_);
   if (!next_records_) thread_->post([this] { adopt_records(); });
+  client_cas_ = records.client_cas;
   next_records_ = std::move(records);
   on_next_enforced_ = std::move(enforced);
 }
@@ -309,6 +312,16 @@ void WatchedDirectory::set_behind(bool is_behind) {
   env_.event_log().warn(
       "the registry is behind on this node, which refuses users until it has caught up; run "
       "multiraftctl health for the cause");
+}
+
+std::string WatchedDirectory::effect_of_client_ca(std::string_view pem, GroupId store) const {
+  ClientCas others;
+  {
+    MutexLock lock(mutex_);
+    others = client_cas_;
+  }
+  std::erase_if(others, [store](const auto& other) { return other.first == store; });
+  return effect_on_other_stores(pem, others);
 }
 
 void WatchedDirectory::adopt_records() {

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "multiraft/status.h"
+#include "multiraft/types.h"
 
 namespace multiraft::security {
 
@@ -44,6 +45,9 @@ class Policy {
   virtual Status check_revocable(const std::string& fingerprint) const = 0;
   /// kInvalidArgument completes a sentence about `pem`: why it cannot be a store's `client_ca`.
   virtual Status check_client_ca(std::string_view pem) const = 0;
+  /// Completes a sentence about `pem`: which other store could lose clients if it became the
+  /// `client_ca` of `store`, which is 0 for new stores. Empty if none could.
+  virtual std::string effect_of_client_ca(std::string_view pem, GroupId store) const = 0;
 };
 
 }  // namespace multiraft::security

@@ -80,6 +80,44 @@ def test_CertificatesThatEtcdAccepts_AreAdmitted_AndARefusalHasItsReason(secure)
     assert node.ask("DELETE", f"/v1/groups/{port}").status == 204
 
 
+def test_CaBelowThatOfAnotherStore_NeedsAnAdmin(new_cluster, tmp_path):
+    cluster = start_with_stores(new_cluster(flags=STEADY, security="strict"), 1)
+    node = cluster[1]
+    node.ask("PUT", "/v1/auth/users/op", {"grants": [{"role": "operator"}]})
+    token = node.ask("POST", "/v1/auth/users/op/tokens", {}).json()["token"]
+    operator = {"Authorization": f"Bearer {token}"}
+
+    def create(pem, headers=None):
+        port = PORTS.take()
+        body = {"id": port, "members": [1], "etcd": {"port": port, "client_ca": pem.decode()}}
+        return node.ask("POST", "/v1/groups", body, headers)
+
+    # The CAs of `security tenant` allow no intermediates, so nothing can be below them.
+    tenant = Tenant(tmp_path / "tenant")
+    Store.create(cluster, tenant=tenant)
+    assert create(Pair("team", Pair("company"), is_authority=True).pem, operator).status == 201
+
+    root = Pair("root")
+    middle = Pair("middle", root, is_authority=True)
+    issuing = Pair("issuing", middle, is_authority=True)
+    tenant.authority.write_bytes(root.pem)
+    tenant.certificate, tenant.key = Pair("client", issuing).write(tmp_path)
+    store = Store.create(cluster, tenant=tenant)
+
+    refused = create(middle.pem, operator)
+    assert refused.status == 403
+    assert f"below the client_ca of store {store.group}" in refused.json()["detail"]
+    other = Pair("other")
+    assert create(issuing.pem, operator).status == 403
+    assert create(other.pem + issuing.pem, operator).status == 403
+    assert create(other.pem, operator).status == create(root.pem, operator).status == 201
+    assert store.serves(1)
+
+    assert create(middle.pem).status == 201
+    node.wait_logged("can take clients from another store")
+    eventually(lambda: not store.serves(1), "the admin's change takes effect")
+
+
 def test_CaOfAStore_IsReportedBeforeItExpires(secure, tmp_path):
     def is_reported():
         reasons = secure[1].ask("GET", "/v1/health").json()["reasons"]
