@@ -51,6 +51,9 @@ struct CommandFields {
   }
   void operator()(RegisterNode& c) {
     io(c.node, c.uuid, c.replaces, c.raft_address, c.api_address, c.initial_group, c.versions);
+    if (!continues(c.keeps_majorities)) return;
+    io(c.keeps_majorities);
+    io.require(c.keeps_majorities);
   }
   void operator()(CreateGroup& c) { io(c.group, c.nodes); }
   void operator()(AddMember& c) { io(c.group, c.node, c.voter); }
@@ -214,6 +217,9 @@ uint32_t version_needed(const RegistryCommand& command) {
   if (creation && has_snapshot_formats(*creation)) return version_of(Feature::kEtcdSnapshots);
   if (creation && has_targets(*creation)) return version_of(Feature::kVoterTargets);
   if (creation && creates_stores(*creation)) return version_of(Feature::kStores);
+  if (const auto* join = std::get_if<RegisterNode>(&command); join && join->keeps_majorities) {
+    return version_of(Feature::kSafeReplacements);
+  }
   const Addition* addition = kAdditions;
   while (addition->last_number < command.index() + 1) ++addition;
   return addition->version;

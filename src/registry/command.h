@@ -46,6 +46,8 @@ struct RegisterNode {
   std::string api_address;
   GroupId initial_group;
   VersionRange versions = kSupportedVersions;
+  /// Refuses to replace a disk that a group needs for its majority (registry/lost_disks.h).
+  bool keeps_majorities = false;
   friend bool operator==(const RegisterNode&, const RegisterNode&) = default;
 };
 

@@ -9,6 +9,7 @@
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
 #include "registry/codec.h"
+#include "registry/lost_disks.h"
 #include "registry/rules.h"
 
 namespace multiraft::registry {
@@ -154,6 +155,9 @@ RegistryOutcome Registry::run(const RegisterNode& c) {
                      " members, its limit: join with another -initial_group_id");
   }
   if (before) MR_RETURN_IF_ERROR(judge_replacement(c.node));
+  if (before && c.keeps_majorities) {
+    if (std::string why = why_disk_is_needed(*view_, c.node); !why.empty()) return stale(why);
+  }
   const size_t replicas = view_->group_count_of(c.node) + view_->range_count_of(c.node);
   if (!serials_left(replicas + 2)) return serials_used_up();
 

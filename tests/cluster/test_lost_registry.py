@@ -3,6 +3,7 @@
 import shutil
 
 from harness import eventually
+from test_lost_majority import ctl
 
 FLAGS = ("-log_segment_mb=13", "-election_ms=500", "-heartbeat_ms=50")
 FORCE = ["-force_new_registry"]
@@ -124,13 +125,15 @@ def test_LostNodes_AreReplacedInTheNewRegistry(new_cluster):
     roles.lose_registry()
     chosen = roles.force()
     roles.recovered()
+    # Group 1 has lost half of its voters, so the second replacement waits for its recovery.
+    lost = ",".join(str(node.id) for node in roles.lost)
+    ctl(chosen, "unsafe", "recover", "--lost", lost, "--keep-nodes", "--yes")
     for node in roles.lost:
         shutil.rmtree(node.state_dir)
         node.join = chosen.raft_address
         node.start(["-replace_lost_disk"])
     for node in roles.lost:
         eventually(lambda node=node: has_groups(node, 3), f"node {node.id} has the new registry")
-    # The other one cannot become ready: its only explicit group has lost its majority.
     roles.lost[1].wait_ready()
     roles.cluster.wait_voters(2, roles.members)
     roles.cluster.wait_voters(3, roles.members)

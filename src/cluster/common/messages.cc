@@ -80,6 +80,13 @@ template <class Io, MaybeConst<JoinRequest> M>
 void fields(Io& io, M& m) {
   io(m.cluster, m.node, m.uuid, m.raft_address, m.api_address, m.initial_group,
      m.replaces_lost_disk, m.versions);
+  if constexpr (Io::kDecodes) {
+    if (io.in.remaining() == 0) return;
+    io(m.names_lost_disk);
+    io.require(m.names_lost_disk);
+  } else if (m.names_lost_disk) {
+    io(m.names_lost_disk);
+  }
 }
 
 template <class Io, MaybeConst<JoinAnswer> M>

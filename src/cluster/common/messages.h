@@ -32,6 +32,9 @@ struct JoinRequest {
   /// forever, and that this node replaces it.
   bool replaces_lost_disk = false;
   VersionRange versions = kSupportedVersions;
+  /// The operator has named the lost disk, so it is replaced even if a group loses its majority.
+  /// Nodes of 0.3.0 cannot read this field, so it is set only in reply to a leader's objection.
+  bool names_lost_disk = false;
   friend bool operator==(const JoinRequest&, const JoinRequest&) = default;
 };
 

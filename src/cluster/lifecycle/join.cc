@@ -7,6 +7,7 @@
 #include "base/coverage.h"
 #include "base/small_limits.h"
 #include "cluster/common/ask.h"
+#include "registry/lost_disks.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -27,6 +28,22 @@ std::string disk_id(const StateDirId& uuid) { return std::to_string(uuid.low); }
 /// True if asking again cannot help. All other errors may pass.
 bool is_final(StatusCode code) {
   return code == StatusCode::kInvalidArgument || code == StatusCode::kConflict;
+}
+
+/// A node that knows the cluster has given up its replicas itself, so no disk can return.
+bool may_be_unmounted(const JoinRequest& request) {
+  return !request.cluster && !request.names_lost_disk;
+}
+
+JoinAnswer wait_for_disk(const registry::NodeRecord& node, const std::string& why) {
+  JoinAnswer answer = try_again_later(
+      "the replacement waits, because " + why +
+      ". If the disk is only unmounted, mount it and restart the node. If it is permanently lost "
+      "and the group does not recover, run multiraftctl unsafe recover --keep-nodes --lost " +
+      to_string(node.id) + ". To replace the disk anyway, start with -replace_disk=" +
+      disk_id(node.uuid) + " instead of -replace_lost_disk");
+  answer.nodes = {{node.id, node.raft_address, node.uuid}};
+  return answer;
 }
 
 }  // namespace
@@ -71,6 +88,11 @@ void Joiner::answered(Result<wire::Response> response) {
     case JoinAnswer::Kind::kAskLeader:
       return follow(answer->leader_address);
     case JoinAnswer::Kind::kTryAgain:
+      if (!answer->nodes.empty() && disk_id(answer->nodes.front().uuid) == replaced_disk_) {
+        JoinRequest insisting = request_;
+        insisting.replaces_lost_disk = insisting.names_lost_disk = true;
+        return send(insisting);
+      }
       return try_again(answer->text);
     case JoinAnswer::Kind::kRefused:
       if (answer->text.find(kTooNewPhrase) != std::string::npos) {
@@ -250,6 +272,10 @@ void JoinServer::check_silence(const JoinRequest& request, const registry::NodeR
           return answer(
               try_again_later("node " + to_string(request.node) + " was alive a moment ago"));
         }
+        if (may_be_unmounted(request)) {
+          const std::string why = registry::why_disk_is_needed(*context_.view(), request.node);
+          if (!why.empty()) return answer(wait_for_disk(registered, why));
+        }
         MR_COVERAGE("meta: wiped node registers again");
         context_.log(raft::LogLevel::kWarn, "node " + to_string(request.node) + " at " +
                                                 request.raft_address +
@@ -269,6 +295,10 @@ void JoinServer::enter(const JoinRequest& request, StateDirId replaces, Answer a
   command.initial_group = request.initial_group;
   // Every binary starts at any older cluster version, whatever versions_for_join() has said.
   command.versions = {kFirstClusterVersion, request.versions.max};
+  // The registry repeats the leader's check, which two simultaneous replacements would both pass.
+  command.keeps_majorities =
+      !replaces.empty() && may_be_unmounted(request) &&
+      has_feature(context_.view()->cluster_version(), Feature::kSafeReplacements);
   context_.propose(command, [this, version_max = request.versions.max,
                              answer = std::move(answer)](const Outcome& outcome) mutable {
     if (!outcome) return answer(try_again_later(outcome.status().message()));
