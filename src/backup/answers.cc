@@ -220,6 +220,13 @@ Result<uint64_t> ask_cluster_version(client::Client& client) {
   return number(*cluster, "cluster_version").value_or(0);
 }
 
+bool is_default_group_dispensable(client::Client& client) {
+  const auto response = client.call({"GET", "/v1/health", {}, {}, {}});
+  const json::value health = response ? parse(response->body) : json::value();
+  const json::value* groups = field(health, "unused_without_quorum");
+  return groups != nullptr && groups->is_array() && !groups->as_array().empty();
+}
+
 Result<std::vector<KeptRange>> ask_for_cut(client::Client& client) {
   std::vector<KeptRange> kept;
   const auto version = ask_cluster_version(client);

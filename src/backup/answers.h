@@ -38,6 +38,8 @@ Result<RangeAnswer> ask_ranges(client::Client& client, std::string_view key);
 /// empty if the cluster is too old for transactions across ranges.
 Result<std::vector<KeptRange>> ask_for_cut(client::Client& client);
 Result<uint64_t> ask_cluster_version(client::Client& client);
+/// True if health says that group 1 has no quorum, and that its remaining members prove it unused.
+bool is_default_group_dispensable(client::Client& client);
 /// The nodes that are live, with their labels.
 Result<std::map<NodeId, placement::Labels>> ask_live_nodes(client::Client& client);
 /// How many keys in [start, end) there are below "/v1" or "/v1/groups/7". An empty `end` is the end

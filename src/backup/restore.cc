@@ -139,13 +139,29 @@ Result<bool> Restorer::start(const registry::RegistryView& former) {
   if (!has_work || !*has_work) return has_work;
   MR_RETURN_IF_ERROR(find_stores(former));
   // A restore that is already recorded has nothing to gain from a refusal.
-  if (journal_.unfinished() == nullptr) MR_RETURN_IF_ERROR(check_obstacles(former));
+  if (journal_.unfinished() == nullptr) {
+    MR_RETURN_IF_ERROR(skip_unused_default_group());
+    MR_RETURN_IF_ERROR(check_obstacles(former));
+  }
   if (!options_.goes_on) MR_RETURN_IF_ERROR(check_all_empty(former));
 
   const Result<kv::Revision> floor = journal_.start(source_, scope_, file_numbers_.size(), floor_);
   if (!floor) return floor.status();
   floor_ = *floor;
   return true;
+}
+
+/// A resumed restore must not do this, because its first run may have closed the group.
+Status Restorer::skip_unused_default_group() {
+  const auto file = std::ranges::find(archive_.files, registry::kDefaultGroup, &ArchiveFile::group);
+  if (is_part() || file == archive_.files.end() || stores_.contains(file->group) ||
+      !is_default_group_dispensable(client_)) {
+    return Status::ok();
+  }
+  StateReader reader;
+  MR_RETURN_IF_ERROR(read_file(env_.file_system(), options_.directory, *file, reader));
+  if (reader.summary().keys == 0) archive_.files.erase(file);
+  return Status::ok();
 }
 
 Status Restorer::check_obstacles(const registry::RegistryView& former) {

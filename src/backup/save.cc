@@ -56,6 +56,7 @@ Status Saver::save_groups(const registry::RegistryView& registry) {
   std::vector<GroupId> unknown;
   for (const registry::GroupRecord* group : registry.groups()) {
     if (group->id == registry::kRegistryGroup || group->range) continue;
+    if (group->id == registry::kDefaultGroup && is_default_group_dispensable(client_)) continue;
     StateReader reader;
     const auto saved = save(group->id, "group-" + to_string(group->id), reader);
     if (!saved) {

@@ -1,6 +1,8 @@
 #include "node/usage_probe.h"
 
+#include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "kv/reader_of.h"
 #include "registry/types.h"
@@ -46,15 +48,27 @@ void UsageProbe::check() {
   host_->status(registry::kDefaultGroup, host_->executor(0),
                 if_alive(lifetime_, [this](const Result<host::ReplicaStatus>& replica) {
                   if (!replica) return finish(GroupUsage::kUnknown, {});
-                  // Entries that are not applied yet may be writes, for example after a restart.
                   const LogIndex applied = replica->raft.applied_index;
-                  const bool is_pending = applied < replica->last_index;
-                  if (applied == checked_ || is_pending) return finish(usage(), checked_);
+                  if (applied < replica->last_index) return read_log(applied);
                   read_state(applied);
                 }));
 }
 
+/// An entry that is not applied here may be a write that the leader has acknowledged.
+void UsageProbe::read_log(LogIndex applied) {
+  const auto is_command = [](const raft::Entry& entry) {
+    return entry.type == raft::EntryType::kNormal && !entry.data.empty();
+  };
+  host_->unapplied_entries(
+      registry::kDefaultGroup, host_->executor(0),
+      if_alive(lifetime_, [this, applied, is_command](Result<std::vector<raft::Entry>> entries) {
+        if (entries && std::ranges::none_of(*entries, is_command)) return read_state(applied);
+        finish(GroupUsage::kUnknown, {});
+      }));
+}
+
 void UsageProbe::read_state(LogIndex applied) {
+  if (applied == checked_) return finish(usage(), checked_);
   Callback<void(GroupUsage)> done = if_alive(lifetime_, [this, applied](GroupUsage found) {
     finish(found, found == GroupUsage::kUnknown ? LogIndex() : applied);
   });

@@ -26,6 +26,7 @@ class UsageProbe {
  private:
   // -- On the first worker.
   void check();
+  void read_log(LogIndex applied);
   void read_state(LogIndex applied);
   void finish(nodes::GroupUsage usage, LogIndex applied);
 

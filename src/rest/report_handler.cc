@@ -84,11 +84,14 @@ std::string health_text(const service::Health& health) {
                                  {"nodes", std::move(nodes)},
                                  {"critical_groups", zone.critical_groups}});
   }
+  json::array unused;
+  for (const GroupId group : health.unused_without_quorum) unused.emplace_back(group.value);
   const json::object out{
       {"status", health.status()},
       {"failure_tolerance", health.failure_tolerance},
       {"zone_failure_tolerance", health.zone_failure_tolerance},
       {"zones", std::move(zones)},
+      {"unused_without_quorum", std::move(unused)},
       {"reasons", std::move(reasons)},
       {"problems", std::move(problems)},
       {"groups",

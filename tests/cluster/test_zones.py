@@ -1,5 +1,6 @@
 """No outage, replacement or rule leaves the majority of a group in one zone."""
 
+import pathlib
 from collections import Counter
 from collections.abc import Callable
 from typing import Any
@@ -125,8 +126,8 @@ def test_DeadNodeIsReplaced_ItsGroupsStayInItsZone(new_cluster: NewCluster) -> N
 
 @pytest.mark.long
 @pytest.mark.parametrize("is_used", [False, True])
-def test_HalfOfGroupOneIsDead_OnlyItsDataKeepsTheNodesFromBeingRemoved(
-    new_cluster: NewCluster, is_used: bool
+def test_HalfOfGroupOneIsDead_OnlyItsDataBlocksAProcedure(
+    new_cluster: NewCluster, is_used: bool, tmp_path: pathlib.Path
 ) -> None:
     cluster = new_cluster(flags=FAST).start(3)
     one = cluster[1]
@@ -135,12 +136,24 @@ def test_HalfOfGroupOneIsDead_OnlyItsDataKeepsTheNodesFromBeingRemoved(
     eventually(lambda: range_voters(one) == [{1, 2, 3}], "the range is on the first nodes")
     if is_used:
         one.write(1, "key", "value")
+    source = new_cluster(flags=FAST).start(1)[1]
+    assert source.ask("PUT", "/v1/kv/restored", b"value").status == 204
+    ctl(source, "backup", "save", str(tmp_path / "source"))
     for node_id in (3, 4):
         cluster[node_id].kill()
 
+    def unused_without_quorum() -> list[int]:
+        return list(one.request("GET", "/v1/health").json()["unused_without_quorum"])
+
     if is_used:
         assert "group 1" in send(one, "DELETE", "/v1/nodes/4", status=409)["detail"]
+        assert not unused_without_quorum()
         return
+    eventually(unused_without_quorum, "health knows that group 1 is unused")
+    ctl(one, "backup", "restore", str(tmp_path / "source"))
+    assert one.ask("GET", "/v1/kv/restored").body == b"value"
+    ctl(one, "backup", "save", str(tmp_path / "backup"))
+    ctl(one, "backup", "verify", str(tmp_path / "backup"))
     for node_id in (4, 3):
         ctl(one, "node", "remove", str(node_id), "--yes")
     cluster.wait_voters(1, [1, 2])

@@ -69,6 +69,9 @@ class CensusTaker {
         })) {
       ++(replication.has_leader() ? census_.own_behind : census_.own_leaderless);
     }
+    if (is_unused && replication.state == GroupReplication::State::kNoQuorum) {
+      census_.health.unused_without_quorum.push_back(group.id);
+    }
     note_state(group, replication, is_unused);
   }
 

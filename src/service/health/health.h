@@ -36,6 +36,8 @@ struct Health {
   GroupCounts ranges;             ///< The part of `groups` that are ranges.
   uint64_t differing = 0;         ///< Groups whose replicas have different states.
   uint64_t not_compared = 0;      ///< Groups that are still to be compared after an upgrade.
+  /// Group 1, if it is unused and has no quorum. Backups and restores do without it.
+  std::vector<GroupId> unused_without_quorum;
   // -- Nodes.
   uint64_t live = 0;
   uint64_t suspect = 0;
