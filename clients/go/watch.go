@@ -9,8 +9,11 @@ import (
 	"time"
 )
 
-// A node sends an event at least every 10 seconds.
-const watchSilence = 12 * time.Second
+// A node sends an event at least every 10 seconds, and a heartbeat every second if it offers them.
+const (
+	watchSilence     = 12 * time.Second
+	heartbeatSilence = 2500 * time.Millisecond
+)
 
 // While a member is down, a node needs over five seconds to find that a position is gone.
 const resumeTimeoutMin = 15 * time.Second
@@ -227,8 +230,10 @@ func (w *Watcher) connect() error {
 	if r.isStream = true; w.hasBroken {
 		r.avoid = w.connection.to
 	}
+	r.header = "Multiraft-Heartbeat: true\r\n"
 	if w.position != "" {
-		r.epoch, r.header = w.pinned.epoch, "Last-Event-ID: "+w.position+"\r\n"
+		r.header += "Last-Event-ID: " + w.position + "\r\n"
+		r.epoch = w.pinned.epoch
 		r.timeoutMin = resumeTimeoutMin
 	}
 	if w.history != "" {
@@ -242,6 +247,9 @@ func (w *Watcher) connect() error {
 		return unavailable("not_a_node", "the response to a watch is not a stream; check any proxy")
 	}
 	a.stream.silence = watchSilence
+	if a.field("Multiraft-Heartbeat") == "true" {
+		a.stream.silence = heartbeatSilence
+	}
 	a.stream.bind(w.ctx)
 	w.connection, w.reader, w.hasBroken = a, newEventReader(a.stream), false
 	return nil

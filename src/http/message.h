@@ -45,6 +45,7 @@ struct RequestHead {
   bool has_date_condition = false;  ///< If-Unmodified-Since.
   bool has_content_range = false;   ///< The body is only a part of something.
   bool has_content_coding = false;  ///< Content-Encoding names one, such as gzip.
+  bool wants_heartbeats = false;    ///< Multiraft-Heartbeat
   std::string_view origin;          ///< The page that caused the request; or empty.
   std::string_view sec_fetch_site;  ///< "cross-site" and so on, set by browsers.
   std::string_view authorization;

@@ -206,6 +206,9 @@ class Parser final : public http::basic_parser<true> {
     if (boost::beast::iequals(name, "Multiraft-History")) head_.history = value;
     if (boost::beast::iequals(name, "Multiraft-Timeout")) head_.timeout = value;
     if (boost::beast::iequals(name, "Multiraft-Leader-Wait")) head_.leader_wait = value;
+    if (boost::beast::iequals(name, "Multiraft-Heartbeat")) {
+      head_.wants_heartbeats = value == "true";
+    }
     if (boost::beast::iequals(name, "Idempotency-Key")) {
       if (head_.idempotency_key) return refuse("more than one Idempotency-Key header", error);
       head_.idempotency_key = value;

@@ -115,6 +115,14 @@ TEST_F(ClientHeadersTest, PositionOfAnotherHistory_IsGone) {
   }
 }
 
+TEST_F(ClientHeadersTest, Heartbeats_AreOnlyForThoseWhoAsk) {
+  EXPECT_THAT(watch("/v1/groups/1/watch"), testing::Not(HasSubstr("Multiraft-Heartbeat")));
+  const auto client = s_.connect();
+  client->send("GET /v1/groups/1/watch HTTP/1.1\r\nHost: x\r\nMultiraft-Heartbeat: true\r\n\r\n");
+  EXPECT_THAT(client->receive_until("}\n\n"), HasSubstr("Multiraft-Heartbeat: true\r\n"));
+  EXPECT_THAT(client->receive_until("\n\n"), HasSubstr("\r\n:\n\n"));
+}
+
 TEST_F(ClientHeadersTest, IdsWithHistory_AreOnlyForThoseWhoAsk) {
   s_.cluster.apply(1, kv::encode_put("k", "v"));  // 11.
   const std::string target = "/v1/groups/1/watch?from_index=10";

@@ -80,6 +80,7 @@ void RequestState::clear() {
   clear_for_reuse(if_none_match, http::kReusedTextBytesMax);
   wants_json = false;
   is_event_source = false;
+  wants_heartbeats = false;
   clear_for_reuse(key, http::kReusedTextBytesMax);
   scan = {};
   forwarding = Forwarding::kNone;

@@ -47,6 +47,7 @@ struct RequestState final : http::HandlerState {
   bool wants_json = false;
   std::string key;               ///< Only with `wants_json`.
   bool is_event_source = false;  ///< A watch by a client that asks for server-sent events by name.
+  bool wants_heartbeats = false;
   struct Scan {
     bool reverse = false;
     bool keys_only = false;

@@ -15,7 +15,8 @@ from typing import BinaryIO
 from harness import eventually
 
 DELAY_S = 0.2
-NEW_HEADERS = ["Multiraft-" + name for name in ("Cluster", "History", "Timeout", "Leader-Wait")]
+NEW_HEADERS = [
+    "Multiraft-" + name for name in ("Cluster", "Heartbeat", "History", "Timeout", "Leader-Wait")]
 
 
 class Fault(enum.Enum):

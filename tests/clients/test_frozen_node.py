@@ -5,6 +5,8 @@ import signal
 
 import nginx
 import pytest
+from clock import RunningClock
+from contents import key_path
 from driver import at_once, outcome
 from harness import eventually
 from proxied_cluster import ProxiedCluster
@@ -44,6 +46,16 @@ def test_Client_WhoseCallsAreAllCancelled_LeavesTheNode(drivers, cluster, prefix
     clients = [cluster.open_at(cluster.proxies[0], driver) for driver in drivers]
     with first_node_frozen(cluster):
         at_once(lambda db: eventually(lambda: works(db), f"{db.language} is served"), clients)
+
+
+def test_Watch_LeavesTheNode_AfterAFewMissingHeartbeats(drivers, cluster, prefix):
+    watches = [cluster.open_at(cluster.proxies[0], d).watch(key=prefix) for d in drivers]
+    with RunningClock() as clock, first_node_frozen(cluster):
+        frozen_at = clock.now()
+        assert cluster.nodes[2].ask("PUT", key_path("/v1", prefix), b"new").status == 204
+        at_once(lambda watch: watch.changes(1), watches)
+        # The limit without heartbeats is 12 seconds, of which the election has taken a part.
+        clock.expect_within("the watches deliver the change", frozen_at, 8)
 
 
 def count_behind_nginx(block, drivers, cluster, prefix):

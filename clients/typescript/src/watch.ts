@@ -10,6 +10,8 @@ import { afterIo, backoffMs, onAbort, sleep } from "./waiting";
 
 /** A node sends an event at least every 10 seconds. */
 const SILENCE_MS = 12_000;
+/** A node that offers heartbeats sends one every second. */
+const HEARTBEAT_SILENCE_MS = 2500;
 /** While a member is down, a node needs over five seconds to find that a position is gone. */
 const RESUME_MS_MIN = 15_000;
 
@@ -171,6 +173,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
     const { prefix, start, end } = this.#span;
     const query = this.#key ? parameter("key", this.#key) : prefix + start + end;
     const request = this.#routes.request("GET", "watch", query, "stream");
+    request.headers["Multiraft-Heartbeat"] = "true";
     if (position) request.headers["Last-Event-ID"] = position.id;
     if (position?.history) request.headers["Multiraft-History"] = position.history;
     const timeoutMsMin = position && RESUME_MS_MIN;
@@ -182,6 +185,8 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
   async *#read(connection: Reply, deadline = Infinity): AsyncGenerator<Batch, void> {
     const { isBackground } = this.#limits;
     const history = headerOf(connection, "multiraft-history");
+    const hasHeartbeats = headerOf(connection, "multiraft-heartbeat") === "true";
+    const silenceMs = hasHeartbeats ? HEARTBEAT_SILENCE_MS : SILENCE_MS;
     const stream = connection.stream!.setEncoding("utf8");
     const parser = new EventParser();
     const unsubscribe = onAbort([this.#signal], () => stream.destroy());
@@ -190,19 +195,19 @@ export class Watch implements AsyncIterableIterator<WatchEvent> {
     const expectData = (ms: number) => {
       const started = (timer = afterIo(ms, () => {
         if (timer !== started) return;
-        if (ms === SILENCE_MS) this.#routes.caller.cluster.noteDeadStream(connection.address);
+        if (ms === silenceMs) this.#routes.caller.cluster.noteDeadStream(connection.address);
         stream.destroy();
       }));
       if (isBackground) started.unref();
     };
-    expectData(Math.min(SILENCE_MS, deadline - performance.now()));
+    expectData(Math.min(silenceMs, deadline - performance.now()));
     try {
       for await (const text of stream) {
         clearTimeout(timer); // The time that the application takes is not the node's silence.
         timer = undefined;
         const changes = parser.feed(text as string);
         if (parser.position) yield { position: { id: parser.position, history }, changes };
-        expectData(SILENCE_MS);
+        expectData(silenceMs);
       }
     } catch (error) {
       if (error instanceof Compacted) throw error;

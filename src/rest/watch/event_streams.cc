@@ -2,12 +2,15 @@
 
 #include <span>
 #include <string>
+#include <utility>
 
 #include "api/text.h"
 #include "base/coverage.h"
 #include "base/limits.h"
 #include "rest/charged_text.h"
+#include "rest/handlers.h"
 #include "rest/in_turn.h"
+#include "rest/request_state.h"
 #include "rest/watch/position_text.h"
 
 namespace multiraft::rest {
@@ -62,6 +65,50 @@ void append_numbered_events(TextWriter& out, std::string_view id_prefix,
   }
 }
 
+/// Adds a comment every second, so that a client soon notices a frozen or unreachable node. It does
+/// not wait for the account's turn, because a node that is only busy should keep its clients.
+class HeartbeatStream final : public http::BodyStream {
+ public:
+  HeartbeatStream(http::Exchange& exchange, std::unique_ptr<http::BodyStream> events)
+      : exchange_(exchange), timer_(context_of(exchange).forwarder), events_(std::move(events)) {
+    schedule();
+  }
+
+  State next(size_t bytes_max, bool closing, std::vector<http::BodyPiece>& pieces) override {
+    const size_t pieces_before = pieces.size();
+    const State state = events_->next(bytes_max, closing, pieces);
+    const bool is_due = std::exchange(is_due_, false);
+    if (pieces.size() > pieces_before) {
+      beats_without_event_ = 0;
+    } else if (is_due && state == State::kOpen && beats_without_event_ < kBeatsWithoutEventMax) {
+      ++beats_without_event_;
+      pieces.push_back({SharedBytes::copy_of(kComment), nullptr});
+    }
+    return state;
+  }
+
+ private:
+  static constexpr std::string_view kComment = ":\n\n";
+  /// A working watch reports its progress within ten seconds. If it does not, for example on a
+  /// partitioned node, heartbeats must not keep the client from trying another node.
+  static constexpr int kBeatsWithoutEventMax = 10;
+
+  void schedule() {
+    timer_.after(env::kSecond, if_alive(lifetime_, [this] {
+                   is_due_ = true;
+                   schedule();
+                   exchange_.resume();
+                 }));
+  }
+
+  http::Exchange& exchange_;
+  Forwarder& timer_;
+  const std::unique_ptr<http::BodyStream> events_;
+  bool is_due_ = false;
+  int beats_without_event_ = 0;
+  Lifetime lifetime_;
+};
+
 }  // namespace
 
 void send_events(http::Exchange& exchange, std::unique_ptr<http::BodyStream> events) {
@@ -70,6 +117,9 @@ void send_events(http::Exchange& exchange, std::unique_ptr<http::BodyStream> eve
   // Without the second field nginx holds events back until its buffer is full.
   response.headers.append("Cache-Control: no-store\r\nX-Accel-Buffering: no\r\n");
   response.stream = stream_in_turn(exchange, std::move(events));
+  if (!state_of(exchange).wants_heartbeats) return;
+  response.add_header("Multiraft-Heartbeat", "true");
+  response.stream = std::make_unique<HeartbeatStream>(exchange, std::move(response.stream));
 }
 
 const http::BodyPiece* LastEvent::find_or_make(const service::Watch::Batch& batch,

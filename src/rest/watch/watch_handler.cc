@@ -93,6 +93,7 @@ bool WatchHandler::take_request(Call& call, service::WatchRequest& request, Hist
     refuse_watch(*call.exchange, api::bad_request(std::move(wrong)));
     return false;
   }
+  state_of(*call.exchange).wants_heartbeats = call.head.wants_heartbeats;
   history.group = call.path.has_group ? call.path.group : kFirstRangeGroup;
   // A client that reconnects repeats its request and sends the last event that it has received.
   last_id = call.head.last_event_id;

@@ -17,8 +17,9 @@ from ._system import backoff, log, now, reraise_if_foreign
 from ._values import Event, Item, checked_wait, encode
 from .errors import Compacted, Error, InvalidRequest, Unavailable
 
-# A node sends an event at least every 10 seconds.
+# A node sends an event at least every 10 seconds, and a heartbeat every second if it offers them.
 SILENCE_SECONDS = 12
+HEARTBEAT_SILENCE_SECONDS = 2.5
 # While a member is down, a node needs over five seconds to find that a position is gone.
 RESUME_SECONDS_MIN = 15
 
@@ -188,6 +189,7 @@ class Watcher:
     def _begin_stream(self, deadline: float) -> Call:
         request = Request("GET", self._keys.target("watch", self._span), is_stream=True)
         request.replacements, request.failed_address = self._keys.replacements, self._failed_address
+        request.headers["Multiraft-Heartbeat"] = "true"
         timeout = self._caller.timeout
         if self._position is not None:
             timeout = max(timeout, RESUME_SECONDS_MIN)
@@ -216,8 +218,10 @@ class Watcher:
             self._events = EventStream(self._position)
 
     async def _read(self, scope: Scope, connection: Connection, until: float) -> None:
+        has_heartbeats = connection.response.fields.get("multiraft-heartbeat") == "true"
+        silence = HEARTBEAT_SILENCE_SECONDS if has_heartbeats else SILENCE_SECONDS
         if not (connection.response.body_bytes or connection.has_ended()):
-            silent_at = connection.active_at + SILENCE_SECONDS
+            silent_at = connection.active_at + silence
             await scope.runtime.wait([connection], min(until, silent_at))
         failure = None
         try:
@@ -225,7 +229,7 @@ class Watcher:
                 self._take(data, connection)
             elif connection.has_ended():
                 failure = connection.failure or ConnectionError("the node has ended the watch")
-            elif now() >= connection.active_at + SILENCE_SECONDS:
+            elif now() >= connection.active_at + silence:
                 failure = TimeoutError("the watch has received nothing")
         except BaseException as error:
             self._disconnect()  # A signal handler may have made it lose some bytes.
