@@ -45,7 +45,8 @@ class Site:
         self.company = Company(cluster)
         self.first = self.company.add_node(1)
         self.second = self.company.add_node(2, serves_stores=False)
-        self.tested = self.company.add_node(3)
+        self.tested_pair = self.company.node_pair()
+        self.tested = self.company.add_node(3, self.tested_pair)
         self.tenant = self.company.ca("tenant")
         self.store = 0
         self.on_started: Callable[[], None] = lambda: None

@@ -138,25 +138,29 @@ def test_NodeWhoseRegistryWorkerStalls_RefusesUsersOnItsOtherWorker(site: Site) 
     token = new_token(site.first, "ann")
     node = site.tested
 
-    def opened(secret: str) -> list[Client]:
+    def opened(secret: str = "", pair: Pair | None = None) -> list[Client]:
         """Some of the connections belong to each worker."""
-        clients = [Client(connect(node.address, node.api_port, None), secret) for _ in range(16)]
+        clients = [Client(connect(node.address, node.api_port, pair), secret) for _ in range(16)]
         for client in clients:
             site.stack.callback(client.connection.close)
-            eventually(lambda: client.status() == 200, "the token works")
+            eventually(lambda: client.status() == 200, "the credential works")
             client.connection.sock.settimeout(0.5)
         return clients
 
     users, admins = opened(token["token"]), opened(site.cluster.security.token)
+    own_keys, other_keys = opened(pair=site.tested_pair), opened(pair=site.company.node_pair())
     with stalled_worker(node):
         revoked = site.first.ask("DELETE", f"/v1/auth/users/ann/tokens/{token['id']}")
         assert 3 in unconfirmed_in(revoked)
-        user = next(client for client in users if client.status("/livez") == 200)
-        admin = next(client for client in admins if client.status("/livez") == 200)
-        for client in (user, admin):
+        user, admin, own_key, other_key = (
+            next(client for client in clients if client.status("/livez") == 200)
+            for clients in (users, admins, own_keys, other_keys)
+        )
+        for client in (user, admin, own_key, other_key):
             client.connection.sock.settimeout(30)
         eventually(lambda: user.status() == 503, "the user is refused")
         assert (admin.status(), admin.status("/readyz")) == (200, 503)
+        assert (own_key.status(), other_key.status()) == (200, 503)
     eventually(lambda: user.status() == 401, "node 3 has caught up")
     node.wait_ready()
 

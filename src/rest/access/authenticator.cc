@@ -17,11 +17,17 @@ Identity users_not_known(const security::Policy& policy) {
       StatusCode::kUnavailable,
       policy.freshness() == security::Freshness::kBehind
           ? "this node's copy of the registry is behind, so it cannot check credentials: use "
-            "another node. To examine this one, use the admin token"
+            "another node. To examine this one, send it the admin token or its own certificate"
           : "this node has not caught up with the users of the cluster yet: try again. If group 0 "
             "has lost its majority, use the admin token, or a certificate of admin or of a node",
       {}};
   return {nullptr, api::status_problem(error, NodeId(), true)};
+}
+
+/// The registry revokes no key that a member uses, so a node's own key stays valid while the node
+/// is behind. It is the only credential of an operator on a machine with a node directory.
+bool has_irrevocable_key(const env::Peer& peer, const security::Policy& policy) {
+  return peer.is_node && !policy.check_revocable(peer.fingerprint).is_ok();
 }
 
 }  // namespace
@@ -33,7 +39,8 @@ Identity Authenticator::identify(const Claim& claim) const {
   // it.
   if (claim.authorization.empty() && !peer.fingerprint.empty()) {
     const security::Freshness freshness = policy_.freshness();
-    if (freshness == security::Freshness::kStarting || freshness == security::Freshness::kBehind) {
+    if (freshness == security::Freshness::kStarting ||
+        (freshness == security::Freshness::kBehind && !has_irrevocable_key(peer, policy_))) {
       return users_not_known(policy_);
     }
   }
