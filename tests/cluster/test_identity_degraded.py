@@ -2,6 +2,7 @@
 
 import contextlib
 import http.client
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -163,6 +164,25 @@ def test_NodeWhoseRegistryWorkerStalls_RefusesUsersOnItsOtherWorker(site: Site) 
         assert (own_key.status(), other_key.status()) == (200, 503)
     eventually(lambda: user.status() == 401, "node 3 has caught up")
     node.wait_ready()
+
+
+@pytest.mark.long
+def test_OnlyNodeWhoseRegistryWorkerStalls_ServesUsersOnItsOtherWorker(new_cluster: Any) -> None:
+    node = new_cluster(flags=["-workers=2"], security="strict").start(1)[1]
+    token = new_token(node, "ann")["token"]
+    with contextlib.ExitStack() as stack:
+        users = [Client(connect(node.address, node.api_port, None), token) for _ in range(16)]
+        for user in users:
+            stack.callback(user.connection.close)
+            eventually(lambda: user.status() == 200, "the token works")
+            user.connection.sock.settimeout(0.5)
+        stack.enter_context(stalled_worker(node))
+        user = next(client for client in users if client.status("/livez") == 200)
+        user.connection.sock.settimeout(30)
+        # A node with peers would be behind after two seconds.
+        end = time.monotonic() + 4
+        eventually(lambda: user.status() != 200 or time.monotonic() > end, "the stall has lasted")
+        assert user.status() == 200
 
 
 @pytest.mark.long

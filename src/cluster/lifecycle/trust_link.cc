@@ -49,7 +49,12 @@ void TrustLink::close() {
 
 /// On the watchdog's thread.
 void TrustLink::watch() {
-  if (lag_->tick()) context_.post([this] { lag_->worker_responded(); });
+  if (context_.view()->nodes().size() == 1) {
+    // The only node of a cluster cannot miss a change, because its own worker would commit it.
+    lag_->worker_responded();
+  } else if (lag_->tick()) {
+    context_.post([this] { lag_->worker_responded(); });
+  }
   watchdog_->run_at(context_.now() + RegistryLag::kTickNs, [this] { watch(); });
 }
 
