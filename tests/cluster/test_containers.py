@@ -170,6 +170,13 @@ def test_MemberWithoutTheRegistry_StillNamesItsCluster(new_cluster):
     assert (answer["id"], answer["nodes"]) == (cluster, 0)
 
 
+def test_PodThatNamesItsLostDisk_JoinsWithThatFlagAlone(pods):
+    pods.start(1, MULTIRAFT_REPLACE_DISK="12345")
+    eventually(lambda: pods.probe(1, "liveness"), "pod 1 is alive")
+    arguments = pathlib.Path(f"/proc/{pods.running[1].pid}/cmdline").read_text().split("\0")
+    assert "-replace_disk=12345" in arguments and "-replace_lost_disk" not in arguments
+
+
 def test_PodThatWaits_EndsOnSigterm(pods):
     pods.start(0)
     pods.wait_for_line(0, "waiting for")
