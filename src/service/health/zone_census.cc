@@ -285,14 +285,15 @@ void ZoneCensus::report_unknown_zones(std::vector<Problem>& problems) const {
     if (node.state != registry::NodeState::kMember || !zones_.of(node.id).empty()) continue;
     (zones_.labels(node.id) ? unlabelled : unheard).add(node.id);
   }
-  // Any of these nodes may share a zone with the other voters of a group.
+  // These are notices, because a rolling restart waits for the status "ok". The first problem ends
+  // with the upgrade, even if gossip is blocked, and the second one when the labels are added.
   if (zones_.staying() + unheard.count() >= kZonesNeeded) {
-    add_problem(problems, unheard,
-                {"zone_unknown", "nodes whose zone this node has not learned yet",
-                 "Check that they run, and that this node can reach them",
-                 "multiraftctl node show " + unheard.first()});
+    add_problem(
+        problems, unheard,
+        {"zone_unknown", "nodes whose zone this node has not learned yet",
+         "Check that they run, and that this node can reach them",
+         "multiraftctl node show " + unheard.first(), /*is_outage=*/false, /*is_notice=*/true});
   }
-  // This is a notice, because a rolling restart that adds the labels waits for the status "ok".
   if (zones_.staying() >= kZonesNeeded) {
     add_problem(problems, unlabelled,
                 {"zone_unknown", "nodes without a zone, which count as failing with every zone",
