@@ -17,6 +17,7 @@ mr_binary(multiraft_sim
           watchers.cc wiretap.cc world.cc write_probe.cc placement_rules.cc
           answer_judge.cc serial_judge.cc backups.cc shrunk_limits.cc
           store_calls.cc store_clients.cc store_history.cc store_watchers.cc
+          zone_drill.cc zone_judge.cc
   DEPS mr_sim_nodes mr_etcd_store mr_etcd_api mr_wire mr_linearizability absl::flat_hash_map)
 # A run allocates often, so it uses the allocator of the server.
 target_link_libraries(multiraft_sim PRIVATE ${MR_ALLOCATOR})
@@ -27,7 +28,9 @@ add_test(NAME multiraft_sim_merges COMMAND multiraft_sim --merge --seeds 20)
 if(NOT MR_SANITIZED)
   add_test(NAME multiraft_sim_more COMMAND multiraft_sim --first 61 --seeds 340)
   add_test(NAME multiraft_sim_more_merges COMMAND multiraft_sim --merge --first 21 --seeds 180)
-  set_tests_properties(multiraft_sim_more multiraft_sim_more_merges PROPERTIES LABELS ci TIMEOUT 900)
+  add_test(NAME multiraft_sim_zones COMMAND multiraft_sim --schedule zones --seeds 8)
+  set_tests_properties(multiraft_sim_more multiraft_sim_more_merges multiraft_sim_zones
+                       PROPERTIES LABELS ci TIMEOUT 900)
 endif()
 set_tests_properties(multiraft_sim multiraft_sim_merges PROPERTIES TIMEOUT 900)
 # Seeds that have found errors: a merged range that no change of the registry names, and one on an

@@ -4,6 +4,7 @@
 #include <numeric>
 
 #include "base/coverage.h"
+#include "placement_rules.h"
 #include "random_time.h"
 
 namespace multiraft::sim {
@@ -28,11 +29,12 @@ void count(Fault fault) {
 }  // namespace
 
 Chaos::Chaos(Machines& machines, Operators& operators, WriteProbe& probe, Wiretap& wiretap,
-             const Settings& settings)
+             ZoneDrill& zones, const Settings& settings)
     : machines_(machines),
       operators_(operators),
       probe_(probe),
       wiretap_(wiretap),
+      zones_(zones),
       settings_(settings),
       ranges_(machines, operators, settings),
       range_schedules_(machines, operators, ranges_, settings),
@@ -48,7 +50,7 @@ void Chaos::run() {
   // These two rely on all other nodes being well, so nodes only die and leave afterwards.
   const bool moves_later =
       settings_.schedule == Schedule::kOlderDisk || settings_.schedule == Schedule::kOneSickNode;
-  if (!moves_later) moves_.begin();
+  if (!moves_later && settings_.schedule != Schedule::kZones) moves_.begin();
   merges_.begin();
   while (machines_.now() < end && machines_.violation().empty()) {
     operators_.look();
@@ -213,6 +215,9 @@ void Chaos::inject(Fault fault) {
       break;
     case Fault::kChangeRules:
       operators_.change_rules();
+      break;
+    case Fault::kZoneOutage:
+      zones_.fail_zone(zone_of(id), elections(10));
       break;
     case Fault::kLostDatagrams:
       machines_.network().set_loss(0.1 * static_cast<double>(random_.below(6)));

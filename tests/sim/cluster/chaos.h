@@ -10,13 +10,14 @@
 #include "replica_moves.h"
 #include "wiretap.h"
 #include "write_probe.h"
+#include "zone_drill.h"
 
 namespace multiraft::sim {
 
 class Chaos {
  public:
   Chaos(Machines& machines, Operators& operators, WriteProbe& probe, Wiretap& wiretap,
-        const Settings& settings);
+        ZoneDrill& zones, const Settings& settings);
 
   /// Runs until the time is over or a violation is found. Some faults may still last afterwards.
   void run();
@@ -65,6 +66,7 @@ class Chaos {
   Operators& operators_;
   WriteProbe& probe_;
   Wiretap& wiretap_;
+  ZoneDrill& zones_;
   const Settings& settings_;
   RangeOrders ranges_;
   RangeSchedules range_schedules_;

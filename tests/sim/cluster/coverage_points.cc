@@ -118,6 +118,10 @@ constexpr const char* kRequiredPoints[] = {
     "watch: neighbours are joined",
     // Labels, rules and upkeep.
     "sim: range is spread over zones",
+    "sim: health tolerates the loss of a zone",
+    "sim: health is asked while a group needs a zone",
+    "sim: operator runs the command of zone_majority",
+    "sim: healthy cluster survives the loss of a zone",
     "sim: range has the replicas that its own rule adds",
     "sim: range avoids a node by its rule",
     "placement: small ranges are merged",

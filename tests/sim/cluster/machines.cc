@@ -63,6 +63,8 @@ NodeSettings Machines::node_settings(uint64_t id) const {
   node.merges_all = settings_.merges_all;
   node.compares = settings_.compares;
   node.labels = labels_of(settings_, id);
+  node.repairs_groups = settings_.repairs_groups;
+  node.serves_stores = settings_.store;
   node.leases = settings_.leases;
   node.heartbeat_ns = settings_.heartbeat_ns;
   node.election_ns = settings_.election_ns();

@@ -31,6 +31,7 @@ class Machines {
   Machines(const Settings& settings, Trace trace);
   ~Machines();
 
+  const Settings& settings() const { return settings_; }
   env::SimScheduler& scheduler() { return scheduler_; }
   env::SimNetwork& network() { return network_; }
   env::MonotonicTime now() const { return scheduler_.clock().now(); }

@@ -172,6 +172,10 @@ void Operators::remove_member(GroupId group, uint64_t id) {
          std::move(request), random_.chance(kForced));
 }
 
+void Operators::set_members(const service::ChangeMembers& request) {
+  change("set the members of group " + to_string(request.group), request);
+}
+
 /// The request after which a node without another explicit group leaves the cluster.
 void Operators::ask_to_remove(GroupId group, uint64_t id) {
   has_shrunk_a_range_ |= is_range_group(group);
@@ -232,6 +236,10 @@ void Operators::change_rules() {
   if (members_fixed_) return;
   const placement::Rule rule = draw_rule(random_, settings_);
   if (random_.chance(0.2)) return change("delete " + rule.id, service::DeleteRule{rule.id});
+  put_rule(rule);
+}
+
+void Operators::put_rule(const placement::Rule& rule) {
   change("put " + rule.id + " from " + rule.start, service::PutRule{rule});
 }
 

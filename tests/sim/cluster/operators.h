@@ -33,6 +33,7 @@ class Operators {
   /// In an explicit group the node sometimes replaces another one, in one joint change.
   void add_member(GroupId group, uint64_t node);
   void remove_member(GroupId group, uint64_t node);
+  void set_members(const service::ChangeMembers& request);
   /// Any group but the first, which nodes join.
   void delete_group(GroupId group);
   /// Removes the node from its groups one by one, after which it leaves the cluster.
@@ -49,6 +50,7 @@ class Operators {
   void merge(GroupId left);
   /// Adds, replaces or deletes a placement rule.
   void change_rules();
+  void put_rule(const placement::Rule& rule);
   /// From now on look() and are_idle() delete all rules.
   void end_rules() { ends_rules_ = true; }
   /// Cancels the change of the group's members, if one is running.
@@ -64,6 +66,7 @@ class Operators {
   /// True if all requests are answered, and no node is leaving or drained, and there is no rule.
   /// Call it after end_drains() and end_rules().
   bool are_idle();
+  bool has_open_requests() const { return !open_questions_.empty(); }
   /// Call this when the cluster has recovered from the loss of a disk or a machine.
   void allow_changes() {
     members_fixed_ = false;

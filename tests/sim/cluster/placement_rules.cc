@@ -9,10 +9,7 @@
 namespace multiraft::sim {
 namespace {
 
-constexpr uint64_t kZones = 3;
 constexpr uint64_t kNodeWithSlowDisk = 2;
-
-uint64_t zone_of(uint64_t node) { return node % kZones; }
 
 /// draw_rule() knows one constraint only.
 bool admits(const placement::Rule& rule, const Settings& settings, NodeId node) {
@@ -29,8 +26,19 @@ size_t count_zones(const std::vector<NodeId>& nodes) {
 
 std::string labels_of(const Settings& settings, uint64_t node) {
   if (!settings.labels) return "";
-  return std::string(node == kNodeWithSlowDisk ? "disk=hdd" : "disk=ssd") + ",zone=z" +
-         std::to_string(zone_of(node));
+  return std::string(node == kNodeWithSlowDisk ? "disk=hdd" : "disk=ssd") +
+         ",zone=" + zone_name(zone_of(node));
+}
+
+std::set<uint64_t> zones_for(const registry::RegistryView& view, const placement::Rule& rule,
+                             const Settings& settings) {
+  std::set<uint64_t> zones;
+  for (const registry::NodeRecord& node : view.nodes()) {
+    if (node.state == registry::NodeState::kMember && admits(rule, settings, node.id)) {
+      zones.insert(zone_of(node.id.value));
+    }
+  }
+  return zones;
 }
 
 placement::Rule draw_rule(Prng& random, const Settings& settings) {
@@ -48,7 +56,7 @@ placement::Rule draw_rule(Prng& random, const Settings& settings) {
       rule.learners = 1;
       break;
     case 2:
-      rule.leaders = {{"zone", "z" + std::to_string(random.below(kZones))}};
+      rule.leaders = {{"zone", zone_name(random.below(kZones))}};
       break;
     case 3:
       rule.delimiter = "k";  // All keys of clients are one entity.

@@ -13,6 +13,13 @@
 
 namespace multiraft::sim {
 
+inline constexpr uint64_t kZones = 3;
+inline uint64_t zone_of(uint64_t node) { return node % kZones; }
+inline std::string zone_name(uint64_t zone) { return "z" + std::to_string(zone); }
+/// The zones in which the rule admits a node that is not leaving the cluster.
+std::set<uint64_t> zones_for(const registry::RegistryView& view, const placement::Rule& rule,
+                             const Settings& settings);
+
 /// Three zones, and one node with a slow disk. Empty in seeds without labels.
 std::string labels_of(const Settings& settings, uint64_t node);
 

@@ -31,6 +31,9 @@ void Chaos::steer() {
       return moves_.disturb_a_move();
     case Schedule::kBrokenClocks:
       return outrun_lease();
+    case Schedule::kZones:
+      ranges_.split_anywhere();
+      return zones_.play_round();
     default:
       return;  // The others only choose their faults, or belong to RangeSchedules.
   }

@@ -40,7 +40,8 @@ constexpr std::array<std::string_view, kFaults> kFaultNames = {
     "replica moved",
     "snapshot disturbed",
     "datagrams lost and duplicated",
-    "rules changed"};
+    "rules changed",
+    "zone outage"};
 
 constexpr std::array<std::string_view, kSchedules> kScheduleNames = {
     "swarm",
@@ -83,6 +84,7 @@ constexpr std::array<std::string_view, kSchedules> kScheduleNames = {
     "merge-after-split",
     "merge-crash",
     "broken-clocks",
+    "zones",
 };
 
 /// The share of seeds with up to 7 nodes, 200 groups and 30 election timeouts of faults.
@@ -136,6 +138,7 @@ void draw_ranges(Prng& prng, Settings& s) {
 void draw_faults(Prng& prng, Settings& s) {
   s.faults = log_uniform(prng, 4, 40);
   for (uint32_t& weight : s.weights) {
+    if (&weight == &s.weight(Fault::kZoneOutage)) continue;  // It depends on the labels.
     if (prng.chance(0.4)) weight = 1 + static_cast<uint32_t>(prng.below(4));
   }
   // An older disk is noticed only while the other nodes run and remember
@@ -333,6 +336,21 @@ void make_small(Prng& prng, Settings& s) {
   s.faults = (s.faults + 1) / 2;
 }
 
+/// Health and placement take seconds whatever the election timeout is, so a long timeout makes the
+/// run cheaper.
+void bias_to_zones(Prng& prng, Settings& s) {
+  constexpr uint64_t kNodes[] = {4, 5, 6, 6, 6, 7, 9};
+  s.nodes = kNodes[prng.below(std::size(kNodes))];
+  s.groups = std::min<uint64_t>(s.groups, 3);
+  s.labels = true;
+  s.repairs_groups = prng.chance(0.5);
+  s.heartbeat_ns = 100 * env::kMillisecond;
+  s.heartbeats_per_election = 5;
+  s.chaos_elections = 150;
+  s.faults = 150;  // The pauses between the rounds are short.
+  only(s, {{Fault::kSplit, 1}});
+}
+
 }  // namespace
 
 std::string_view fault_name(Fault fault) { return kFaultNames[static_cast<size_t>(fault)]; }
@@ -375,6 +393,9 @@ Settings Settings::of(uint64_t seed, Schedule schedule, bool merges) {
   if (!prng.chance(kLargeRuns)) make_small(prng, s);
   s.store = prng.chance(0.3) && schedule != Schedule::kBrokenClocks;
   s.nodes = std::max<uint64_t>(s.nodes, 4);  // Replicas can only move if there is a spare node.
+  if (schedule == Schedule::kSwarm && s.labels && prng.chance(0.5))
+    s.weight(Fault::kZoneOutage) = 1;
+  if (schedule == Schedule::kZones) bias_to_zones(prng, s);
   return s;
 }
 

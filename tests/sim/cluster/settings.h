@@ -51,8 +51,9 @@ enum class Fault : uint8_t {
   kDuringSnapshot,
   kLostDatagrams,
   kChangeRules,
+  kZoneOutage,
 };
-inline constexpr size_t kFaults = 35;
+inline constexpr size_t kFaults = 36;
 std::string_view fault_name(Fault fault);
 
 /// Biased schedules find errors that uniformly random faults miss.
@@ -100,8 +101,10 @@ enum class Schedule : uint8_t {
   kMergeCrash,       ///< Power lost at operations of the disks around a merge.
   /// Clocks break the assumption of leases, so a stale read is expected. No seed chooses it.
   kBrokenClocks,
+  /// Zones fail in turn, each as soon as health is ok. No seed chooses it, because it runs long.
+  kZones,
 };
-inline constexpr size_t kSchedules = 40;
+inline constexpr size_t kSchedules = 41;
 std::string_view schedule_name(Schedule schedule);
 std::optional<Schedule> schedule_by_name(std::string_view name);
 inline constexpr bool is_about_ranges(Schedule schedule) {
@@ -126,9 +129,10 @@ struct Settings {
   int64_t heartbeat_ns = 0;
   int64_t heartbeats_per_election = 10;
   bool leases = false;
-  bool labels = false;    ///< Nodes are in zones, and one has a slow disk.
-  bool compares = false;  ///< Replicas compare their states during the run.
-  bool uring = false;     ///< Write the log through the simulated io_uring.
+  bool labels = false;          ///< Nodes are in zones, and one has a slow disk.
+  bool repairs_groups = false;  ///< As -repair_groups.
+  bool compares = false;        ///< Replicas compare their states during the run.
+  bool uring = false;           ///< Write the log through the simulated io_uring.
   SimEngineOptions engine;
   uint64_t log_entries = 0;  ///< Longer logs are shortened.
   /// For each worker's waiting writes, cached entries and queued messages.
@@ -167,6 +171,7 @@ struct Settings {
     return 1 + (workers + static_cast<uint32_t>(node)) % workers_max;
   }
   uint32_t& weight(Fault fault) { return weights[static_cast<size_t>(fault)]; }
+  bool has(Fault fault) const { return weights[static_cast<size_t>(fault)] > 0; }
 
   static Settings of(uint64_t seed, Schedule schedule, bool merges);
 };

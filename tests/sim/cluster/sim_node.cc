@@ -62,6 +62,9 @@ Status SimNode::compose(bool forces_new_cluster) {
   options.state_dir = kStateDir;
   options.cluster = controller_options();
   options.host = host_options();
+  options.gossip.facts = [labels = settings_.labels](nodes::NodeFacts& facts) {
+    facts.labels = labels;
+  };
   return node_->start(std::move(options), std::move(engine));
 }
 
@@ -89,6 +92,7 @@ cluster::ControllerOptions SimNode::controller_options() const {
   const std::string name = host_name(settings_.id);
   options.raft_address = env::Address{name, settings_.port}.to_string();
   options.api_address = env::Address{name, 8080}.to_string();
+  if (settings_.serves_stores) options.etcd_host = name;
   for (const NodeId other : settings_.join) {
     options.join.push_back({host_name(other), kRaftPort});
   }
@@ -100,6 +104,7 @@ cluster::ControllerOptions SimNode::controller_options() const {
   options.placement.range_bytes_max =
       settings_.merges ? std::max<uint64_t>(settings_.range_bytes_max, 1) : 1;
   if (settings_.merges_all) options.placement.range_bytes_max = 64 * limits::kMiB;
+  options.placement.repairs_groups = settings_.repairs_groups;
   options.placement.merges = settings_.merges;
   options.placement.merge_after_ns = 3 * settings_.election_ns;
   options.placement.describe = [labels = settings_.labels](cluster::NodeLoad& load) {

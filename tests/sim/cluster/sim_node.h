@@ -30,6 +30,8 @@ struct NodeSettings {
   bool merges_all = false;       ///< For it all ranges are small.
   bool compares = false;         ///< Replicas compare their states soon and often.
   std::string labels;
+  bool repairs_groups = false;
+  bool serves_stores = false;  ///< The node announces a host for stores, although it has no ports.
   bool leases = false;
   int64_t heartbeat_ns = 20 * env::kMillisecond;
   int64_t election_ns = 200 * env::kMillisecond;

@@ -10,6 +10,7 @@
 #include "base/coverage.h"
 #include "base/prng.h"
 #include "service/administration.h"
+#include "write_probe.h"
 
 namespace multiraft::sim {
 namespace {
@@ -121,25 +122,8 @@ class StopDrill {
     return groups;
   }
 
-  /// Commits an empty entry in each of the groups, which also works for the registry.
   bool commit_in(const std::set<GroupId>& groups, int64_t limit_ns) {
-    const auto waiting = std::make_shared<std::set<GroupId>>(groups);
-    const env::MonotonicTime end = machines_.now() + limit_ns;
-    while (machines_.now() < end && machines_.violation().empty()) {
-      const auto view = operators_.view();
-      std::erase_if(*waiting, [&](GroupId group) { return !view->group(group); });  // Merged.
-      for (const GroupId group : *waiting) {
-        detail_ = "group " + to_string(group) + " commits nothing";
-        for (const uint64_t id : machines_.serving()) {
-          host::NodeHost& host = machines_.node(id).host();
-          host.barrier(group, host.executor(0), [waiting, group](const Status& status) {
-            if (status) waiting->erase(group);
-          });
-        }
-      }
-      if (machines_.wait([&] { return waiting->empty(); }, election_ns_)) return true;
-    }
-    return false;
+    return sim::commit_in(machines_, operators_, groups, machines_.ids(), limit_ns, detail_);
   }
 
   Machines& machines_;

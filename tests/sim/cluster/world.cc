@@ -18,6 +18,8 @@
 #include "voter_judge.h"
 #include "watchers.h"
 #include "write_probe.h"
+#include "zone_drill.h"
+#include "zone_judge.h"
 
 namespace multiraft::sim {
 namespace {
@@ -48,7 +50,9 @@ class World {
         watchers_(machines_, settings.seed),
         key_watchers_(machines_, settings),
         store_clients_(machines_, settings),
-        chaos_(machines_, operators_, probe_, wiretap_, settings),
+        zone_judge_(machines_, operators_, settings),
+        zone_drill_(machines_, operators_, zone_judge_, settings),
+        chaos_(machines_, operators_, probe_, wiretap_, zone_drill_, settings),
         drill_(machines_, operators_, voter_judge_, settings) {
     machines_.on_process_start([this](uint64_t id) { node_judge_.process_started(id); });
     machines_.on_process_end([this](uint64_t id) {
@@ -69,8 +73,7 @@ class World {
       disturb();
       recover();
       drill();
-      if (machines_.violation().empty())
-        run_stop_drill(machines_, operators_, settings_, recovery_ns());
+      last_drill();
     }
     if (machines_.violation().empty()) machines_.violate(clients_.judge());
     if (machines_.violation().empty()) machines_.violate(range_clients_.judge(backups_.saved()));
@@ -109,6 +112,7 @@ class World {
     key_watchers_.begin();
     store_clients_.begin();
     watch_deadlines();
+    zone_judge_.begin();
     chaos_.run();
   }
 
@@ -137,6 +141,13 @@ class World {
     std::string missing;
     if (drill_.run(recovery_ns(), missing)) return await_good_end();
     machines_.violate("STUCK: the drill fails: " + missing);
+  }
+
+  /// Both drills leave nodes down.
+  void last_drill() {
+    if (!machines_.violation().empty()) return;
+    if (zone_drill_.ends_the_run()) return zone_drill_.end_the_run();
+    run_stop_drill(machines_, operators_, settings_, recovery_ns());
   }
 
   void await_good_end() {
@@ -226,6 +237,8 @@ class World {
   Watchers watchers_;
   KeyWatchers key_watchers_;
   StoreClients store_clients_;
+  ZoneJudge zone_judge_;
+  ZoneDrill zone_drill_;
   Chaos chaos_;
   PlacementDrill drill_;
 };

@@ -1,6 +1,7 @@
 #include "write_probe.h"
 
 #include <algorithm>
+#include <memory>
 
 #include "kv/command.h"
 
@@ -13,6 +14,30 @@ bool needs(const registry::GroupRecord& group, uint64_t node) {
 }
 
 }  // namespace
+
+bool commit_in(Machines& machines, Operators& operators, const std::set<GroupId>& groups,
+               const std::vector<uint64_t>& nodes, int64_t limit_ns, std::string& missing) {
+  const auto waiting = std::make_shared<std::set<GroupId>>(groups);
+  const env::MonotonicTime end = machines.now() + limit_ns;
+  while (machines.now() < end && machines.violation().empty()) {
+    const auto view = operators.view();
+    std::erase_if(*waiting, [&](GroupId group) { return !view->group(group); });  // Merged.
+    for (const GroupId group : *waiting) {
+      missing = "group " + to_string(group) + " commits nothing";
+      for (const uint64_t id : nodes) {
+        if (!machines.node(id).serves()) continue;
+        host::NodeHost& host = machines.node(id).host();
+        host.barrier(group, host.executor(0), [waiting, group](const Status& status) {
+          if (status) waiting->erase(group);
+        });
+      }
+    }
+    if (machines.wait([&] { return waiting->empty(); }, machines.settings().election_ns())) {
+      return true;
+    }
+  }
+  return false;
+}
 
 bool WriteProbe::write_everywhere(int64_t limit_ns, std::string& missing, uint64_t spared) {
   writes_.clear();

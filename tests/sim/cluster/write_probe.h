@@ -3,11 +3,18 @@
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "operators.h"
 
 namespace multiraft::sim {
+
+/// Lets time pass until each of the groups has committed an empty entry through one of the nodes.
+/// This also works for the registry. False after `limit_ns`; then `missing` names a group.
+bool commit_in(Machines& machines, Operators& operators, const std::set<GroupId>& groups,
+               const std::vector<uint64_t>& nodes, int64_t limit_ns, std::string& missing);
 
 class WriteProbe {
  public:
