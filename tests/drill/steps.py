@@ -20,6 +20,8 @@ FAULTS: dict[str, Fault] = {
     "partition": ZonedCluster.partition,
     "silence": ZonedCluster.silence,
 }
+# After this time, gossip has declared unreachable nodes dead.
+DECLARED_DEAD_S = 12
 # The registry replaces a voter after 30 seconds, which no flag shortens.
 LONG_OUTAGE_S = max(30, DEAD_AFTER_S) + 10
 # This is longer than the timeout of the applications' calls, so that they do see errors.
@@ -52,7 +54,7 @@ def lose(choose: Choice, rig: Rig) -> None:
 def cut_link(rig: Rig) -> None:
     """Two zones lose their link, but both still reach the third."""
     one, other = map(rig.cluster.nodes_in, rig.chance.sample(ZONES, 2))
-    with rig.fault(one):
+    with rig.fault(one, DECLARED_DEAD_S):
         rig.cluster.partition(one, other)
 
 
@@ -186,4 +188,4 @@ STEPS: dict[str, Step] = {
     "rotate": rotate,
     "back-up": back_up,
 }
-SHORT_STEPS = ["back-up", "replace-node", "silence-zone"]
+SHORT_STEPS = ["silence-zone", "back-up"]

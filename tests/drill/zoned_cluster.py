@@ -72,7 +72,9 @@ class ZonedCluster(Deployment):
         self.start_all([self.provision(zone) for zone in ZONES[1:] + ZONES])
         self.wait_ready()
         self.run("security", "tenant", self.tenant)
-        self.run("group", "create", STORE, "1,2,3", "--etcd-port", STORE_PORT,
+        # The cluster chooses the members of the store if its release can do that.
+        members = [] if "--voters" in self.run("help", "group", "create") else ["1,2,3"]
+        self.run("group", "create", STORE, *members, "--etcd-port", STORE_PORT,
                  "--client-ca", self.tenant / "client-ca.crt")
         self.run("group", "create", EXPLICIT_GROUP, "4,5,6")
 
