@@ -102,8 +102,9 @@ class ZonedCluster(Deployment):
     def start_all(self, nodes: list[Node], *flags: str) -> None:
         self.say(f"start node {self.names(nodes)}")
         for node in nodes:
-            if len(self.cluster.nodes) > 1:
-                node.join = ",".join(other.raft_address for other in self.cluster)
+            # As in the manual, all nodes get the same list only after their first start.
+            known = self.cluster if node.process else self.running
+            node.join = ",".join(other.raft_address for other in known)
             node.start(flags)
         for node in nodes:
             wait_until(node.is_listening, f"node {node.id} does not open its port")
