@@ -103,7 +103,7 @@ class ZonedCluster(Deployment):
         self.say(f"start node {self.names(nodes)}")
         for node in nodes:
             # As in the manual, all nodes get the same list only after their first start.
-            known = self.cluster if node.process else self.running
+            known = list(self.cluster) if node.process else self.running
             node.join = ",".join(other.raft_address for other in known)
             node.start(flags)
         for node in nodes:
