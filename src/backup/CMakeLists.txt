@@ -6,7 +6,7 @@ mr_module(backup COLD
   SOURCES answers.cc archive.cc restore.cc save.cc state_reader.cc stream_format.cc
           key_loader.cc restore_journal.cc restore_json.cc restore_keys.cc
           retrying_client.cc restore_users.cc restore_stores.cc placer.cc
-          set_aside.cc store_snapshot.cc
+          set_aside.cc store_snapshot.cc restore_placement.cc
           balance_wait.cc cut_renewer.cc restore_obstacles.cc
   DEPS mr_auth mr_kv mr_registry mr_env mr_base
   PRIVATE_DEPS mr_client mr_etcd_snapshot mr_mvcc Boost::headers Boost::json absl::strings

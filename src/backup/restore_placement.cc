@@ -1,0 +1,139 @@
+// The part of a restore that prepares the keyspace: rules, boundaries and balance.
+
+#include <absl/strings/escaping.h>
+
+#include <algorithm>
+#include <boost/json/array.hpp>
+#include <boost/json/object.hpp>
+#include <boost/json/serialize.hpp>
+#include <map>
+
+#include "backup/answers.h"
+#include "backup/balance_wait.h"
+#include "backup/restore.h"
+#include "base/typed_text.h"
+#include "registry/types.h"
+
+namespace multiraft::backup {
+namespace {
+
+namespace json = boost::json;
+
+constexpr int64_t kPlacementPollNs = 200 * env::kMillisecond;
+constexpr size_t kBordersAtOnce = 20;
+
+/// Older versions have stored rules with labels that no node can have. A node would refuse them.
+class LabelFilter {
+ public:
+  bool keeps(std::string_view word) {
+    if (is_label_word(trim_blanks(word))) return true;
+    dropped_ += " \"" + std::string(word) + "\"";
+    return false;
+  }
+  json::array kept(const std::vector<placement::Constraint>& constraints) {
+    json::array list;
+    for (const placement::Constraint& each : constraints) {
+      if (keeps(each.label) && keeps(each.value)) list.emplace_back(each.to_string());
+    }
+    return list;
+  }
+  json::array kept(const std::vector<std::string>& labels) {
+    json::array list;
+    for (const std::string& label : labels) {
+      const json::value trimmed(std::string(trim_blanks(label)));
+      if (keeps(label) && std::find(list.begin(), list.end(), trimmed) == list.end()) {
+        list.push_back(trimmed);
+      }
+    }
+    return list;
+  }
+  const std::string& dropped() const { return dropped_; }
+
+ private:
+  std::string dropped_;
+};
+
+}  // namespace
+
+Status Restorer::prepare_ranges(const registry::RegistryView& former) {
+  // The rules say where ranges may be cut and where their keys may be, so they come first.
+  MR_RETURN_IF_ERROR(set_rules(former.rules()));
+  MR_RETURN_IF_ERROR(divide_ranges(former));
+  return former.ranges().size() > 0 ? await_balance() : Status::ok();
+}
+
+/// Lets the empty ranges go to the nodes that their rules allow, so that no key is ever on another,
+/// and lets them spread, because placement is paused while they fill. Rules or a balance that this
+/// cluster cannot meet do not stop the restore.
+Status Restorer::await_balance() {
+  for (BalanceWait wait(env_.clock().now());; wait_for(env_, kPlacementPollNs)) {
+    const auto placement = ask_placement(client_);
+    if (!placement) return placement.status();
+    const BalanceWait::Verdict verdict = wait.observe(*placement, env_.clock().now());
+    if (verdict == BalanceWait::Verdict::kGivenUp) {
+      options_.warn("the keys are loaded although placement has not finished (" + wait.describe() +
+                    "). It continues after the restore; until then, watch the free disk space");
+    }
+    if (verdict != BalanceWait::Verdict::kWait) return Status::ok();
+    options_.progress("waiting for placement to spread the empty ranges: " + wait.describe());
+  }
+}
+
+Status Restorer::pause_placement(bool paused) {
+  return call("/v1/placement", json::serialize(json::object{{"paused", paused}}), "PUT");
+}
+
+/// Beforehand, so that each range gets its part at once.
+Status Restorer::divide_ranges(const registry::RegistryView& former) {
+  const uint64_t now = now_ms();
+  std::map<uint64_t, std::vector<std::string>> borders_by_sticky_seconds;
+  former.ranges().for_each([&](const registry::RangeEntry& range) {
+    if (range.start.empty()) return;
+    const registry::GroupRecord* group = former.group(range.group);
+    const uint64_t until = group != nullptr && group->range ? group->range->sticky_until_ms : 0;
+    const uint64_t seconds = until > now ? (until - now) / 1000 + 1 : 0;
+    borders_by_sticky_seconds[std::min<uint64_t>(seconds, UINT32_MAX)].push_back(range.start);
+  });
+  size_t done = 0;
+  for (const auto& [seconds, borders] : borders_by_sticky_seconds) {
+    for (size_t first = 0; first < borders.size(); first += kBordersAtOnce) {
+      json::array keys;
+      const size_t end = std::min(borders.size(), first + kBordersAtOnce);
+      for (size_t i = first; i < end; ++i) keys.emplace_back(absl::Base64Escape(borders[i]));
+      done += keys.size();
+      options_.progress("splitting the keyspace: " + std::to_string(done) + " of " +
+                        std::to_string(former.ranges().size() - 1) + " boundaries");
+      json::object body{{"keys_base64", std::move(keys)}};
+      if (seconds > 0) body["sticky_seconds"] = seconds;
+      MR_RETURN_IF_ERROR(call("/v1/ranges/split", json::serialize(body)));
+    }
+  }
+  return Status::ok();
+}
+
+Status Restorer::set_rules(const std::vector<placement::Rule>& rules) {
+  for (const placement::Rule& rule : rules) {
+    LabelFilter labels;
+    const bool is_isolated = !rule.isolation.empty() && labels.keeps(rule.isolation);
+    const json::object body{{"priority", rule.priority},
+                            {"start_base64", absl::Base64Escape(rule.start)},
+                            {"end_base64", absl::Base64Escape(rule.end)},
+                            {"voters", rule.voters},
+                            {"learners", rule.learners},
+                            {"constraints", labels.kept(rule.constraints)},
+                            {"spread", labels.kept(rule.spread)},
+                            {"isolation", is_isolated ? rule.isolation : std::string()},
+                            {"leaders", labels.kept(rule.leaders)},
+                            {"delimiter", rule.delimiter},
+                            {"depth", rule.depth}};
+    if (!labels.dropped().empty()) {
+      options_.warn(
+          "rule " + rule.id +
+          " is restored without these labels, which no node can have:" + labels.dropped());
+    }
+    MR_RETURN_IF_ERROR(call("/v1/placement/rules/" + rule.id, json::serialize(body), "PUT"));
+  }
+  return Status::ok();
+}
+
+}  // namespace multiraft::backup
