@@ -117,7 +117,8 @@ Exit run_group_create(Session& session, const Arguments& arguments) {
       !arguments.has("NODES") && (arguments.has("voters") || arguments.has("etcd-port"));
   if (!group || !(members || is_left_to_cluster)) {
     return session.refuse_usage(
-        "as in: group create 7 1,2,3:learner, or group create 7 --voters 3");
+        "give a number and either nodes or --voters, as in: group create 7 1,2,3:learner, or "
+        "group create 7 --voters 3");
   }
   if (arguments.has("voters") && voters.value_or(0) == 0) {
     return session.refuse_usage("--voters must be a number, 1 or more");

@@ -169,8 +169,8 @@ Answer Session::conclude(Result<client::Response> response, bool is_write) {
   if (const std::string_view nodes = response->field(kUnconfirmedNodesField); !nodes.empty()) {
     show_progress("");
     complain("the change is committed, but these nodes have not confirmed it: " + printable(nodes) +
-             ". A node that is partitioned may still accept what was withdrawn, so check "
-             "multiraftctl health, and stop such a node");
+             ". A node that is down needs no action. One that is partitioned may still accept what "
+             "was withdrawn, so check multiraftctl health, and stop such a node");
   }
   return {Exit::kOk, std::move(*response)};
 }

@@ -235,7 +235,8 @@ class Import {
       if (!row || seconds_left(**row) > uint64_t{limits::kTtlSecondsMax} + 86'400) {
         return session_.refuse_usage(
             path_ + ", line " + std::to_string(reader->line) + ": " +
-            (row ? "expires_at is more than a year from now" : row.status().message()));
+            (row ? "expires_at is more than a year from now: choose an earlier time, or none"
+                 : row.status().message()));
       }
       if (const Exit exit = take(**row); exit != Exit::kOk) return exit;
     }
