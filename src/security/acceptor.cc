@@ -27,6 +27,9 @@ constexpr size_t kFewConnections = 8;
 /// Each handshake uses up twice the time that its first step took, and at least this much. The
 /// client chooses the key exchange, and some cost ten times as much as others.
 constexpr int64_t kHandshakeSpacingNs = env::kMillisecond;
+/// A longer step was interrupted, as on a busy or paused machine. Charging for that would keep all
+/// new connections waiting for twice the length of the pause.
+constexpr int64_t kHandshakeSpacingMaxNs = 40 * env::kMillisecond;
 /// How much unused time is saved up.
 constexpr int64_t kHandshakeBurstNs = 250 * env::kMillisecond;
 /// Holds the usual first message, also with post-quantum keys.
@@ -204,7 +207,8 @@ class TlsAcceptor final : public env::Listener, public Handshaker {
       // The newest one first: under a flood the older ones have mostly given up.
       begin_handshake(pending_.at(*source->second.rbegin()), now);
       const env::MonotonicTime before = std::exchange(now, env_.clock().now());
-      next_turn_ = next_turn_ + std::max(kHandshakeSpacingNs, 2 * (now - before));
+      next_turn_ =
+          next_turn_ + std::clamp(2 * (now - before), kHandshakeSpacingNs, kHandshakeSpacingMaxNs);
     }
     set_timer();
   }
