@@ -245,7 +245,7 @@ TEST_F(ControllerTest, WipedNode_ComesBackAsNewReplicas) {  // trap 27
 }
 
 TEST_F(ControllerTest, PredecessorAliveAMomentAgo_IsWaitedForNotRefused) {
-  cluster_of(2);
+  cluster_of(3);
   cluster_.wipe(2);
   start(2, 1);
   cluster_.run_for(5 * env::kSecond);

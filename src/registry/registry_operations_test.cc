@@ -104,7 +104,7 @@ TEST(Registry_DeleteGroup, NumberIsFreeOnceAllNodesHaveConfirmed) {
 
   apply(ReplicasDestroyed{{{GroupId(7), three}, {GroupId(7), one}}});
   EXPECT_EQ(operation(apply, outcome).steps_left, 1u);
-  EXPECT_THAT(apply(create(7, {1})).text, HasSubstr("1 of its nodes"));
+  EXPECT_THAT(apply(create(7, {1})).text, HasSubstr("still on node 2."));
   apply(ReplicasDestroyed{{{GroupId(7), two}}});
   EXPECT_EQ(operation(apply, outcome).state, OperationState::kDone);
   EXPECT_EQ(apply(DeleteGroup{GroupId(7), 6}).code, RegistryCode::kNotFound);

@@ -111,7 +111,7 @@ TEST_F(ChangeRequestsTest, DeletedGroupWithADeadMember_IsReportedAndTheMemberCle
   const ChangeResult result = cluster_.change(1, registry::DeleteGroup{GroupId(7)}, kPatient);
   ASSERT_TRUE(result.status) << result.status.to_string();
   EXPECT_EQ(result.state, OperationState::kDone);
-  EXPECT_THAT(cluster_.create_group(1, 7, {1, 2}).message(), HasSubstr("1 of its nodes"));
+  EXPECT_THAT(cluster_.create_group(1, 7, {1, 2}).message(), HasSubstr("still on node 3."));
   ASSERT_TRUE(cluster_.start(3));
   EXPECT_TRUE(cluster_.run_until([&] { return cluster_.view(1).remaining().empty(); }));
   EXPECT_FALSE(cluster_.hosts(3, 7));
