@@ -132,9 +132,15 @@ upkeep::StateComparerOptions KvNode::comparer_options() {
 void KvNode::start_upkeep() {
   host::NodeHost& host = node_.host();
   if (options_.balance_interval_ns > 0) {
-    balancer_ = std::make_unique<upkeep::LeaderBalancer>(
-        host, env_.clock(), options_.balance_interval_ns,
-        [this](NodeId node) { return cluster::may_lead(*node_.controller().view(), node); });
+    // A voter that is leaving hands the leadership back, and its removal then starts again.
+    const auto may_lead = [this](GroupId id, NodeId node) {
+      const auto view = node_.controller().view();
+      const registry::GroupRecord* const group = view->group(id);
+      const registry::MemberRecord* const member = group ? group->member_on(node) : nullptr;
+      return member != nullptr && member->voter && cluster::may_lead(*view, node);
+    };
+    balancer_ = std::make_unique<upkeep::LeaderBalancer>(host, env_.clock(),
+                                                         options_.balance_interval_ns, may_lead);
   }
   upkeep::RangeSizerOptions sizer = options_.sizer;
   sizer.node = options_.id;

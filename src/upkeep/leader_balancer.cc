@@ -24,7 +24,7 @@ std::map<std::vector<NodeId>, Groups> by_candidates(std::span<const host::Replic
     if (!replica.group || is_range_group(replica.group)) continue;
     std::vector<NodeId> nodes;
     for (const ReplicaId voter : replica.raft.conf_state.voters) {
-      if (may_lead(voter.node())) nodes.push_back(voter.node());
+      if (may_lead(replica.group, voter.node())) nodes.push_back(voter.node());
     }
     if (nodes.size() > 1) sets[std::move(nodes)].push_back(&replica);
   }

@@ -19,7 +19,7 @@ struct HandOver {
   GroupId group;
   ReplicaId to;
 };
-using MayLead = std::function<bool(NodeId)>;
+using MayLead = std::function<bool(GroupId, NodeId)>;
 
 /// The leaderships that a node should give away. `replicas` are its own, by group.
 ///

@@ -49,7 +49,9 @@ class LeaderBalancerTest : public ::testing::Test {
 
   /// All nodes plan at the same moment, again and again. Returns the number of hand-overs.
   size_t settle() {
-    const MayLead undrained = [this](NodeId node) { return node.value != drained_; };
+    const MayLead undrained = [this](GroupId group, NodeId node) {
+      return node.value != drained_ && (node.value != leaving_ || group.value > 10);
+    };
     size_t moved = 0;
     for (int round = 0; round < 100; ++round) {
       std::vector<HandOver> all;
@@ -70,7 +72,7 @@ class LeaderBalancerTest : public ::testing::Test {
   int64_t led_by(uint64_t node) const { return std::ranges::count(groups_, node, &Group::leader); }
 
   std::vector<Group> groups_;
-  uint64_t silent_ = 0, lagging_ = 0, drained_ = 0;
+  uint64_t silent_ = 0, lagging_ = 0, drained_ = 0, leaving_ = 0;
 };
 
 TEST_F(LeaderBalancerTest, OneNodeLeadsAll_EachGetsItsShare_WithoutDetours) {
@@ -86,6 +88,14 @@ TEST_F(LeaderBalancerTest, SilentLaggingOrDrainedNode_GetsNothing) {
   drained_ = 4;
   EXPECT_EQ(settle(), 10u);
   EXPECT_EQ(led_by(5), 10);
+}
+
+TEST_F(LeaderBalancerTest, MemberThatLeavesSomeGroups_GetsOnlyOthers) {
+  add(40, {1, 2, 3});
+  leaving_ = 3;
+  settle();
+  EXPECT_EQ(std::ranges::count(groups_.begin(), groups_.begin() + 10, 3U, &Group::leader), 0);
+  EXPECT_EQ(led_by(3), 10);
 }
 
 TEST_F(LeaderBalancerTest, GroupZeroAndRanges_StayWhereTheyAre) {
