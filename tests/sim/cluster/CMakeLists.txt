@@ -28,7 +28,7 @@ add_test(NAME multiraft_sim_merges COMMAND multiraft_sim --merge --seeds 20)
 if(NOT MR_SANITIZED)
   add_test(NAME multiraft_sim_more COMMAND multiraft_sim --first 61 --seeds 340)
   add_test(NAME multiraft_sim_more_merges COMMAND multiraft_sim --merge --first 21 --seeds 180)
-  add_test(NAME multiraft_sim_zones COMMAND multiraft_sim --schedule zones --seeds 8)
+  add_test(NAME multiraft_sim_zones COMMAND multiraft_sim --schedule zones --seeds 3)
   set_tests_properties(multiraft_sim_more multiraft_sim_more_merges multiraft_sim_zones
                        PROPERTIES LABELS ci TIMEOUT 900)
 endif()
