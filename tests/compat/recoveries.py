@@ -46,8 +46,11 @@ def copies_of(node: Node) -> list[Json]:
 
 
 def wait_copies(node: Node) -> list[Json]:
-    """Until the node has set aside group 1, GROUP, STORE and the range."""
-    eventually(lambda: len(copies_of(node)) == 4, f"node {node.id} sets its copies aside")
+    """Until the node has set aside GROUP, STORE and the range. 0.3.0 adds the empty group 1."""
+    eventually(
+        lambda: sum(copy["group"] != "1" for copy in copies_of(node)) == 3,
+        f"node {node.id} sets its copies aside",
+    )
     return copies_of(node)
 
 
