@@ -31,23 +31,22 @@ TEST(CommandLine, Verb_WithArgumentsAndOptionsAnywhere) {
 }
 
 /// Command lines that lack only a path at their end.
-const std::vector<std::vector<const char*>> kBeforeAPath = {
-    {"backup", "save"},
-    {"backup", "inspect"},
-    {"backup", "verify"},
-    {"backup", "restore"},
-    {"group", "restore", "7", "1"},
-    {"set-aside", "export", "1", "7-1"},
-    {"security", "init"},
-    {"security", "tenant"},
-    {"security", "rotate"},
-    {"security", "node", "admin", "--out"},
-    {"security", "cert", "admin", "--out"},
-    {"get", "k", "--security-dir"},
-    {"get", "k", "--cacert"},
-    {"get", "k", "--token-file"},
-    {"get", "k", "--cert"},
-    {"get", "k", "--key"}};
+const std::vector<std::vector<const char*>> kBeforeAPath = {{"backup", "save"},
+                                                            {"backup", "inspect"},
+                                                            {"backup", "verify"},
+                                                            {"backup", "restore"},
+                                                            {"group", "restore", "7", "1"},
+                                                            {"set-aside", "export", "1", "7-1"},
+                                                            {"security", "init"},
+                                                            {"security", "tenant"},
+                                                            {"security", "rotate"},
+                                                            {"security", "node", "admin", "--out"},
+                                                            {"security", "cert", "admin", "--out"},
+                                                            {"get", "k", "--security-dir"},
+                                                            {"get", "k", "--cacert"},
+                                                            {"get", "k", "--token-file"},
+                                                            {"get", "k", "--cert"},
+                                                            {"get", "k", "--key"}};
 const std::vector<std::vector<const char*>> kBeforeAPathOrStream = {
     {"txn"},
     {"import"},

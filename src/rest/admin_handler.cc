@@ -139,9 +139,7 @@ void send_operation(http::ExchangePtr exchange, service::OperationId id, int64_t
   service::Administration& admin = context_of(*exchange).admin;
   auto respond = [wait_ns](http::ExchangePtr waiting, const service::OperationPage& page) {
     const service::OperationRecord& operation = *page.operations.front();
-    auto send = [text = operation_text(page)](http::ExchangePtr ready) {
-      send_json(*ready, text);
-    };
+    auto send = [text = operation_text(page)](http::ExchangePtr ready) { send_json(*ready, text); };
     const bool has_removed_node = operation.kind == service::OperationKind::kRemoveNode &&
                                   operation.state == service::OperationState::kDone;
     if (wait_ns > 0 && has_removed_node && needs_confirmations(operation.node, *waiting)) {

@@ -7,7 +7,7 @@ import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 HEADER = (ROOT / "src/base/cluster_version.h").read_text()
-VERSIONS = {int(number): name for number, name in re.findall(r'\{(\d+), "(.+)"\}', HEADER)}
+VERSIONS = {int(number): name for number, name in re.findall(r'\{(\d+), "([^"]+)"\}', HEADER)}
 
 pytestmark = pytest.mark.smoke
 
