@@ -90,6 +90,11 @@ class ExpiryIndexTest : public testing::RocksTest {
     }
     for (int i = 1; i < ranges; ++i) split_at(key(keys / ranges * i));
   }
+  /// A scrub gives way while flushes hold writes back, and the next call continues it.
+  void scrub() {
+    const std::atomic<bool> cancelled = false;
+    while (rocks().expiry().scrub(cancelled)) ASSERT_TRUE(engine_->flush().is_ok());
+  }
   /// One round of the sweeper in one range. Returns the number of keys.
   size_t expire_some(KvStateMachine& range, WallTime now, size_t keys_max) {
     const auto due = range.reader()->expired(now, keys_max);
@@ -253,21 +258,20 @@ TEST_F(ExpiryIndexTest, RowsOfARangeThatHasLeft_AreRemovedWhenTheyAreDue) {
 
 TEST_F(ExpiryIndexTest, Scrub_RemovesWhatDeletionsAndPutsHaveOutdated_AndNothingElse) {
   prepare(6'000, 3, 10, kYear);
-  const std::atomic<bool> cancelled = false;
   uint64_t before = iterator_steps();
-  EXPECT_FALSE(rocks().expiry().scrub(cancelled));
+  scrub();
   EXPECT_LT(iterator_steps() - before, 1'000u) << "a sound index is only sampled";
 
   write(*ranges_[""], {encode_delete_range("", key(2'000))}, 1'000);
-  EXPECT_FALSE(rocks().expiry().scrub(cancelled));
+  scrub();
   std::vector<SharedBytes> puts;
   for (int i = 2'000; i < 4'000; ++i) puts.push_back(encode_put(key(i), "for ever"));
   write(range_of(key(2'000)), puts, 1'000);
-  EXPECT_FALSE(rocks().expiry().scrub(cancelled));
+  scrub();
   EXPECT_LT(index_rows(), 3'000u);
 
   before = iterator_steps();
-  EXPECT_FALSE(rocks().expiry().scrub(cancelled));
+  scrub();
   EXPECT_EQ(iterator_steps(), before) << "nothing has happened since";
   EXPECT_EQ(expire_all(WallTime(uint64_t{2'000} * kYear)), 2'000u);
 }
@@ -304,8 +308,7 @@ TEST_F(ExpiryIndexTest, SnapshotAndHash_IgnoreOutdatedRows) {
   EXPECT_THAT(snapshot_rows(kFirstRangeGroup, kExpirySortBytesMax),
               ElementsAre(::testing::HasSubstr(key(0))));
   const uint64_t hash = testing::hash_of(*ranges_[""]);
-  const std::atomic<bool> cancelled = false;
-  rocks().expiry().scrub(cancelled);
+  scrub();
   EXPECT_EQ(index_rows(), 1u);
   EXPECT_EQ(testing::hash_of(*ranges_[""]), hash);
 }
