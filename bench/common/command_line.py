@@ -5,6 +5,7 @@ import pathlib
 import signal
 import sys
 
+import idempotency_keys
 import load
 import storage
 
@@ -40,6 +41,11 @@ class Parser(argparse.ArgumentParser):
             self.add_argument(
                 "--flag", action="append", default=[], help="for the nodes: --flag=-workers=1"
             )
+        self.add_argument(
+            "--no-idempotency-keys",
+            action="store_true",
+            help=f"send writes without them, as {idempotency_keys.SWITCH}=0 does",
+        )
         where = "disk: in --dir; fast: on a loop device on tmpfs (needs root); memory: on tmpfs"
         self.add("--storage", "disk", where, type=str, choices=storage.KINDS)
         self.add("--dir", storage.DISK, "a folder on the disk to measure", type=str)
@@ -62,6 +68,8 @@ class Parser(argparse.ArgumentParser):
         if self.parse_args().quick:
             self.set_defaults(**self.quick)
         options = self.parse_args()
+        if options.no_idempotency_keys:
+            idempotency_keys.enable(False)
         if options.before:
             own = options.server or [f"multiraft={load.harness.BIN}"]
             options.server = [f"before={options.before}", *own]

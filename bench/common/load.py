@@ -20,6 +20,7 @@ sys.path.insert(0, str(HERE.parents[1] / "tests/cluster"))
 
 import harness  # noqa: E402
 import http_client  # noqa: E402
+import idempotency_keys  # noqa: E402, F401
 from harness import PORTS, eventually, launch  # noqa: E402
 
 KEYS = 1000

@@ -2,8 +2,9 @@
 -- Arguments behind `--`: SYSTEM (multiraft|v1|keyspace|etcd|plain) OPERATION (put|get|fill|txn) KEYS
 -- VALUE_BYTES or, for `plain`, a path to GET. Prints one JSON line at the end. The threads take the
 -- ports in the environment's PORTS, "9090,9091", in turn. For multiraft a list of groups per thread
--- may follow, "1,4,5" "2,3"; the default is group 1. BENCH_TOKEN is sent with every request. If
--- BENCH_UNIQUE_HEADER names a header, each request has it with a new value of 36 bytes.
+-- may follow, "1,4,5" "2,3"; the default is group 1. BENCH_TOKEN is sent with every request.
+
+local with_idempotency_key = require("idempotency_keys")
 
 local alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 
@@ -108,16 +109,7 @@ local function next_request()
   return requests[math.random(#requests)]
 end
 
-local unique_header = os.getenv("BENCH_UNIQUE_HEADER") or ""
-local started, sent = os.time(), 0
-
-function request()
-  local text = next_request()
-  if unique_header == "" then return text end
-  sent = sent + 1
-  local line = string.format("\r\n%s: %012d-%03d-%019d\r\n", unique_header, started, thread_number, sent)
-  return (text:gsub("\r\n", line, 1))
-end
+function request() return with_idempotency_key(next_request()) end
 
 function done(summary, latency, _)
   local errors = summary.errors

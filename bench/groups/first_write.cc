@@ -30,6 +30,8 @@
 #include <unordered_set>
 #include <vector>
 
+#include "../common/idempotency_keys.h"
+
 namespace {
 
 constexpr double kDeadlineSeconds = 120;
@@ -129,7 +131,8 @@ struct Writer {
   void write() {
     sent_at = now();
     connection.request("PUT /v1/groups/" + groups.front() +
-                       "/kv/probe HTTP/1.1\r\nHost: bench\r\nContent-Length: 1\r\n\r\nv");
+                       "/kv/probe HTTP/1.1\r\nHost: bench\r\n" + bench::idempotency_header_lines() +
+                       "Content-Length: 1\r\n\r\nv");
   }
 };
 

@@ -6,6 +6,7 @@ import socket
 import time
 
 import faults
+import idempotency_keys
 import load
 from report import at_least, at_most, percentile
 
@@ -91,7 +92,8 @@ def grow_and_measure_idle(system, options, report):
 
 def timed_put_us(connection, group):
     """Uses a bare socket, because http.client would take about as long as the server."""
-    head = f"PUT /v1/groups/{group}/kv/lone HTTP/1.1\r\nHost: bench\r\n"
+    path = f"/v1/groups/{group}/kv/lone"
+    head = f"PUT {path} HTTP/1.1\r\nHost: bench\r\n{idempotency_keys.header_lines('PUT', path)}"
     request = f"{head}Content-Length: {load.VALUE_BYTES}\r\n\r\n{'v' * load.VALUE_BYTES}".encode()
     start = time.perf_counter()
     while time.perf_counter() < start + load.SLOW_REQUEST_S:

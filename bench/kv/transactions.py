@@ -11,6 +11,8 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+import idempotency_keys
+
 # By name, because mypy would take it for tests/cluster/load.py.
 load: Any = importlib.import_module("load")
 
@@ -35,7 +37,8 @@ def repeat(node: Any, request: Callable[[int], Request], seconds: float) -> tupl
     errors = 0
     end = time.monotonic() + seconds
     while (began := time.monotonic()) < end:
-        connection.request(*request(len(times)))
+        method, path, body = request(len(times))
+        connection.request(method, path, body, idempotency_keys.headers(method, path))
         answer = connection.getresponse()
         answer.read()
         if answer.status < 300:

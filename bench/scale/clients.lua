@@ -2,6 +2,7 @@
 -- Arguments behind `--`: KEYS VALUE_BYTES WRITE_PERCENT ZIPF_EXPONENT MEAN_PAUSE_MS SEED.
 -- The exponent 0 gives uniform keys. Prints one line of JSON at the end.
 
+local with_idempotency_key = require("idempotency_keys")
 local keys_by_rank, cumulative_weights = {}, {}
 local value, write_percent, mean_pause_ms, only_thread
 sent_bytes = 0 -- Global, so that done() can read it from the thread.
@@ -42,6 +43,7 @@ function request()
   local path = string.format("/v1/kv/key-%012d", random_key())
   local writes = math.random(100) <= write_percent
   local text = writes and wrk.format("PUT", path, {}, value) or wrk.format("GET", path)
+  text = with_idempotency_key(text)
   sent_bytes = sent_bytes + #text
   return text
 end

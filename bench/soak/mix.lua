@@ -3,6 +3,7 @@
 -- Every COLD_ONE_OF-th request writes a small value to a cold group, every READ_ONE_OF-th reads.
 -- Prints one JSON line at the end.
 
+local with_idempotency_key = require("idempotency_keys")
 local options = {}
 local hot_value
 local n = 0
@@ -16,7 +17,7 @@ end
 
 local function path(group, key) return "/v1/groups/" .. group .. "/kv/" .. key end
 
-function request()
+local function next_request()
   n = n + 1
   if n % options.cold_one_of == 0 then
     local group = options.hot + 1 + math.random(0, options.groups - options.hot - 1)
@@ -26,6 +27,8 @@ function request()
   if n % options.read_one_of == 0 then return wrk.format("GET", at) end
   return wrk.format("PUT", at, nil, hot_value)
 end
+
+function request() return with_idempotency_key(next_request()) end
 
 function done(summary, latency, _)
   local errors = summary.errors

@@ -10,6 +10,7 @@ import select
 import socket
 import time
 
+import idempotency_keys
 from report import percentile
 
 CONNECTIONS = 300
@@ -55,9 +56,11 @@ class Traffic:
     write_share: float = 0.5
 
     def request(self) -> bytes:
-        target = f"/v1/kv/{key_of(random.randrange(self.keys))} HTTP/1.1\r\nHost: localhost\r\n"
+        path = f"/v1/kv/{key_of(random.randrange(self.keys))}"
+        target = f"{path} HTTP/1.1\r\nHost: localhost\r\n"
         if random.random() >= self.write_share:
             return f"GET {target}\r\n".encode()
+        target += idempotency_keys.header_lines("PUT", path)
         head = f"PUT {target}Content-Length: {self.value_bytes}\r\n\r\n"
         return head.encode() + random_value(self.value_bytes)
 

@@ -23,6 +23,8 @@
 #include <thread>
 #include <vector>
 
+#include "../common/idempotency_keys.h"
+
 #include "env/posix/process.h"
 
 namespace {
@@ -32,8 +34,8 @@ using Clock = std::chrono::system_clock;  // The kernel dates packets by this on
 
 constexpr std::string_view kWatch =
     "GET /v1/groups/1/watch?key=watched HTTP/1.1\r\nHost: localhost\r\n\r\n";
-constexpr std::string_view kPut =
-    "PUT /v1/groups/1/kv/watched HTTP/1.1\r\nHost: localhost\r\nContent-Length: 5\r\n\r\nvalue";
+constexpr std::string_view kPutHead =
+    "PUT /v1/groups/1/kv/watched HTTP/1.1\r\nHost: localhost\r\nContent-Length: 5\r\n";
 constexpr std::string_view kEvent =
     "48\r\nid: 10\nevent: put\ndata: "
     "{\"key\":\"watched\",\"value\":\"value\",\"etag\":\"10\"}\n\n\r\n";
@@ -136,7 +138,7 @@ void measure_node(int watch_port, int write_port, size_t watchers, int changes) 
   }
   const int writer = connect_to(write_port);
   measure("node", clients, changes, [writer] {
-    send_text(writer, kPut);
+    send_text(writer, std::string(kPutHead) + bench::idempotency_header_lines() + "\r\nvalue");
     read_until(writer, "HTTP/1.1 204");
   });
 }
