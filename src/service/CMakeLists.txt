@@ -13,6 +13,7 @@ mr_module(service
           health/health_monitor.cc health/names.cc health/node_problems.cc health/stop_check.cc
           health/zones.cc health/zone_census.cc
           watch/change_history.cc watch/watch.cc watch/watch_feed.cc watch/audience.cc
+          watch/lineage_reader.cc
           watch/contact_probe.cc authorization.cc store_roles.cc admitted_write.cc restore_gate.cc
           fresh_health.cc node_writes.cc
           txn/kept_views.cc txn/lock_queue.cc txn/lock_wait.cc txn/node_locks.cc node_borders.cc
@@ -33,5 +34,5 @@ mr_test(kept_views_test SOURCES txn/kept_views_test.cc DEPS mr_service mr_env_si
 mr_test(admitted_write_test SOURCES admitted_write_test.cc DEPS mr_service mr_host_testing)
 
 mr_test(history_test
-  SOURCES watch/audience_test.cc watch/change_history_test.cc
+  SOURCES watch/audience_test.cc watch/change_history_test.cc watch/lineage_reader_test.cc
   DEPS mr_service mr_env_sim)

@@ -314,16 +314,19 @@ TEST_F(NodeServiceHintsTest, Watch_FromBeforeSplitsThatTheIndexLacks_ReadsEachAn
   ASSERT_TRUE(write(kGrandchild, kv::encode_put("z", "3")).is_ok());
 
   kv::Revision position(1);
-  for (const char* value : {"1", "2", "3"}) {
+  // The first watch ends at the last split.
+  for (const std::string_view expected : {"12", "3"}) {
     const auto reply = ask<WatchAnswer>([&](auto done) {
       service_->watch(
           caller_, kGrandchild, {"z", false, position}, [] {}, done);
     });
     ASSERT_TRUE(reply.is_ok());
-    ASSERT_NE(reply.value().watch, nullptr) << "the history of " << value << " is not found";
+    ASSERT_NE(reply.value().watch, nullptr) << "the history of " << expected << " is not found";
     Watch::Batch batch;
     reply.value().watch->next(1'000, batch);
-    ASSERT_THAT(batch.changes, ::testing::ElementsAre(::testing::Field(&kv::Change::value, value)));
+    std::string values;
+    for (const kv::Change& change : batch.changes) values += change.value;
+    ASSERT_EQ(values, expected);
     position = batch.through.value_or(position);
   }
 }

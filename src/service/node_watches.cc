@@ -5,7 +5,6 @@
 #include <functional>
 #include <utility>
 
-#include "base/coverage.h"
 #include "base/field_codec.h"
 #include "base/range_groups.h"
 #include "kv/reader_of.h"
@@ -19,29 +18,6 @@
 #include "service/watch/contact_probe.h"
 
 namespace multiraft::service {
-namespace {
-
-/// An empty key is the end of the keyspace, on either side.
-bool ends_by(const std::string& end, const std::string& boundary) {
-  return boundary.empty() || (!end.empty() && end <= boundary);
-}
-
-/// The feed that has the first changes that the request asks for; null if none has all of them.
-/// After a merge that is the feed of the range that had the keys, and the watch ends with it.
-std::shared_ptr<GroupFeed> feed_for(std::shared_ptr<GroupFeed> feed, WatchRequest& request) {
-  const std::string end = request.keys_end();
-  while (feed && request.from) {
-    const std::optional<GroupFeed::Annex> annex =
-        feed->annex_after(*request.from, request.key, end);
-    if (!annex) break;
-    MR_COVERAGE("service: watch reads the changes from before a merge");
-    feed = request.key >= annex->start && ends_by(end, annex->end) ? annex->feed : nullptr;
-    request.split_at = annex->at;
-  }
-  return feed;
-}
-
-}  // namespace
 
 std::vector<MemberAddress> NodeService::members_of(GroupId group) const {
   const auto view = context_.controller->view();
@@ -109,8 +85,6 @@ void NodeService::find_watch(const host::Patience& patience, host::ReadMode mode
           return start_watch(patience, mode, group, permit, std::move(request), std::move(wake),
                              std::move(done));
         }
-        // The parent is not here, so neither is its history.
-        if (request.split_at) return reply_on(executor_, std::move(done), {WatchAnswer()});
         on(executor_, [this, group, status = permit.status, done = std::move(done)]() mutable {
           finder_.refuse(GroupFinder::kKeys, group, status, std::move(done));
         });
@@ -121,10 +95,9 @@ void NodeService::find_watch(const host::Patience& patience, host::ReadMode mode
 void NodeService::start_watch(const host::Patience& patience, host::ReadMode mode, GroupId group,
                               const host::ReadPermit& permit, WatchRequest request, Task wake,
                               WatchDone done) {
-  // A parent only hands out what it has, and ends. Without the registry, a missing history would
-  // be taken for that of all members.
+  // Without the registry, a missing history would be taken for that of all members.
   const bool lacks_registry = context_.controller && context_.controller->view()->empty();
-  if (!request.split_at && (!is_in_contact(*context_.host, permit) || lacks_registry)) {
+  if (!is_in_contact(*context_.host, permit) || lacks_registry) {
     return reply_on(executor_, std::move(done), {out_of_contact(group)});
   }
   std::shared_ptr<const kv::KvReader> reader;
@@ -135,11 +108,10 @@ void NodeService::start_watch(const host::Patience& patience, host::ReadMode mod
   }
   const kv::Revision revision = range.revision_at(permit.applied_index);
   std::shared_ptr<GroupFeed> feed = context_.watch_feed->open(group, revision);
-  // A parent has all earlier changes of the keys only once it has applied the split.
-  const bool fits = request.split_at ? range.version > 0 && !range.contains(request.key)
-                                     : range.owns(request.key, request.keys_end());
-  if (is_range_group(group) && !fits) return reply_on(executor_, std::move(done), {range_moved()});
-  if (!request.split_at && request.from > revision) {
+  if (is_range_group(group) && !range.owns(request.key, request.keys_end())) {
+    return reply_on(executor_, std::move(done), {range_moved()});
+  }
+  if (request.from > revision) {
     // This replica may only lag. But a position that is still ahead after a linearizable read comes
     // from another history, and waiting for it would skip all changes until then.
     if (mode != host::ReadMode::kLocal)
@@ -147,21 +119,17 @@ void NodeService::start_watch(const host::Patience& patience, host::ReadMode mod
     return find_watch(patience, host::ReadMode::kLinearizable, group, std::move(request),
                       std::move(wake), std::move(done));
   }
-  if (is_range_group(group)) {
-    const std::shared_ptr<GroupFeed> own = feed;
-    feed = feed_for(own, request);
-    // The changes from before a split are in the parent's history. The registry cannot name the
-    // parent, because it learns of a split later than the replicas do.
-    const std::optional<WatchFeed::Origin> origin = context_.watch_feed->origin_of(group);
-    if (feed == own && origin && request.from && *request.from < origin->at) {
-      // The range may have got some of the keys later, by a merge.
-      if (!ends_by(request.keys_end(), origin->end)) {
-        return reply_on(executor_, std::move(done), {WatchAnswer()});
-      }
-      request.split_at = origin->at;
-      return find_watch(patience, host::ReadMode::kLocal, origin->parent, std::move(request),
-                        std::move(wake), std::move(done));
+  if (is_range_group(group) && request.from) {
+    std::optional<WatchFeed::Lineage> lineage =
+        context_.watch_feed->lineage_of(group, request.key, request.keys_end(), *request.from);
+    if (lineage) {
+      request.lineage = std::move(*lineage);
+    } else {
+      feed.reset();
     }
+  }
+  // Further splits and merges do not change a lineage, so they need not interrupt its reader.
+  if (is_range_group(group) && !request.lineage.through) {
     request.is_whole = [reader, version = range.version] {
       return reader->descriptor().version == version;
     };

@@ -7,8 +7,47 @@
 #include "base/small_limits.h"
 #include "kv/kv_engine.h"
 #include "service/watch/audience.h"
+#include "service/watch/lineage_reader.h"
 
 namespace multiraft::service {
+namespace {
+
+/// Decides where a batch ends.
+class BatchFiller {
+ public:
+  BatchFiller(size_t bytes_max, Watch::Batch& batch) : bytes_max_(bytes_max), batch_(batch) {}
+
+  /// True if no further entry may begin in this batch.
+  bool has_enough_bytes() const { return bytes_ >= bytes_max_; }
+  /// Adds the change, unless the batch is full. `is_same_entry` compares it with the previous one.
+  bool add(const kv::Change& change, bool is_same_entry) {
+    if (has_enough_bytes() && !is_same_entry) return false;
+    // A stream cannot move to another member within an entry, so a small entry is completed.
+    const size_t counted = is_same_entry ? entry_changes_ : batch_.changes.size();
+    if (counted >= enough_changes_ || batch_.changes.size() >= changes_max_) {
+      batch_.ends_within_entry = is_same_entry;
+      return false;
+    }
+    entry_changes_ = is_same_entry ? entry_changes_ + 1 : 1;
+    bytes_ += change.key.size() + change.value.size();
+    batch_.changes.push_back(change);
+    return true;
+  }
+
+ private:
+  /// The list of changes takes memory too, however short their keys are.
+  static constexpr size_t kBytesPerListedChange = 128;
+  static constexpr size_t kBatchChangesMin = 128;
+
+  const size_t bytes_max_;
+  Watch::Batch& batch_;
+  const size_t changes_max_ = limit_of("changes per batch", Watch::kBatchChangesMax);
+  const size_t enough_changes_ = std::max(kBatchChangesMin, bytes_max_ / kBytesPerListedChange);
+  size_t entry_changes_ = 0;
+  size_t bytes_ = 0;
+};
+
+}  // namespace
 
 std::string WatchRequest::keys_end() const {
   if (end) return *end;
@@ -28,15 +67,21 @@ Watch::Watch(std::shared_ptr<GroupFeed> feed, WatchRequest request, env::Executo
 
 std::unique_ptr<Watch> Watch::start(std::shared_ptr<GroupFeed> feed, WatchRequest request,
                                     env::Executor& executor, env::Clock& clock, Task wake) {
+  std::vector<HistoryPiece> pieces = std::move(request.lineage.pieces);
   std::unique_ptr<Watch> watch(
       new Watch(std::move(feed), std::move(request), executor, clock, std::move(wake)));
   const ChangeHistory& history = watch->feed_->history();
   const ChangeHistory::End end = history.end();
   watch->from_ = watch->request_.from.value_or(end.applied);
   watch->after_ = watch->from_;
-  const std::optional<ChangeHistory::Offset> begin = history.find(watch->from_);
-  if (!begin) return nullptr;
-  watch->at_ = *begin;
+  if (watch->request_.lineage.through) {
+    watch->lineage_ = LineageReader::open(std::move(pieces));
+    if (!watch->lineage_) return nullptr;
+  } else {
+    const std::optional<ChangeHistory::Offset> begin = history.find(watch->from_);
+    if (!begin) return nullptr;
+    watch->at_ = *begin;
+  }
   watch->seen_ = end.offset;
   watch->arm_progress();
   return watch;
@@ -90,7 +135,7 @@ bool Watch::fell_behind(ChangeHistory::Offset end) const {
 
 Watch::State Watch::next(size_t bytes_max, Batch& batch) {
   audience_.report_skipped(*this);
-  State state = read_next(bytes_max, batch);
+  State state = lineage_ ? read_lineage(bytes_max, batch) : read_next(bytes_max, batch);
   if (!is_whole()) {
     // After a split both halves continue from the same revision, independently. Nothing later may
     // be sent: a client that continues after an event of one half would miss changes of the other.
@@ -120,56 +165,29 @@ Watch::State Watch::read_next(size_t bytes_max, Batch& batch) {
     return State::kLagging;
   }
   if (!busy_ || at_ >= seen_) seen_ = end.offset;
-  // The list of changes takes memory too, however short their keys are.
-  constexpr size_t kBytesPerListedChange = 128;
-  constexpr size_t kBatchChangesMin = 128;
-  const size_t changes_max = limit_of("changes per batch", kBatchChangesMax);
-  const size_t enough_changes = std::max(kBatchChangesMin, bytes_max / kBytesPerListedChange);
-  size_t entry_changes = 0;
-  size_t bytes = 0;
+  BatchFiller filler(bytes_max, batch);
   bool full = false;
   while (!full && at_ < end.offset) {
     const std::optional<ChangeHistory::Slice> slice = feed_->history().read(at_);
-    if (!slice) {
-      // Leave out an index that may be incomplete; the client gets it after reconnecting.
-      std::erase_if(batch.changes,
-                    [this](const kv::Change& change) { return change.revision == after_; });
-      return State::kLagging;
-    }
+    if (!slice) return end_at_gap(batch);
     const size_t changes_before = batch.changes.size();
     std::string_view rest = slice->bytes;
     for (kv::Change change; !rest.empty();) {
       const size_t left = rest.size();
       ChangeHistory::next(rest, change);
-      full = bytes >= bytes_max && change.revision != after_;
-      const bool is_wanted = !full && change.revision > from_ && matches(change.key);
-      // A stream cannot move to another member within an entry, so a small entry is completed.
-      const size_t counted = change.revision == after_ ? entry_changes : batch.changes.size();
-      if (is_wanted && (counted >= enough_changes || batch.changes.size() >= changes_max)) {
-        full = true;
-        batch.ends_within_entry = change.revision == after_;
-      }
+      const bool is_same_entry = change.revision == after_;
+      const bool is_wanted = change.revision > from_ && matches(change.key);
+      full = is_wanted ? !filler.add(change, is_same_entry)
+                       : filler.has_enough_bytes() && !is_same_entry;
       if (full) break;
       at_ += left - rest.size();
-      if (!is_wanted) continue;
-      entry_changes = change.revision == after_ ? entry_changes + 1 : 1;
-      after_ = change.revision;
-      bytes += change.key.size() + change.value.size();
-      batch.changes.push_back(change);
+      if (is_wanted) after_ = change.revision;
     }
     if (batch.changes.size() > changes_before) batch.owners.push_back(slice->owner);
   }
   busy_ = !batch.changes.empty();
-  if (request_.confirm && busy_) {
-    batch.progress = true;
-    batch.through = kv::Revision(after_.value - (batch.ends_within_entry ? 1 : 0));
-  }
+  confirm(batch);
   if (full) return State::kOpen;
-  if (request_.split_at) {
-    batch.progress = true;
-    batch.through = request_.split_at;
-    return State::kLagging;
-  }
   after_ = std::max(after_, end.applied);
   if (after_ <= end.applied) batch.reached = after_;
   // The history of a replica that replaces this one may begin after the last sign of life.
@@ -178,6 +196,38 @@ Watch::State Watch::read_next(size_t bytes_max, Batch& batch) {
     if (batch.reached) batch.through = after_;
   }
   return closed ? State::kGone : State::kOpen;
+}
+
+Watch::State Watch::read_lineage(size_t bytes_max, Batch& batch) {
+  BatchFiller filler(bytes_max, batch);
+  const kv::Change* change = lineage_->peek();
+  for (; change && filler.add(*change, change->revision == after_); change = lineage_->peek()) {
+    after_ = change->revision;
+    if (batch.owners.empty() || batch.owners.back() != lineage_->owner()) {
+      batch.owners.push_back(lineage_->owner());
+    }
+    lineage_->pop();
+  }
+  const bool is_full = change != nullptr;
+  lineage_->pause();
+  if (lineage_->has_lost_changes()) return end_at_gap(batch);
+  confirm(batch);
+  if (is_full) return State::kOpen;
+  batch.progress = true;
+  batch.through = request_.lineage.through;
+  return State::kLagging;
+}
+
+Watch::State Watch::end_at_gap(Batch& batch) const {
+  std::erase_if(batch.changes,
+                [this](const kv::Change& change) { return change.revision == after_; });
+  return State::kLagging;
+}
+
+void Watch::confirm(Batch& batch) const {
+  if (!request_.confirm || batch.changes.empty()) return;
+  batch.progress = true;
+  batch.through = kv::Revision(after_.value - (batch.ends_within_entry ? 1 : 0));
 }
 
 }  // namespace multiraft::service

@@ -15,6 +15,8 @@
 
 namespace multiraft::service {
 
+class LineageReader;
+
 struct WatchRequest {
   std::string key;      ///< A key, or the beginning of keys.
   bool prefix = false;  ///< With an empty `key`: all keys.
@@ -26,9 +28,9 @@ struct WatchRequest {
   /// If set, the keys are those in [key, end). Empty: the end of the keyspace.
   std::optional<std::string> end = {};
   bool confirm = false;  ///< Each batch of changes comes with a sign of life.
-  /// The keys have left the group by a split or a merge at this revision. The watch delivers their
-  /// earlier changes, reports this revision as its progress, and ends.
-  std::optional<kv::Revision> split_at = {};
+  /// If a split or a merge after `from` has brought some of the keys to the group, the watch
+  /// delivers their changes up to that revision, reports it as its progress, and ends.
+  WatchFeed::Lineage lineage = {};
   /// A slow reader keeps the watch for as long as the history has its next change.
   bool patient = false;
 
@@ -90,6 +92,11 @@ class Watch final : ChangeListener {
   bool may_sleep() const override { return is_whole(); }
   bool is_whole() const { return !request_.is_whole || request_.is_whole(); }
   State read_next(size_t bytes_max, Batch& batch);
+  State read_lineage(size_t bytes_max, Batch& batch);
+  /// Leaves out an entry that may be incomplete; the client gets it after reconnecting.
+  State end_at_gap(Batch& batch) const;
+  /// Follows the changes of a batch with a sign of life, if the client has asked for that.
+  void confirm(Batch& batch) const;
   bool matches(std::string_view key) const;
   /// True if more changes than the limit were added since the last call.
   bool fell_behind(ChangeHistory::Offset end) const;
@@ -102,11 +109,12 @@ class Watch final : ChangeListener {
   env::Clock& clock_;
   Task wake_;
   Audience& audience_;
-  kv::Revision from_;               ///< Skip changes up to here.
-  kv::Revision after_;              ///< All changes up to here were delivered.
-  ChangeHistory::Offset at_ = 0;    ///< After the last delivered change.
-  ChangeHistory::Offset seen_ = 0;  ///< The end of the history that at_ must still reach.
-  bool busy_ = false;               ///< The last call returned something.
+  std::unique_ptr<LineageReader> lineage_;  ///< If set, it is read instead of the feed.
+  kv::Revision from_;                       ///< Skip changes up to here.
+  kv::Revision after_;                      ///< All changes up to here were delivered.
+  ChangeHistory::Offset at_ = 0;            ///< After the last delivered change.
+  ChangeHistory::Offset seen_ = 0;          ///< The end of the history that at_ must still reach.
+  bool busy_ = false;                       ///< The last call returned something.
   bool progress_due_ = true;
   std::optional<kv::Revision> position_;
   env::TimerId timer_ = 0;

@@ -1,9 +1,11 @@
 #include "service/watch/watch_feed.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/limits.h"
 #include "base/small_limits.h"
 #include "multiraft/state_machine.h"
 #include "service/watch/audience.h"
@@ -11,11 +13,53 @@
 namespace multiraft::service {
 namespace {
 
-/// Watchers need these for the moment in which they go from one range to the other.
-constexpr size_t kAnnexesMax = 8;
+// A watch can resume across this many merges into one range, and splits and merges on the node.
+// The changes of absorbed ranges count against the node's budget like any others.
+constexpr size_t kAnnexesMax = 256;
 constexpr size_t kOriginsMax = 4'096;
+constexpr size_t kAbsorbedMax = 4'096;
+/// A watch keeps the pieces of its lineage, each with two keys, until it has read them.
+constexpr size_t kLineageBytesMax = 256 * limits::kKiB;
 /// No batch has so many entries. A recovery skips more (host/worker/worker_takeovers.cc).
 constexpr uint64_t kBreakRevisions = uint64_t{1} << 31;
+
+/// The range had all of these keys at the revision `through`.
+struct Holder {
+  GroupId range;
+  std::string start;
+  std::string end;
+  kv::Revision through;
+  kv::Revision published;  ///< Its feed must have come this far.
+};
+
+/// The ranges that a search for a lineage has yet to visit.
+class Holders {
+ public:
+  bool empty() const { return waiting_.empty(); }
+  void add(Holder holder) {
+    Order order{UINT64_MAX - holder.through.value, holder.range, holder.start};
+    waiting_.emplace(std::move(order), std::move(holder));
+  }
+  /// Joins spans that lead back to the same range. All ranges of a queue have the same ancestors,
+  /// which would otherwise be read once for each of them.
+  Holder take_latest() {
+    Holder holder = std::move(waiting_.extract(waiting_.begin()).mapped());
+    for (auto next = waiting_.begin(); next != waiting_.end(); next = waiting_.erase(next)) {
+      Holder& other = next->second;
+      if (other.range != holder.range || other.through != holder.through || holder.end.empty() ||
+          other.start != holder.end) {
+        break;
+      }
+      holder.end = std::move(other.end);
+      holder.published = std::max(holder.published, other.published);
+    }
+    return holder;
+  }
+
+ private:
+  using Order = std::tuple<uint64_t, GroupId, std::string>;
+  std::multimap<Order, Holder> waiting_;
+};
 
 }  // namespace
 
@@ -24,23 +68,18 @@ void GroupFeed::add_annex(Annex annex) {
   annexes_.push_back(std::move(annex));
   if (annexes_.size() <= limit_of("annexes", kAnnexesMax)) return;
   // The two oldest become one, whose earlier changes nobody has.
-  annexes_[1] = {std::min(annexes_[0].start, annexes_[1].start), {}, annexes_[1].at, nullptr};
+  annexes_[1] = {
+      std::min(annexes_[0].start, annexes_[1].start), annexes_[1].at, {}, annexes_[1].at};
   annexes_.erase(annexes_.begin());
 }
 
-std::optional<GroupFeed::Annex> GroupFeed::annex_after(kv::Revision from, std::string_view start,
-                                                       std::string_view end) {
+std::optional<GroupFeed::Annex> GroupFeed::last_annex(kv::Revision after, kv::Revision through,
+                                                      std::string_view end) {
   const MutexLock lock(mutex_);
-  for (auto annex = annexes_.rbegin(); annex != annexes_.rend() && annex->at > from; ++annex) {
-    if ((end.empty() || annex->start < end) && (annex->end.empty() || start < annex->end))
-      return *annex;
+  for (auto annex = annexes_.rbegin(); annex != annexes_.rend() && annex->at > after; ++annex) {
+    if (annex->at <= through && (end.empty() || annex->start < end)) return *annex;
   }
   return std::nullopt;
-}
-
-void GroupFeed::release_annexes() {
-  const MutexLock lock(mutex_);
-  for (Annex& annex : annexes_) annex.feed.reset();
 }
 
 Audience& GroupFeed::add(env::Executor& executor, ChangeListener& listener) {
@@ -111,7 +150,7 @@ void WatchFeed::committed(GroupId group, kv::Revision after, kv::Revision throug
     history.restart(after);
   }
   // A merge skips revisions too, but loses no change.
-  if (through > after + kBreakRevisions && !feed->annex_after(after, {}, {})) {
+  if (through > after + kBreakRevisions && !feed->last_annex(after, through, {})) {
     MR_COVERAGE("service: a recovery ends the history");
     // Watchers may have seen writes that the recovery has undone.
     return replaced(group, through);
@@ -129,10 +168,12 @@ void WatchFeed::replaced(GroupId group, kv::Revision at) {
   feed->notify();
 }
 
-void WatchFeed::divided(GroupId group, kv::Revision, GroupId child,
+void WatchFeed::divided(GroupId group, kv::Revision after, GroupId child,
                         const kv::RangeDescriptor& born) {
   const MutexLock lock(mutex_);
-  origins_[child] = {group, born.end, born.revision_at(kOffspringIndex)};
+  // This is the parent's revision of the split, unless its log was shorter than a child's begins.
+  const kv::Revision at = born.revision_at(kOffspringIndex);
+  origins_[child] = {group, at, at.value > kOffspringIndex.value ? at : after};
   if (origins_.size() > limit_of("origins of ranges", kOriginsMax))
     origins_.erase(origins_.begin());
 }
@@ -145,10 +186,61 @@ std::optional<WatchFeed::Origin> WatchFeed::origin_of(GroupId range) const {
 
 void WatchFeed::absorbed(GroupId group, kv::Revision after, GroupId other,
                          const kv::RangeDescriptor& frozen, kv::Revision at) {
+  open(group, after)->add_annex({frozen.start, at, other, frozen.frozen->at});
   std::shared_ptr<GroupFeed> former = find(other);
-  if (former && former->history().end().applied < frozen.frozen->at) former.reset();
-  if (former) former->release_annexes();
-  open(group, after)->add_annex({frozen.start, frozen.end, at, std::move(former)});
+  const MutexLock lock(mutex_);
+  if (!former || !absorbed_.try_emplace(other, std::move(former)).second) return;
+  absorbed_order_.push_back(other);
+  if (absorbed_order_.size() <= limit_of("absorbed ranges", kAbsorbedMax)) return;
+  absorbed_.erase(absorbed_order_.front());
+  absorbed_order_.pop_front();
+}
+
+std::shared_ptr<GroupFeed> WatchFeed::find_with_absorbed(GroupId range) const {
+  if (std::shared_ptr<GroupFeed> feed = find(range)) return feed;
+  const MutexLock lock(mutex_);
+  const auto found = absorbed_.find(range);
+  return found == absorbed_.end() ? nullptr : found->second;
+}
+
+// This goes back through the splits and merges that this node has applied. The registry could not
+// name them, because it learns of each one later than the replicas do, and then forgets it.
+std::optional<WatchFeed::Lineage> WatchFeed::lineage_of(GroupId range, const std::string& start,
+                                                        const std::string& end,
+                                                        kv::Revision from) const {
+  Lineage lineage;
+  size_t bytes = 0;
+  Holders holders;
+  holders.add({range, start, end, kv::Revision(UINT64_MAX), {}});
+  for (bool is_present = true; !holders.empty(); is_present = false) {
+    Holder holder = holders.take_latest();
+    if (holder.through <= from) continue;
+    std::shared_ptr<GroupFeed> feed = holder.range ? find_with_absorbed(holder.range) : nullptr;
+    bytes += sizeof(HistoryPiece) + holder.start.size() + holder.end.size();
+    if (!feed || feed->history().end().applied < holder.published || bytes > kLineageBytesMax) {
+      return std::nullopt;
+    }
+    kv::Revision since = from;
+    if (const auto annex = feed->last_annex(from, holder.through, holder.end)) {
+      MR_COVERAGE("service: watch reads the changes from before a merge");
+      since = annex->at;
+      holders.add({annex->source, std::max(holder.start, annex->start), holder.end, annex->through,
+                   annex->through});
+      if (holder.start < annex->start) {
+        holders.add({holder.range, holder.start, annex->start, kv::Revision(since.value - 1), {}});
+      }
+    } else if (const auto origin = origin_of(holder.range); origin && from < origin->at) {
+      since = origin->at;
+      holders.add({origin->parent, holder.start, holder.end, since, origin->parent_through});
+    }
+    if (is_present) {
+      if (since > from) lineage.through = since;
+    } else if (since < holder.through) {
+      lineage.pieces.push_back(
+          {std::move(feed), std::move(holder.start), std::move(holder.end), since, holder.through});
+    }
+  }
+  return lineage;
 }
 
 void WatchFeed::closed(GroupId group) {

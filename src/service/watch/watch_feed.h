@@ -7,6 +7,7 @@
 #include <absl/container/flat_hash_map.h>
 
 #include <atomic>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -64,18 +65,17 @@ class GroupFeed {
   /// Notifies the listeners. Very cheap if there are none.
   void notify();
 
-  /// The keys in [start, end) came by a merge at the revision `at`.
+  /// The keys from `start` on came by a merge at the revision `at`.
   struct Annex {
     std::string start;
-    std::string end;
     kv::Revision at;
-    std::shared_ptr<GroupFeed> feed;  ///< Has their earlier changes; null if nobody has.
+    GroupId source;        ///< The range that had them; 0 if it is forgotten.
+    kv::Revision through;  ///< Their changes in that range end here.
   };
   void add_annex(Annex annex);
-  /// The last merge after `from` that has brought any of the keys in [start, end).
-  std::optional<Annex> annex_after(kv::Revision from, std::string_view start, std::string_view end);
-  /// Lets go of the feeds of all annexes, so that they form no chains.
-  void release_annexes();
+  /// The last merge in (after, through] that has brought keys below `end`. An empty `end` is the
+  /// end of the keyspace.
+  std::optional<Annex> last_annex(kv::Revision after, kv::Revision through, std::string_view end);
 
  private:
   std::shared_ptr<Audience> audience_of(env::Executor& executor) MR_REQUIRES(mutex_);
@@ -87,6 +87,15 @@ class GroupFeed {
   Mutex mutex_;
   std::vector<std::shared_ptr<Audience>> audiences_ MR_GUARDED_BY(mutex_);
   std::vector<Annex> annexes_ MR_GUARDED_BY(mutex_);  ///< The oldest first.
+};
+
+/// The changes of the keys [start, end) with revisions in (after, through] are in this feed.
+struct HistoryPiece {
+  std::shared_ptr<GroupFeed> feed;
+  std::string start;
+  std::string end;  ///< Empty: the end of the keyspace.
+  kv::Revision after;
+  kv::Revision through;
 };
 
 /// The feeds of all groups of a node. Thread-safe; must outlive the engines.
@@ -108,14 +117,15 @@ class WatchFeed final : public kv::ChangeFeed {
 
   /// Must be called on the thread of the group's worker, with the state at `applied`.
   std::shared_ptr<GroupFeed> open(GroupId group, kv::Revision applied);
-  /// A range got its keys, up to `end`, from `parent`. Its own revisions follow `at`.
-  struct Origin {
-    GroupId parent;
-    std::string end;
-    kv::Revision at;
+  /// Where the keys of a range were changed before the last split or merge that brought it any.
+  struct Lineage {
+    std::optional<kv::Revision> through;  ///< That split or merge; nullopt if there was none.
+    std::vector<HistoryPiece> pieces;     ///< No two of them contain the same change.
   };
-  /// nullopt unless one of the last splits that this process has applied created the range.
-  std::optional<Origin> origin_of(GroupId range) const;
+  /// For the changes after `from` of the keys [start, end), which the range must own. nullopt if
+  /// this node lacks the feed of a range that had some of the keys.
+  std::optional<Lineage> lineage_of(GroupId range, const std::string& start, const std::string& end,
+                                    kv::Revision from) const;
   /// True if somebody on this node waits for changes of the group.
   bool is_watched(GroupId group) const;
   /// True if a key of the group has changed since this process opened its state.
@@ -124,12 +134,26 @@ class WatchFeed final : public kv::ChangeFeed {
   size_t history_bytes() const { return budget_->used(); }
 
  private:
+  /// A range was split off `parent`. Its own revisions follow `at`.
+  struct Origin {
+    GroupId parent;
+    kv::Revision at;
+    kv::Revision parent_through;  ///< The parent's changes of its keys end here.
+  };
+
   std::shared_ptr<GroupFeed> find(GroupId group) const;
+  /// Also finds the feed of a range that was absorbed.
+  std::shared_ptr<GroupFeed> find_with_absorbed(GroupId range) const;
+  /// nullopt unless one of the last splits that this process has applied created the range.
+  std::optional<Origin> origin_of(GroupId range) const;
 
   const std::shared_ptr<HistoryBudget> budget_;
   mutable Mutex mutex_;
   absl::flat_hash_map<GroupId, std::shared_ptr<GroupFeed>> feeds_ MR_GUARDED_BY(mutex_);
   std::map<GroupId, Origin> origins_ MR_GUARDED_BY(mutex_);  ///< Later ranges have higher ids.
+  /// The feeds of the ranges that were absorbed last, and the order of those merges.
+  absl::flat_hash_map<GroupId, std::shared_ptr<GroupFeed>> absorbed_ MR_GUARDED_BY(mutex_);
+  std::deque<GroupId> absorbed_order_ MR_GUARDED_BY(mutex_);
 };
 
 }  // namespace multiraft::service
