@@ -32,6 +32,9 @@ struct KeyspaceOptions {
   /// The replicas of a node that is silent for this long are made again on other nodes. Danger: if
   /// a restart takes longer, all data of the node is copied for nothing.
   int64_t dead_after_ms = 300'000;
+  /// Merges ranges that have been nearly empty for a minute. Unlike `merge`, it keeps the
+  /// boundaries that Keyspace::split() has set.
+  bool merge_tiny = true;
 };
 
 struct Options {

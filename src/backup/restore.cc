@@ -238,6 +238,7 @@ Status Restorer::restore_all(const registry::RegistryView& former) {
     MR_RETURN_IF_ERROR(pause_placement(true));
   }
   MR_RETURN_IF_ERROR(load_files());
+  release_boundaries(former);
   if (former.placement_paused()) {
     MR_RETURN_IF_ERROR(pause_placement(true));
     options_.warn("placement is paused, as it was when the backup was taken");

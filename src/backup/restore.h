@@ -109,6 +109,8 @@ class Restorer {
   Status set_users(const auth::UserTable& users);                    ///< In restore_users.cc.
   Status restore_revocations(const registry::RegistryView& former);  ///< In restore_users.cc.
   Status divide_ranges(const registry::RegistryView& former);
+  /// Lets merges remove the boundaries that were automatic in the saved cluster.
+  void release_boundaries(const registry::RegistryView& former);
   Status load_files();
   /// Loads these keys of the file that `read` reads. Group 0 stands for the sharded keyspace.
   Status load(GroupId group, const Span& keys, uint64_t file_number,

@@ -111,6 +111,24 @@ Status Restorer::divide_ranges(const registry::RegistryView& former) {
   return Status::ok();
 }
 
+/// Until the keys are loaded, these boundaries count as an operator's, and so they stay.
+void Restorer::release_boundaries(const registry::RegistryView& former) {
+  std::vector<json::array> batches;
+  former.ranges().for_each([&](const registry::RangeEntry& range) {
+    if (range.start.empty() || !former.group(range.group)->range->has_automatic_start()) return;
+    if (batches.empty() || batches.back().size() == kBordersAtOnce) batches.emplace_back();
+    batches.back().emplace_back(absl::Base64Escape(range.start));
+  });
+  for (json::array& keys : batches) {
+    const Status released =
+        call("/v1/ranges/release", json::serialize(json::object{{"keys_base64", std::move(keys)}}));
+    if (released) continue;
+    // An older cluster has no automatic boundaries, which is no reason to fail the restore.
+    return options_.warn("the restored ranges will not be merged when they become empty (" +
+                         released.message() + "). To allow that, run `multiraftctl range release`");
+  }
+}
+
 Status Restorer::set_rules(const std::vector<placement::Rule>& rules) {
   for (const placement::Rule& rule : rules) {
     LabelFilter labels;

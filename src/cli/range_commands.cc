@@ -4,6 +4,7 @@
 
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "cli/session.h"
 
@@ -112,6 +113,46 @@ Exit run_range_split(Session& session, const Arguments& arguments) {
   return Exit::kOk;
 }
 
+/// Adds the first keys of the ranges that the query lists, except for the start of the keyspace.
+Exit list_boundaries(Session& session, const std::string& query, std::vector<std::string>& keys) {
+  Page page;
+  do {
+    page = session.get_page("/v1/ranges?" + query + page.next, "ranges", "a list of ranges");
+    if (page.exit != Exit::kOk) return page.exit;
+    for (const json::value& range : page.items) {
+      if (std::string key = bytes_in(range, "start"); !key.empty()) keys.push_back(std::move(key));
+    }
+  } while (!page.next.empty());
+  return Exit::kOk;
+}
+
+Exit run_range_release(Session& session, const Arguments& arguments) {
+  // So many of the longest keys fit into the body of a request.
+  constexpr size_t kKeysPerRequest = 10;
+  const bool is_all = arguments.has("all");
+  if (is_all == arguments.has("KEY")) return session.refuse_usage("give either a KEY or --all");
+  const std::string query =
+      is_all ? "limit=1000" : "key=" + client::percent_encode(arguments.text("KEY"));
+  std::vector<std::string> keys;
+  if (const Exit exit = list_boundaries(session, query, keys); exit != Exit::kOk) return exit;
+  if (!is_all && (keys.empty() || keys.front() != arguments.text("KEY"))) {
+    return session.fail(Exit::kNotFound,
+                        "no range begins at this key; `range list` shows the boundaries");
+  }
+  for (size_t next = 0; next < keys.size();) {
+    json::array batch;
+    for (; next < keys.size() && batch.size() < kKeysPerRequest; ++next) {
+      batch.emplace_back(absl::Base64Escape(keys[next]));
+    }
+    const Answer answer = session.call(make_request(
+        "POST", "/v1/ranges/release", json::object{{"keys_base64", std::move(batch)}}));
+    if (!answer) return answer.exit;
+  }
+  session.show("released boundaries: " + std::to_string(keys.size()) + "\n",
+               json::object{{"released", keys.size()}});
+  return Exit::kOk;
+}
+
 }  // namespace
 
 std::vector<Command> range_commands() {
@@ -129,8 +170,13 @@ std::vector<Command> range_commands() {
       {"range split",
        "Splits a range and waits until both parts have leaders.",
        {{"KEY", "the first key of the upper part"}},
-       {{"sticky", "SECONDS", "keep the parts from being merged automatically for this long"}},
+       {{"sticky", "SECONDS", "keep the boundary for this long even if the nodes run with -merge"}},
        run_range_split},
+      {"range release",
+       "Lets automatic merges remove a boundary that was set manually.",
+       {{"KEY", "the first key of a range", false}},
+       {{"all", "", "release every boundary"}},
+       run_range_release},
   };
 }
 

@@ -149,7 +149,14 @@ void Controller::remove_member(GroupId group, NodeId node, env::Executor& reply_
 void Controller::split_range(GroupId range, std::string key, env::Executor& reply_on,
                              Callback<void(Status)> done) {
   request(reply_on, std::move(done), [range, key = std::move(key)](ClusterAgent& agent, auto to) {
-    agent.divider().split(range, key, std::move(to));
+    agent.divider().split(range, key, /*is_automatic=*/false, std::move(to));
+  });
+}
+
+void Controller::split_automatically(GroupId range, std::string key, env::Executor& reply_on,
+                                     Callback<void(Status)> done) {
+  request(reply_on, std::move(done), [range, key = std::move(key)](ClusterAgent& agent, auto to) {
+    agent.divider().split(range, key, /*is_automatic=*/true, std::move(to));
   });
 }
 

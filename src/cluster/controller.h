@@ -149,6 +149,9 @@ class Controller final : public host::HostListener {
   /// by now; kUnavailable: certainly not split; kUnknownOutcome.
   void split_range(GroupId range, std::string key, env::Executor& reply_on,
                    Callback<void(Status)> done);
+  /// The same for a key that the cluster has chosen. Placement may remove this boundary again.
+  void split_automatically(GroupId range, std::string key, env::Executor& reply_on,
+                           Callback<void(Status)> done);
   /// Number of splits of ranges that this node led. Any thread.
   uint64_t range_splits() const;
   /// Any thread.

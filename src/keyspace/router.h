@@ -165,7 +165,7 @@ class Router {
   /// pass kv::check_limits(). Their views must stay valid until `done` is called.
   void batch(const Caller& caller, std::vector<kv::Operation> operations,
              Callback<void(BatchAnswer)> done);
-  /// Makes each key a border, which is not merged away for `sticky_seconds`. Answers with the
+  /// Makes each key a border, which even `-merge` keeps for `sticky_seconds`. Answers with the
   /// ranges that begin there, once the index here has them. May be repeated after any error.
   void split(const Caller& caller, std::vector<std::string> keys, uint32_t sticky_seconds,
              Done<std::vector<service::KeyRange>> done);

@@ -57,8 +57,28 @@ class Splitter : public std::enable_shared_from_this<Splitter> {
                    "the ranges were split, but this node does not know the new ones yet; the "
                    "request can be retried at any node"});
     }
+    if (std::ranges::any_of(ranges, &service::KeyRange::has_automatic_start)) return pin();
     if (sticky_seconds_ > 0) return keep_borders();
     done_({{std::move(ranges)}});
+  }
+
+  /// The cluster had already split at one of the keys, and would remove that boundary again. It may
+  /// be doing so now, and therefore all keys are checked again afterwards.
+  void pin() {
+    scope_.ranges.service.administration().change(
+        scope_.caller, service::KeepBorders{keys_, 0, 0, service::KeepBorders::Action::kPin}, {},
+        [self = shared_from_this()](const service::Reply<service::ChangeAnswer>& reply) {
+          const bool may_retry = reply.is_ok() || reply.error().code == StatusCode::kConflict;
+          self->next_ = 0;
+          if (may_retry &&
+              self->scope_.ranges.pause(self->retry_, [self] { self->split_next(); })) {
+            return;
+          }
+          self->fail({StatusCode::kUnknownOutcome,
+                      "the ranges were split, but an automatic merge may remove one of the "
+                      "boundaries; retry the request" +
+                          (reply.is_ok() ? "" : ": " + reply.error().detail)});
+        });
   }
 
   void keep_borders() {

@@ -235,6 +235,7 @@ cluster::PlacementOptions placement_options(env::Environment& env, const Options
   placement.range_bytes_max = keyspace.range_bytes_max;
   placement.split_ops_per_s = keyspace.range_ops_per_second_max;
   placement.merges = keyspace.merge;
+  placement.merges_tiny = keyspace.merge_tiny;
   // Files in memory have no size, only free space; a node without a size would get no replicas.
   const auto space = env.file_system().space(options.state_dir);
   const uint64_t total_bytes = space ? std::max(space->total_bytes, space->free_bytes) : 0;

@@ -1,6 +1,7 @@
 #include "placement/merge.h"
 
 #include <algorithm>
+#include <optional>
 
 #include "base/range_groups.h"
 #include "placement/vacancy.h"
@@ -12,6 +13,14 @@ namespace {
 constexpr size_t kMergeChecksMax = 1'000;
 /// The load must have been low for this long, unless Options::merge_after_ms is shorter.
 constexpr uint64_t kColdMs = 600'000;
+/// A tiny range has at most one part in so many of the size at which ranges are split.
+constexpr uint64_t kTinyShare = 16;
+/// Half of the rate at which the leader of a range splits it (upkeep/range_load.h).
+constexpr uint64_t kManyBytesPerS = uint64_t{16} << 20;
+/// The pause after a failed merge doubles with each further failure, up to this many times.
+constexpr uint32_t kPauseDoublingsMax = 6;
+/// After this many failed merges in a row, the left range gets new replicas.
+constexpr uint32_t kFailuresBeforeRenewal = 2;
 
 /// Why a range is not merged with the next one, in words for users. Null: nothing hinders it.
 using Hindrance = const char*;
@@ -39,10 +48,20 @@ class Pair {
     }
     if (right_.sticky) return "the boundary between them was requested and has not expired";
     if (has_rule_border()) return "different rules apply to their keys";
+    if (!options_.merge && !right_.has_automatic_start) {
+      return "the boundary between them was set by an operator, or before the upgrade to 0.4.0; "
+             "to allow the merge, run `multiraftctl range release`";
+    }
+    if (!options_.merge && !is_tiny(options_, right_)) {
+      return "the next range exceeds a sixteenth of the size at which ranges are split";
+    }
     if (!is_cold(options_, left_.load + right_.load)) return kTooMuchLoad;
     for (const RangeState* range : {&left_, &right_}) {
       if (const Hindrance found = of_history(*range)) return found;
       if (const Hindrance found = of_members(*range)) return found;
+    }
+    if (fit_of(model_, left_).zone_excess > fit_of(model_, right_).zone_excess) {
+      return "the voters of this range are spread less well over the zones";
     }
     if (!has_space()) return "one of this range's nodes cannot take the data now";
     if (!may_merge()) return "it is waiting for other merges";
@@ -64,17 +83,34 @@ class Pair {
            !model_.rules().border_within(left_.start, right_.end).empty();
   }
 
+  /// True if the right range has been tiny for long enough that the pair need not wait for
+  /// Options::merge_after_ms. A queue leaves ranges behind faster than one in that time.
+  bool may_merge_early() const {
+    const uint64_t large_ms = std::max(right_.large_ms, round_.overview().started_ms);
+    return options_.merge_tiny && options_.tiny_after_ms < options_.merge_after_ms &&
+           right_.has_automatic_start && is_tiny(options_, right_) &&
+           !is_recent(large_ms, options_.tiny_after_ms);
+  }
+
   Hindrance of_history(const RangeState& range) const {
+    const bool is_early = may_merge_early();
+    if (!is_early && !options_.merge &&
+        is_recent(right_.large_ms, std::min(options_.tiny_after_ms, options_.merge_after_ms))) {
+      return "the next range has not been tiny for long enough";
+    }
     // Right after a change of its borders, the reported size may still be the former one.
-    const uint64_t stable_ms = std::max(options_.merge_after_ms, options_.split_pause_ms);
+    const uint64_t stable_ms =
+        std::max(is_early ? 0 : options_.merge_after_ms, options_.split_pause_ms);
     const uint64_t changed_ms = std::max(range.changed_ms, round_.overview().started_ms);
     if (is_recent(changed_ms, stable_ms)) {
       return "their boundaries have not been stable for long enough";
     }
     const uint64_t cold_ms = std::min(options_.merge_after_ms, kColdMs);
     if (is_recent(range.hot_ms, cold_ms)) return kTooMuchLoad;
-    // After a merge that succeeded, the borders are new for at least as long.
-    if (is_recent(range.merge_ended_ms, cold_ms)) {
+    if (range.failed_merges == 0) return nullptr;
+    const uint64_t pause_ms = (is_early ? options_.tiny_after_ms : cold_ms)
+                              << std::min(range.failed_merges - 1, kPauseDoublingsMax);
+    if (is_recent(range.merge_ended_ms, pause_ms)) {
       return "a recent merge of one of them did not succeed";
     }
     return nullptr;
@@ -140,10 +176,36 @@ class Pair {
   const RangeState& right_;
 };
 
+bool are_merges_on(const Options& options) {
+  return (options.merge || options.merge_tiny) && !options.essentials_only;
+}
+
+/// A node refuses a merge once its replica consists of too many extents (kv::kExtentsMax), and the
+/// range at the head of a queue gains one whenever its neighbour has had to move. A new replica has
+/// a single extent. So a range whose merges keep failing moves each of its replicas once.
+/// Returns true if the merge has to wait for that.
+bool renew_a_replica(Round& round, const RangeState& range) {
+  if (range.failed_merges != kFailuresBeforeRenewal) return false;
+  for (const Replica& replica : range.replicas) {
+    if (replica.came_ms >= range.merge_ended_ms) continue;
+    const std::optional<Vacancy::Choice> choice =
+        Vacancy(round.model(), range, Role::kVoter, &replica).best(round);
+    if (!choice || choice->fit > fit_of(round.model(), range)) continue;
+    if (choice->waits || !round.may_move() || !round.may_send(range)) return true;
+    round.begin({.kind = ActionKind::kMoveReplica,
+                 .range = range.id,
+                 .from = replica.member.node,
+                 .to = round.model().nodes()[choice->node].facts.id,
+                 .reason = Reason::kSmallRanges});
+    return true;
+  }
+  return false;
+}
+
 Hindrance hindrance_of(const Round& round, RangeIndex index) {
   const Model& model = round.model();
   const RangeState& left = model.ranges()[index];
-  if (!round.options().merge || round.options().essentials_only) return "automatic merges are off";
+  if (!are_merges_on(round.options())) return "automatic merges are off";
   if (!is_range_group(left.id) || left.end.empty()) return "there is none";
   const RangeIndex next = model.find_start(left.end);
   if (next == kNowhere || model.is_busy(index) || model.is_busy(next)) {
@@ -159,14 +221,23 @@ bool is_cold(const Options& options, uint64_t load) {
   return options.split_ops_per_s == 0 || 2 * load < options.split_ops_per_s;
 }
 
+bool moves_many_bytes(const Options& options, const Load& load) {
+  return options.split_ops_per_s != 0 && load.bytes_per_s >= kManyBytesPerS;
+}
+
+bool is_tiny(const Options& options, const RangeState& range) {
+  return range.is_measured && range.size_bytes <= options.range_bytes_max / kTinyShare;
+}
+
 void merge_ranges(Round& round, RangeIndex& cursor) {
-  if (!round.options().merge) return;
+  if (!are_merges_on(round.options())) return;
   const Model& model = round.model();
   const size_t all = model.ranges().size();
   for (size_t i = 0; i < std::min(all, kMergeChecksMax); ++i) {
     cursor = static_cast<RangeIndex>((cursor + 1) % all);
     if (hindrance_of(round, cursor) != nullptr) continue;
     const RangeState& left = model.ranges()[cursor];
+    if (renew_a_replica(round, left)) continue;
     const GroupId right = model.ranges()[model.find_start(left.end)].id;
     round.begin({.kind = ActionKind::kMerge,
                  .range = left.id,

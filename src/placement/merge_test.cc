@@ -230,5 +230,100 @@ TEST_F(Merge, ManySmallRanges_BecomeOne) {
   EXPECT_EQ(cluster_.planner().summary().moves, 0);
 }
 
+/// The default settings of a node.
+class TinyMerge : public Merge {
+ protected:
+  void start_automatic(uint64_t nodes, const std::vector<std::vector<uint64_t>>& ranges,
+                       const Options& options = {.merge_tiny = true}) {
+    start(nodes, ranges, options);
+    for (uint64_t i = 1; i < ranges.size(); ++i) set_automatic(i, true);
+  }
+  void set_automatic(uint64_t number, bool is_automatic) {
+    change(number, [&](Range& range, Load&) { range.has_automatic_start = is_automatic; });
+  }
+  void set_size(uint64_t number, uint64_t bytes) {
+    change(number, [&](Range&, Load& load) { load.size_bytes = bytes; });
+  }
+};
+
+TEST_F(TinyMerge, Range_IsMergedAfterItHasBeenTinyForAMinute) {
+  start_automatic(4, {{1, 2, 3}, {2, 3, 4}});
+  set_size(1, 8 * kMiB + 1);
+  expect_hindered("a sixteenth", 120);
+  set_size(1, 8 * kMiB);
+  expect_hindered("not been tiny for long enough", 0);
+  set_size(0, 24 * kMiB + 1);
+  expect_hindered("a quarter", 1);
+  set_size(0, 24 * kMiB);
+  EXPECT_THAT(merges(), SizeIs(1));
+}
+
+TEST_F(TinyMerge, BoundaryOfAnOperator_StaysUntilItIsReleased) {
+  start_pair({.merge_tiny = true});
+  expect_hindered("range release", 24 * 60);
+  set_automatic(1, true);
+  EXPECT_THAT(merges(), SizeIs(1));
+}
+
+TEST_F(TinyMerge, TimeThatTheOperatorHasSet_Applies) {
+  start_automatic(3, {{1, 2, 3}, {2, 3, 1}}, {.merge_tiny = true, .tiny_after_ms = 60 * kMinuteMs});
+  expect_hindered("long enough", 59);
+  EXPECT_THAT(merges(1), SizeIs(1));
+}
+
+TEST_F(TinyMerge, SplitForLoad_StaysThroughPausesOfThatLoad) {
+  for (const Load& busy : {Load{{}, 0, 50'000, 0, {}}, Load{{}, 0, 10, 16 * kMiB, {}}}) {
+    start_automatic(3, {{1, 2, 3}, {2, 3, 1}}, {.split_ops_per_s = 100'000, .merge_tiny = true});
+    for (int burst = 0; burst < 3; ++burst) {
+      for (const Load& now : {busy, Load{}}) {
+        change(1, [&](Range&, Load& load) {
+          load.ops_per_s = now.ops_per_s;
+          load.bytes_per_s = now.bytes_per_s;
+        });
+      }
+      expect_hindered("load is too high", 9);
+    }
+    EXPECT_THAT(merges(1), SizeIs(1));
+  }
+}
+
+TEST_F(TinyMerge, NodeThatIsDown_DelaysIt) {
+  start_automatic(3, {{1, 2, 3}, {2, 3, 1}});
+  cluster_.silence(3);
+  expect_hindered("unreachable", 2);
+}
+
+TEST_F(TinyMerge, RangesThatAQueueHasLeft_AreGoneWithinMinutes) {
+  std::vector<std::vector<uint64_t>> ranges;
+  for (uint64_t i = 0; i < 30; ++i) ranges.push_back({1 + i % 7, 1 + (i + 2) % 7, 1 + (i + 3) % 7});
+  start_automatic(7, ranges);
+  for (uint64_t i = 0; i < 30; ++i) set_size(i, 0);
+  set_automatic(20, false);
+  for (int second = 0; second < 180; ++second) {
+    for (const Action& action : cluster_.plan()) cluster_.finish(action);
+  }
+  ASSERT_THAT(cluster_.ranges(), SizeIs(2));
+  EXPECT_EQ(cluster_.ranges().at(range_id(0)).end, border(20));
+}
+
+TEST_F(TinyMerge, MergeThatKeepsFailing_WaitsLonger_AndRenewsTheLeftRange) {
+  start_automatic(4, {{1, 2, 3}, {2, 3, 1}});
+  for (int failure = 0; failure < 2; ++failure) {
+    ASSERT_THAT(merges(1), SizeIs(1));
+    cluster_.planner().refused(range_id(0));
+  }
+  expect_hindered("did not succeed", 1);
+  cluster_.pass(kMinuteMs);
+  std::vector<uint64_t> left_nodes;
+  for (int second = 0; second < 60 && cluster_.ranges().size() > 1; ++second) {
+    for (const Action& action : cluster_.plan()) {
+      if (action.kind == ActionKind::kMoveReplica) left_nodes.push_back(action.from.value);
+      cluster_.finish(action);
+    }
+  }
+  EXPECT_THAT(left_nodes, ElementsAre(1, 2, 3));
+  EXPECT_THAT(cluster_.ranges(), SizeIs(1));
+}
+
 }  // namespace
 }  // namespace multiraft::placement

@@ -207,7 +207,10 @@ void Model::set_merging(RangeIndex index, bool merging) {
   if (range.merging == merging) return;
   detach(index);
   range.merging = merging;
-  if (!merging) range.merge_ended_ms = now_ms_;
+  if (!merging) {
+    range.merge_ended_ms = now_ms_;
+    ++range.failed_merges;  // If it has succeeded, put_range() sees the new borders.
+  }
   attach(index);
 }
 
@@ -404,6 +407,7 @@ RangeIndex Model::put_range(const Range& given) {
     if (is_range_group(range.id)) starts_[range.start] = index;
   }
   range.sticky = given.sticky;
+  range.has_automatic_start = given.has_automatic_start;
   const bool has_new_target =
       std::exchange(range.target_voters, given.target_voters) != given.target_voters;
   const auto planned = planned_.find(index);
@@ -420,6 +424,7 @@ RangeIndex Model::put_range(const Range& given) {
   }
   const bool has_news = moves_borders || has_new_target || range.merging != given.merging;
   set_merging(index, given.merging);
+  if (moves_borders) range.failed_merges = 0;
   if (!is_new && members_of(range) == given.members) return has_news ? index : kNowhere;
   set_members(index, given.members);
   return index;

@@ -38,6 +38,7 @@ struct RangeState {
   uint32_t rule = 0;     ///< Index in the rule set.
   bool merging = false;  ///< Also if the merge is only planned.
   bool sticky = false;
+  bool has_automatic_start = false;
   uint32_t target_voters = 0;  ///< See Range.
 
   bool has_load = false;
@@ -49,9 +50,11 @@ struct RangeState {
 
   uint64_t changed_ms = 0;      ///< When it was created, or its borders last changed.
   uint64_t hot_ms = 0;          ///< When its load was last too high for a merge.
+  uint64_t large_ms = 0;        ///< When it was last not known to be tiny.
   uint64_t busy_ms = 0;         ///< When its members last began to change.
   uint64_t led_ms = 0;          ///< When a transfer of its leadership last began.
   uint64_t merge_ended_ms = 0;  ///< When its last merge was finished, refused or given up.
+  uint32_t failed_merges = 0;   ///< Since its borders last changed.
   uint64_t avoided_until_ms = 0;
   NodeId avoided;      ///< A replica did not become ready there.
   uint8_t queues = 0;  ///< Bits of the work lists that contain it.

@@ -67,8 +67,12 @@ void Planner::State::put_load(GroupId id, const Load& load) {
   if (index == kNowhere) return;
   RangeState& range = model_.range(index);
   const bool was_cold = is_cold(options_, range.load);
+  const bool was_tiny = is_tiny(options_, range);
   check_later(model_.put_load(id, load));
-  if (!was_cold || !is_cold(options_, range.load)) range.hot_ms = model_.now_ms();
+  if (!was_cold || !is_cold(options_, range.load) || moves_many_bytes(options_, load)) {
+    range.hot_ms = model_.now_ms();
+  }
+  if (!was_tiny || !is_tiny(options_, range)) range.large_ms = model_.now_ms();
 }
 
 void Planner::State::refused(GroupId id) {

@@ -62,6 +62,7 @@ struct Range {
   bool sticky = false;   ///< The border at `start` was requested, and has not expired.
   /// For an explicit group that has lost voters: how many it should have. 0: those in `members`.
   uint32_t target_voters = 0;
+  bool has_automatic_start = false;  ///< No operator has set the boundary at `start`.
   friend bool operator==(const Range&, const Range&) = default;
 };
 
@@ -153,6 +154,10 @@ struct Options {
   /// for ten minutes if that is shorter.
   uint64_t merge_after_ms = 3'600'000;
   uint32_t merges_max = 8;  ///< Merges in progress in the cluster. A node takes part in one.
+  /// Merges a tiny range into its left neighbour, if the boundary between them is automatic.
+  bool merge_tiny = false;
+  /// How long it must have been tiny. If this is shorter, it takes the place of `merge_after_ms`.
+  uint64_t tiny_after_ms = 60'000;
 
   friend bool operator==(const Options&, const Options&) = default;
 };

@@ -34,6 +34,13 @@ bool has_snapshot_formats(const CreateGroups& c) {
       c.groups, [](const NewGroup& group) { return group.snapshot_format.has_value(); });
 }
 
+bool concerns_automatic_boundaries(const RegistryCommand& command) {
+  if (const auto* split = std::get_if<ReserveSplit>(&command)) return split->is_automatic;
+  if (const auto* merge = std::get_if<MergeRanges>(&command)) return merge->expects_automatic;
+  const auto* keep = std::get_if<KeepBorders>(&command);
+  return keep && keep->action != KeepBorders::Action::kStick;
+}
+
 /// Lists the fields of every command, in the order of their encoding.
 template <class Io>
 struct CommandFields {
@@ -46,14 +53,19 @@ struct CommandFields {
       return are_needed;
     }
   }
+  /// A last field that is encoded only if it does not have its default value.
+  template <class T>
+  void unless_default(T& field) {
+    if (!continues(field != T{})) return;
+    io(field);
+    io.require(field != T{});
+  }
   void operator()(Bootstrap& c) {
     io(c.cluster, c.node, c.uuid, c.raft_address, c.api_address, c.initial_group, c.versions);
   }
   void operator()(RegisterNode& c) {
     io(c.node, c.uuid, c.replaces, c.raft_address, c.api_address, c.initial_group, c.versions);
-    if (!continues(c.keeps_majorities)) return;
-    io(c.keeps_majorities);
-    io.require(c.keeps_majorities);
+    unless_default(c.keeps_majorities);
   }
   void operator()(CreateGroup& c) { io(c.group, c.nodes); }
   void operator()(AddMember& c) { io(c.group, c.node, c.voter); }
@@ -88,7 +100,10 @@ struct CommandFields {
   void operator()(NodeDrained& c) { io(c.node); }
   void operator()(CancelOperation& c) { io(c.operation); }
   void operator()(EnableRanges& c) { io(c.nodes); }
-  void operator()(ReserveSplit& c) { io(c.range, c.version, c.term, c.voters, c.learners); }
+  void operator()(ReserveSplit& c) {
+    io(c.range, c.version, c.term, c.voters, c.learners);
+    unless_default(c.is_automatic);
+  }
   void operator()(SplitDone& c) { io(c.range, c.offspring, c.key, c.version); }
   void operator()(DropReservation& c) { io(c.range, c.term); }
   void operator()(RecoverGroups& c) { io(c.survivors); }
@@ -99,11 +114,15 @@ struct CommandFields {
   void operator()(PlaceReplicas& c) { io(c.group, c.expected, c.changes, c.now_ms); }
   void operator()(MergeRanges& c) {
     io(c.left, c.right, c.left_version, c.right_version, c.now_ms);
+    unless_default(c.expects_automatic);
   }
   void operator()(MergeDecided& c) { io(c.left, c.version, c.absorbed, c.why); }
   void operator()(RangeThawed& c) { io(c.right, c.version); }
   void operator()(ResumeMerge& c) { io(c.left, c.right, c.left_version, c.right_version); }
-  void operator()(KeepBorders& c) { io(c.keys, c.seconds, c.now_ms); }
+  void operator()(KeepBorders& c) {
+    io(c.keys, c.seconds, c.now_ms);
+    unless_default(c.action);
+  }
   void operator()(RecordComparison& c) {
     io(c.group, c.version, c.members, c.agreement, c.differing, c.damaged);
   }
@@ -219,6 +238,10 @@ uint32_t version_needed(const RegistryCommand& command) {
   if (creation && creates_stores(*creation)) return version_of(Feature::kStores);
   if (const auto* join = std::get_if<RegisterNode>(&command); join && join->keeps_majorities) {
     return version_of(Feature::kSafeReplacements);
+  }
+  if (concerns_automatic_boundaries(command)) {
+    return version_of(
+        Feature::kZones /* NEW kTinyMerges: the registry marks automatic boundaries. */);
   }
   const Addition* addition = kAdditions;
   while (addition->last_number < command.index() + 1) ++addition;

@@ -240,6 +240,7 @@ struct ReserveSplit {
   Term term;
   std::vector<ReplicaId> voters;  ///< Voters of the range; likewise learners.
   std::vector<ReplicaId> learners;
+  bool is_automatic = false;  ///< See RangeRecord::has_automatic_start().
   friend bool operator==(const ReserveSplit&, const ReserveSplit&) = default;
 };
 
@@ -332,6 +333,8 @@ struct MergeRanges {
   uint64_t left_version = 0;
   uint64_t right_version = 0;
   uint64_t now_ms = 0;
+  /// kStaleDecision unless the boundary between the two ranges is still automatic.
+  bool expects_automatic = false;
   friend bool operator==(const MergeRanges&, const MergeRanges&) = default;
 };
 
@@ -361,13 +364,20 @@ struct ResumeMerge {
   friend bool operator==(const ResumeMerge&, const ResumeMerge&) = default;
 };
 
-/// Keeps placement from removing the borders at these keys for a while. Other keys are ignored.
+/// Decides whether placement may remove the boundaries at these keys. Other keys are ignored.
 struct KeepBorders {
+  enum class Action : uint8_t {
+    kStick,    ///< No automatic merge removes them for `seconds`.
+    kPin,      ///< They are no longer automatic. kMerging if it is too late for one of them.
+    kRelease,  ///< They become automatic.
+  };
   std::vector<std::string> keys;
   uint32_t seconds = 0;
   uint64_t now_ms = 0;
+  Action action = Action::kStick;
   friend bool operator==(const KeepBorders&, const KeepBorders&) = default;
 };
+constexpr KeepBorders::Action last_of(KeepBorders::Action) { return KeepBorders::Action::kRelease; }
 
 /// The result of a comparison of a group's replicas. Those that differ from a majority are
 /// replaced, if the group is at rest and still as it was when the comparison began. A majority that

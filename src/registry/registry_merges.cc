@@ -40,6 +40,15 @@ std::vector<OperationTarget> moves_beside(const GroupRecord& left, const GroupRe
   return moves;
 }
 
+bool is_being_absorbed(const GroupRecord& range) {
+  return range.range->merge && range.range->merge->right == range.id;
+}
+
+uint64_t sticky_until_ms_after(const KeepBorders& c) {
+  if (c.action == KeepBorders::Action::kStick) return c.now_ms + uint64_t{1'000} * c.seconds;
+  return c.action == KeepBorders::Action::kRelease ? RangeRecord::kAutomaticStart : 0;
+}
+
 std::string range_text(const GroupRecord& range) { return "range " + to_string(range.id); }
 
 }  // namespace
@@ -81,6 +90,9 @@ RegistryOutcome Registry::run(const MergeRanges& c) {
   }
   if (!right) {
     return conflict(range_text(*left) + " has no right neighbour: name the lower of two ranges");
+  }
+  if (c.expects_automatic && !right->range->has_automatic_start()) {
+    return stale("an operator has set the boundary between the ranges");
   }
   if (const auto* same = view_->operations().of_group(OperationKind::kMergeRanges, c.left)) {
     return as_operation(same->id, false);
@@ -203,17 +215,25 @@ RegistryOutcome Registry::run(const ResumeMerge& c) {
 }
 
 RegistryOutcome Registry::run(const KeepBorders& c) {
-  const uint64_t until_ms = c.now_ms + uint64_t{1'000} * c.seconds;
-  bool changed = false;
+  const bool pins = c.action == KeepBorders::Action::kPin;
+  std::vector<GroupId> ranges;
   for (const std::string& key : c.keys) {
     const RangeEntry* entry = view_->ranges().find(key);
     if (!entry || entry->start != key) continue;
-    GroupRecord range = *view_->group(entry->group);
-    range.range->sticky_until_ms = until_ms;
-    edit().put_group(std::move(range));
-    changed = true;
+    const GroupRecord& range = *view_->group(entry->group);
+    if (pins && !range.range->has_automatic_start()) continue;
+    if (pins && is_being_absorbed(range) && range.range->is_locked()) return merging(range.id);
+    ranges.push_back(range.id);
   }
-  return changed ? done() : nothing_to_do();
+  for (const GroupId id : ranges) {
+    if (const GroupRecord& right = *view_->group(id); pins && is_being_absorbed(right)) {
+      end_merge(*right.range->merge, OperationState::kFailed, "an operator has set the boundary");
+    }
+    GroupRecord range = *view_->group(id);
+    range.range->sticky_until_ms = sticky_until_ms_after(c);
+    edit().put_group(std::move(range));
+  }
+  return ranges.empty() ? nothing_to_do() : done();
 }
 
 void Registry::set_merge_phase(MergeRecord merge, std::optional<Phase> phase) {

@@ -11,6 +11,7 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using Phase = MergeRecord::Phase;
+using BoundaryAction = KeepBorders::Action;
 
 constexpr GroupId kLeft = kFirstRangeGroup;
 
@@ -37,8 +38,11 @@ class RegistryMerges : public ::testing::Test {
   }
   const RangeRecord& range(GroupId id) { return *apply_.group(id.value).range; }
   const OperationRecord& operation(OperationId id) { return *apply_.view().operations().find(id); }
-  RegistryOutcome reserve(GroupId id) {
-    ReserveSplit command{id, range(id).version, Term(1), {}, {}};
+  RegistryOutcome mark(KeepBorders::Action action, std::vector<std::string> keys = {"m"}) {
+    return apply_(KeepBorders{std::move(keys), 0, 5'000, action});
+  }
+  RegistryOutcome reserve(GroupId id, bool is_automatic = false) {
+    ReserveSplit command{id, range(id).version, Term(1), {}, {}, is_automatic};
     for (const MemberRecord& member : apply_.group(id.value).members) {
       if (!member.leaving) command.voters.push_back(member.replica);
     }
@@ -170,6 +174,62 @@ TEST_F(RegistryMerges, StickyBorder_StaysWithItsKey) {
   apply_(SplitDone{right_, range(right_).offspring, "t", 3});
   EXPECT_EQ(range(right_).sticky_until_ms, 65'000u);
   EXPECT_EQ(range(apply_.view().ranges().find("t")->group).sticky_until_ms, 0u);
+}
+
+TEST_F(RegistryMerges, Boundary_IsAutomaticOnlyIfItsReservationWas) {
+  reserve(right_, /*is_automatic=*/true);
+  const GroupId automatic = range(right_).offspring;
+  apply_(SplitDone{right_, automatic, "t", 3});
+  reserve(automatic, /*is_automatic=*/true);
+  reserve(automatic);  // The automatic split has failed, and an operator asks for another one.
+  const GroupId requested = range(automatic).offspring;
+  apply_(SplitDone{automatic, requested, "x", 4});
+  EXPECT_FALSE(range(right_).has_automatic_start());
+  EXPECT_TRUE(range(automatic).has_automatic_start());
+  EXPECT_FALSE(range(requested).has_automatic_start());
+}
+
+TEST_F(RegistryMerges, Pin_UndoesARelease_AndKeepsAStickyTime) {
+  mark(BoundaryAction::kRelease, {"m", "no boundary"});
+  EXPECT_TRUE(range(right_).has_automatic_start());
+  mark(BoundaryAction::kPin);
+  EXPECT_FALSE(range(right_).has_automatic_start());
+  EXPECT_EQ(apply_(MergeRanges{kLeft, right_, 2, 2, 0, true}).code, RegistryCode::kStaleDecision);
+  apply_(KeepBorders{{"m"}, 60, 5'000});
+  mark(BoundaryAction::kPin);
+  EXPECT_EQ(range(right_).sticky_until_ms, 65'000u);
+}
+
+TEST_F(RegistryMerges, Pin_EndsAMergeThatMoves_AndIsRefusedByOneThatIsBeingDecided) {
+  move(right_, 1, 4);
+  finish_moves();
+  mark(BoundaryAction::kRelease);
+  ASSERT_TRUE(apply_(MergeRanges{kLeft, right_, 2, 2, 0, true}).is_ok());
+  ASSERT_TRUE(mark(BoundaryAction::kPin).is_ok());
+  finish_moves();
+  EXPECT_FALSE(range(kLeft).merge);
+  EXPECT_FALSE(range(right_).has_automatic_start());
+
+  mark(BoundaryAction::kRelease);
+  ASSERT_TRUE(apply_(MergeRanges{kLeft, right_, 2, 2, 0, true}).is_ok());
+  ASSERT_TRUE(range(right_).is_locked());
+  EXPECT_EQ(mark(BoundaryAction::kPin).code, RegistryCode::kMerging);
+}
+
+TEST(AutomaticBoundaries, Commands_HaveOneMoreByte_AndNeedVersion5) {
+  const std::vector<std::pair<RegistryCommand, RegistryCommand>> plain_and_new = {
+      {ReserveSplit{}, ReserveSplit{{}, 0, {}, {}, {}, true}},
+      {MergeRanges{}, MergeRanges{{}, {}, 0, 0, 0, true}},
+      {KeepBorders{}, KeepBorders{{}, 0, 0, BoundaryAction::kPin}}};
+  for (const auto& [plain, command] : plain_and_new) {
+    const std::string bytes(encode_command(plain).view());
+    EXPECT_EQ(encode_command(command).view(), bytes + '\1');
+    EXPECT_TRUE(*decode_command(bytes + '\1') == command);
+    EXPECT_FALSE(decode_command(bytes + '\0').is_ok());
+    EXPECT_FALSE(decode_command(bytes + '\3').is_ok());
+    EXPECT_EQ(version_needed(plain), 2U);
+    EXPECT_EQ(version_needed(command), 5U);
+  }
 }
 
 }  // namespace

@@ -80,6 +80,8 @@ RegistryOutcome Registry::run(const ReserveSplit& c) {
   offspring.id = GroupId(kFirstRangeGroup.value + view_->next_serial());
   if (view_->group(offspring.id)) return conflict(group_text(offspring.id) + " exists already");
   offspring.range = RangeRecord{{}, {}, 0};
+  // The reservation carries the mark, so that it is kept if another leader reports the split.
+  if (c.is_automatic) offspring.range->sticky_until_ms = RangeRecord::kAutomaticStart;
   for (const auto* replicas : {&c.voters, &c.learners}) {
     for (ReplicaId beside : *replicas) {
       const ReplicaId replica = take_serial(beside.node());
@@ -114,6 +116,7 @@ RegistryOutcome Registry::run(const SplitDone& c) {
   GroupRecord parent = *found;
   GroupRecord offspring = *reserved;
   offspring.range = RangeRecord{c.key, parent.range->end, c.version};
+  offspring.range->sticky_until_ms = reserved->range->sticky_until_ms;
   parent.range = RangeRecord{parent.range->start, c.key, c.version};
   parent.range->sticky_until_ms = found->range->sticky_until_ms;
   offspring.agreement = parent.agreement;

@@ -93,6 +93,11 @@ struct RangeRecord {
   /// Until this time, in ms since 1970, placement does not remove the border at `start`.
   uint64_t sticky_until_ms = 0;
 
+  /// The value of `sticky_until_ms` for a boundary that the cluster has chosen, or that an operator
+  /// has released. Older releases read it as a time that has passed, so backups keep their format.
+  static constexpr uint64_t kAutomaticStart = 1;
+  /// False if an operator has set the boundary at `start`, or if its origin is unknown.
+  bool has_automatic_start() const { return sticky_until_ms == kAutomaticStart; }
   /// True while a merge keeps the range from splitting and from moving.
   bool is_locked() const { return merge && merge->phase != MergeRecord::Phase::kAligning; }
   friend bool operator==(const RangeRecord&, const RangeRecord&) = default;

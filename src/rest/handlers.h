@@ -119,6 +119,7 @@ void put_rule(Call& call);
 void delete_rule(Call& call);
 void move_replica(Call& call);
 void merge_ranges(Call& call);
+void release_boundaries(Call& call);
 
 // -- The records of restores (restore_handlers.cc).
 void list_restores(Call& call);

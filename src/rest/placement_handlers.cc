@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "api/placement_json.h"
+#include "api/transaction_body.h"
 #include "rest/handlers.h"
 #include "rest/listing.h"
 
@@ -97,6 +98,14 @@ void merge_ranges(Call& call) {
     });
   };
   start_change(call, service::MergeRanges{call.path.group}, std::move(merged));
+}
+
+void release_boundaries(Call& call) {
+  service::KeepBorders release{{}, 0, 0, service::KeepBorders::Action::kRelease};
+  if (std::string wrong = api::parse_keys_body(call.body, release.keys); !wrong.empty()) {
+    return send_problem(*call.exchange, std::move(wrong));
+  }
+  start_change(call, std::move(release), then_no_content);
 }
 
 }  // namespace multiraft::rest

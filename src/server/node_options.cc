@@ -68,6 +68,8 @@ cluster::ControllerOptions controller_options(const ServerOptions& flags) {
   options.placement.split_ops_per_s = flags.split_ops_per_s;
   options.placement.merges = flags.merge;
   options.placement.merge_after_ns = flags.merge_after_ns;
+  options.placement.merges_tiny = flags.merge_tiny;
+  if (flags.has_merge_after) options.placement.tiny_after_ns = flags.merge_after_ns;
   options.heartbeat_ns = flags.heartbeat_ns;
   options.election_ns = flags.election_ns;
   return options;

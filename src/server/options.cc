@@ -145,9 +145,12 @@ ABSL_FLAG(uint32_t, dead_after_s, 300,
 ABSL_FLAG(uint32_t, move_mb_per_s, 64,
           "MiB per second that placement moves to one node, on average; 0: no limit");
 ABSL_FLAG(bool, repair_groups, false, "also replace the replicas of explicit groups on dead nodes");
-ABSL_FLAG(bool, merge, false, "merge neighbouring ranges that are small and have little load");
+ABSL_FLAG(bool, merge, false,
+          "true: merge all small ranges with little load, even after manual splits; false: merge "
+          "none; not set: merge tiny ranges and keep manual boundaries");
 ABSL_FLAG(uint32_t, merge_after_s, 3600,
-          "seconds for which range boundaries must be unchanged before a merge");
+          "seconds for which range boundaries must be unchanged before a merge; not set: 3600, "
+          "or 60 for tiny ranges");
 ABSL_FLAG(uint32_t, compare_every_s, 86400,
           "seconds between consistency checks of a group's replicas");
 ABSL_FLAG(std::string, config, "", "file of `name = value` lines with any of these flags");
@@ -287,7 +290,7 @@ Status read_allowed_hosts(const std::string& list, std::vector<std::string>& hos
 constexpr std::array<std::string_view, 4> kPathFlags = {"state_dir", "restore", "gossip_keys",
                                                         "security_dir"};
 
-Status read_file(const std::string& path, env::FileSystem& fs, const std::set<std::string>& given,
+Status read_file(const std::string& path, env::FileSystem& fs, std::set<std::string>& given,
                  std::vector<Setting>& overridden) {
   const auto settings = read_config_file(fs, path);
   if (!settings) return settings.status();
@@ -306,6 +309,7 @@ Status read_file(const std::string& path, env::FileSystem& fs, const std::set<st
     }
     MR_RETURN_IF_ERROR(assign(name, value, place));
   }
+  for (const Setting& setting : *settings) given.insert(setting.name);
   return Status::ok();
 }
 
@@ -663,6 +667,8 @@ Result<CommandLine> parse_command_line(int argc, const char* const* argv, env::F
   }
   MR_RETURN_IF_ERROR(check_paths(fs));
   MR_RETURN_IF_ERROR(check(line.options));
+  line.options.merge_tiny = line.options.merge || !given.contains("merge");
+  line.options.has_merge_after = given.contains("merge_after_s");
   MR_RETURN_IF_ERROR(check_overridden_state_dir(line, fs));
   MR_RETURN_IF_ERROR(check_gossip(line.options, fs));
   MR_RETURN_IF_ERROR(check_security(line.options));
@@ -676,7 +682,9 @@ std::string help_text() {
       "  multiraft -state_dir=DIR -id N [-raft :8080] [-api :9090] [-join HOST:PORT,...]\n\n"
       "Without -join and with an empty DIR the node creates a new cluster.\n\n";
   for (const std::string name : kFlagNames) {
-    const std::string value = flag(name).DefaultValue();
+    // No value of these flags has the same effect as leaving them out.
+    const bool has_default = name != "merge" && name != "merge_after_s";
+    const std::string value = has_default ? flag(name).DefaultValue() : "";
     text += "  -" + name + std::string(name.size() < 18 ? 18 - name.size() : 1, ' ') +
             std::string(flag(name).Help()) + (value.empty() ? "" : " [" + value + "]") + "\n";
   }

@@ -72,6 +72,8 @@ struct ServerOptions {
   bool repair_groups = false;
   bool merge = false;
   int64_t merge_after_ns = 0;
+  bool merge_tiny = true;
+  bool has_merge_after = false;  ///< -merge_after_s was given, and so applies to tiny ranges too.
   int64_t dead_after_ns = 0;
   uint64_t move_bytes_per_s = 0;  ///< 0: no limit.
   int64_t compare_interval_ns = 0;

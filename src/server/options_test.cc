@@ -46,6 +46,17 @@ TEST_F(Options, EveryWayToWriteAFlag_MeansTheSame) {
   EXPECT_FALSE(line->options.redirect);
 }
 
+TEST_F(Options, MergesOfTinyRanges_AreOnUnlessMergesAreTurnedOff) {
+  const auto options = [this](const char* flag) {
+    return parse({"-state_dir=/x", "-id=1", flag})->options;
+  };
+  EXPECT_TRUE(options("-workers=1").merge_tiny);
+  EXPECT_FALSE(options("-workers=1").has_merge_after);
+  EXPECT_TRUE(options("-merge").merge_tiny);
+  EXPECT_FALSE(options("-merge=false").merge_tiny);
+  EXPECT_TRUE(options("-merge_after_s=3600").has_merge_after);
+}
+
 TEST_F(Options, MergesAndRepairOfGroups_AreOffUnlessAskedFor) {
   auto line = parse({"-state_dir=/x", "-id=1"});
   ASSERT_TRUE(line) << line.status().message();

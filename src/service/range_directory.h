@@ -18,6 +18,8 @@ struct KeyRange {
   uint64_t version = 0;  ///< Version of the borders; higher is newer.
   std::string start;
   std::string end;
+  /// No operator has set the boundary at `start`. Only RangeDirectory::list() fills this in.
+  bool has_automatic_start = false;
 
   bool contains(std::string_view key) const { return start <= key && (end.empty() || key < end); }
 };

@@ -38,6 +38,7 @@ std::vector<KeyRange> RegistryRanges::list(std::string_view start, size_t limit)
   const registry::RangeEntry* entry = view->ranges().find_from(start);
   while (entry != nullptr && ranges.size() < limit) {
     ranges.push_back(*to_range(entry));
+    ranges.back().has_automatic_start = view->group(entry->group)->range->has_automatic_start();
     entry = entry->end.empty() ? nullptr : view->ranges().find_from(entry->end);
   }
   return ranges;

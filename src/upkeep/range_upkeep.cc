@@ -63,7 +63,7 @@ std::vector<GroupId> RangeUpkeep::ranges_on(NodeId node) const {
 
 void RangeUpkeep::split(GroupId range, SplitOrder order, Callback<void(Status)> done) {
   const bool by_size = order.reason == SplitOrder::Reason::kSize;
-  controller_->split_range(
+  controller_->split_automatically(
       range, std::move(order.key), host_->executor(0),
       [this, range, by_size, done = std::move(done),
        stats = controller_->range_stats().find(range).value_or(cluster::RangeStats())](

@@ -67,7 +67,7 @@ void PlacementAgent::serve(const AdminRequest& request, Reply reply) {
       return reply(Status(StatusCode::kInvalidArgument, "a split needs a range and a valid key"));
     }
     divider_.split(
-        split->range, split->key,
+        split->range, split->key, /*is_automatic=*/true,
         [reply = std::move(reply)](const Status& status) mutable { reply(empty_answer(status)); });
   } else if (const auto* question = std::get_if<PlacementQuery>(&request)) {
     if (!placer_) return reply(no_placer());

@@ -42,8 +42,12 @@ registry::OperationId operation_towards(const registry::RegistryView& view, Grou
 std::optional<registry::RegistryCommand> merge_command(const GroupRecord& left,
                                                        const GroupRecord* right, uint64_t unix_ms) {
   if (!left.range || !right || !right->range) return std::nullopt;
-  return registry::MergeRanges{left.id, right->id, left.range->version, right->range->version,
-                               unix_ms};
+  return registry::MergeRanges{left.id,
+                               right->id,
+                               left.range->version,
+                               right->range->version,
+                               unix_ms,
+                               right->range->has_automatic_start()};
 }
 
 const PlacedNode* find_node(const PlacementStatus& status, NodeId id) {
@@ -79,6 +83,7 @@ placement::Range planned_range(const GroupRecord& range, uint64_t unix_ms) {
     planned.start = range.range->start;
     planned.end = range.range->end;
     planned.merging = range.range->merge.has_value();
+    planned.has_automatic_start = range.range->has_automatic_start();
     planned.sticky = unix_ms < range.range->sticky_until_ms;
   }
   for (const MemberRecord& listed : range.members) {

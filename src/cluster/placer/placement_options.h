@@ -19,6 +19,8 @@ struct PlacementOptions {
   uint64_t split_ops_per_s = 0;   ///< Load at which ranges are split. 0: they are not.
   bool merges = false;            ///< Small neighbours with little load are merged.
   int64_t merge_after_ns = 3600 * env::kSecond;  ///< How long their borders must be unchanged.
+  bool merges_tiny = true;  ///< Tiny ranges with an automatic boundary are merged.
+  int64_t tiny_after_ns = 60 * env::kSecond;  ///< How long they must have been tiny.
   /// Adds what only the program knows: labels, the sizes of disk and engine, its use of the
   /// processors, whether it stops. Without it the node receives no replicas. Called on the
   /// controller's executor.

@@ -19,9 +19,9 @@ constexpr size_t kProblemsMax = 5;
 uint64_t to_ms(int64_t ns) { return static_cast<uint64_t>(ns / env::kMillisecond); }
 
 placement::Options planner_options(const PlacementOptions& given, const Timing& timing,
-                                   bool paused) {
+                                   const registry::RegistryView& view) {
   placement::Options options;
-  options.paused = paused;
+  options.paused = view.is_placement_held();
   options.essentials_only = !given.enabled;
   // Their leaders report no load, so the planner leaves them to upkeep::LeaderBalancer.
   options.explicit_groups = given.repairs_groups;
@@ -31,6 +31,9 @@ placement::Options planner_options(const PlacementOptions& given, const Timing& 
   options.split_ops_per_s = given.split_ops_per_s;
   options.merge = given.merges;
   options.merge_after_ms = to_ms(given.merge_after_ns);
+  // Even a partial restore, which does not hold placement, may be about to fill the empty ranges.
+  options.merge_tiny = given.merges_tiny && !view.unfinished_restore();
+  options.tiny_after_ms = to_ms(given.tiny_after_ns);
   if (given.range_bytes_max != 0) options.range_bytes_max = given.range_bytes_max;
   return options;
 }
@@ -64,7 +67,7 @@ Placer::Placer(NodeContext& context, const PlacementOptions& options, PlacementB
 
 void Placer::on_registry() {
   const auto before = std::exchange(view_, context_.followed);
-  planner_.set_options(planner_options(options_, context_.timing, view_->is_placement_held()));
+  planner_.set_options(planner_options(options_, context_.timing, *view_));
   if (&before->rules() != &view_->rules()) planner_.set_rules(view_->rules());
   if (&before->nodes() != &view_->nodes()) {
     survey_.follow(*view_);

@@ -94,12 +94,13 @@ bool is_superseded(const registry::RegistryView& view, GroupId range, ReplicaId 
 
 }  // namespace
 
-void RangeDivider::split(GroupId range, std::string key, Callback<void(Status)> done) {
+void RangeDivider::split(GroupId range, std::string key, bool is_automatic,
+                         Callback<void(Status)> done) {
   Work& work = work_[range];
   if (work.orders.size() >= limit_of("split orders", kOrdersMax)) {
     return done(Status(StatusCode::kOverloaded, "too many splits of this range are waiting"));
   }
-  work.orders.push_back({std::move(key), context_.now() + kOrderNs, std::move(done)});
+  work.orders.push_back({std::move(key), is_automatic, context_.now() + kOrderNs, std::move(done)});
   work_on(range);
 }
 
@@ -391,8 +392,16 @@ void RangeDivider::begin(GroupId range, const Facts& facts) {
 }
 
 void RangeDivider::reserve(GroupId range, const Facts& facts) {
-  const registry::ReserveSplit command{range, facts.descriptor.version, facts.term,
-                                       facts.members.voters, facts.members.learners};
+  registry::ReserveSplit command{range,
+                                 facts.descriptor.version,
+                                 facts.term,
+                                 facts.members.voters,
+                                 facts.members.learners,
+                                 work_.at(range).orders.front().is_automatic};
+  // During an upgrade the boundary stays unmarked, and so counts as an operator's.
+  if (registry::version_needed(command) > context_.view()->cluster_version()) {
+    command.is_automatic = false;
+  }
   context_.propose(command, [this, range, facts](const Outcome& outcome) {
     using registry::RegistryCode;
     // It may come to be all the same, or this node's copy of the registry is behind.

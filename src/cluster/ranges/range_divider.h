@@ -42,8 +42,8 @@ class RangeDivider {
 
   /// Done once both halves have leaders; at once where the range begins with the key already.
   /// kNotLeader: another node leads the range; kConflict: the key is another range's by now;
-  /// kUnavailable: not now; kUnknownOutcome.
-  void split(GroupId range, std::string key, Callback<void(Status)> done);
+  /// kUnavailable: not now; kUnknownOutcome. `is_automatic`: no operator has chosen the key.
+  void split(GroupId range, std::string key, bool is_automatic, Callback<void(Status)> done);
   /// This node leads the range from now on.
   void on_leading(GroupId range);
   /// Begins to compare, once in a while, what the registry says of the ranges that are led here.
@@ -58,6 +58,7 @@ class RangeDivider {
   using Facts = RangeFacts;
   struct Order {
     std::string key;
+    bool is_automatic = false;
     env::MonotonicTime deadline;  ///< Until it has been proposed.
     Callback<void(Status)> done;
     bool hinted = false;  ///< The members were asked to flush.

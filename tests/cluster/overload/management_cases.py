@@ -110,6 +110,8 @@ RANGE_CASES: dict[str, Case] = {
     "GET /v1/ranges": listing("/v1/ranges?limit=1000", many_ranges),
     "GET /v1/ranges/{id}": Fixed(ONE_RECORD, sample("GET", "/v1/ranges/{range}")),
     "POST /v1/ranges/split": [Shape("longest keys", longest_splits, 200, needs=(many_ranges,))],
+    "POST /v1/ranges/release": Fixed(
+        ONE_CHANGE, sample("POST", "/v1/ranges/release", {"keys": ["no boundary"]})),
     "POST /v1/ranges/lookup": [
         Shape("longest keys", longest_lookups, 400, modes=Mode.UNREAD, needs=(many_ranges,)),
     ],

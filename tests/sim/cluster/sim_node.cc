@@ -106,6 +106,7 @@ cluster::ControllerOptions SimNode::controller_options() const {
   if (settings_.merges_all) options.placement.range_bytes_max = 64 * limits::kMiB;
   options.placement.repairs_groups = settings_.repairs_groups;
   options.placement.merges = settings_.merges;
+  options.placement.merges_tiny = settings_.merges;
   options.placement.merge_after_ns = 3 * settings_.election_ns;
   options.placement.describe = [labels = settings_.labels](cluster::NodeLoad& load) {
     load.labels = labels;
