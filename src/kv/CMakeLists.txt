@@ -38,6 +38,8 @@ mr_test(kv_test
           rocks/background_pace_test.cc rocks/recovery_fence_test.cc
   DEPS mr_kv_testing rapidcheck rapidcheck_gtest)
 
+mr_test(kv_pace_test SOURCES rocks/write_limit_test.cc DEPS mr_kv_testing)
+
 mr_test(kv_idempotency_test SOURCES idempotency_test.cc stamp_test.cc DEPS mr_kv_testing)
 
 mr_test(kv_deleted_test

@@ -160,7 +160,7 @@ TEST(Level0Room, Ingestion_WaitsForCompactionsAndForOtherIngestions) {
   uint64_t level0 = 21;
   room.reserve(
       10, [&] { return --level0; }, [] { return false; });
-  EXPECT_EQ(level0 + 10, WritePressure::kFilesHigh - 1);
+  EXPECT_EQ(level0 + 10, WritePressure::kFilesLow - 1);
 
   int checks = 0;
   room.reserve(

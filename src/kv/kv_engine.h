@@ -183,6 +183,9 @@ class KvEngine : public StateMachineEngine {
   virtual void reclaim(bool /*urgent*/, std::atomic<bool>& /*cancelled*/) {}
   /// Any thread.
   virtual IdempotencyMemory idempotency_memory() const { return {}; }
+  /// The bytes per second to which writers should slow down, or nullopt if the engine keeps up or
+  /// is stuck. One thread calls it several times per second, with a monotonic time. Never blocks.
+  virtual std::optional<uint64_t> measure_write_limit(int64_t /*now_ns*/) { return std::nullopt; }
   virtual KvEngineStats stats() const = 0;
 };
 
@@ -220,8 +223,8 @@ struct RocksOptions {
 ///
 /// apply() buffers and may read the disk for a delete. commit() is one write; kOverloaded (a write
 /// stall) leaves the batch pending, and commit() is to be called again before more is applied.
-/// RocksDB never slows a writer down: it takes a batch at once or refuses it, and keeps_up() asks
-/// for less before it has to.
+/// RocksDB never slows a writer down: it takes a batch at once or refuses it, and
+/// measure_write_limit() and keeps_up() ask for less before it has to.
 /// destroy() waits for a flush, whatever the number of groups, and SnapshotWriter::finish() for a
 /// flush and a file ingestion. destroy() is kOverloaded while a worker has not committed the last
 /// effects of one of the groups.

@@ -1,6 +1,7 @@
 #pragma once
 // Makes a command that ingests many table files wait until level 0 has room for them. Otherwise a
-// few such commands would make the node refuse the writes of all its groups.
+// few such commands would make the node refuse the writes of all its groups, with no room left to
+// pace them first.
 
 #include <absl/functional/function_ref.h>
 
@@ -16,8 +17,10 @@ namespace multiraft::kv {
 /// One per engine. Thread-safe.
 class Level0Room {
  public:
-  /// With fewer files, RocksDB starts no compaction, so waiting would not help.
-  static constexpr uint64_t kCompactedFilesMin = 4;
+  /// With fewer than `compacted_files_min`, RocksDB starts no compaction, so waiting would not
+  /// help.
+  explicit Level0Room(int compacted_files_min = 4)
+      : compacted_files_min_(static_cast<uint64_t>(compacted_files_min)) {}
 
   /// Blocks until there is room, but for at most 20 seconds, because a committed command must be
   /// applied even if compactions fail. Call release() after the ingestion in any case.
@@ -27,7 +30,7 @@ class Level0Room {
     const MutexLock lock(mutex_);
     for (int check = 0; check < kChecksMax && !is_cancelled(); ++check) {
       const uint64_t taken = count_level0() + reserved_;
-      if (taken < kCompactedFilesMin || taken + files < WritePressure::kFilesHigh) break;
+      if (taken < compacted_files_min_ || taken + files < WritePressure::kFilesLow) break;
       Progress::note();
       pause_.wait_for(mutex_, std::chrono::milliseconds(50), [] { return false; });
     }
@@ -39,6 +42,7 @@ class Level0Room {
   }
 
  private:
+  const uint64_t compacted_files_min_;
   Mutex mutex_;
   multiraft::Condition pause_;
   uint64_t reserved_ MR_GUARDED_BY(mutex_) = 0;

@@ -237,6 +237,9 @@ class RocksEngine final : public KvEngine {
   Status commit(uint32_t worker) override;
   void request_flush() override;
   Status keeps_up() const override;
+  std::optional<uint64_t> measure_write_limit(int64_t now_ns) override {
+    return listener_->measure_write_limit(now_ns, options_.write_buffers_max);
+  }
   void reclaim(bool urgent, std::atomic<bool>& cancelled) override;
   Status flush() override;
   KvEngineStats stats() const override;
@@ -309,7 +312,7 @@ class RocksEngine final : public KvEngine {
       options_.idempotency_bytes.value_or(options_.block_cache_bytes / 2)};
   TableBorders table_borders_;
   std::atomic<uint64_t> staged_files_{0};
-  Level0Room level0_room_;
+  Level0Room level0_room_{rocks_options_.level0_file_num_compaction_trigger};
   std::atomic<uint64_t> batches_refused_{0};
 
   Mutex mutex_;

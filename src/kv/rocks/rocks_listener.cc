@@ -2,6 +2,7 @@
 
 #include <rocksdb/system_clock.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <string>
 
@@ -74,6 +75,16 @@ void RocksListener::measure(rocksdb::DB& db) {
   const uint64_t files = level0_files(db);
   pressure_.update(files, pending);
   pace_.set_backlog(files, pending);
+}
+
+std::optional<uint64_t> RocksListener::measure_write_limit(int64_t now_ns, int memtables_max) {
+  const uint64_t written = pace_.written_bytes();
+  const std::optional<uint64_t> flushes =
+      flush_limit_.update({now_ns, pace_.flush_lag(memtables_max), pace_.flushed_bytes(), written});
+  const std::optional<uint64_t> compactions =
+      compaction_limit_.update({now_ns, pressure_.lag(), pace_.compacted_bytes(), written});
+  if (flushes && compactions) return std::min(flushes, compactions);
+  return flushes ? flushes : compactions;
 }
 
 void RocksListener::OnCompactionCompleted(rocksdb::DB* db, const rocksdb::CompactionJobInfo&) {

@@ -8,6 +8,7 @@
 #include "kv/rocks/background_pace.h"
 #include "kv/rocks/flush_gate.h"
 #include "kv/rocks/flush_tracker.h"
+#include "kv/rocks/write_limit.h"
 #include "kv/rocks/write_pressure.h"
 
 namespace multiraft::kv {
@@ -19,11 +20,17 @@ uint64_t rocks_now_ns();
 /// database, whose threads call it.
 class RocksListener final : public rocksdb::EventListener {
  public:
-  explicit RocksListener(uint64_t memtable_bytes) : pace_(tracker_, memtable_bytes) {}
+  explicit RocksListener(uint64_t memtable_bytes)
+      : pace_(tracker_, memtable_bytes),
+        pressure_(memtable_bytes),
+        flush_limit_(WriteLimit::for_flushes(memtable_bytes)),
+        compaction_limit_(WriteLimit::for_compactions(memtable_bytes)) {}
 
   BackgroundPace& pace() { return pace_; }
   FlushTracker& tracker() { return tracker_; }
   const WritePressure& pressure() const { return pressure_; }
+  /// See KvEngine::measure_write_limit().
+  std::optional<uint64_t> measure_write_limit(int64_t now_ns, int memtables_max);
 
   /// Fails while the database is recovering from a temporary error (flush_gate.h).
   Status can_flush() const;
@@ -48,6 +55,8 @@ class RocksListener final : public rocksdb::EventListener {
   /// result of a later compaction, and writes would be refused with no work left to correct that.
   Mutex measuring_;
   WritePressure pressure_;
+  WriteLimit flush_limit_;
+  WriteLimit compaction_limit_;
 };
 
 uint64_t level0_files(rocksdb::DB& db);

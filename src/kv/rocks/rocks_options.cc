@@ -91,6 +91,7 @@ rocksdb::Options make_rocks_options(const RocksOptions& options,
   out.level0_slowdown_writes_trigger = kLevel0FilesStop;
   out.level0_stop_writes_trigger = kLevel0FilesStop;
   out.soft_pending_compaction_bytes_limit = 0;
+  out.hard_pending_compaction_bytes_limit = WritePressure::pending_stop(options.write_buffer_bytes);
 
   // Unused files are deleted in the background, not by the last reader.
   out.avoid_unnecessary_blocking_io = true;

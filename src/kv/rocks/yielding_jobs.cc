@@ -33,9 +33,11 @@ class YieldingCollector final : public rocksdb::TablePropertiesCollector {
   const char* Name() const override { return "Yielding"; }
   rocksdb::Status AddUserKey(const rocksdb::Slice& key, const rocksdb::Slice& value,
                              rocksdb::EntryType, rocksdb::SequenceNumber, uint64_t) override {
-    bytes_ += kRowOverheadBytes + key.size() + value.size();
-    if (bytes_ >= kBytesPerYield) {
-      bytes_ = 0;
+    bytes_ += key.size() + value.size();
+    if (bytes_ + ++rows_ * kRowOverheadBytes >= kBytesPerYield) {
+      if (reason_ == TableReason::kFlush) pace_.count_flushed(bytes_);
+      if (reason_ == TableReason::kCompaction) pace_.count_compacted(bytes_);
+      bytes_ = rows_ = 0;
       pace_.count_step();
       if (may_yield()) env::yield_cpu();
     }
@@ -59,6 +61,7 @@ class YieldingCollector final : public rocksdb::TablePropertiesCollector {
   const BackgroundPace& pace_;
   const TableReason reason_;
   size_t bytes_ = 0;
+  size_t rows_ = 0;
 };
 
 class YieldingCollectorFactory final : public rocksdb::TablePropertiesCollectorFactory {
