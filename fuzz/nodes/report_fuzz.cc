@@ -1,10 +1,11 @@
-// The report of another node. What can be decoded must encode to the same bytes, and the clock must
-// accept any times in it.
+// The report or the pace notice of another node. What can be decoded must encode to the same bytes,
+// and the clock must accept any times in it.
 
 #include <cstddef>
 #include <cstdint>
 #include <string_view>
 
+#include "admission/pace_notice.h"
 #include "base/assert.h"
 #include "nodes/cluster_clock.h"
 #include "nodes/self_report.h"
@@ -22,6 +23,9 @@ class StillClock final : public env::Clock {
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view bytes(reinterpret_cast<const char*>(data), size);
+  if (const auto notice = admission::decode_pace_notice(bytes)) {
+    MR_ASSERT(bytes.starts_with(admission::encode(*notice)));
+  }
   const auto report = nodes::decode_self_report(bytes);
   if (!report) return 0;
   MR_ASSERT(bytes.starts_with(nodes::encode(*report)));

@@ -24,6 +24,8 @@ std::vector<TenantStats> Tenants::stats() const {
   for (const auto& [label, usage] : labels_) {
     TenantStats& stats = all.emplace_back(TenantStats{label, usage->memory_bytes});
     for (size_t i = 0; i < stats.denials.size(); ++i) stats.denials[i] = usage->denials[i];
+    stats.paced_writes = usage->paced_writes;
+    stats.paced_ns = usage->paced_ns;
   }
   return all;
 }

@@ -34,6 +34,8 @@ inline constexpr std::array<std::string_view, 7> kResourceNames = {
 struct Usage {
   std::atomic<uint64_t> memory_bytes{0};
   std::array<std::atomic<uint64_t>, kResourceNames.size()> denials{};
+  std::atomic<uint64_t> paced_writes{0};
+  std::atomic<uint64_t> paced_ns{0};  ///< The sum of their delays.
 };
 
 /// Thread-safe.
@@ -63,6 +65,8 @@ struct TenantStats {
   std::string label;
   uint64_t memory_bytes = 0;
   std::array<uint64_t, kResourceNames.size()> denials{};
+  uint64_t paced_writes = 0;
+  uint64_t paced_ns = 0;
 };
 
 /// One per node. Thread-safe. A tenant exists for as long as anybody refers to it.

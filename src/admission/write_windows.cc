@@ -29,6 +29,23 @@ Status waited_too_long() {
           "retry in a moment, and send fewer writes at once"};
 }
 
+Status too_many_bytes() {
+  return {StatusCode::kOverloaded,
+          "too many bytes of writes are waiting, so this write was not applied: retry in a moment, "
+          "and send fewer writes at once"};
+}
+
+Status disk_is_too_slow() {
+  return {StatusCode::kOverloaded,
+          "writes are paced because the disk of a member has fallen behind, and this one would "
+          "have waited too long, so it was not applied: retry in a moment, and send fewer writes "
+          "at once"};
+}
+
+WritePacer::Write paced_write(const Account& account, const WriteWindows::Write& write) {
+  return {account.tenant().id(), write.group, write.bytes, write.cost};
+}
+
 }  // namespace
 
 WriteWindows::Slot::Slot(std::shared_ptr<Window> window, const Write& write, env::MonotonicTime now)
@@ -81,7 +98,8 @@ std::optional<WriteWindows::Slot> WriteWindows::try_enter(const Account& account
 bool WriteWindows::is_full(const Account& account, GroupId group) const {
   const Key key{account.tenant().id(), group};
   const auto window = windows_.find(key);
-  return waiting_.contains(key) || (window != windows_.end() && !window->second->has_room());
+  return is_pacing() || waiting_.contains(key) ||
+         (window != windows_.end() && !window->second->has_room());
 }
 
 bool WriteWindows::has_memory(Key key, size_t bytes) const {
@@ -119,30 +137,80 @@ Status WriteWindows::check_backlog(const Account& account, std::optional<GroupId
           "moment, and send fewer writes at once"};
 }
 
-void WriteWindows::enqueue(const Account& account, const Write& write, Start start) {
-  const Key key{account.tenant().id(), write.group};
-  const size_t bytes = kWaitingWriteBytes + write.bytes;
-  if (!has_memory(key, bytes)) {
-    account.tenant().count_denial(Resource::kWrites);
-    return executor_.defer([start = std::move(start)]() mutable {
-      start({StatusCode::kOverloaded,
-             "too many bytes of writes are waiting, so this write was not applied: retry in a "
-             "moment, and send fewer writes at once"},
-            {});
-    });
-  }
+WriteWindows::Waiting WriteWindows::waiting_write(const Account& account, const Write& write,
+                                                  Start start) const {
   const env::MonotonicTime now = clock_.now();
-  if (account.is_due(now + kWindowTickNs)) {
-    account.tenant().count_denial(Resource::kWrites);
-    return executor_.defer([start = std::move(start)]() mutable { start(waited_too_long(), {}); });
+  const int64_t wait_ns = std::min(kWaitNsMax, (account.wait_until(now) - now) / 2);
+  return {account, write, kWaitingWriteBytes + write.bytes, now + wait_ns, std::move(start)};
+}
+
+void WriteWindows::refuse(Waiting waiting, Status why) {
+  waiting.account.tenant().count_denial(Resource::kWrites);
+  executor_.defer(
+      [start = std::move(waiting.start), why = std::move(why)]() mutable { start(why, {}); });
+}
+
+void WriteWindows::enqueue(Waiting waiting) {
+  const Key key{waiting.account.tenant().id(), waiting.write.group};
+  if (!has_memory(key, waiting.bytes)) return refuse(std::move(waiting), too_many_bytes());
+  if (waiting.account.is_due(clock_.now() + kWindowTickNs)) {
+    return refuse(std::move(waiting), waited_too_long());
   }
   MR_COVERAGE("admission: write waits for its window");
-  const int64_t wait_ns = std::min(kWaitNsMax, (account.wait_until(now) - now) / 2);
   Queue& queue = waiting_[key];
-  queue.writes.push_back({account, write, bytes, now + wait_ns, std::move(start)});
-  queue.bytes += bytes;
-  waiting_bytes_.add(bytes);
+  queue.bytes += waiting.bytes;
+  waiting_bytes_.add(waiting.bytes);
+  queue.writes.push_back(std::move(waiting));
   schedule_tick();
+}
+
+void WriteWindows::enter(Waiting waiting) {
+  if (std::optional<Slot> slot = try_enter(waiting.account, waiting.write)) {
+    return waiting.start(Status::ok(), std::move(*slot));
+  }
+  enqueue(std::move(waiting));
+}
+
+void WriteWindows::pace(const Account& account, const Write& write, Start start) {
+  const env::MonotonicTime now = clock_.now();
+  Waiting waiting = waiting_write(account, write, std::move(start));
+  // The rest of its time is for a late tick and for its window.
+  const int64_t wait_ns_max = (waiting.deadline - now) / 5 * 4;
+  const std::optional<int64_t> wait_ns = pacer_->reserve(paced_write(account, write), wait_ns_max);
+  if (!wait_ns) return refuse(std::move(waiting), disk_is_too_slow());
+  if (*wait_ns == 0) return enter(std::move(waiting));
+  if (!has_memory({account.tenant().id(), write.group}, waiting.bytes)) {
+    pacer_->cancel(paced_write(account, write));
+    return refuse(std::move(waiting), too_many_bytes());
+  }
+  Usage& usage = account.tenant().usage();
+  usage.paced_writes.fetch_add(1, std::memory_order_relaxed);
+  usage.paced_ns.fetch_add(static_cast<uint64_t>(*wait_ns), std::memory_order_relaxed);
+  waiting_bytes_.add(waiting.bytes);
+  paced_.emplace(now + *wait_ns, std::move(waiting));
+  schedule_tick();
+}
+
+void WriteWindows::release_paced() {
+  const env::MonotonicTime now = clock_.now();
+  const bool releases_all = !is_pacing();
+  // A callback may add writes, so the map is not changed after the first one.
+  std::vector<Waiting> released;
+  for (auto next = paced_.begin(); next != paced_.end();) {
+    const auto each = next++;
+    if (!releases_all && now < each->first && !each->second.account.has_ended()) continue;
+    waiting_bytes_.subtract(each->second.bytes);
+    released.push_back(std::move(each->second));
+    paced_.erase(each);
+  }
+  for (Waiting& each : released) {
+    if (const Status status = check(each); !status) {
+      pacer_->cancel(paced_write(each.account, each.write));
+      each.start(status, {});
+    } else {
+      enter(std::move(each));
+    }
+  }
 }
 
 void WriteWindows::finish(Slot slot, std::optional<Measured> measured) {
@@ -212,6 +280,7 @@ void WriteWindows::advance(Key key) {
 }
 
 void WriteWindows::advance_all() {
+  release_paced();
   std::vector<Key> keys;
   keys.reserve(waiting_.size());
   for (const auto& each : waiting_) keys.push_back(each.first);
@@ -222,7 +291,7 @@ void WriteWindows::advance_all() {
 }
 
 void WriteWindows::schedule_tick() {
-  if (waiting_.empty() || std::exchange(is_tick_scheduled_, true)) return;
+  if ((waiting_.empty() && paced_.empty()) || std::exchange(is_tick_scheduled_, true)) return;
   executor_.run_at(clock_.now() + kWindowTickNs, if_alive(lifetime_, [this] {
                      is_tick_scheduled_ = false;
                      advance_all();

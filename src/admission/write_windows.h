@@ -13,6 +13,7 @@
 #include "admission/account.h"
 #include "admission/meter.h"
 #include "admission/span_estimate.h"
+#include "admission/write_pacer.h"
 #include "base/counter.h"
 #include "base/lifetime.h"
 #include "base/limits.h"
@@ -25,7 +26,8 @@ namespace multiraft::admission {
 
 /// A proposed write can be neither refused nor overtaken, and every replica has to apply it. So a
 /// tenant may have only a window of work in progress in each group. Its further writes wait here,
-/// where they delay nobody else and can still be refused.
+/// where they delay nobody else and can still be refused. While the disk of a member is too slow, a
+/// write first waits for its turn from the WritePacer.
 ///
 /// One per worker, used on its thread, for the requests that this worker serves.
 class WriteWindows {
@@ -76,20 +78,22 @@ class WriteWindows {
   using Start = Callback<void(const Status&, Slot)>;
 
   /// `bytes_max` is the memory for waiting writes. Short queues may exceed it by a sixteenth, so
-  /// that a flood does not cause refusals for other tenants.
-  WriteWindows(env::Executor& executor, const env::Clock& clock, size_t bytes_max)
-      : executor_(executor), clock_(clock), bytes_max_(bytes_max) {}
+  /// that a flood does not cause refusals for other tenants. Without a `pacer`, nothing is paced.
+  WriteWindows(env::Executor& executor, const env::Clock& clock, size_t bytes_max,
+               WritePacer* pacer = nullptr)
+      : executor_(executor), clock_(clock), bytes_max_(bytes_max), pacer_(pacer) {}
 
   /// Calls `start` once, now or later. An error is never reported during this call. The writes of a
-  /// tenant to one group start in the order of their arrival.
+  /// tenant to one group start in the order of their arrival, unless they are paced.
   template <class SomeStart>
   void run(const Account& account, const Write& write, SomeStart start) {
+    if (is_pacing()) return pace(account, write, std::move(start));
     if (std::optional<Slot> slot = try_enter(account, write)) {
       return start(Status::ok(), std::move(*slot));
     }
-    enqueue(account, write, std::move(start));
+    enqueue(waiting_write(account, write, std::move(start)));
   }
-  /// True if a write would have to wait.
+  /// True if a write may have to wait.
   bool is_full(const Account& account, GroupId group) const;
   /// Fails if the tenant sends writes so much faster than the group applies them that another one
   /// would be refused. Ask before parsing a large request, or the worker spends its time on writes
@@ -135,7 +139,13 @@ class WriteWindows {
   std::optional<Slot> try_enter(const Account& account, const Write& write);
   bool has_memory(Key key, size_t bytes) const;
   bool is_flooded(Key key) const;
-  void enqueue(const Account& account, const Write& write, Start start);
+  Waiting waiting_write(const Account& account, const Write& write, Start start) const;
+  void refuse(Waiting waiting, Status why);
+  void enqueue(Waiting waiting);
+  void enter(Waiting waiting);
+  bool is_pacing() const { return pacer_ != nullptr && pacer_->is_active() && !lifetime_.ended(); }
+  void pace(const Account& account, const Write& write, Start start);
+  void release_paced();
   Status check(const Waiting& waiting) const;
   void advance(Key key);
   void advance_all();
@@ -145,6 +155,8 @@ class WriteWindows {
   env::Executor& executor_;
   const env::Clock& clock_;
   const size_t bytes_max_;
+  WritePacer* const pacer_;
+  std::multimap<env::MonotonicTime, Waiting> paced_;  ///< By the time of their turn.
   std::map<Key, std::shared_ptr<Window>> windows_;
   std::map<Key, Queue> waiting_;  ///< No queue is empty.
   Counter waiting_bytes_;

@@ -12,6 +12,8 @@
 #include "kv/command.h"
 #include "kv/reader_of.h"
 #include "kv/revision_floor.h"
+#include "kv/txn/step.h"
+#include "nodes/node_table.h"
 #include "service/admitted_write.h"
 #include "service/txn/kept_views.h"
 #include "service/txn/lock_queue.h"
@@ -24,6 +26,27 @@ namespace {
 /// A flush before a split costs a table file and three syncs. With less data than this, it would
 /// shorten the split's own flush by only a few milliseconds.
 constexpr uint64_t kFlushBytesMin = 1 * limits::kMiB;
+constexpr int64_t kPaceNoticeTimeoutNs = env::kSecond;
+
+/// Other requests wait for the locks that the later steps of a transaction release.
+bool is_vital_command(std::string_view command) {
+  const std::optional<kv::Step::Kind> step = kv::step_kind(command);
+  if (!step) return etcd::is_vital(command);
+  return step != kv::Step::Kind::kBegin && step != kv::Step::Kind::kLock;
+}
+
+/// A group does not depend on its learners. An operator drains a node whose disk is failing, so
+/// that it no longer slows the others down.
+std::vector<NodeId> pacing_members(const registry::RegistryView& view, GroupId group) {
+  std::vector<NodeId> nodes;
+  const registry::GroupRecord* const record = view.group(group);
+  if (record == nullptr) return nodes;
+  for (const registry::MemberRecord& member : record->members) {
+    const NodeId node = member.replica.node();
+    if (member.voter && !member.leaving && !cluster::is_drained(view, node)) nodes.push_back(node);
+  }
+  return nodes;
+}
 
 bool has_wrong_state(const registry::RegistryView& view, GroupId group, NodeId node) {
   const registry::GroupRecord* record = view.group(group);
@@ -60,6 +83,10 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine) 
     report.initial_group = usage_probe_.usage();
   };
   options.serve_keys = std::bind_front(&KvNode::serve_keys, this);
+  options.serve_pace = [this](NodeId from, std::string_view notice) -> Result<SharedBytes> {
+    if (!serves_keys_) return Status(StatusCode::kUnavailable, "it is still starting");
+    return pace_exchange_->serve(from, notice);
+  };
   options.replica_events = {std::bind_front(&etcd::Stores::on_leadership, stores_.get()),
                             std::bind_front(&etcd::Stores::on_applied, stores_.get())};
   const uint64_t buffer_bytes = options.host.buffer_bytes;
@@ -82,7 +109,7 @@ void KvNode::connect_engine(NodeOptions& options) {
   host.engine = [this](GroupId) -> StateMachineEngine& { return *engine_; };
   host.engines = {engine_.get()};
   host.increases_state_size = [](GroupId, std::string_view command) { return kv::grows(command); };
-  host.is_vital = &etcd::is_vital;
+  host.is_vital = &is_vital_command;
   host.is_awaited = [this](GroupId group, StateMachine&) {
     return watch_feed_.is_watched(group) || stores_->service_of(group) != nullptr;
   };
@@ -174,8 +201,10 @@ void KvNode::start_services(uint64_t buffer_bytes) {
   workers.reserve(host.workers());
   for (uint32_t i = 0; i < host.workers(); ++i) workers.push_back(&host.executor(i));
   admission_ = std::make_unique<admission::Controller>(
-      host.pool(), env_.clock(), workers, host::worker_share(buffer_bytes, host.workers()));
+      host.pool(), env_.clock(), workers, host::worker_share(buffer_bytes, host.workers()),
+      [this](GroupId group) { return pacing_members(*node_.controller().view(), group); });
   admission_->read_pool().set_threads_max(options_.read_threads_max);
+  start_pacing();
   context_.node = options_.id;
   context_.host = &host;
   context_.controller = &node_.controller();
@@ -243,6 +272,38 @@ void KvNode::start_services(uint64_t buffer_bytes) {
       [this] { routers_[0]->start_sweeper([this] { context_.kept_views->drop_unused(); }); });
 }
 
+void KvNode::start_pacing() {
+  using admission::PaceExchange;
+  host::NodeHost& host = node_.host();
+  PaceExchange::Hooks hooks;
+  hooks.measure = [this, &host]() -> std::optional<PaceExchange::Limit> {
+    const std::optional<uint64_t> limit = engine_->measure_write_limit(env_.clock().now().ns);
+    // A stalled node has handed its leaderships over, and its groups continue without it.
+    if (!limit || host.disk_stalled_ns() || host.engine_stalled_ns()) return std::nullopt;
+    // If pacing has not kept the engine from its limit, the cause is elsewhere. For example, the
+    // node catches up after a restart. Bulk loads then wait for it, but applications do not.
+    return PaceExchange::Limit{*limit, /*spares_small_writes=*/!engine_->keeps_up()};
+  };
+  hooks.peers = [this, &host] {
+    std::vector<NodeId> peers;
+    const auto view = node_.controller().view();
+    for (const registry::NodeRecord& node : view->nodes()) {
+      // Nodes of 0.3.0 and earlier do not know the request.
+      if (node.id != options_.id && host.transport().nodes().versions().has_announced(node.id)) {
+        peers.push_back(node.id);
+      }
+    }
+    return peers;
+  };
+  hooks.ask = [&host](NodeId node, SharedBytes notice, Callback<void(Result<SharedBytes>)> done) {
+    host.ask(node, wire::RequestKind::kAdmin, std::move(notice), kPaceNoticeTimeoutNs,
+             host.executor(0), std::move(done));
+  };
+  pace_exchange_ = std::make_unique<PaceExchange>(options_.id, admission_->pacer(),
+                                                  host.executor(0), env_.clock(), std::move(hooks));
+  host.executor(0).post([this] { pace_exchange_->start(); });
+}
+
 void KvNode::serve_keys(NodeId from, const SharedBytes& request, host::PeerPatience patience,
                         Callback<void(Result<SharedBytes>)> done) {
   if (!serves_keys_) return done(Status(StatusCode::kUnavailable, "it is still starting"));
@@ -258,6 +319,8 @@ KvNodeStats KvNode::stats() const {
   stats.engine = engine_->stats();
   stats.cold_reads = admission_->read_pool().count();
   stats.tenants = admission_->tenants()->stats();
+  stats.write_limit = pace_exchange_->limit();
+  stats.slow_nodes = admission_->pacer().slow_nodes();
   stats.lock_bytes = transactions_.tables().memory_bytes();
   stats.watch_history_bytes = watch_feed_.history_bytes();
   stats.led_ranges = ranges_.metrics();
@@ -297,6 +360,7 @@ void KvNode::stop() {
   stop_upkeep();
   for (size_t i = 0; i < routers_.size(); ++i) {
     routers_[i]->executor().run_and_wait([this, i] {
+      if (i == 0) pace_exchange_->stop();
       routers_[i]->stop();
       context_.lock_queues[i]->stop();
       admission_->windows_of(routers_[i]->executor()).stop();
@@ -315,6 +379,10 @@ void KvNode::close() {
 void KvNode::destroy_host() {
   stores_->stop();
   stop_upkeep();
+  // Its rounds use the host and the controller, which must not be destroyed during one.
+  if (pace_exchange_) {
+    routers_[0]->executor().run_and_wait([this] { pace_exchange_->stop(); });
+  }
   // Watches have timers on the executors of the host, which may or may not have ended by now.
   for (const auto& router : routers_) {
     router->executor().run_and_wait([&router] { router->watches().stop(); });
@@ -325,6 +393,7 @@ void KvNode::destroy_host() {
   routers_.clear();
   peers_.clear();
   services_.clear();
+  pace_exchange_.reset();
   // Waiting reads hold readers, which must not outlive the engine.
   admission_.reset();
   context_.lock_queues.clear();

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "admission/controller.h"
+#include "admission/pace_exchange.h"
 #include "env/event_history.h"
 #include "etcd/store/stores.h"
 #include "keyspace/host_peers.h"
@@ -75,6 +76,8 @@ struct KvNodeStats {
   kv::KvEngineStats engine;
   uint64_t cold_reads = 0;
   std::vector<admission::TenantStats> tenants;
+  uint64_t write_limit = 0;  ///< See admission::PaceExchange::limit().
+  uint64_t slow_nodes = 0;   ///< The nodes for which this one paces writes.
   uint64_t lock_bytes = 0;
   uint64_t watch_history_bytes = 0;
   upkeep::RangeMetrics led_ranges;
@@ -146,6 +149,7 @@ class KvNode {
   void start_upkeep();
   void stop_upkeep();
   void start_services(uint64_t buffer_bytes);
+  void start_pacing();
   void start_expiry();
   void serve_keys(NodeId from, const SharedBytes& request, host::PeerPatience patience,
                   Callback<void(Result<SharedBytes>)> done);
@@ -167,11 +171,12 @@ class KvNode {
   std::unique_ptr<upkeep::ExpirySweeper> sweeper_;
   std::unique_ptr<upkeep::LeaderBalancer> balancer_;
   std::unique_ptr<admission::Controller> admission_;
+  std::unique_ptr<admission::PaceExchange> pace_exchange_;
   std::set<std::shared_ptr<MemoryBudget>> request_budgets_;  ///< Workers may share one.
   std::vector<std::unique_ptr<service::NodeService>> services_;
   std::vector<std::unique_ptr<keyspace::HostPeers>> peers_;
   std::vector<std::unique_ptr<keyspace::Router>> routers_;
-  std::atomic<bool> serves_keys_{false};  ///< The workers may use the routers.
+  std::atomic<bool> serves_keys_{false};  ///< The workers may use the routers and the exchange.
 };
 
 }  // namespace multiraft::node

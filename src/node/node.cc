@@ -3,6 +3,7 @@
 #include <future>
 #include <utility>
 
+#include "admission/pace_notice.h"
 #include "cluster/common/node_files.h"
 #include "cluster/members/leader_fitness.h"
 #include "host/worker/worker_count.h"
@@ -26,6 +27,7 @@ class Node::HostReports final : public host::HostListener {
       : node_(node),
         controller_(*node.controller_),
         serve_keys_(std::move(options.serve_keys)),
+        serve_pace_(std::move(options.serve_pace)),
         events_(std::move(options.replica_events)) {}
 
   void on_leadership(GroupId group, const raft::SoftState& state, Term term) override {
@@ -55,6 +57,8 @@ class Node::HostReports final : public host::HostListener {
       serve_keys(from, std::move(request), std::move(respond));
     } else if (ReportExchange::is_query(request.payload.view())) {
       node_.report_exchange_->on_request(from, request.payload.view(), std::move(respond));
+    } else if (serve_pace_ && admission::is_pace_notice(request.payload.view())) {
+      respond_with(serve_pace_(from, request.payload.view()), respond);
     } else if (nodes::gossip::is_exchange(request.payload)) {
       node_.gossip_->on_request(std::move(request.payload), std::move(respond));
     } else {
@@ -85,6 +89,12 @@ class Node::HostReports final : public host::HostListener {
   void on_fatal(const Status& status) override { controller_.on_fatal(status); }
 
  private:
+  static void respond_with(Result<SharedBytes> reply,
+                           Callback<void(StatusCode, SharedBytes)>& respond) {
+    if (reply) return respond(StatusCode::kOk, std::move(*reply));
+    respond(reply.status().code(), SharedBytes::copy_of(reply.status().message()));
+  }
+
   void serve_keys(NodeId from, wire::Request request,
                   Callback<void(StatusCode, SharedBytes)> respond) {
     if (!serve_keys_) {
@@ -92,14 +102,14 @@ class Node::HostReports final : public host::HostListener {
     }
     serve_keys_(from, std::move(request.payload), {request.timeout_ms, request.leader_wait_ms},
                 [respond = std::move(respond)](Result<SharedBytes> reply) mutable {
-                  if (reply) return respond(StatusCode::kOk, std::move(*reply));
-                  respond(reply.status().code(), SharedBytes::copy_of(reply.status().message()));
+                  respond_with(std::move(reply), respond);
                 });
   }
 
   Node& node_;
   cluster::Controller& controller_;
   const KeyServer serve_keys_;
+  const decltype(NodeOptions::serve_pace) serve_pace_;
   const ReplicaEvents events_;
 };
 

@@ -69,6 +69,8 @@ struct NodeOptions {
   host::HostOptions host;
   GossipOptions gossip;
   KeyServer serve_keys;  ///< Empty: such requests are refused.
+  /// Handles an admission::PaceNotice of another node, on any worker. Empty: it is refused.
+  std::function<Result<SharedBytes>(NodeId from, std::string_view)> serve_pace;
   ReplicaEvents replica_events;
   /// Optional. Adds to what the node reports of itself. Called on any worker, each second.
   std::function<void(nodes::SelfReport&)> describe;

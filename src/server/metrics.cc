@@ -336,6 +336,23 @@ void add_admission(const node::KvNodeStats& kv, Families& f) {
       f.label_last("resource", admission::kResourceNames[i]);
     }
   }
+  for (const admission::TenantStats& tenant : kv.tenants) {
+    f.counter("multiraft_tenant_paced_writes_total",
+              "Writes of a tenant that were delayed because a disk had fallen behind",
+              tenant.paced_writes);
+    f.label_last("tenant", tenant.label);
+  }
+  for (const admission::TenantStats& tenant : kv.tenants) {
+    f.counter("multiraft_tenant_paced_seconds_total",
+              "The sum of the delays of a tenant's paced writes",
+              static_cast<double>(tenant.paced_ns) / 1e9);
+    f.label_last("tenant", tenant.label);
+  }
+  f.gauge("multiraft_engine_write_limit_bytes_per_second",
+          "The rate to which the cluster paces writes for this node's disk; 0 without a limit",
+          kv.write_limit);
+  f.gauge("multiraft_pacing_nodes",
+          "Nodes for whose disks this node paces writes, including itself", kv.slow_nodes);
   f.gauge("multiraft_transaction_lock_bytes", "Memory of the locks in the replicas of this node",
           kv.lock_bytes);
 }
