@@ -166,7 +166,7 @@ class Core {
   void broadcast_appends(LeaderRole& leader);
   /// Sends new entries to every member that can take them.
   void broadcast_pending(LeaderRole& leader);
-  bool send_append(Progress& member, bool even_if_empty);
+  bool send_append(Progress& member, bool even_if_empty, bool with_entries = true);
   /// True if this member does not know the current commit index.
   bool is_news(const Progress& member) const;
   bool send_snapshot(Progress& member);

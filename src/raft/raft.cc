@@ -79,6 +79,17 @@ size_t Raft::uncommitted_bytes() const {
   return leader ? leader->uncommitted_bytes : 0;
 }
 
+LogIndex Raft::match_index_min(LogIndex from, LogIndex assumed) const {
+  const LeaderRole* leader = core_->leader_role();
+  MR_ASSERT(leader != nullptr);
+  LogIndex lowest = last_index();
+  for (const Progress& member : leader->progress) {
+    const LogIndex match = member.match ? member.match : assumed;
+    if (match >= from && match < lowest) lowest = match;
+  }
+  return lowest;
+}
+
 Result<ProposalPosition> Raft::propose_between_changes(Payload payload) {
   Entry entry;
   entry.data = std::move(payload.data);

@@ -110,6 +110,11 @@ struct Config {
   /// and show to watchers, only what they know to be committed.
   bool announce_commits = true;
 
+  /// While a probe is unacknowledged, each response to a heartbeat makes the leader repeat it. If
+  /// this is true, the repetitions have no entries. Otherwise a member that is slow to write the
+  /// probe receives the same entries many times, because every read causes a heartbeat.
+  bool repeat_probes_empty = false;
+
   /// With three voters, the read request of a follower confirms the leader by itself, without a
   /// round of heartbeats (read_index.cc). It takes effect between members that both set it.
   bool quick_reads = false;
@@ -358,6 +363,9 @@ class Raft {
   bool commit_is_news() const;
   LogIndex applied_index() const;
   LogIndex last_index() const;
+  /// Only at the leader: the lowest match index of its members that is at least `from`, or else the
+  /// last index. A member that has acknowledged nothing in this term counts as being at `assumed`.
+  LogIndex match_index_min(LogIndex from, LogIndex assumed) const;
   /// True once an entry of this term is committed here, so that reads can be served (trap 13).
   bool committed_in_term() const;
   /// The newest round of heartbeats of this leader; 0 for other roles. A round that no ready() has

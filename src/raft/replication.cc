@@ -160,7 +160,7 @@ void Core::retry_reads() {
 /// Each append names the entry before its first one, and a member refuses it where its own log
 /// differs there. By induction two logs that agree on the index and term of an entry agree on
 /// everything before it (thesis 3.5, log matching).
-bool Core::send_append(Progress& member, bool even_if_empty) {
+bool Core::send_append(Progress& member, bool even_if_empty, bool with_entries) {
   if (member.paused()) return false;
   const LogIndex previous = member.next - 1;
   const Result<Term> previous_term = log_.term(previous);
@@ -169,7 +169,7 @@ bool Core::send_append(Progress& member, bool even_if_empty) {
   // If the window is full, an empty append is sent. Only its answer can show that all appends of
   // the window were lost.
   std::vector<Entry> entries;
-  if (member.state() != ProgressState::kReplicate || !member.inflights.full()) {
+  if (with_entries && (member.state() != ProgressState::kReplicate || !member.inflights.full())) {
     Result<std::vector<Entry>> read = log_.entries(member.next, config_.message_bytes_max);
     if (!read.is_ok()) {
       if (read.status().code() == StatusCode::kNotFound) return send_snapshot(member);
@@ -315,10 +315,13 @@ void Core::handle_heartbeat_response(const Message& message) {
   Progress* member = find_progress(leader->progress, message.from);
   if (member == nullptr) return;
   member->recent_active = true;
+  const bool repeats_probe =
+      config_.repeat_probes_empty && member->state() == ProgressState::kProbe && member->paused();
   member->unpause();
   // An answer to a heartbeat is also the signal to repeat lost messages, or to detect the loss.
   if (member->match < log_.last_index() || member->state() == ProgressState::kProbe) {
-    send_append(*member, true);
+    send_append(*member, true, /*with_entries=*/!repeats_probe);
+    if (repeats_probe && member->state() == ProgressState::kProbe) member->pause();
   }
   const uint64_t round = message.read_id.value;
   member->hibernation_round = message.hibernate ? round : 0;

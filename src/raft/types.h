@@ -119,7 +119,7 @@ enum class ReadMode : uint8_t {
 ///   AppResp          last durable                                      with reject: see below
 ///   Vote, PreVote    last entry       term there                       leadership_transfer
 ///   VoteResp, ...                     term there      with reject: the voter's commit index
-///   Heartbeat                                         leader's         read_id: its round
+///   Heartbeat        for the host                     leader's         read_id: its round
 ///   HeartbeatResp                                                      read_id, promise_ms
 ///   ReadIndex                         sender's term                    read_id, lease
 ///   ReadIndexResp    of the read      term there                       read_id
