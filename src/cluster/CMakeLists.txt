@@ -39,6 +39,7 @@ mr_test(cluster_plan_test
   SOURCES common/merge_rules_test.cc members/plan_test.cc members/registry_voters_test.cc
           recovery/rebuild_plan_test.cc recovery/recovery_plan_test.cc recovery/missed_merges_test.cc
           recovery/set_aside_store_test.cc placer/default_group_test.cc
+          members/birth_wait_test.cc
   DEPS mr_cluster mr_kv mr_env_sim rapidcheck rapidcheck_gtest)
 
 mr_test(progress_tracker_test SOURCES replication/progress_tracker_test.cc DEPS mr_cluster)

@@ -12,7 +12,8 @@ void read_local_range(NodeContext& context, GroupId range,
                                   const host::ReadPermit& permit) mutable {
     if (!permit.status) return done(Result<LocalRange>(permit.status));
     const auto reader = kv::reader_of(*permit.state_machine);
-    done(Result<LocalRange>(LocalRange{reader->descriptor(), reader->extents()}));
+    done(Result<LocalRange>(
+        LocalRange{reader->descriptor(), reader->extents(), permit.applied_index}));
   });
 }
 

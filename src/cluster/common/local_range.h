@@ -11,6 +11,7 @@ namespace multiraft::cluster {
 struct LocalRange {
   kv::RangeDescriptor descriptor;
   size_t extents = 0;
+  LogIndex applied{};
 };
 
 /// Asks no other node. `done` is called on the controller's executor. kNotFound: there is no

@@ -133,14 +133,47 @@ bool ReplicaReconciler::awaits_birth(Local& local, const registry::GroupRecord& 
     local.born_until.reset();
     return false;
   }
-  const int64_t patience_ns = 3 * context_.timing.election_ns;
   if (record.is_reserved()) {
     local.born_until = env::MonotonicTime{INT64_MAX};
   } else if (!local.born_until || local.born_until->ns == INT64_MAX) {
-    local.born_until = context_.now() + patience_ns;
-    context_.after(patience_ns, [this] { advance(); });
+    wait_for_birth(local);
   }
-  return context_.now() < *local.born_until;
+  if (context_.now() < *local.born_until) return true;
+  if (local.birth.step() == BirthWait::Step::kLookAtParent) look_at_parent(local, record);
+  return local.birth.step() != BirthWait::Step::kCreate;
+}
+
+void ReplicaReconciler::wait_for_birth(Local& local) {
+  const int64_t patience_ns = 3 * context_.timing.election_ns;
+  local.born_until = context_.now() + patience_ns;
+  context_.after(patience_ns, [this] { advance(); });
+}
+
+/// The lower half of a split keeps its group. So only the nearest range below the new one that has
+/// a replica here can still own its keys.
+void ReplicaReconciler::look_at_parent(Local& local, const registry::GroupRecord& record) {
+  const registry::RangeMap& ranges = context_.followed->ranges();
+  const auto below = [&](const std::string& key) {
+    return key.empty() ? nullptr : ranges.find_below(key);
+  };
+  const registry::RangeEntry* nearest = below(record.range->start);
+  while (nearest != nullptr && !hosted(nearest->group)) nearest = below(nearest->start);
+  if (nearest == nullptr) {
+    local.birth.saw_parent(GroupId(), LogIndex(), /*owns_key=*/false);
+    return;
+  }
+  local.birth.began_to_look();
+  auto looked = [this, group = record.id, parent = nearest->group,
+                 key = record.range->start](const Result<LocalRange>& state) {
+    const auto found = local_.find(group);
+    if (found == local_.end()) return;
+    Local& child = found->second;
+    const bool is_coming = child.birth.saw_parent(parent, state ? state->applied : LogIndex(),
+                                                  state && state->descriptor.owns(key));
+    if (is_coming && child.born_until) return wait_for_birth(child);
+    advance();
+  };
+  read_local_range(context_, nearest->group, std::move(looked));
 }
 
 void ReplicaReconciler::born(GroupId group, ReplicaId replica) {

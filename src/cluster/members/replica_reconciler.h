@@ -12,6 +12,7 @@
 
 #include "cluster/common/node_context.h"
 #include "cluster/common/node_files.h"
+#include "cluster/members/birth_wait.h"
 #include "cluster/recovery/copy_saver.h"
 #include "kv/range_descriptor.h"
 
@@ -74,11 +75,14 @@ class ReplicaReconciler {
     bool unknown = false;    ///< The registry lacks its range, which was reported.
     /// A split is expected to create the replica: do not create it before this time.
     std::optional<env::MonotonicTime> born_until = {};
+    BirthWait birth = {};
   };
 
   ReplicaId choose(const registry::GroupRecord& record, const registry::RegistryView& view) const;
   void set_wanted(GroupId group, Local& local, ReplicaId wanted);
   bool awaits_birth(Local& local, const registry::GroupRecord& record);
+  void wait_for_birth(Local& local);
+  void look_at_parent(Local& local, const registry::GroupRecord& record);
   void create(GroupId group, Local& local, const registry::RegistryView& view);
   /// Replaces the replica of a recovered group by one that continues with its state.
   void take_over(GroupId group, Local& local);
