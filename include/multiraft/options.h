@@ -109,8 +109,8 @@ struct Options {
   /// tests, benchmarks and caches. Danger: a node that stops has lost its disk, and can return only
   /// with `replace_lost_disk`. If most members of a group stop, acknowledged writes are lost.
   bool log_in_memory = false;
-  /// How many entries the log of a group keeps for members that lag behind. A member that needs
-  /// older entries receives a snapshot instead.
+  /// How many entries the log of a group keeps for members that lag behind. Older entries that
+  /// a member lacks are kept as well, while they are smaller than a snapshot and fit on the disk.
   uint64_t log_keep_entries = 1'000;
   /// Limit for all snapshots that leave this node, in bytes per second; 0 means no limit. Danger:
   /// without a limit, a new member of a large group can use up the network.

@@ -4,8 +4,8 @@
 //
 // Entries after the last durable state are always needed, and so are entries after a snapshot that
 // a member is receiving, unless that takes too long (trap 43); the caller decides which. Of the
-// others the newest are kept, up to a number and a size. A member that needs an older entry gets a
-// snapshot.
+// others the newest are kept, up to a number and a size. Older ones stay only while a member is
+// known to lack them, as the backlog (worker/log_cutter.h).
 
 #include <cstdint>
 #include <functional>
@@ -23,6 +23,11 @@ struct LogCutLimits {
   /// The tail kept for members that lag: at most this many entries and this many bytes.
   uint64_t tail_entries = 1'000;
   uint64_t tail_bytes = 32 * limits::kMiB;
+  /// A backlog up to this size is kept even if the state is smaller, because each snapshot also
+  /// costs its receiver a flush.
+  uint64_t backlog_bytes_min = 4 * limits::kMiB;
+  /// A larger log has no backlog, whatever the size of the state. 0: no log has one.
+  uint64_t backlog_bytes_max = 0;
 };
 
 /// The current state of one log.

@@ -25,6 +25,8 @@ void HostStats::add(const HostStats& other) {
   replicas_to_upgrade += other.replicas_to_upgrade;
   snapshots_sent += other.snapshots_sent;
   snapshots_installed += other.snapshots_installed;
+  log_backlog_bytes += other.log_backlog_bytes;
+  log_backlogs_dropped += other.log_backlogs_dropped;
   worker_pause_ns_max = std::max(worker_pause_ns_max, other.worker_pause_ns_max);
   disk_stalls += other.disk_stalls;
   disk_stalled_ns = std::max(disk_stalled_ns, other.disk_stalled_ns);

@@ -33,6 +33,8 @@ struct HostStats {
   uint64_t replicas_to_upgrade = 0;  ///< Stopped at an unknown command.
   uint64_t snapshots_sent = 0;
   uint64_t snapshots_installed = 0;
+  uint64_t log_backlog_bytes = 0;     ///< Entries that are kept only because a member lacks them.
+  uint64_t log_backlogs_dropped = 0;  ///< How often a group's backlog did not fit.
   uint64_t disk_free_bytes = 0;
   DiskState disk_state = DiskState::kOk;
   /// The longest time that a worker was busy without a pause: one turn, or whatever delayed a tick.

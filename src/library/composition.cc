@@ -55,6 +55,8 @@ host::HostOptions host_options(const Options& options, const env::Address& liste
   host.hibernate = options.hibernate;
   host.log_segment_bytes = options.log_segment_bytes;
   host.compaction.tail_entries = options.log_keep_entries;
+  host.compaction.backlog_bytes_max =
+      options.log_in_memory ? host.compaction.tail_bytes : UINT64_MAX;
   host.snapshot_bytes_per_second = options.snapshot_bytes_per_second;
   if (options.keyspace) return host;
   StateMachineEngine& engine = engine_of(options);

@@ -84,7 +84,9 @@ void LogImpl::drop_segments() {
 }
 
 void LogImpl::evict() {
-  const uint64_t budget = options_.cache_bytes;
+  // The index grows while entries are kept for an absent member, and takes that memory from here.
+  const uint64_t budget =
+      options_.cache_bytes - std::min(context_.index_bytes, options_.cache_bytes / 2);
   if (context_.cache_bytes > budget) evict_before(pipeline_->written_end(), budget - budget / 8);
   if (last_activity_ - aging_since_ >= kCachedNs) evict_old_entries();
 }

@@ -60,6 +60,12 @@ void add_groups(const host::HostStats& h, Families& f) {
             "Entries and commands from other nodes that arrived with a wrong checksum, which "
             "indicates memory corruption",
             h.checksum_failures);
+  f.gauge("multiraft_log_backlog_bytes",
+          "Bytes of log entries that are kept only because a member lacks them",
+          h.log_backlog_bytes);
+  f.counter("multiraft_log_backlogs_dropped_total",
+            "Times that a group deleted its log backlog for lack of disk space or memory",
+            h.log_backlogs_dropped);
   f.counter("multiraft_snapshots_sent_total", "Snapshots sent", h.snapshots_sent);
   f.counter("multiraft_snapshots_installed_total", "Snapshots installed", h.snapshots_installed);
 }

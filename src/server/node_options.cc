@@ -87,6 +87,8 @@ host::HostOptions host_options(const ServerOptions& flags, const DiskBudget& dis
   options.compaction.tail_bytes =
       flags.log_keep_bytes != 0 ? flags.log_keep_bytes : disk.log_keep_bytes;
   options.compaction.bytes = 2 * options.compaction.tail_bytes;
+  options.compaction.backlog_bytes_max =
+      flags.log_keep_bytes != 0 ? flags.log_keep_bytes : UINT64_MAX;
   options.heartbeat_ns = flags.heartbeat_ns;
   options.election_ns = flags.election_ns;
   options.leases = flags.leases;

@@ -132,7 +132,8 @@ ABSL_FLAG(
 ABSL_FLAG(uint64_t, log_keep_entries, 1000,
           "log entries kept per group, so that members that lag behind need no snapshot");
 ABSL_FLAG(uint32_t, log_keep_mb, 0,
-          "limit for these entries in MiB per group; 0: based on the disk size");
+          "limit in MiB per group for these entries, and for older ones that a member lacks; 0: "
+          "based on the sizes of the group and the disk");
 ABSL_FLAG(uint32_t, log_segment_mb, 0,
           "size of a log file in MiB, 13 to 1024 (less means 13); 0: based on the disk size");
 ABSL_FLAG(uint32_t, range_max_mb, 128,

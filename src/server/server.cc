@@ -366,6 +366,8 @@ Status ServerImpl::start_node() {
   options.host.workers = worker_count();
   options.host.buffer_bytes = memory_.bytes(Budget::kWritesInProgress);
   options.host.log_cache_bytes = memory_.bytes(Budget::kLogCache);
+  // A segment takes up to two descriptors, so the backlogs get a sixteenth of them.
+  options.host.log_retention.segments = descriptors_max_ / 32 / worker_count();
   // This node opens as many connections to others.
   options.host.connections_max = descriptors(worker_count()).raft_connections_max / 2;
   options.gossip = gossip_options(options_, disk_total_bytes_, env_.clock());

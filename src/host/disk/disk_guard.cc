@@ -105,7 +105,7 @@ void DiskGuard::poll() {
   keep_reserve();
   ask_to_reclaim();
   // Once space is low, growing writes are refused, so it shrinks slowly.
-  const bool near = state_ == DiskState::kOk && free_bytes_ < 2 * thresholds_.ok_bytes;
+  const bool near = state_ == DiskState::kOk && nearly_low_;
   thread_->run_at(env_.clock().now() + (near ? kPollNearNs : kPollNs), [this] { poll(); });
 }
 
@@ -125,6 +125,8 @@ void DiskGuard::read() {
   auto space = fs.space(state_dir_);
   if (!space) return;
   free_bytes_ = space->free_bytes;
+  if (space->total_bytes != 0) total_bytes_ = space->total_bytes;
+  nearly_low_ = space->free_bytes < 2 * thresholds_.ok_bytes;
   const DiskState before = state_;
   const uint64_t files = space->total_files == 0 ? kNoLimit : space->free_files;
   free_files_ = files;

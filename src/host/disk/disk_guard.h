@@ -82,6 +82,10 @@ class DiskGuard {
   bool low() const { return state_.load(std::memory_order_relaxed) != DiskState::kOk; }
   DiskState state() const { return state_.load(std::memory_order_relaxed); }
   uint64_t free_bytes() const { return free_bytes_.load(std::memory_order_relaxed); }
+  /// The largest number if the size is unknown.
+  uint64_t total_bytes() const { return total_bytes_.load(std::memory_order_relaxed); }
+  /// True if the disk is low or not far from it, so that optional data should make room.
+  bool nearly_low() const { return low() || nearly_low_.load(std::memory_order_relaxed); }
   /// How many files can still be created; nullopt if the file system has no such limit.
   std::optional<uint64_t> free_files() const;
   /// kNoSpace if only logs and compactions may still use space. Looks at the disk right now, since
@@ -108,6 +112,8 @@ class DiskGuard {
   std::unique_ptr<DiskGauge> gauge_;
   std::atomic<DiskState> state_{DiskState::kOk};
   std::atomic<uint64_t> free_bytes_{0};
+  std::atomic<uint64_t> total_bytes_{UINT64_MAX};
+  std::atomic<bool> nearly_low_{false};
   std::atomic<uint64_t> free_files_{UINT64_MAX};
   std::atomic<bool> files_low_{false};
   std::atomic<bool> reclaiming_{false};

@@ -108,6 +108,7 @@ void Replica::step(raft::Message message) {
   const raft::MessageType type = message.type;
   const Term term = message.term;
   const LogIndex committed = message.reject_hint;
+  const LogIndex common = type == raft::MessageType::kHeartbeat ? message.index : LogIndex();
   size_t bytes = 0;
   for (const raft::Entry& entry : message.entries) {
     bytes += raft::entry_bytes(entry);
@@ -117,6 +118,7 @@ void Replica::step(raft::Message message) {
   const LogIndex announced = type == raft::MessageType::kHeartbeat ? committed : message.commit;
   const Status stepped = core_->step(std::move(message));
   if (announced > leader_commit_ && stepped && from == core_->leader()) leader_commit_ = announced;
+  if (common && stepped && term == core_->term()) log_cutter_.set_common_index(common);
   if (bytes > 0) {
     apply_pace_.appended(bytes, core_->commit_index());
   } else {
@@ -387,6 +389,9 @@ void Replica::handle_message(raft::Message message) {
   // Each response would make the leader resend the entries that this replica drops, and would mark
   // the replica as a possible successor.
   if (is_blocked() && message.type == raft::MessageType::kHeartbeatResp) return;
+  if (message.type == raft::MessageType::kHeartbeat && core_->role() == raft::Role::kLeader) {
+    message.index = log_cutter_.common_index(*core_);
+  }
   if (message.type != raft::MessageType::kSnap) {
     services_.send(id(), std::move(message));
     return;

@@ -103,10 +103,18 @@ class Replica {
   /// True for a new member that has no configuration yet and waits for its first snapshot.
   bool unfilled() const { return core_->conf_state().empty(); }
   LogTail log_tail() const { return log_cutter_.tail(); }
-  /// Calls LogCutter::cut() if the log may be cut now.
+  LogTail log_backlog() const { return log_cutter_.backlog(); }
+  /// These call the LogCutter if the log may be cut now.
   void cut_log();
-  void cut_for_space();
+  void release_log_tail();
+  bool drop_log_backlog();  ///< Returns false if the log may not be cut now.
+  void cut_for_space();     ///< Releases the tail and drops the backlog.
   void trim_if_idle();
+  // See BacklogLimit.
+  bool wants_snapshot_measured() const { return log_cutter_.wants_measurement(); }
+  /// Null if no measurement is wanted, or if no snapshot can be taken now.
+  std::unique_ptr<SnapshotReader> snapshot_to_measure();
+  void snapshot_measured(uint64_t log_bytes, uint64_t snapshot_bytes);
   /// True if the state is durable up to this index. Otherwise asks for that.
   bool persist(LogIndex through);
   /// A snapshot stream ended. Only the newest one to each member counts.

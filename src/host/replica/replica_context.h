@@ -100,6 +100,8 @@ class ReplicaContext {
 
   /// This replica has stopped; see Replica::stopped().
   virtual void note_stopped(const Replica& group) = 0;
+  /// This replica keeps entries for a member that lacks them; see LogCutter.
+  virtual void note_log_backlog() {}
   /// Writes a warning to the log.
   virtual void warn(const std::string& text) = 0;
   /// For log lines of the core: takes_line() returns true, and counts it, if one more is allowed.

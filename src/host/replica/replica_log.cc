@@ -127,8 +127,30 @@ void Replica::cut_log() {
   if (may_cut()) log_cutter_.cut(*core_);
 }
 
+void Replica::release_log_tail() {
+  if (may_cut()) log_cutter_.release_tail(*core_);
+}
+
+bool Replica::drop_log_backlog() {
+  if (!may_cut()) return false;
+  log_cutter_.drop_backlog();
+  return true;
+}
+
 void Replica::cut_for_space() {
-  if (may_cut()) log_cutter_.cut_for_space(*core_);
+  release_log_tail();
+  drop_log_backlog();
+}
+
+std::unique_ptr<SnapshotReader> Replica::snapshot_to_measure() {
+  if (!wants_snapshot_measured() || !may_cut()) return nullptr;
+  auto reader = state_machine_->snapshot();
+  return reader ? std::move(*reader) : nullptr;
+}
+
+void Replica::snapshot_measured(uint64_t log_bytes, uint64_t snapshot_bytes) {
+  log_cutter_.backlog_limit().measured(log_bytes, snapshot_bytes);
+  cut_log();
 }
 
 void Replica::trim_if_idle() {

@@ -72,6 +72,7 @@ Status Replica::recover() {
   config.heartbeat_ticks = 1;
   config.announce_commits = false;
   config.quick_reads = true;
+  config.repeat_probes_empty = true;
   // Group 0 controls all others: there an extra round is better than trusting clocks.
   const int64_t promise_ms =
       raft::promise_ns(config.election_ticks, options.heartbeat_ns) / env::kMillisecond;

@@ -81,7 +81,7 @@ TEST_F(GroupTrimTest, IdleLeader_KeepsWhatAMemberLacks) {
   EXPECT_EQ(first(), last() + 1);
 }
 
-TEST_F(GroupTrimTest, IdleFollower_KeepsALittle) {
+TEST_F(GroupTrimTest, IdleFollower_KeepsWhatAMemberLacks) {
   create({1, 2, 3});
   for (uint64_t i = 2; i <= 200; ++i) {
     step(raft::MessageType::kApp, 2, [&](raft::Message& m) {
@@ -94,6 +94,9 @@ TEST_F(GroupTrimTest, IdleFollower_KeepsALittle) {
   }
   ASSERT_EQ(last(), LogIndex(200));
   state_.durable = state_.index;
+  idle();
+  EXPECT_EQ(first(), LogIndex(2));
+  step(raft::MessageType::kHeartbeat, 2, [](raft::Message& m) { m.index = LogIndex(136); });
   idle();
   EXPECT_EQ(first(), LogIndex(137));
 }

@@ -3,16 +3,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/coverage.h"
 #include "host/compaction.h"
 
 namespace multiraft::host {
-namespace {
-
-/// Entries that a follower keeps when its group is idle.
-constexpr uint64_t kIdleTailEntries = 64;
-
-}  // namespace
 
 LogIndex LogCutter::durable_index() const {
   return state_machine_.in_memory() ? saver_.saved_index() : state_machine_.durable_index();
@@ -30,12 +25,21 @@ LogIndex LogCutter::snapshot_floor(const raft::Raft& core) {
   return services_.disk_low() ? applied : outgoing_.floor(applied);
 }
 
+LogIndex LogCutter::common_index(const raft::Raft& core) {
+  const LogIndex start = log_.log_start().index;
+  if (core.role() != raft::Role::kLeader) return common_ < start ? core.last_index() : common_;
+  if (std::exchange(led_term_, core.term()) != core.term()) {
+    common_when_elected_ = std::max(common_, start);
+  }
+  common_ = core.match_index_min(start, common_when_elected_);
+  return common_;
+}
+
 void LogCutter::cut(const raft::Raft& core) {
   LogFootprint held;
-  held.first = log_.first_index();
+  held.first = released_index() + 1;
   held.applied = state_machine_.applied_index();
-  if (held.applied < held.first) return;
-  held.bytes = log_.bytes();
+  held.bytes = tail().bytes;
   held.durable = durable_index();
   held.wanted = snapshot_floor(core);
   held.disk_low = services_.disk_low();
@@ -45,46 +49,66 @@ void LogCutter::cut(const raft::Raft& core) {
   const CompactionDecision decision =
       decide_compaction(services_.options().compaction, held,
                         [&](LogIndex index) { return log_.data_bytes(index, index + 1); });
-  switch (decision.verdict) {
-    case LogCutVerdict::kKeep:
-      return;
-    case LogCutVerdict::kMakeDurable:
-      make_state_durable(held.applied);
-      return;
-    case LogCutVerdict::kCut:
-      cut_through(decision.through);
-      return;
-  }
+  if (decision.verdict == LogCutVerdict::kMakeDurable) make_state_durable(held.applied);
+  if (decision.verdict == LogCutVerdict::kCut) release_through(decision.through);
+  shorten_backlog(core);
+}
+
+LogIndex LogCutter::released_index() const { return std::max(released_, log_.log_start().index); }
+
+LogTail LogCutter::backlog() const {
+  const uint64_t entries = released_index() - log_.log_start().index;
+  return {log_.group(), entries, entries == 0 ? 0 : backlog_bytes_};
 }
 
 LogTail LogCutter::tail() const {
-  return {log_.group(), log_.last_index() + 1 - log_.first_index(), log_.bytes()};
+  return {log_.group(), log_.last_index() - released_index(), log_.bytes() - backlog().bytes};
 }
 
-void LogCutter::cut_for_space(const raft::Raft& core) {
+void LogCutter::release_tail(const raft::Raft& core) {
   const LogIndex applied = state_machine_.applied_index();
   const LogIndex durable = durable_index();
   const LogIndex through = std::min({applied, durable, snapshot_floor(core)});
-  if (through >= log_.first_index()) {
+  if (through > released_index()) {
     MR_COVERAGE("log cut because the worker keeps too much");
-    cut_through(through);
+    release_through(through);
+    shorten_backlog(core);
   }
   if (durable < applied) make_state_durable(applied);
 }
 
-LogIndex LogCutter::had_by_others(const raft::Raft& core) const {
-  if (core.role() != raft::Role::kLeader) {
-    // Only the leader knows how far the others are. A follower keeps a few entries for the case
-    // that it becomes leader: a member that lacks only these should not need a whole snapshot.
-    const uint64_t last = core.last_index().value;
-    return LogIndex(last - std::min(last, kIdleTailEntries));
-  }
-  LogIndex had = core.last_index();
-  for (const raft::MemberProgress& member : core.status().members) {
-    had = std::min(had, member.match_index);
-  }
-  return had;
+void LogCutter::release_through(LogIndex index) {
+  const LogIndex before = released_index();
+  const LogTail former = backlog();
+  // What was measured for an earlier backlog says nothing about today's state.
+  if (former.entries == 0) backlog_limit_ = {};
+  backlog_bytes_ = former.bytes + log_.data_bytes(before + 1, index + 1) +
+                   (index - before) * raft::entry_bytes({});
+  released_ = index;
 }
+
+void LogCutter::shorten_backlog(const raft::Raft& core) {
+  while (backlog().entries > 0) {
+    const LogIndex common = common_index(core);
+    cut_through(std::min(common, released_));
+    if (common >= released_) return;
+    if (is_backlog_worth_keeping()) return services_.note_log_backlog();
+    // This gives up only the member that lags most. Another one may lack much less.
+    cut_through(common + 1);
+  }
+}
+
+bool LogCutter::is_backlog_worth_keeping() {
+  const LogCutLimits& limits = services_.options().compaction;
+  if (services_.disk_low() || log_.bytes() > limits.backlog_bytes_max) return false;
+  if (backlog_bytes_ <= limits.backlog_bytes_min || log_.bytes() <= saver_.state_bytes()) {
+    backlog_limit_ = {};
+    return true;
+  }
+  return backlog_limit_.allows(log_.bytes());
+}
+
+void LogCutter::drop_backlog() { cut_through(released_); }
 
 void LogCutter::trim_if_idle(const raft::Raft& core) {
   const LogIndex last = core.last_index();
@@ -92,7 +116,7 @@ void LogCutter::trim_if_idle(const raft::Raft& core) {
   if (!idle_since || log_.first_index() > last) return;
   // An idle group causes no flush of its own: it waits until the state is durable anyway.
   const LogIndex through = std::min(
-      {state_machine_.applied_index(), durable_index(), snapshot_floor(core), had_by_others(core)});
+      {state_machine_.applied_index(), durable_index(), snapshot_floor(core), common_index(core)});
   if (through < log_.first_index()) return;
   MR_COVERAGE("log of an idle group trimmed");
   cut_through(through);
@@ -113,9 +137,12 @@ void LogCutter::make_state_durable(LogIndex applied) {
 }
 
 void LogCutter::cut_through(LogIndex index) {
-  auto term = log_.term(index);
-  if (!term) return;
+  if (index < log_.first_index()) return;
+  const Result<Term> term = log_.term(index);
+  MR_ASSERT_MSG(term.is_ok(), "an applied entry is not in the log");
+  const uint64_t bytes_before = log_.bytes();
   services_.log().compact(log_.group(), raft::Snapshot{index, *term, configurations_.at(index)});
+  backlog_bytes_ -= std::min(backlog_bytes_, bytes_before - log_.bytes());
   configurations_.forget_before(index);
 }
 

@@ -1,39 +1,70 @@
 #pragma once
-// Deletes the old part of one replica's log, and makes the state durable so that it may be deleted.
+// Deletes the old part of one replica's log, and makes the state durable so that it may be deleted
+// (docs/adr/0003-one-log-per-worker.md).
+//
+//   start                     released                            applied      last
+//     | backlog: a member lacks it | tail, and what is not durable (compaction.h) |...|
+//
+// An entry is released when compaction.h no longer needs it. It is deleted at once, unless a member
+// lacks it. In that case it joins the backlog, which stays until that member has caught up, a
+// snapshot has become smaller than the log, or the worker needs the space (log_trimmer.h). None of
+// this is stored: after a restart, the entries are released again.
+
+#include <cstdint>
 
 #include "host/log_retention.h"
 #include "host/replica/conf_history.h"
 #include "host/replica/replica_context.h"
 #include "host/snapshot/outgoing_snapshots.h"
 #include "host/snapshot/state_saver.h"
+#include "host/worker/backlog_limit.h"
 #include "log/log.h"
 #include "multiraft/state_machine.h"
 #include "raft/raft.h"
 
 namespace multiraft::host {
 
-/// On the worker's thread. Must not be called while the state machine has uncommitted effects or a
+/// On the worker's thread. Nothing may be cut while the state machine has uncommitted effects or a
 /// snapshot is being installed. `core` is the replica's core.
 class LogCutter {
  public:
   LogCutter(ReplicaContext& services, log::GroupLog& log, StateMachine& state_machine,
             OutgoingSnapshots& outgoing)
-      : services_(services), log_(log), state_machine_(state_machine), outgoing_(outgoing) {}
+      : services_(services),
+        log_(log),
+        state_machine_(state_machine),
+        outgoing_(outgoing),
+        common_(log.log_start().index) {}
 
-  /// Deletes what need not be kept (compaction.h). Call it after each applied batch.
+  /// Deletes what need not be kept. Call it after each applied batch.
   void cut(const raft::Raft& core);
-  /// The worker's groups keep too much log: deletes everything that this replica does not need for
-  /// its own restart. Members that lag get snapshots.
-  void cut_for_space(const raft::Raft& core);
+  /// Releases everything that this replica does not need for its own restart.
+  void release_tail(const raft::Raft& core);
+  /// Deletes the backlog. The members that lack it get snapshots.
+  void drop_backlog();
   /// Call this now and then. If nothing was appended since the last call, deletes entries that no
   /// member needs any more.
   void trim_if_idle(const raft::Raft& core);
+
+  /// The last entry that all members have, except those that this log can no longer serve. A leader
+  /// sends it with its heartbeats, so that its successor has kept the same entries.
+  LogIndex common_index(const raft::Raft& core);
+  /// A heartbeat of the leader has brought this value. Leaders of 0.3.0 and earlier send 0.
+  void set_common_index(LogIndex index) {
+    if (index) common_ = index;
+  }
 
   /// The state up to here survives a crash without the log.
   LogIndex durable_index() const;
   void make_state_durable(LogIndex applied);
 
+  /// The entries that are not released.
   LogTail tail() const;
+  LogTail backlog() const;
+  bool wants_measurement() const {
+    return backlog_limit_.wants_measurement() && backlog().entries > 0;
+  }
+  BacklogLimit& backlog_limit() { return backlog_limit_; }
   /// The configurations from the start of the log on.
   ConfHistory& configurations() { return configurations_; }
   StateSaver& saver() { return saver_; }
@@ -42,8 +73,11 @@ class LogCutter {
  private:
   /// Entries after this index are needed by members that receive, or just received, a snapshot.
   LogIndex snapshot_floor(const raft::Raft& core);
-  /// The last entry that all other members have, as far as this replica knows.
-  LogIndex had_by_others(const raft::Raft& core) const;
+  LogIndex released_index() const;
+  void release_through(LogIndex index);
+  /// Deletes the part of the backlog that no member lacks, or that is not worth keeping.
+  void shorten_backlog(const raft::Raft& core);
+  bool is_backlog_worth_keeping();
   void cut_through(LogIndex index);
 
   ReplicaContext& services_;
@@ -52,7 +86,15 @@ class LogCutter {
   OutgoingSnapshots& outgoing_;
   ConfHistory configurations_;
   StateSaver saver_;
+  BacklogLimit backlog_limit_;
   LogIndex last_when_trimmed_;  ///< The end of the log at the last trim_if_idle().
+  /// These two mean nothing once the start of the log has reached `released_`.
+  LogIndex released_;
+  uint64_t backlog_bytes_ = 0;
+  LogIndex common_;
+  Term led_term_;
+  /// Stands in for the position of members that have not responded in `led_term_`.
+  LogIndex common_when_elected_;
 };
 
 }  // namespace multiraft::host

@@ -42,6 +42,7 @@ struct SharedParts {
   FlushPacer flushes;
   std::atomic<uint32_t> snapshots_sending{0};  ///< By all workers, at the moment.
   std::atomic<uint64_t> read_steps{0};         ///< See WatchedRead.
+  std::atomic<bool> is_measuring{false};       ///< See SnapshotMeter.
   std::unique_ptr<env::BlockingPool> pool;
   std::unique_ptr<StateRemover> remover;
   Nursery nursery;

@@ -31,7 +31,7 @@ Worker::Worker(uint32_t index, env::Executor& executor, SharedParts& node)
       lanes_(index, node.options, node.env.clock(), node.listener),
       disk_(node.options.identity.node, log_directory_of(node.options.state_dir, index),
             node.options.election_ns, node.listener),
-      log_trimmer_(node.options),
+      log_trimmer_(node),
       liveness_(static_cast<uint32_t>(node.options.election_ns / node.options.heartbeat_ns)),
       former_states_(*node.remover, node.options, node.env, executor, node.listener,
                      [this](const Status& status) { fatal(status); }),
@@ -115,6 +115,7 @@ void Worker::close() {
   if (closed()) return;
   open_.end();
   schedule_.stop();
+  log_trimmer_.stop();
   const Status stopping(StatusCode::kUnavailable, "this node is shutting down");
   former_states_.fail_all(stopping);
   for (Replica* replica : replicas_.in_order()) replica->fail_all(stopping);

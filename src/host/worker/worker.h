@@ -175,6 +175,7 @@ class Worker final : public ReplicaContext, public transport::Receiver {
                         Callback<void(Replica&, const Status&)> done) override;
   void restart_from_disk(Replica& replica) override;
   void note_stopped(const Replica& replica) override;
+  void note_log_backlog() override { log_trimmer_.note_backlog(); }
   void warn(const std::string& text) override { listener().log(raft::LogLevel::kWarn, text); }
   bool takes_line(raft::LogLevel level) override { return core_log_.takes_line(level, now()); }
   void log_line(raft::LogLevel level, const std::string& line) override {

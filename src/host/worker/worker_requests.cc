@@ -196,6 +196,7 @@ HostStats Worker::stats() {
   stats.worker_pause_ns_max = counts_.pauses.max(now());
   replicas_.count(options().identity.node, stats);
   lanes_.count(stats);
+  log_trimmer_.count(stats);
   stats.writes_waiting = admission_.load().writes;
   stats.write_bytes_waiting = admission_.load().write_bytes;
   stats.reads_waiting = admission_.load().reads;

@@ -1,0 +1,50 @@
+"""A node that was stopped catches up from the log, although it has missed more than its tail."""
+
+import os
+from collections.abc import Callable
+
+import pytest
+
+from harness import STEADY, Cluster, eventually
+from test_snapshots import caught_up
+
+MIB = 1 << 20
+BACKLOG = "multiraft_log_backlog_bytes"
+# Without a backlog, a group's log is truncated at 64 MiB.
+MISSED_MIB = 68
+
+
+@pytest.mark.smoke
+def test_StoppedNode_CatchesUpFromTheLog_OfAnotherLeader(
+    new_cluster: Callable[..., Cluster],
+) -> None:
+    cluster = new_cluster(flags=STEADY).start(3)
+    leader = cluster.leader()
+    follower, absent = cluster.others(leader)
+
+    def put(key: str, size: int) -> None:
+        path = f"/v1/groups/1/kv/{key}"
+        assert leader.ask("PUT", path, os.urandom(size), again=(429, 503, 504)).status == 204
+
+    def has_backlogs() -> bool:
+        put("small", 1)  # A log is truncated at the first write after a flush.
+        return all(node.metric(BACKLOG) > 0 for node in (leader, follower))
+
+    for number in range(4):
+        put(f"old{number}", MIB)
+    leader.write(1, "marker", "before")
+    caught_up(absent, "marker", "before")
+    absent.stop()
+    for number in range(MISSED_MIB):
+        put(f"new{number}", MIB)
+    eventually(has_backlogs, "both nodes keep the entries")
+    leader.write(1, "marker", "after")
+    caught_up(follower, "marker", "after")
+
+    leader.kill()
+    absent.start().wait_ready()
+    caught_up(absent, "marker", "after")
+    assert absent.metric("multiraft_snapshots_installed_total") == 0
+    assert absent.metric("multiraft_peer_bytes_received_total") <= 3 * MISSED_MIB * MIB
+    leader.start().wait_ready()
+    eventually(lambda: follower.metric(BACKLOG) == 0, "the backlog is deleted")
