@@ -9,6 +9,7 @@
 #include "fuzz/input.h"
 #include "kv/idempotency.h"
 #include "kv/outcome.h"
+#include "kv/rocks/idempotency_rows.h"
 #include "kv/rocks/rocks_keys.h"
 #include "kv/rocks/tombstone_spans.h"
 #include "kv/stored_value.h"
@@ -30,6 +31,20 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   }
   if (const auto token = kv::token_of_row(bytes)) {
     MR_ASSERT(!token->empty() && bytes.ends_with(*token));
+  }
+  if (const auto entry = kv::decode_index_entry(bytes, 0)) {
+    std::string again;
+    kv::encode_index_entry(*entry, again);
+    MR_ASSERT(again == bytes.substr(0, entry->bytes));
+  }
+  if (const auto head = kv::decode_index_head(bytes)) {
+    std::string again;
+    kv::encode_index_head(*head, again);
+    const auto twice = kv::decode_index_head(again);
+    MR_ASSERT(twice && twice->end() == head->end() && twice->last_page == head->last_page);
+  }
+  if (const auto number = kv::decode_index_number(bytes)) {
+    MR_ASSERT(kv::decode_index_number(kv::encode_index_number(*number)) == number);
   }
   if (const auto lock = kv::decode_lock_row(bytes)) {
     MR_ASSERT(kv::encode_lock_row(*lock) == bytes);

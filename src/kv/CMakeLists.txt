@@ -15,7 +15,9 @@ mr_module(kv
           rocks/rocks_witnesses.cc rocks/block_size.cc restore_mark.cc rocks/yielding_jobs.cc
           rocks/expiry_cursor.cc rocks/expiry_index.cc rocks/garbage_collector.cc
           rocks/garbage_survey.cc rocks/tablet_times.cc rocks/tombstone_spans.cc
-          counter.cc idempotency_horizon.cc idempotency_keeper.cc stamp.cc rocks/idempotency_cache.cc
+          counter.cc idempotency_horizon.cc idempotency_keeper.cc stamp.cc
+          memory/idempotency_table.cc rocks/idempotency_disk.cc rocks/idempotency_rows.cc
+          rocks/rocks_idempotency.cc rocks/token_hashes.cc
           txn/backup_reader.cc txn/step.cc txn/step_runner.cc txn/txn_rows.cc txn/txn_table.cc
           rocks/sorted_keys.cc rocks/sorted_runs.cc rocks/staged_tables.cc
           store/changed_rows.cc store/store_runner.cc memory/memory_store.cc rocks/rocks_store.cc
@@ -40,7 +42,9 @@ mr_test(kv_test
 
 mr_test(kv_pace_test SOURCES rocks/write_limit_test.cc DEPS mr_kv_testing)
 
-mr_test(kv_idempotency_test SOURCES idempotency_test.cc stamp_test.cc DEPS mr_kv_testing)
+mr_test(kv_idempotency_test
+  SOURCES idempotency_test.cc stamp_test.cc rocks/rocks_idempotency_test.cc
+  DEPS mr_kv_testing)
 
 mr_test(kv_deleted_test
   SOURCES rocks/expiry_index_test.cc rocks/garbage_collector_test.cc

@@ -7,7 +7,6 @@
 
 #include "base/limits.h"
 #include "kv/command.h"
-#include "kv/idempotency.h"
 #include "kv/range_descriptor.h"
 
 namespace multiraft::kv {
@@ -28,21 +27,16 @@ class AnswerBudget {
   /// Counts rows that a command writes and that are not a part of the command itself.
   void add_effects(size_t bytes) { bytes_ += bytes; }
 
+  /// Counts a command that may be a retry, which gets a stored response of up to this size.
+  void add_retry(size_t answer_bytes) { bytes_ += answer_bytes; }
+  /// Counts a command that may delete thousands of overdue idempotency keys.
+  void add_overdue() { bytes_ += kBytesMax / 4; }
+  /// Counts a command whose idempotency key cannot be looked up yet.
+  void add_unknown() { bytes_ += kBytesMax; }
+
   /// `stored_bytes(key)` is the size of the key's value before these commands, or an upper limit.
-  /// `executed` is null while the table of idempotency keys is not loaded.
   template <class StoredBytes>
-  void add(const CommandView& command, const IdempotencyTable* executed,
-           const StoredBytes& stored_bytes) {
-    if (!command.options.token.empty()) {
-      // It may be a repetition, which gets the stored answer.
-      if (executed == nullptr) {
-        bytes_ = kBytesMax;
-      } else if (const IdempotencyTable::Entry* entry = executed->find(command.options.token)) {
-        bytes_ += entry->answer_bytes();
-      }
-      // It may delete thousands of rows.
-      if (executed != nullptr && executed->overdue(command.time)) bytes_ += kBytesMax / 4;
-    }
+  void add(const CommandView& command, const StoredBytes& stored_bytes) {
     if (command.kind == CommandKind::kPut) note_put(command.value);
     if (command.kind == CommandKind::kLoad) put_bytes_max_ = limits::kValueBytesMax;
     const bool is_step = command.kind == CommandKind::kStep;

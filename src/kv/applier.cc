@@ -494,7 +494,7 @@ Result<ApplyResult> Applier::apply_once(const KeyedRequest& request, RowStore& r
   Outcome outcome;
   MR_RETURN_IF_ERROR(Runner(rows, request.command, request.revision()).run(outcome));
   ApplyResult result = encode_outcome(outcome, request.index);
-  idempotency_.remember(request, std::move(outcome), rows);
+  MR_RETURN_IF_ERROR(idempotency_.remember(request, std::move(outcome), rows));
   return result;
 }
 
@@ -543,7 +543,7 @@ Result<ApplyResult> Applier::apply_step(const CommandView& command,
     Outcome answer = *decode_outcome({0, SharedBytes::copy_of(step.answer)}, index);
     answer.revision = revision;
     if (add_failure_of(answer)) answer.code = ResultCode::kAddFailed;
-    idempotency_.remember(request, std::move(answer), rows);
+    MR_RETURN_IF_ERROR(idempotency_.remember(request, std::move(answer), rows));
   }
   const Result<Outcome> outcome = runner.run();
   if (!outcome) return outcome.status();

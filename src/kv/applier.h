@@ -50,8 +50,9 @@ class RowStore {
   virtual Result<RangeDescriptor> take_rows(const MergeStep& step) = 0;
   /// A replica has reported the hash of its state.
   virtual void note(const StateReport& report) = 0;
-  /// Visits all committed rows of a space. Nothing may be written to it meanwhile.
-  virtual Status for_each(Space space, const std::function<Status(const Record&)>& take) = 0;
+  /// Mirrors Space::kIdempotency; the caller changes both alike. After a split, a merge or a
+  /// snapshot it is built from the committed rows. Valid until take_rows().
+  virtual Result<IdempotencyIndex*> idempotency_index() = 0;
   /// Mirrors Space::kTransactions. Null if the group cannot have such rows.
   virtual TxnTable* transactions() { return nullptr; }
   /// Space::kData in order, until the next write. Null if the group cannot be a store.
@@ -68,7 +69,7 @@ class Applier {
   /// `descriptor` says which keys the group owns. Commands may change it.
   Status apply(std::span<const Command> commands, RangeDescriptor& descriptor, RowStore& rows,
                std::span<ApplyResult> results);
-  IdempotencyKeeper& idempotency() { return idempotency_; }
+  const IdempotencyKeeper& idempotency() const { return idempotency_; }
   /// Call this after the state was replaced.
   void forget() {
     idempotency_.reset();

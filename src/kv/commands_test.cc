@@ -259,8 +259,8 @@ class CountedRow final : public RowStore {
     return neighbour_missing(step);
   }
   void note(const StateReport&) override {}
-  Status for_each(Space, const std::function<Status(const Record&)>&) override {
-    return Status::ok();
+  Result<IdempotencyIndex*> idempotency_index() override {
+    return Status(StatusCode::kUnsupported, "a single row has no idempotency keys");
   }
 
   std::string stored;

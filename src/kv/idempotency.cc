@@ -2,33 +2,32 @@
 
 #include <algorithm>
 #include <tuple>
-#include <utility>
 
-#include "base/assert.h"
 #include "base/field_codec.h"
 #include "base/limits.h"
 #include "base/small_limits.h"
+#include "kv/command.h"
 #include "kv/idempotency_horizon.h"
 #include "kv/outcome.h"
 #include "kv/row_keys.h"
+#include "kv/stored_value.h"
 
 namespace multiraft::kv {
 namespace {
 
-/// Limits the rows of the recent entries, whatever memory the nodes have.
+/// Limits the rows of the recent requests.
 constexpr size_t kRecentRowBytesMax = 256 * limits::kMiB;
-static_assert(kRowKeyBytesMax <= UINT16_MAX);
 
 size_t keys_max() { return limit_of("idempotency keys", limits::kIdempotencyKeysMax); }
 size_t merged_keys_max() {
-  return limit_of("merged idempotency keys", IdempotencyTable::kMergedKeysMax, 4);
+  return limit_of("merged idempotency keys", IdempotencyIndex::kMergedKeysMax, 4);
 }
 size_t answer_bytes_max() {
   return limit_of("idempotency answers", limits::kIdempotencyBytesMax, 64);
 }
 
 /// Only transactions that read much have large answers. That of a deletion holds one key at most.
-bool is_large(size_t answer_bytes) { return answer_bytes > limit_of("large answer", 8'192, 48); }
+size_t small_answer_bytes_max() { return limit_of("large answer", 8'192, 48); }
 
 }  // namespace
 
@@ -54,144 +53,144 @@ std::string merge_mark_row(std::string_view start) {
   return idempotency_row(start, kMergeMarkToken);
 }
 
-IdempotencyTable::Entry::Entry(std::string_view row, size_t token_bytes, Revision its_revision,
-                               const Execution& execution)
-    : revision{its_revision},
-      time{execution.time},
-      row_(std::make_unique_for_overwrite<char[]>(row.size())),
-      fingerprint_(execution.fingerprint),
-      answer_bytes_(static_cast<uint32_t>(execution.answer.data.size())),
-      row_bytes_(static_cast<uint16_t>(row.size())),
-      token_bytes_(static_cast<uint8_t>(token_bytes)),
-      succeeded_(has_succeeded(execution.answer)) {
-  std::ranges::copy(row, row_.get());
+Status damaged_idempotency_row() {
+  return {StatusCode::kCorruption, "a stored idempotency key does not decode"};
 }
 
-IdempotencyTable::IdempotencyTable(std::vector<Entry> entries, Revision merged_at)
-    : merged_at_(merged_at) {
-  // After a merge, revisions and tokens can occur twice.
-  const auto place = [this](const Entry& entry) {
-    const uint64_t time = is_inherited(entry) ? entry.time.value : UINT64_MAX;
-    return std::tuple(time, entry.revision, entry.row());
-  };
-  std::sort(entries.begin(), entries.end(),
-            [&](const Entry& a, const Entry& b) { return place(a) < place(b); });
-  by_token_.reserve(entries.size());
-  for (Entry& entry : entries) add(std::move(entry));
+// -- Requests and their sums.
+
+RememberedRequest RememberedRequest::of(std::string_view row, size_t token_bytes, Revision revision,
+                                        const Execution& execution) {
+  return {.row = row,
+          .time = execution.time,
+          .answer_bytes = static_cast<uint32_t>(execution.answer.data.size()),
+          .token_bytes = static_cast<uint8_t>(token_bytes),
+          .has_succeeded = kv::has_succeeded(execution.answer),
+          .revision = revision,
+          .fingerprint = execution.fingerprint};
 }
 
-const IdempotencyTable::Entry* IdempotencyTable::find(std::string_view token) const {
-  const auto it = by_token_.find(token);
-  return it == by_token_.end() ? nullptr : *it;
+bool RememberedRequest::has_large_answer() const { return answer_bytes > small_answer_bytes_max(); }
+
+Execution RememberedRequest::without_results() const {
+  const Outcome fact{ResultCode::kResponseDropped, true, revision, has_succeeded};
+  return {time, fingerprint, encode_outcome(fact, LogIndex())};
 }
 
-void IdempotencyTable::count_answer(const Entry& entry) {
-  const size_t bytes = entry.answer_bytes();
-  for (Bytes* sum : {&answer_bytes_, &own_answer_bytes_}) {
-    sum->all += bytes;
-    sum->large += is_large(bytes) ? bytes : 0;
-    if (is_inherited(entry)) break;
-  }
-}
-
-void IdempotencyTable::discount_answer(const Entry& entry) {
-  const size_t bytes = entry.answer_bytes();
-  for (Bytes* sum : {&answer_bytes_, &own_answer_bytes_}) {
-    sum->all -= bytes;
-    sum->large -= is_large(bytes) ? bytes : 0;
-    if (is_inherited(entry)) break;
-  }
-  if (!is_large(bytes)) return;
-  MR_ASSERT(large_.front() == &entry);
-  large_.pop_front();
-}
-
-void IdempotencyTable::add(Entry entry) {
-  Entry& added = entries_.emplace_back(std::move(entry));
-  count_answer(added);
-  if (is_large(added.answer_bytes())) large_.push_back(&added);
-  row_bytes_ += added.row().size();
-  if (!is_inherited(added)) ++own_count_;
-  // If a token occurs twice, the set must point to the entry that stays longest.
-  if (const auto [older, is_new] = by_token_.insert(&added); !is_new) {
-    by_token_.erase(older);
-    by_token_.insert(&added);
-  }
-}
-
-bool IdempotencyTable::overdue(WallTime now) const {
+bool is_request_overdue(WallTime time, WallTime now) {
   constexpr uint64_t kKeptMs = uint64_t{1'000} * limits::kIdempotencySeconds;
-  return !entries_.empty() && oldest().time + kKeptMs <= now;
+  return time + kKeptMs <= now;
 }
 
-bool IdempotencyTable::displaced_by(size_t answer_bytes) const {
-  if (entries_.empty()) return false;
-  const bool is_full =
-      own_count_ >= keys_max() || own_answer_bytes_.all + answer_bytes > answer_bytes_max();
-  if (is_full || !is_inherited(oldest())) return is_full;
-  return entries_.size() >= merged_keys_max() || row_bytes_ > kMergedRowBytesMax ||
-         answer_bytes_.all + answer_bytes > kMergedAnswerBytesMax;
-}
-
-bool IdempotencyTable::has_too_many(WallTime now, bool saves_memory) const {
-  if (entries_.empty()) return false;
-  const size_t small_answer_bytes = answer_bytes_.all - answer_bytes_.large;
-  const bool inherits_too_much =
-      is_inherited(oldest()) &&
-      (entries_.size() >= merged_keys_max() || row_bytes_ > kMergedRowBytesMax ||
-       small_answer_bytes > kMergedAnswerBytesMax);
-  if (own_count_ < keys_max() && !inherits_too_much) return false;
+bool is_request_recent(WallTime time, WallTime now) {
   const uint64_t recent_ms =
       limit_of("recent milliseconds", size_t{1'000} * limits::kIdempotencyRecentSeconds, 20);
   // A time that is far ahead comes from a clock that has been set back since.
-  const bool is_recent = now < oldest().time + recent_ms && oldest().time < now + recent_ms;
-  return !is_recent || saves_memory || row_bytes_ + small_answer_bytes > kRecentRowBytesMax;
+  return now < time + recent_ms && time < now + recent_ms;
 }
 
-bool IdempotencyTable::has_too_many_results(size_t answer_bytes) const {
-  if (large_.empty() || !is_large(answer_bytes)) return false;
-  return own_answer_bytes_.large + answer_bytes > answer_bytes_max() ||
-         answer_bytes_.large + answer_bytes > kMergedAnswerBytesMax;
+void IdempotencyTotals::add(const RememberedRequest& request) {
+  row_bytes += request.row.size();
+  for (Sums* sums : {&all, &own}) {
+    ++sums->count;
+    sums->answer_bytes += request.answer_bytes;
+    if (request.has_large_answer()) sums->large_answer_bytes += request.answer_bytes;
+    if (request.is_inherited) break;
+  }
 }
 
-bool IdempotencyTable::is_flooded(size_t answer_bytes, WallTime now) const {
+void IdempotencyTotals::remove(const RememberedRequest& request) {
+  row_bytes -= request.row.size();
+  for (Sums* sums : {&all, &own}) {
+    --sums->count;
+    sums->answer_bytes -= request.answer_bytes;
+    if (request.has_large_answer()) sums->large_answer_bytes -= request.answer_bytes;
+    if (request.is_inherited) break;
+  }
+}
+
+uint64_t IdempotencyTotals::surplus_with(uint64_t added) const {
+  const bool is_full = own.count + added > keys_max() || all.count + added > merged_keys_max();
+  return is_full ? all.count + added - std::min(keys_max(), merged_keys_max()) : 0;
+}
+
+size_t IdempotencyTotals::answer_bytes_bound() const {
+  return std::max<size_t>(all.large_answer_bytes, small_answer_bytes_max());
+}
+
+// -- The rules.
+
+bool IdempotencyIndex::displaced_by(size_t answer_bytes) const {
+  if (empty()) return false;
+  const IdempotencyTotals& sum = totals();
+  const bool is_full =
+      sum.own.count >= keys_max() || sum.own.answer_bytes + answer_bytes > answer_bytes_max();
+  if (is_full || !oldest().is_inherited) return is_full;
+  return sum.all.count >= merged_keys_max() || sum.row_bytes > kMergedRowBytesMax ||
+         sum.all.answer_bytes + answer_bytes > kMergedAnswerBytesMax;
+}
+
+bool IdempotencyIndex::has_too_many(WallTime now, bool saves_memory) const {
+  if (empty()) return false;
+  const IdempotencyTotals& sum = totals();
+  const RememberedRequest first = oldest();
+  const size_t small_answer_bytes = sum.all.answer_bytes - sum.all.large_answer_bytes;
+  const bool inherits_too_much = first.is_inherited && (sum.all.count >= merged_keys_max() ||
+                                                        sum.row_bytes > kMergedRowBytesMax ||
+                                                        small_answer_bytes > kMergedAnswerBytesMax);
+  if (sum.own.count < keys_max() && !inherits_too_much) return false;
+  return !is_request_recent(first.time, now) || saves_memory ||
+         sum.row_bytes + small_answer_bytes > kRecentRowBytesMax;
+}
+
+bool IdempotencyIndex::has_too_many_results(size_t answer_bytes) const {
+  const IdempotencyTotals& sum = totals();
+  if (sum.all.large_answer_bytes == 0 || answer_bytes <= small_answer_bytes_max()) return false;
+  return sum.own.large_answer_bytes + answer_bytes > answer_bytes_max() ||
+         sum.all.large_answer_bytes + answer_bytes > kMergedAnswerBytesMax;
+}
+
+Result<bool> IdempotencyIndex::is_flooded(size_t answer_bytes, WallTime now) {
   constexpr uint64_t kFloodMs = 1'000;
   if (!has_too_many_results(answer_bytes)) return false;
-  const WallTime oldest = large_.front()->time;
-  return now < oldest + kFloodMs && oldest < now + Horizon::kSetBackMsMin;
+  const Result<RememberedRequest> first = oldest_large();
+  if (!first) return first.status();
+  return now < first->time + kFloodMs && first->time < now + Horizon::kSetBackMsMin;
 }
 
-std::pair<const IdempotencyTable::Entry&, Execution> IdempotencyTable::drop_results() {
-  MR_ASSERT(!large_.empty());
-  Entry& entry = *large_.front();
-  const Outcome fact{ResultCode::kResponseDropped, true, entry.revision, entry.succeeded_};
-  Execution execution{entry.time, entry.fingerprint_, encode_outcome(fact, LogIndex())};
-  discount_answer(entry);
-  entry.answer_bytes_ = static_cast<uint32_t>(execution.answer.data.size());
-  count_answer(entry);
-  return {entry, std::move(execution)};
-}
+// -- Loading.
 
-size_t IdempotencyTable::memory_bytes() const {
-  constexpr size_t kEmptyBytes = limits::kKiB;
-  constexpr size_t kRoundingBytes = 8;
-  constexpr size_t kListNodeBytes = 32;
-  return kEmptyBytes + row_bytes_ + entries_.size() * (sizeof(Entry) + kRoundingBytes) +
-         large_.size() * kListNodeBytes + by_token_.capacity() * (sizeof(void*) + 1);
-}
-
-void IdempotencyTable::drop_oldest() {
-  MR_ASSERT(!entries_.empty());
-  discount_answer(oldest());
-  row_bytes_ -= oldest().row().size();
-  if (!is_inherited(oldest())) --own_count_;
-  const auto found = by_token_.find(oldest().token());
-  if (found != by_token_.end() && *found == &oldest()) by_token_.erase(found);
-  entries_.pop_front();
-  constexpr size_t kSlotsPerKeyMax = 8;
-  if (by_token_.capacity() > kSlotsPerKeyMax * (by_token_.size() + limits::kKiB)) {
-    by_token_.rehash(0);
+Status IdempotencyLoader::add(const Record& record) {
+  const std::optional<StoredValue> stored = decode_stored(record.stored);
+  const std::optional<std::string_view> token = token_of_row(record.key);
+  if (!stored || !token || !valid_token(*token) || record.key.size() > kRowKeyBytesMax) {
+    return damaged_idempotency_row();
   }
+  const std::optional<Execution> execution = decode_execution(stored->value);
+  if (!execution) return damaged_idempotency_row();
+  if (!execution->time) {
+    if (*token != kHorizonToken) merged_at_ = std::max(merged_at_, stored->revision);
+    return Status::ok();
+  }
+  constexpr size_t kBlockBytes = 64 * limits::kKiB;
+  static_assert(kRowKeyBytesMax <= kBlockBytes);
+  if (rows_.empty() || rows_.back().size() + record.key.size() > kBlockBytes) {
+    rows_.emplace_back().reserve(kBlockBytes);
+  }
+  const std::string_view block = rows_.back().append(record.key);
+  requests_.push_back(RememberedRequest::of(block.substr(block.size() - record.key.size()),
+                                            token->size(), stored->revision, *execution));
+  return Status::ok();
+}
+
+std::span<const RememberedRequest> IdempotencyLoader::sort() {
+  for (RememberedRequest& request : requests_) request.is_inherited = request.revision < merged_at_;
+  // After a merge, revisions and tokens can occur twice.
+  std::ranges::sort(requests_, {}, [](const RememberedRequest& request) {
+    const uint64_t time = request.is_inherited ? request.time.value : UINT64_MAX;
+    return std::tuple(time, request.revision.value, request.row);
+  });
+  return requests_;
 }
 
 }  // namespace multiraft::kv

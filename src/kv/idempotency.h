@@ -1,11 +1,11 @@
 #pragma once
-// The table of the requests that a group has executed (idempotency_keeper.h).
+// The requests that a group remembers (idempotency_keeper.h), and the rules for forgetting them.
 //
-// The answers are rows of the group (Space::kIdempotency), so they are replicated and part of
-// snapshots. This table is built from them when the first request with an idempotency key arrives.
-// It finds answers, and decides which go: the oldest in log order, if there are too many, or if
-// they are an hour older than the new request. If the answers take too many bytes, the oldest large
-// ones lose their results. Before cluster version 4, they take their keys with them.
+// The responses are rows of the group (Space::kIdempotency), so they are replicated and part of
+// snapshots. Those rows are sorted by the request's key. An IdempotencyIndex finds them by their
+// token, and decides which go: the oldest in log order, if there are too many, or if they are an
+// hour older than the new request. If the responses take too many bytes, the oldest large ones lose
+// their results. Before cluster version 4, they take their keys with them.
 //
 // After a merge the rows come from two logs, whose revisions cannot be compared, and there may be
 // twice as many as a range keeps. So the merge leaves a **mark**: one more row, under the range's
@@ -13,23 +13,19 @@
 // ordered by time and do not count for the range's limits, so none goes earlier than it would have
 // in its own range. A split gives the mark to both halves.
 //
-// The order, and so every removal, follows from the rows alone. A table that was built again, after
-// a restart or a snapshot, decides like one that has been in memory all along.
-
-#include <absl/container/flat_hash_set.h>
-#include <absl/hash/hash.h>
+// The order, and so every removal, follows from the rows alone. An index is therefore local to its
+// replica: one that was built again decides like one that has existed all along.
 
 #include <cstdint>
 #include <deque>
-#include <list>
-#include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include "base/limits.h"
+#include "kv/record.h"
 #include "kv/types.h"
 #include "multiraft/state_machine.h"
 
@@ -50,104 +46,110 @@ std::string merge_mark_row(std::string_view start);
 /// The contents of a mark: it has no time, which every request has.
 inline const Execution kMergeMark{};
 
-/// Not thread-safe, but may be built on one thread and then used on another.
-class IdempotencyTable {
- public:
-  /// Kept small, because a busy group has hundreds of thousands.
-  class Entry {
-   public:
-    /// `row` is the key of the row, which ends with the token.
-    Entry(std::string_view row, size_t token_bytes, Revision its_revision,
-          const Execution& execution);
+/// What an index knows about one request.
+struct RememberedRequest {
+  /// `row` must outlive the result.
+  static RememberedRequest of(std::string_view row, size_t token_bytes, Revision revision,
+                              const Execution& execution);
 
-    std::string_view row() const { return {row_.get(), row_bytes_}; }
-    std::string_view token() const { return row().substr(row_bytes_ - token_bytes_); }
-    size_t answer_bytes() const { return answer_bytes_; }
+  std::string_view token() const { return row.substr(row.size() - token_bytes); }
+  bool has_large_answer() const;
+  /// The contents of its row once a large response has lost its results.
+  Execution without_results() const;
 
-    Revision revision;
-    WallTime time;
+  std::string_view row;  ///< The key of the row, which ends with the token.
+  WallTime time;
+  uint32_t answer_bytes = 0;
+  uint8_t token_bytes = 0;
+  bool is_inherited = false;
+  // An index needs to keep these only for a large response.
+  bool has_succeeded = false;
+  Revision revision;
+  uint64_t fingerprint = 0;
+};
 
-   private:
-    friend class IdempotencyTable;
+/// True if a request with this time is forgotten at `now`, however few there are.
+bool is_request_overdue(WallTime time, WallTime now);
+/// True if a request with this time may be kept beyond limits::kIdempotencyKeysMax.
+bool is_request_recent(WallTime time, WallTime now);
 
-    std::unique_ptr<char[]> row_;
-    uint64_t fingerprint_;
-    uint32_t answer_bytes_;
-    uint16_t row_bytes_;
-    uint8_t token_bytes_;
-    bool succeeded_;
+/// Sums over the requests of an index.
+struct IdempotencyTotals {
+  struct Sums {
+    uint64_t count = 0;
+    uint64_t answer_bytes = 0;
+    uint64_t large_answer_bytes = 0;
   };
 
-  /// Limits for a table with inherited entries, which further merges would otherwise let grow.
+  void add(const RememberedRequest& request);
+  void remove(const RememberedRequest& request);
+  /// How many requests the limit by count may displace when `added` are added.
+  uint64_t surplus_with(uint64_t added) const;
+  /// No response is larger than this.
+  size_t answer_bytes_bound() const;
+
+  Sums all;
+  Sums own;  ///< Without the inherited ones.
+  uint64_t row_bytes = 0;
+  Revision merged_at;  ///< The revision of the mark; 0 if there is none.
+};
+
+/// The requests of one group in the order in which they are forgotten. Each engine has its own
+/// kind. The views in a result are valid until the next change. Errors mean a failing disk.
+class IdempotencyIndex {
+ public:
+  /// Limits for an index with inherited requests, which further merges would otherwise let grow.
   static constexpr size_t kMergedKeysMax = 10 * limits::kIdempotencyKeysMax;
   static constexpr size_t kMergedAnswerBytesMax = 4 * limits::kIdempotencyBytesMax;
   static constexpr size_t kMergedRowBytesMax = 96 * limits::kMiB;
+  /// An index that has grown in a burst shrinks by this many keys per command, so that no single
+  /// command has to delete all of them.
+  static constexpr size_t kDisplacedPerCommandMax = 8;
 
-  /// `entries` may have any order. `merged_at` is the revision of the mark; 0: there is none.
-  IdempotencyTable(std::vector<Entry> entries, Revision merged_at);
-  IdempotencyTable(const IdempotencyTable&) = delete;
-  IdempotencyTable& operator=(const IdempotencyTable&) = delete;
-  IdempotencyTable(IdempotencyTable&&) = default;
-  IdempotencyTable& operator=(IdempotencyTable&&) = default;
+  virtual ~IdempotencyIndex() = default;
 
-  /// The newest entry with this token; null if there is none.
-  const Entry* find(std::string_view token) const;
-  /// The entry must be newer than all others.
-  void add(Entry entry);
-  /// There must be at least one entry.
-  const Entry& oldest() const { return entries_.front(); }
-  /// True if the oldest entry is too old at `now`.
-  bool overdue(WallTime now) const;
-  /// True if the oldest entry must be removed before one with an answer of `answer_bytes` is added.
+  virtual const IdempotencyTotals& totals() const = 0;
+  /// The newest request with this token. After a merge, a token can occur twice.
+  virtual Result<std::optional<RememberedRequest>> find(std::string_view token) = 0;
+  /// The request must be newer than all others.
+  virtual Status add(const RememberedRequest& request) = 0;
+  /// These two need at least one request.
+  virtual RememberedRequest oldest() const = 0;
+  virtual Status drop_oldest() = 0;
+  /// These two need at least one large response. The second gives it a size that is not large.
+  virtual Result<RememberedRequest> oldest_large() = 0;
+  virtual Status shrink_oldest_large(uint32_t answer_bytes) = 0;
+
+  bool empty() const { return totals().all.count == 0; }
+  /// True if the oldest request is too old at `now`.
+  bool overdue(WallTime now) const { return !empty() && is_request_overdue(oldest().time, now); }
+  /// True if the oldest request must go before one with a response of `answer_bytes` is added.
   /// This is the rule of groups that have never applied a stamped command.
   bool displaced_by(size_t answer_bytes) const;
-  /// The rule of all other groups. It keeps recent entries, unless `saves_memory` is set.
+  /// The rule of all other groups. It keeps recent requests, unless `saves_memory` is set.
   bool has_too_many(WallTime now, bool saves_memory) const;
-  void drop_oldest();
-
-  /// True if a large answer must lose its results before one of `answer_bytes` is added.
+  /// True if a large response must lose its results before one of `answer_bytes` is added.
   bool has_too_many_results(size_t answer_bytes) const;
-  /// True if such an answer could only displace one from the last second. The new one is then
+  /// True if such a response could only displace one from the last second. The new one is then
   /// stored without its results, so that small commands cannot make a group write without limit.
-  bool is_flooded(size_t answer_bytes, WallTime now) const;
-  /// Drops those of the oldest large answer. Returns its entry, and the new contents of its row.
-  std::pair<const Entry&, Execution> drop_results();
+  Result<bool> is_flooded(size_t answer_bytes, WallTime now);
+};
 
-  /// The time of the last entry; 0 if there is none.
-  WallTime newest_time() const { return entries_.empty() ? WallTime() : entries_.back().time; }
-  size_t size() const { return entries_.size(); }
-  bool has_mark() const { return static_cast<bool>(merged_at_); }
-  /// Approximately.
-  size_t memory_bytes() const;
+/// Collects the rows of Space::kIdempotency, to build an index from them.
+class IdempotencyLoader {
+ public:
+  Status add(const Record& record);
+  /// The requests in the order of an index. They are valid as long as this object.
+  std::span<const RememberedRequest> sort();
+  Revision merged_at() const { return merged_at_; }
 
  private:
-  struct ByToken {
-    using is_transparent = void;
-    static std::string_view token_of(const Entry* entry) { return entry->token(); }
-    static std::string_view token_of(std::string_view token) { return token; }
-    size_t operator()(const auto& item) const { return absl::HashOf(token_of(item)); }
-    bool operator()(const auto& a, const auto& b) const { return token_of(a) == token_of(b); }
-  };
-  /// Sizes of answers.
-  struct Bytes {
-    size_t all = 0;
-    size_t large = 0;
-  };
-
-  bool is_inherited(const Entry& entry) const { return entry.revision < merged_at_; }
-  void count_answer(const Entry& entry);
-  void discount_answer(const Entry& entry);
-
+  std::deque<std::string> rows_;  ///< Blocks of keys, which never move.
+  std::vector<RememberedRequest> requests_;
   Revision merged_at_;
-  /// Inherited ones by time, then the others by revision. Elements never move in memory.
-  std::deque<Entry> entries_;
-  std::list<Entry*> large_;  ///< Those with large answers, in the same order.
-  Bytes answer_bytes_;
-  size_t row_bytes_ = 0;
-  // -- Of the entries that are not inherited.
-  size_t own_count_ = 0;
-  Bytes own_answer_bytes_;
-  absl::flat_hash_set<const Entry*, ByToken, ByToken> by_token_;
 };
+
+/// The error for a row of Space::kIdempotency that does not decode.
+Status damaged_idempotency_row();
 
 }  // namespace multiraft::kv

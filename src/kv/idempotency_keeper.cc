@@ -12,15 +12,7 @@
 namespace multiraft::kv {
 namespace {
 
-/// A table that has grown in a burst shrinks by this many keys per command, so that no single
-/// command has to delete all of them.
-constexpr size_t kDisplacedPerCommandMax = 8;
-
 using Response = std::optional<ApplyResult>;
-
-Status damaged_idempotency_row() {
-  return {StatusCode::kCorruption, "a stored idempotency key does not decode"};
-}
 
 Response response_of(ResultCode code) { return ApplyResult{static_cast<uint64_t>(code), {}}; }
 
@@ -66,33 +58,7 @@ uint64_t whole_fingerprint(const KeyedRequest& request) {
 
 }  // namespace
 
-Status IdempotencyLoader::add(const Record& record) {
-  const std::optional<StoredValue> stored = decode_stored(record.stored);
-  const std::optional<std::string_view> token = token_of_row(record.key);
-  if (!stored || !token || !valid_token(*token) || record.key.size() > kRowKeyBytesMax) {
-    return damaged_idempotency_row();
-  }
-  const std::optional<Execution> execution = decode_execution(stored->value);
-  if (!execution) return damaged_idempotency_row();
-  if (execution->time) {
-    entries_.emplace_back(record.key, token->size(), stored->revision, *execution);
-  } else if (*token != kHorizonToken) {
-    merged_at_ = std::max(merged_at_, stored->revision);
-  }
-  return Status::ok();
-}
-
 // -- Loading.
-
-const IdempotencyTable* IdempotencyKeeper::table() {
-  if (!table_) table_ = lent_.lock();
-  return table_.get();
-}
-
-std::shared_ptr<const IdempotencyTable> IdempotencyKeeper::lend_table() {
-  if (table_) lent_ = table_;
-  return std::exchange(table_, nullptr);
-}
 
 Status IdempotencyKeeper::load_horizon(const RangeDescriptor& descriptor, RowStore& rows) {
   if (has_read_horizon_) return Status::ok();
@@ -104,12 +70,9 @@ Status IdempotencyKeeper::load_horizon(const RangeDescriptor& descriptor, RowSto
 }
 
 Status IdempotencyKeeper::load(const RangeDescriptor& descriptor, RowStore& rows) {
-  if (table() == nullptr) {
-    IdempotencyLoader loader;
-    MR_RETURN_IF_ERROR(rows.for_each(Space::kIdempotency,
-                                     [&](const Record& record) { return loader.add(record); }));
-    set_table(loader.take());
-  }
+  const Result<IdempotencyIndex*> index = rows.idempotency_index();
+  if (!index) return index.status();
+  index_ = *index;
   return load_horizon(descriptor, rows);
 }
 
@@ -127,15 +90,17 @@ Result<Response> IdempotencyKeeper::find_response(const KeyedRequest& request, R
   const CommandView& command = request.command;
   const std::string_view token = command.options.token;
   // The library accepts any bytes as a key, and these could replace the mark or the horizon.
-  if ((table_->has_mark() && token == kMergeMarkToken) || (horizon_ && token == kHorizonToken)) {
+  const bool has_mark = static_cast<bool>(index_->totals().merged_at);
+  if ((has_mark && token == kMergeMarkToken) || (horizon_ && token == kHorizonToken)) {
     return response_of(ResultCode::kOtherRequest);
   }
-  const IdempotencyTable::Entry* entry = table_->find(token);
-  if (!entry) return Response();
+  const Result<std::optional<RememberedRequest>> newest = index_->find(token);
+  if (!newest) return newest.status();
+  if (!*newest) return Response();
   // Two ranges that have merged may both have known the token, for different keys.
   Result<std::optional<StoredValue>> stored = find_row(idempotency_row(request.key, token), rows);
   const bool has_other_key = stored && !*stored;
-  if (has_other_key) stored = find_row(entry->row(), rows);
+  if (has_other_key) stored = find_row((*newest)->row, rows);
   if (!stored) return stored.status();
   std::optional<Execution> former = *stored ? decode_execution((*stored)->value) : std::nullopt;
   if (!former) return damaged_idempotency_row();
@@ -175,62 +140,72 @@ Result<Response> IdempotencyKeeper::begin(const KeyedRequest& request, RowStore&
     // Most of what the group has forgotten so far was older than what it remembers. No stamp from
     // that time exists, unless a client has sent its own clock's time to a node that ignored it.
     horizon_.emplace();
-    if (table_->size() > 0) horizon_->forget(table_->oldest().time, now);
+    if (!index_->empty()) horizon_->forget(index_->oldest().time, now);
   }
   if (horizon_) horizon_->notice_clock(now);
   const size_t overdue_max = horizon_ ? limits::kIdempotencyKeysMax : SIZE_MAX;
-  for (size_t i = 0; i < overdue_max && table_->overdue(now); ++i) drop_oldest(request, rows);
+  for (size_t i = 0; i < overdue_max && index_->overdue(now); ++i) {
+    MR_RETURN_IF_ERROR(drop_oldest(request, rows));
+  }
   store_horizon(request.descriptor, request.revision(), rows);
   return recall(request, rows);
 }
 
 // -- Remembering and forgetting.
 
-void IdempotencyKeeper::drop_oldest(const KeyedRequest& request, RowStore& rows) {
-  const IdempotencyTable::Entry& oldest = table_->oldest();
+Status IdempotencyKeeper::drop_oldest(const KeyedRequest& request, RowStore& rows) {
+  const RememberedRequest oldest = index_->oldest();
   if (horizon_) horizon_->forget(oldest.time, request.command.time);
-  rows.erase(Space::kIdempotency, oldest.row(), request.revision());
-  table_->drop_oldest();
+  rows.erase(Space::kIdempotency, oldest.row, request.revision());
+  return index_->drop_oldest();
 }
 
-void IdempotencyKeeper::make_room(const KeyedRequest& request, size_t answer_bytes,
-                                  RowStore& rows) {
+Status IdempotencyKeeper::make_room(const KeyedRequest& request, size_t answer_bytes,
+                                    RowStore& rows) {
   if (!horizon_) {
-    while (table_->displaced_by(answer_bytes)) drop_oldest(request, rows);
-    return;
+    while (index_->displaced_by(answer_bytes)) MR_RETURN_IF_ERROR(drop_oldest(request, rows));
+    return Status::ok();
   }
   const CommandView& command = request.command;
   const bool saves_memory = command.stamp && command.stamp->saves_memory;
-  for (size_t i = 0;
-       i < kDisplacedPerCommandMax && table_->has_too_many(command.time, saves_memory); ++i) {
-    drop_oldest(request, rows);
+  for (size_t i = 0; i < IdempotencyIndex::kDisplacedPerCommandMax; ++i) {
+    if (!index_->has_too_many(command.time, saves_memory)) break;
+    MR_RETURN_IF_ERROR(drop_oldest(request, rows));
   }
-  while (table_->has_too_many_results(answer_bytes)) {
+  while (index_->has_too_many_results(answer_bytes)) {
     MR_COVERAGE("kv: the results of a response are dropped");
-    const std::pair<const IdempotencyTable::Entry&, Execution> dropped = table_->drop_results();
-    rows.put(Space::kIdempotency, dropped.first.row(), ValueHead(dropped.first.revision),
-             encode_execution(dropped.second));
+    const Result<RememberedRequest> large = index_->oldest_large();
+    if (!large) return large.status();
+    const Execution rest = large->without_results();
+    rows.put(Space::kIdempotency, large->row, ValueHead(large->revision), encode_execution(rest));
+    MR_RETURN_IF_ERROR(index_->shrink_oldest_large(static_cast<uint32_t>(rest.answer.data.size())));
   }
   store_horizon(request.descriptor, request.revision(), rows);
+  return Status::ok();
 }
 
-void IdempotencyKeeper::remember(const KeyedRequest& request, Outcome outcome, RowStore& rows) {
+Status IdempotencyKeeper::remember(const KeyedRequest& request, Outcome outcome, RowStore& rows) {
   const CommandView& command = request.command;
   outcome.replayed = true;
-  if (is_part_of_deletion(command)) attach_end(command.end, outcome);
-  if (horizon_ && !is_part_of_deletion(command) &&
-      table_->is_flooded(value_bytes_of(outcome), command.time)) {
-    MR_COVERAGE("kv: the results of a response are not stored");
-    outcome = {ResultCode::kResponseDropped, true, outcome.revision, outcome.succeeded};
+  if (is_part_of_deletion(command)) {
+    attach_end(command.end, outcome);
+  } else if (horizon_) {
+    const Result<bool> is_flooded = index_->is_flooded(value_bytes_of(outcome), command.time);
+    if (!is_flooded) return is_flooded.status();
+    if (*is_flooded) {
+      MR_COVERAGE("kv: the results of a response are not stored");
+      outcome = {ResultCode::kResponseDropped, true, outcome.revision, outcome.succeeded};
+    }
   }
   // The horizon must reach the time of the stamp when this request is forgotten.
   const WallTime time = std::max(command.time, command.stamp.value_or(Stamp()).first_attempt);
   const Execution execution{time, whole_fingerprint(request),
                             encode_outcome(outcome, request.index)};
-  make_room(request, execution.answer.data.size(), rows);
+  MR_RETURN_IF_ERROR(make_room(request, execution.answer.data.size(), rows));
   const std::string row = idempotency_row(request.key, command.options.token);
   rows.put(Space::kIdempotency, row, ValueHead(request.revision()), encode_execution(execution));
-  table_->add({row, command.options.token.size(), request.revision(), execution});
+  return index_->add(
+      RememberedRequest::of(row, command.options.token.size(), request.revision(), execution));
 }
 
 Result<bool> IdempotencyKeeper::admit_load(const CommandView& command,

@@ -1,32 +1,18 @@
 #pragma once
 // Remembers which requests a group has executed, so that a retry is not executed again.
 
-#include <memory>
 #include <optional>
 #include <string_view>
-#include <vector>
 
 #include "kv/command.h"
 #include "kv/idempotency.h"
 #include "kv/idempotency_horizon.h"
 #include "kv/outcome.h"
 #include "kv/range_descriptor.h"
-#include "kv/record.h"
 
 namespace multiraft::kv {
 
 class RowStore;
-
-/// Builds the table of executed requests from the rows of a group.
-class IdempotencyLoader {
- public:
-  Status add(const Record& record);
-  IdempotencyTable take() { return IdempotencyTable(std::move(entries_), merged_at_); }
-
- private:
-  std::vector<IdempotencyTable::Entry> entries_;
-  Revision merged_at_;
-};
 
 /// A command with an idempotency key, at its place in the log. The references must stay valid.
 struct KeyedRequest {
@@ -50,19 +36,13 @@ class IdempotencyKeeper {
   /// The same for a request that will otherwise be executed. It first forgets what is overdue.
   Result<std::optional<ApplyResult>> begin(const KeyedRequest& request, RowStore& rows);
   /// Follows a begin() that has returned no response.
-  void remember(const KeyedRequest& request, Outcome outcome, RowStore& rows);
+  Status remember(const KeyedRequest& request, Outcome outcome, RowStore& rows);
   /// A stamped piece of a backup is being applied. False if it must be refused (see Load).
   Result<bool> admit_load(const CommandView& command, const RangeDescriptor& descriptor,
                           Revision revision, RowStore& rows);
 
-  /// Null if it is not loaded. The next command with an idempotency key loads it.
-  const IdempotencyTable* table();
-  void set_table(IdempotencyTable table) {
-    table_ = std::make_shared<IdempotencyTable>(std::move(table));
-  }
-  /// Hands the table over, if it was used since the last call. The keeper continues with it for as
-  /// long as it exists, and then loads it again from committed rows. So keep it until the commit.
-  std::shared_ptr<const IdempotencyTable> lend_table();
+  /// False if the next command with an idempotency key reads the row of the horizon.
+  bool has_read_horizon() const { return has_read_horizon_; }
   /// Call this after the rows or the boundaries have changed in any other way.
   void reset() { *this = IdempotencyKeeper(); }
 
@@ -70,12 +50,11 @@ class IdempotencyKeeper {
   Status load_horizon(const RangeDescriptor& descriptor, RowStore& rows);
   Status load(const RangeDescriptor& descriptor, RowStore& rows);
   Result<std::optional<ApplyResult>> find_response(const KeyedRequest& request, RowStore& rows);
-  void drop_oldest(const KeyedRequest& request, RowStore& rows);
-  void make_room(const KeyedRequest& request, size_t answer_bytes, RowStore& rows);
+  Status drop_oldest(const KeyedRequest& request, RowStore& rows);
+  Status make_room(const KeyedRequest& request, size_t answer_bytes, RowStore& rows);
   void store_horizon(const RangeDescriptor& descriptor, Revision revision, RowStore& rows);
 
-  std::shared_ptr<IdempotencyTable> table_;
-  std::weak_ptr<IdempotencyTable> lent_;
+  IdempotencyIndex* index_ = nullptr;  ///< Belongs to the RowStore of the current command.
   bool has_read_horizon_ = false;
   std::optional<Horizon> horizon_;
   std::optional<Horizon> stored_horizon_;

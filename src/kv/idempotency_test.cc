@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "base/range_groups.h"
+#include "kv/memory/idempotency_table.h"
 #include "kv/range_merge.h"
-#include "kv/rocks/idempotency_cache.h"
 #include "kv/testing/snapshots.h"
 
 namespace multiraft::kv {
@@ -142,47 +142,19 @@ TEST_F(MergedKeys, RequestWithTheTokenOfTheMark_CannotReplaceIt) {
   EXPECT_EQ(run(kThird, {keyed("b", "\xff merge mark")}).code, ResultCode::kOtherRequest);
 }
 
-IdempotencyTable table_of(size_t count, Revision merged_at) {
-  std::vector<IdempotencyTable::Entry> entries;
-  for (size_t i = 1; i <= count; ++i) {
-    const std::string token = std::to_string(i);
-    entries.emplace_back(token, token.size(), Revision(i), Execution{WallTime(1), 0, {}});
-  }
-  return {std::move(entries), merged_at};
-}
-
-TEST(IdempotencyTable, ManyMerges_HaveALimitToo) {
-  IdempotencyTable table = table_of(IdempotencyTable::kMergedKeysMax, Revision(1'000'000));
+TEST(IdempotencyIndex, ManyMerges_HaveALimitToo) {
+  RememberedRequest inherited = RememberedRequest::of("t", 1, Revision(1), {WallTime(1), 0, {}});
+  inherited.is_inherited = true;
+  IdempotencyTable table(std::vector(IdempotencyIndex::kMergedKeysMax, inherited), Revision(2));
   EXPECT_TRUE(table.displaced_by(9));
-  table.drop_oldest();
+  ASSERT_TRUE(table.drop_oldest().is_ok());
   EXPECT_FALSE(table.displaced_by(9));
 }
 
-TEST(IdempotencyCache, AboveItsLimit_FreesTheTableThatWasUsedLongestAgo) {
-  IdempotencyCache cache(2 * table_of(100, {}).memory_bytes());
-  std::vector<std::weak_ptr<const IdempotencyTable>> tables;
-  const auto add = [&](size_t count) {
-    const auto table = std::make_shared<const IdempotencyTable>(table_of(count, {}));
-    cache.keep(GroupId(tables.size()), table);
-    tables.push_back(table);
-  };
-  add(100);
-  add(100);
-  cache.keep(GroupId(0), tables[0].lock());
-  add(100);
-  EXPECT_FALSE(tables[0].expired());
-  EXPECT_TRUE(tables[1].expired());
-  add(1'000);
-  EXPECT_TRUE(tables[0].expired() && tables[2].expired());
-  EXPECT_FALSE(tables[3].expired());
-  cache.drop(GroupId(3));
-  EXPECT_TRUE(tables[3].expired());
-}
-
-TEST(IdempotencyCache, TableWithRowsThatAreNotCommitted_IsNotLost) {
+TEST(IdempotencyIndex, TokenWhoseRowsAreNotCommitted_IsFound) {
   const testing::TempDir directory;
   RocksOptions options = testing::small_rocks(directory.path());
-  options.block_cache_bytes = 2;  // Only the newest table stays.
+  options.idempotency_bytes = 0;
   const auto engine = make_rocksdb_engine(options);
   ASSERT_TRUE(engine.is_ok());
   const auto one = testing::open_group(**engine, 1);

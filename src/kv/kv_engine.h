@@ -142,12 +142,11 @@ class KvStateMachine : public StateMachine {
   Result<ScanPage> scan(const ScanRequest& request) const { return reader()->scan(request); }
 };
 
-/// The tables of idempotency keys on one node.
+/// The idempotency keys of one node.
 struct IdempotencyMemory {
-  size_t used_bytes = 0;
-  /// Beyond this they should shrink (Stamp::saves_memory). It is 1 while tables that are in use
-  /// displace each other, and 0 if there is no limit.
-  size_t ample_bytes = 0;
+  size_t used_bytes = 0;  ///< For their hashes.
+  /// What a node of 0.3.0 would need for those of the last limits::kIdempotencyRecentSeconds.
+  size_t recent_bytes = 0;
 };
 
 /// Counters for metrics; all zero for the memory engine.
@@ -205,7 +204,8 @@ struct RocksOptions {
   int write_buffers_max = 3;                      ///< From 4 on RocksDB slows writers down.
   int background_jobs_max = 2;                    ///< Threads that flush and compact; at least 2.
   int open_files_max = 512;
-  std::optional<size_t> idempotency_bytes;  ///< For cached tables. Default: half the block cache.
+  /// For the hashes of idempotency keys. Default: an eighth of the block cache.
+  std::optional<size_t> idempotency_bytes;
   size_t table_bytes_target = 32 * limits::kMiB;  ///< Size of a table file.
   /// A command of a store keeps this much of its changes in memory, and the rest in `staging/`.
   size_t store_buffer_bytes = 8 * limits::kMiB;

@@ -78,7 +78,6 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine) 
     const auto now_ms = static_cast<uint64_t>(node_.cluster_clock().wall_ns() / env::kMillisecond);
     const uint64_t age_s = transactions_.stats(kv::WallTime(now_ms)).oldest_lock_ms / 1'000;
     if (age_s >= nodes::SelfReport::kOldLockSeconds) report.old_lock_s = age_s;
-    report.idempotency_ample_bytes = engine_->idempotency_memory().ample_bytes;
     report.set_aside_copies = node_.controller().set_aside().count();
     report.initial_group = usage_probe_.usage();
   };

@@ -41,7 +41,8 @@ struct SelfReport {
   std::vector<std::string> port_problems = {};  ///< Ports of stores that do not work, and why.
   /// The age of the oldest lock in its replicas, if that is at least kOldLockSeconds. Otherwise 0.
   uint64_t old_lock_s = 0;
-  uint64_t idempotency_ample_bytes = 0;  ///< See kv::IdempotencyMemory.
+  /// Only 0.3.0 sets this. Beyond it, its groups should keep fewer keys (kv::Stamp::saves_memory).
+  uint64_t idempotency_ample_bytes = 0;
   /// A certificate expires soon, or its security files need attention.
   bool has_security_problems = false;
   uint64_t set_aside_copies = 0;  ///< Copies that recoveries have set aside on the node.

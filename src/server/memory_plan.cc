@@ -47,12 +47,12 @@ uint64_t in_request_budgets(uint64_t bytes, uint32_t workers) {
 }
 
 constexpr std::array<BudgetRow, kBudgetCount> kBudgetTable = {{
-    {Budget::kBlockCache, "block_cache", BudgetKind::kFixed, fraction(8, 64 * kMiB), undivided,
+    {Budget::kBlockCache, "block_cache", BudgetKind::kFixed, fraction(6, 85 * kMiB), undivided,
      "RocksDB's cache; set by -cache_mb"},
     {Budget::kMemtables, "memtables", BudgetKind::kFixed, exactly(48 * kMiB), undivided,
      "RocksDB's memtables"},
-    {Budget::kIdempotencyTables, "idempotency_tables", BudgetKind::kFixed, fraction(16, 32 * kMiB),
-     undivided, "tables of idempotency keys; half of -cache_mb"},
+    {Budget::kIdempotencyTables, "idempotency_tables", BudgetKind::kFixed, fraction(48, 10 * kMiB),
+     undivided, "hashes of idempotency keys"},
     {Budget::kLogCache, "log_cache", BudgetKind::kFixed, fraction(8, 64 * kMiB), in_log_caches,
      "cached log entries"},
     {Budget::kWatchHistory, "watch_history", BudgetKind::kFixed,
@@ -119,10 +119,7 @@ MemoryPlan::MemoryPlan(uint64_t total_bytes, uint64_t cache_bytes) : total_bytes
     bytes_[row.budget] =
         std::clamp(total_bytes / row.size.divisor, row.size.bytes_min, row.size.bytes_max);
   }
-  if (cache_bytes != 0) {
-    bytes_[Budget::kBlockCache] = cache_bytes;
-    bytes_[Budget::kIdempotencyTables] = cache_bytes / 2;
-  }
+  if (cache_bytes != 0) bytes_[Budget::kBlockCache] = cache_bytes;
   // A large -cache_mb must not shrink the parent so far that idle clients could use it up. They
   // leave room for the largest body, also to tenants that cannot use the parent's reserve.
   const uint64_t needed = sum_of(BudgetKind::kLasting) + limits::kHttpBodyBytesMax + kMiB;

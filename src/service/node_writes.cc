@@ -27,21 +27,19 @@ Error range_too_large(GroupId range) {
   return error;
 }
 
-/// All members keep the same table, so the one with the least memory decides. They are assumed to
-/// use about as much as this node.
+/// Members that run 0.3.0 keep all idempotency keys in memory, and report how much they have for
+/// them. They are assumed to apply about as many writes as this node.
 bool is_short_of_idempotency_memory(const NodeServiceContext& context, GroupId group) {
-  const kv::IdempotencyMemory here = context.idempotency_memory();
-  const auto exceeds = [&here](uint64_t ample_bytes) {
-    return ample_bytes != 0 && here.used_bytes > ample_bytes;
-  };
-  if (exceeds(here.ample_bytes)) return true;
+  const size_t needed_bytes = context.idempotency_memory().recent_bytes;
   // Less than this is no more than the keys that a group keeps in any case.
-  if (here.used_bytes < limits::kMiB) return false;
+  if (needed_bytes < limits::kMiB) return false;
   const auto view = context.controller->view();
   const registry::GroupRecord* const record = view->group(group);
   return record != nullptr && std::ranges::any_of(record->members, [&](const auto& member) {
            const auto entry = context.reports->find(member.replica.node());
-           return entry != nullptr && exceeds(entry->report.idempotency_ample_bytes);
+           const uint64_t ample_bytes =
+               entry != nullptr ? entry->report.idempotency_ample_bytes : 0;
+           return ample_bytes != 0 && needed_bytes > ample_bytes;
          });
 }
 

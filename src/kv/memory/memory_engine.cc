@@ -13,6 +13,7 @@
 #include "kv/answer_budget.h"
 #include "kv/command.h"
 #include "kv/kv_engine.h"
+#include "kv/memory/idempotency_table.h"
 #include "kv/memory/memory_state.h"
 #include "kv/range_merge.h"
 #include "kv/range_split.h"
@@ -33,13 +34,14 @@ struct FrozenRange {
 /// Accesses the maps of a state. Its mutex must be held as long as this object is used.
 class MemoryRows final : public RowStore {
  public:
-  MemoryRows(MemoryState& state, CheckpointSink* sink, const std::optional<FrozenRange>& neighbour)
-      MR_REQUIRES(state.mutex)
+  MemoryRows(MemoryState& state, CheckpointSink* sink, const std::optional<FrozenRange>& neighbour,
+             std::optional<IdempotencyTable>& executed) MR_REQUIRES(state.mutex)
       : state_(state),
         rows_(state.rows),
         store_effects_(state.store_effects),
         sink_(sink),
-        neighbour_(neighbour) {}
+        neighbour_(neighbour),
+        executed_(executed) {}
 
   Result<std::string_view> find(Space space, std::string_view key) override {
     return rows_.find(space, key);
@@ -89,17 +91,20 @@ class MemoryRows final : public RowStore {
   Result<RangeDescriptor> take_rows(const MergeStep& step) override {
     if (!neighbour_ || !is_frozen_for(step, neighbour_->descriptor)) return neighbour_missing(step);
     rows_.append(neighbour_->rows);
+    executed_.reset();
     state_.locks->add(neighbour_->rows.transactions());
     return neighbour_->descriptor;
   }
   void note(const StateReport& report) override {
     if (sink_ != nullptr) sink_->on_report(state_.group, report);
   }
-  Status for_each(Space space, const std::function<Status(const Record&)>& take) override {
-    for (auto at = rows_.of(space).begin(); !at.at_end(); at.advance()) {
-      MR_RETURN_IF_ERROR(take({space, at->key.view(), at->value.view()}));
+  Result<IdempotencyIndex*> idempotency_index() override {
+    if (executed_) return &*executed_;
+    IdempotencyLoader loader;
+    for (auto at = rows_.of(Space::kIdempotency).begin(); !at.at_end(); at.advance()) {
+      MR_RETURN_IF_ERROR(loader.add({Space::kIdempotency, at->key.view(), at->value.view()}));
     }
-    return Status::ok();
+    return &executed_.emplace(loader.sort(), loader.merged_at());
   }
   std::unique_ptr<StoreRows> store_rows() override { return rows_of_store(rows_.of(Space::kData)); }
   void report(std::unique_ptr<StoreEffect> effect) override {
@@ -115,6 +120,7 @@ class MemoryRows final : public RowStore {
   std::vector<std::unique_ptr<StoreEffect>>& store_effects_;
   CheckpointSink* const sink_;
   const std::optional<FrozenRange>& neighbour_;
+  std::optional<IdempotencyTable>& executed_;
 };
 
 class MemoryWriter final : public SnapshotWriter {
@@ -267,10 +273,17 @@ class MemoryStateMachine final : public KvStateMachine {
   /// False if the command absorbs a range that is not frozen here.
   bool find_neighbour(const Command& command);
   Prefetch prefetch_store(std::span<const Command> commands);
+  /// Call this after the state was replaced or divided.
+  void forget() {
+    applier_.forget();
+    executed_.reset();
+  }
+  void add_token(const CommandView& command, AnswerBudget& answers);
 
   MemoryEngine& engine_;
   std::shared_ptr<MemoryState> state_;
   Applier applier_{engine_.listeners().stores, state_->group};
+  std::optional<IdempotencyTable> executed_;  ///< Built for the first idempotency key.
   uint64_t restores_ = 0;                 ///< The state's count when the applier was last loaded.
   std::optional<FrozenRange> neighbour_;  ///< For the next apply().
 };
@@ -288,10 +301,18 @@ StateMachine::Prefetch MemoryStateMachine::prefetch_store(std::span<const Comman
   bool is_store = false;
   {
     const MutexLock lock(state_->mutex);
-    if (std::exchange(restores_, state_->restores) != state_->restores) applier_.forget();
+    if (std::exchange(restores_, state_->restores) != state_->restores) forget();
     is_store = state_->position.descriptor.kind == RangeDescriptor::Kind::kStore;
   }
   return applier_.store().prefetch(commands, is_store ? state_ : nullptr);
+}
+
+void MemoryStateMachine::add_token(const CommandView& command, AnswerBudget& answers) {
+  if (!executed_) return answers.add_unknown();
+  if (const std::optional<RememberedRequest> former = *executed_->find(command.options.token)) {
+    answers.add_retry(former->answer_bytes);
+  }
+  if (executed_->overdue(command.time)) answers.add_overdue();
 }
 
 /// Nothing has to be read. But a checkpoint must be the last command of its batch, and so must a
@@ -312,7 +333,8 @@ StateMachine::Prefetch MemoryStateMachine::prefetch(std::span<const Command> com
          !is_merge_step(commands[covered].data) && !is_store_command(commands[covered].data)) {
     const std::string_view command = commands[covered++].data;
     if (decode_command(command, view) == ResultCode::kApplied) {
-      answers.add(view, applier_.idempotency().table(), stored_bytes);
+      if (!view.options.token.empty()) add_token(view, answers);
+      answers.add(view, stored_bytes);
     }
     if (is_checkpoint(command) || is_split(command)) break;
   }
@@ -329,8 +351,8 @@ Status MemoryStateMachine::apply(std::span<const Command> commands, LogIndex las
   MR_ASSERT_MSG(last_index > state_->position.index, "applied twice");
   MR_ASSERT(commands.empty() || (commands.front().index > state_->position.index &&
                                  commands.back().index <= last_index));
-  if (std::exchange(restores_, state_->restores) != state_->restores) applier_.forget();
-  MemoryRows rows(*state_, engine_.listeners().checkpoints, neighbour);
+  if (std::exchange(restores_, state_->restores) != state_->restores) forget();
+  MemoryRows rows(*state_, engine_.listeners().checkpoints, neighbour, executed_);
   RangeDescriptor& descriptor = state_->position.descriptor;
   const uint64_t version = descriptor.version;
   MR_RETURN_IF_ERROR(applier_.apply(commands, descriptor, rows, results));
@@ -378,13 +400,13 @@ Status MemoryStateMachine::apply_split(const Command& command, ReplicaId newborn
     child->position = {kOffspringIndex, kOffspringTerm,
                        offspring_descriptor(descriptor, split, command.index)};
     const std::optional<FrozenRange> no_neighbour;
-    MemoryRows rows(*state_, nullptr, no_neighbour);
+    MemoryRows rows(*state_, nullptr, no_neighbour, executed_);
     MR_RETURN_IF_ERROR(share_idempotency_marks(descriptor, split.key, rows));
     child->rows = state_->rows.split_off(split.key);
     state_->locks->drop_from(split.key);
     state_->locks->settle();
     divide(split, descriptor);
-    applier_.forget();
+    forget();
     if (state_->watched) {
       engine_.listeners().changes->divided(state_->group, state_->changed_after, split.child.group,
                                            child->position.descriptor);

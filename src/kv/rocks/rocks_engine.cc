@@ -12,6 +12,7 @@
 #include "base/field_codec.h"
 #include "base/progress.h"
 #include "kv/range_merge.h"
+#include "kv/rocks/idempotency_disk.h"
 #include "kv/rocks/rocks_get.h"
 #include "kv/rocks/rocks_open.h"
 #include "kv/rocks/thread_tag.h"
@@ -150,6 +151,8 @@ Result<std::unique_ptr<KvStateMachine>> RocksEngine::open_kv(GroupId group) {
   if (!position->tablet) position->tablet = new_tablet();
   Result<TxnRows> locks = read_txn_rows(*this, *position);
   if (!locks) return locks.status();
+  Result<std::optional<IndexHead>> index = read_index_head(*db_, group, *position);
+  if (!index) return index.status();
 
   const MutexLock lock(mutex_);
   if (open_groups_.contains(group)) return open_conflict(group);
@@ -172,7 +175,7 @@ Result<std::unique_ptr<KvStateMachine>> RocksEngine::open_kv(GroupId group) {
   // The first search will find out when the first key expires.
   if (position->expires) schedule_.expect(group, WallTime(1));
   expiry_->doubt(*position);
-  return make_rocks_state_machine(std::move(state));
+  return make_rocks_state_machine(std::move(state), std::move(*index));
 }
 
 void RocksEngine::closed(const std::shared_ptr<RocksState>& state) {
@@ -319,9 +322,7 @@ void RocksEngine::committed(RocksBatch& batch) {
                               std::exchange(state->pending_bytes, 0));
     state->locks->settle();
     state->pending = false;
-    std::shared_ptr<const IdempotencyTable> executed = std::move(state->executed);
     if (state->closed) continue;
-    if (executed) idempotency_tables_.keep(state->group, std::move(executed));
     // Only now, because the search for the first expired key sees committed rows only.
     if (state->expires_first) schedule_.expect(state->group, state->expires_first);
     if (state->expiry_doubts >= kExpiryDoubtsMax) {

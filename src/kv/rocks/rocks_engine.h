@@ -27,7 +27,8 @@
 #include "kv/rocks/compaction_room.h"
 #include "kv/rocks/expiry_index.h"
 #include "kv/rocks/garbage_collector.h"
-#include "kv/rocks/idempotency_cache.h"
+#include "kv/rocks/idempotency_budget.h"
+#include "kv/rocks/idempotency_rows.h"
 #include "kv/rocks/level0_room.h"
 #include "kv/rocks/passing_errors.h"
 #include "kv/rocks/pending_rows.h"
@@ -42,6 +43,7 @@
 namespace multiraft::kv {
 
 class RocksEngine;
+struct FetchedIndex;
 
 /// For every write: the Raft log takes the place of RocksDB's own.
 rocksdb::WriteOptions unlogged(bool no_slowdown);
@@ -112,6 +114,9 @@ class RocksState final : public KvReader {
   Mutex install_mutex;
   std::atomic<bool> closed = false;
   std::atomic<bool> installing = false;
+  /// Counts the builds of the index of idempotency keys. Only the latest one may write or be used,
+  /// because the host may stop waiting for one.
+  std::atomic<uint64_t> index_builds = 0;
 
   /// Odd while an installation moves the rows to another tablet, or a commit changes the owned
   /// keys. Then only the database itself knows where the state is (RocksView).
@@ -142,7 +147,7 @@ class RocksState final : public KvReader {
   struct Prefetched {
     LogIndex at;
     Rows rows;
-    std::optional<IdempotencyTable> executed;
+    std::shared_ptr<FetchedIndex> index;
     std::vector<ListedSpan> spans{};  ///< Only for the next apply().
   };
   Prefetched prefetched MR_GUARDED_BY(mutex);
@@ -154,8 +159,6 @@ class RocksState final : public KvReader {
   uint64_t pending_bytes = 0;  ///< Of keys and values that are put.
   WallTime expires_first;      ///< Earliest new expiry time; 0: none.
   LogIndex checkpoint;         ///< Set if the last entry is a checkpoint.
-  /// Set if commands have used it. It cannot be built again before their rows are committed.
-  std::shared_ptr<const IdempotencyTable> executed;
   uint64_t expiry_doubts = 0;  ///< Puts that may have outdated a row of the expiry index.
   std::vector<std::unique_ptr<StoreEffect>> store_effects;
 };
@@ -267,8 +270,11 @@ class RocksEngine final : public KvEngine {
   /// A new, empty tablet.
   TabletId new_tablet() { return TabletId(next_tablet_.fetch_add(1, std::memory_order_relaxed)); }
   const KvListeners& listeners() const { return options_.listeners; }
-  IdempotencyCache& idempotency_tables() { return idempotency_tables_; }
-  IdempotencyMemory idempotency_memory() const override { return idempotency_tables_.memory(); }
+  IdempotencyBudget& idempotency_budget() { return idempotency_budget_; }
+  IdempotencyMemory idempotency_memory() const override { return idempotency_budget_.memory(); }
+  /// Held for each write of an index that is built on the pool, so that none follows the removal of
+  /// its group.
+  Mutex& index_build_mutex() { return index_build_mutex_; }
   ExpirySchedule& schedule() { return schedule_; }
   SharedTablets& shared_tablets() { return shared_tablets_; }
   TableBorders::Keys table_borders() { return table_borders_.current(*db_); }
@@ -308,8 +314,9 @@ class RocksEngine final : public KvEngine {
   std::atomic<uint64_t> next_tablet_{1};
   SharedTablets shared_tablets_;
   ExpirySchedule schedule_;
-  IdempotencyCache idempotency_tables_{
-      options_.idempotency_bytes.value_or(options_.block_cache_bytes / 2)};
+  IdempotencyBudget idempotency_budget_{
+      options_.idempotency_bytes.value_or(options_.block_cache_bytes / 8)};
+  Mutex index_build_mutex_;
   TableBorders table_borders_;
   std::atomic<uint64_t> staged_files_{0};
   Level0Room level0_room_{rocks_options_.level0_file_num_compaction_trigger};
@@ -332,7 +339,9 @@ std::unique_ptr<RecordCursor> make_rocks_cursor(RocksEngine& engine, const State
                                                 const rocksdb::Snapshot* snapshot);
 std::unique_ptr<SnapshotWriter> make_rocks_writer(std::shared_ptr<RocksState> state, LogIndex index,
                                                   Term term);
-std::unique_ptr<KvStateMachine> make_rocks_state_machine(std::shared_ptr<RocksState> state);
+/// `index` is the result of read_index_head().
+std::unique_ptr<KvStateMachine> make_rocks_state_machine(std::shared_ptr<RocksState> state,
+                                                         std::optional<IndexHead> index);
 /// The committed rows of Space::kTransactions. Reads the disk.
 Result<TxnRows> read_txn_rows(RocksEngine& engine, const StatePosition& state);
 /// The contents of the row birth_key().
@@ -343,7 +352,7 @@ std::vector<KeySpan> erasable_spans(const StatePosition& extent, bool shared);
 class Erasure {
  public:
   explicit Erasure(RocksEngine& engine) : engine_(engine) {}
-  void add(const StatePosition& state);
+  void add(GroupId group, const StatePosition& state);
   /// To be covered by range tombstones.
   const std::vector<KeySpan>& spans() const { return spans_; }
   /// Call this once they are written.

@@ -5,6 +5,7 @@
 //   0 u64 | 2 | group u64           -> a replica that a split has made, until its log is there
 //   0 u64 | 3 | group u64           -> a frozen range whose rows its neighbour has taken over
 //   tablet u64 | space | row's key  -> the row (record.h, stored_value.h)
+//   tablet u64 | 4 | group u64 ...  -> the index of the idempotency keys (idempotency_rows.h)
 //
 // Numbers in keys are big-endian. A tablet is a number that only this node knows. Rows are not
 // stored under their group's number, so that splits and merges need not move them.
@@ -32,6 +33,7 @@ inline constexpr size_t kTabletPrefixBytes = 9;
 inline constexpr uint8_t kPositionSpace = 1;  ///< In tablet 0.
 inline constexpr uint8_t kBirthSpace = 2;     ///< In tablet 0.
 inline constexpr uint8_t kAbsorbedSpace = 3;  ///< In tablet 0.
+inline constexpr uint8_t kIndexSpace = 4;     ///< In all other tablets.
 inline constexpr uint8_t kSpaceEnd = 0xff;    ///< After all spaces of a tablet.
 
 inline rocksdb::Slice to_slice(std::string_view v) { return {v.data(), v.size()}; }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/coverage.h"
+#include "kv/rocks/idempotency_disk.h"
 #include "kv/rocks/rocks_engine.h"
 
 namespace multiraft::kv {
@@ -20,7 +21,8 @@ std::vector<KeySpan> erasable_spans(const StatePosition& extent, bool shared) {
   return {{std::string(begin.view()), std::string(end.view())}};
 }
 
-void Erasure::add(const StatePosition& state) {
+void Erasure::add(GroupId group, const StatePosition& state) {
+  bool keeps_first_tablet = true;
   for (StatePosition& extent : extents_of(state)) {
     const bool shared = engine_.shared_tablets().contains(extent.tablet);
     for (KeySpan& span : erasable_spans(extent, shared)) spans_.push_back(std::move(span));
@@ -28,8 +30,11 @@ void Erasure::add(const StatePosition& state) {
       sharing_.push_back(std::move(extent));
     } else {
       emptied_.push_back(extent.tablet);
+      if (extent.tablet == state.tablet) keeps_first_tablet = false;
     }
   }
+  IndexKeys index(state.tablet, group);
+  if (keeps_first_tablet && may_have_index(engine_.db(), index)) spans_.push_back(index.span());
 }
 
 void Erasure::leave_tablets() {
@@ -46,6 +51,10 @@ void Erasure::leave_tablets() {
 // Uses range tombstones and a single flush, however many groups there are. An ingestion would block
 // the writes of all workers while the manifest is synced.
 Status erase_groups(RocksEngine& engine, std::span<const GroupId> groups) {
+  {
+    // The groups are closed, so the write that may be running is the last one of their indexes.
+    const MutexLock wait_for_write(engine.index_build_mutex());
+  }
   rocksdb::WriteBatch batch;
   Erasure erasure(engine);
   for (const GroupId group : groups) {
@@ -54,7 +63,7 @@ Status erase_groups(RocksEngine& engine, std::span<const GroupId> groups) {
     if (!position) return position.status();
     // Without a tablet, an earlier attempt has written the tombstones but could not flush them.
     if (!position->tablet) continue;
-    erasure.add(*position);
+    erasure.add(group, *position);
     rocksdb::Status buffered = batch.Delete(key);
     if (buffered.ok() && is_range_group(group)) buffered = batch.Delete(birth_key(group));
     if (buffered.ok() && is_range_group(group)) buffered = batch.Delete(absorbed_key(group));

@@ -9,6 +9,7 @@
 #include "base/progress.h"
 #include "kv/range_merge.h"
 #include "kv/rocks/rocks_get.h"
+#include "kv/rocks/rocks_idempotency.h"
 #include "kv/rocks/sparing_iterator.h"
 
 namespace multiraft::kv {
@@ -64,12 +65,14 @@ Result<std::string_view> find_committed(const RocksState& state, std::string_vie
 }
 
 RocksRows::RocksRows(RocksState& state, RocksBatch& batch, RocksState::Rows& prefetched,
-                     StatePosition& layout, const std::optional<StatePosition>& neighbour)
+                     StatePosition& layout, const std::optional<StatePosition>& neighbour,
+                     RocksIdempotency& idempotency)
     : state_(state),
       batch_(batch),
       prefetched_(prefetched),
       layout_(layout),
-      neighbour_(neighbour) {}
+      neighbour_(neighbour),
+      idempotency_(idempotency) {}
 
 Result<std::string_view> RocksRows::find(Space space, std::string_view key) {
   const TabletPrefix prefix = prefix_of(space, key);
@@ -101,7 +104,8 @@ void RocksRows::put(Space space, std::string_view key, const ValueHead& head,
 
 void RocksRows::erase(Space space, std::string_view key, Revision at) {
   batch_.rows.erase(prefix_of(space, key).view(), key, at);
-  batch_.deleted_bytes += key.size() + kTombstoneBytes;
+  // Idempotency keys are only deleted by new writes, whose flushes and compactions free the space.
+  if (space != Space::kIdempotency) batch_.deleted_bytes += key.size() + kTombstoneBytes;
   if (space == Space::kData && !prefetched_.empty()) prefetched_.erase(key);
 }
 
@@ -200,6 +204,7 @@ Result<RangeDescriptor> RocksRows::take_rows(const MergeStep& step) {
   Result<TxnRows> locks = read_txn_rows(state_.engine, *neighbour_);
   if (!locks) return locks.status();
   state_.locks->add(std::move(*locks));
+  idempotency_.discard();
   // In the batch with this range's position, so that the rows always have exactly one owner.
   const rocksdb::Status buffered =
       batch_.rows.batch().Put(absorbed_key(step.right), encode_absorbed(frozen));
@@ -214,8 +219,9 @@ void RocksRows::note(const StateReport& report) {
   if (sink != nullptr) sink->on_report(state_.group, report);
 }
 
-Status RocksRows::for_each(Space space, const std::function<Status(const Record&)>& take) {
-  return for_each_row(state_, space, take);
+Result<IdempotencyIndex*> RocksRows::idempotency_index() {
+  MR_RETURN_IF_ERROR(idempotency_.load());
+  return &idempotency_;
 }
 
 void read_rows(const RocksState& state, std::vector<std::string> keys,

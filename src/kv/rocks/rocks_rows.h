@@ -10,13 +10,16 @@
 
 namespace multiraft::kv {
 
+class RocksIdempotency;
+
 /// Used for one apply(). `prefetched` contains rows of Space::kData that were read in advance; a
 /// row is removed from it when it is written. `layout` says where rows are; take_rows() adds the
 /// extents of `neighbour` to it.
 class RocksRows final : public RowStore {
  public:
   RocksRows(RocksState& state, RocksBatch& batch, RocksState::Rows& prefetched,
-            StatePosition& layout, const std::optional<StatePosition>& neighbour);
+            StatePosition& layout, const std::optional<StatePosition>& neighbour,
+            RocksIdempotency& idempotency);
 
   Result<std::string_view> find(Space space, std::string_view key) override;
   void put(Space space, std::string_view key, const ValueHead& head,
@@ -29,7 +32,7 @@ class RocksRows final : public RowStore {
   void forget_changes(Revision) override { untold_ = true; }
   Result<RangeDescriptor> take_rows(const MergeStep& step) override;
   void note(const StateReport& report) override;
-  Status for_each(Space space, const std::function<Status(const Record&)>& take) override;
+  Result<IdempotencyIndex*> idempotency_index() override;
   std::unique_ptr<StoreRows> store_rows() override;
   void report(std::unique_ptr<StoreEffect> effect) override;
 
@@ -54,6 +57,7 @@ class RocksRows final : public RowStore {
   RocksState::Rows& prefetched_;
   StatePosition& layout_;
   const std::optional<StatePosition>& neighbour_;
+  RocksIdempotency& idempotency_;
   std::vector<ListedSpan> listed_;
   rocksdb::PinnableSlice found_;
   WallTime expires_first_;

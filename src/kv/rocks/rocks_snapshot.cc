@@ -129,7 +129,7 @@ Status RocksWriter::finish() {
     old->position = position.position;
     position = std::move(*old);
   } else if (old->tablet) {
-    erasure.add(*old);
+    erasure.add(state_->group, *old);
   }
   const bool in_memtable = state_->has_unflushed();
   StagedTables no_rows(engine);

@@ -14,6 +14,7 @@
 #include "kv/range_split.h"
 #include "kv/rocks/expiry_cursor.h"
 #include "kv/rocks/rocks_engine.h"
+#include "kv/rocks/rocks_idempotency.h"
 #include "kv/rocks/rocks_rows.h"
 #include "kv/rocks/rocks_store.h"
 #include "kv/snapshot_stream.h"
@@ -35,13 +36,14 @@ struct Wanted {
   std::vector<std::string> cold;                             ///< Keys of the database.
   std::optional<std::pair<std::string, std::string>> range;  ///< To be deleted.
   AnswerBudget answers;
-  bool executed = false;  ///< The table of idempotency keys.
+  IndexReads index;  ///< For idempotency keys.
 
   bool enough() const {
-    return cold.size() >= kColdKeysAtOnce || known.size() >= kKeysAtOnce || range || executed ||
-           answers.used_up();
+    return cold.size() >= kColdKeysAtOnce || known.size() >= kKeysAtOnce || range ||
+           answers.used_up() || index.tokens.size() >= kColdKeysAtOnce ||
+           index.commands >= kKeysAtOnce;
   }
-  bool needs_disk() const { return !cold.empty() || range || executed; }
+  bool needs_disk() const { return !cold.empty() || range || !index.empty(); }
 };
 
 /// Calls `want` for each key whose row the command needs.
@@ -94,12 +96,12 @@ void keep(std::string_view key, std::string_view stored, RocksState::Rows& rows)
 
 class RocksStateMachine final : public KvStateMachine {
  public:
-  explicit RocksStateMachine(std::shared_ptr<RocksState> state)
-      : state_(std::move(state)), engine_(state_->engine), layout_(state_->applied) {}
-  ~RocksStateMachine() override {
-    engine_.idempotency_tables().drop(state_->group);
-    engine_.closed(state_);
-  }
+  RocksStateMachine(std::shared_ptr<RocksState> state, std::optional<IndexHead> index)
+      : state_(std::move(state)),
+        engine_(state_->engine),
+        layout_(state_->applied),
+        idempotency_(*state_, layout_, std::move(index)) {}
+  ~RocksStateMachine() override { engine_.closed(state_); }
 
   Status check(std::string_view command) const override { return applier_.store().check(command); }
   Status apply(std::span<const Command> commands, LogIndex last_index, Term last_term,
@@ -158,12 +160,14 @@ class RocksStateMachine final : public KvStateMachine {
   Status drop_offspring(const StatePosition& child, RocksBatch& batch);
   /// Returns the size of the key's row, or the limit for values if that is not in memory.
   size_t want(std::string_view key, Wanted& wanted) const;
+  void want_horizon(IndexReads& reads) const;
 
   std::shared_ptr<RocksState> state_;
   RocksEngine& engine_;
   Applier applier_{engine_.listeners().stores, state_->group};
   StatePosition layout_;  ///< Descriptor and extents, with uncommitted effects.
   RangeDescriptor& descriptor_ = layout_.position.descriptor;
+  RocksIdempotency idempotency_;
   std::optional<StatePosition> neighbour_;  ///< For the next apply().
   uint64_t moves_ = 0;                      ///< The state's count when the applier was last loaded.
   RocksState::Rows prefetched_;             ///< For the current apply().
@@ -200,6 +204,7 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
   LogIndex before;
   bool pending = false;
   std::vector<ListedSpan> listed;
+  std::shared_ptr<FetchedIndex> index;
   {
     const MutexLock lock(state_->mutex);
     before = state_->applied.position.index;
@@ -209,7 +214,7 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
     if (prefetched.at == before) {
       prefetched_ = std::move(prefetched.rows);
       listed = std::move(prefetched.spans);
-      if (prefetched.executed) applier_.idempotency().set_table(std::move(*prefetched.executed));
+      index = std::move(prefetched.index);
     }
   }
   MR_ASSERT_MSG(last_index > before, "applied twice");
@@ -217,13 +222,15 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
             (commands.front().index > before && commands.back().index <= last_index));
   if (std::exchange(moves_, state_->moves) != state_->moves) look_again();
   if (!pending) begin_pending(batch);
+  idempotency_.follow(layout_.tablet, before);
+  idempotency_.begin_apply(batch.rows, pending, index.get());
 
   const size_t first_row = batch.rows.size();
   const size_t bytes_before = batch.rows.bytes();
   const Revision after = descriptor_.revision_at(before);
   if (!commands.empty()) (void)find_neighbour(commands.front());
   const std::optional<StatePosition> neighbour = std::exchange(neighbour_, std::nullopt);
-  RocksRows rows(*state_, batch, prefetched_, layout_, neighbour);
+  RocksRows rows(*state_, batch, prefetched_, layout_, neighbour, idempotency_);
   rows.set_listed(std::move(listed));
   batch.failure = applier_.apply(commands, descriptor_, rows, results);
   if (batch.failure.code() == StatusCode::kOverloaded) {
@@ -232,7 +239,9 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
   }
   MR_RETURN_IF_ERROR(batch.failure);
   admission::ApplyCost::count_buffered(batch.rows.bytes() - bytes_before);
-  if (auto executed = applier_.idempotency().lend_table()) state_->executed = std::move(executed);
+  // The tablet of a frozen range may be its neighbour's by now, so nothing may be written to it.
+  if (descriptor_.frozen) idempotency_.discard();
+  idempotency_.end_apply(last_index);
   if (rows.expires_first() &&
       (!state_->expires_first || rows.expires_first() < state_->expires_first)) {
     state_->expires_first = rows.expires_first();
@@ -299,7 +308,7 @@ Status RocksStateMachine::apply_split(const Command& command, ReplicaId newborn,
     RocksBatch& batch = engine_.batch_of_thread();
     MR_RETURN_IF_ERROR(batch.failure);
     const std::optional<StatePosition> no_neighbour;
-    RocksRows rows(*state_, batch, prefetched_, layout_, no_neighbour);
+    RocksRows rows(*state_, batch, prefetched_, layout_, no_neighbour, idempotency_);
     batch.failure = share_idempotency_marks(descriptor_, split.key, rows);
     MR_RETURN_IF_ERROR(batch.failure);
     child.position = {kOffspringIndex, kOffspringTerm,
@@ -314,6 +323,7 @@ Status RocksStateMachine::apply_split(const Command& command, ReplicaId newborn,
                             : drop_offspring(child, batch);
     state_->locks->drop_from(split.key);
     divide(split, descriptor_);
+    idempotency_.discard();
   }
   return apply({}, command.index, command.term, {});
 }
@@ -363,6 +373,16 @@ size_t RocksStateMachine::want(std::string_view key, Wanted& wanted) const {
   return limits::kValueBytesMax;
 }
 
+void RocksStateMachine::want_horizon(IndexReads& reads) const {
+  if (applier_.idempotency().has_read_horizon()) return;
+  const TabletPrefix prefix(layout_.tablet, Space::kIdempotency);
+  const std::string row = idempotency_row(descriptor_.start, kHorizonToken);
+  rocksdb::PinnableSlice found;
+  if (!find_committed(*state_, prefix.view(), row, read_options(ReadTier::kCached), found)) {
+    reads.horizon = prefix.with(row);
+  }
+}
+
 StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> commands) {
   if (std::exchange(moves_, state_->moves) != state_->moves) look_again();
   // A step of a merge is applied alone: it changes which rows the other commands see.
@@ -373,6 +393,8 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     const bool is_readable = descriptor_.kind == RangeDescriptor::Kind::kStore && !is_pending();
     return applier_.store().prefetch(commands, is_readable ? state_ : nullptr, spilling_of(state_));
   }
+  const LogIndex at = applied_index();
+  idempotency_.follow(layout_.tablet, at);
   Wanted wanted;
   absl::flat_hash_map<std::string_view, size_t> sizes;  // Including values too large to keep.
   CommandView view;
@@ -383,20 +405,24 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     for_each_key(view, [&](std::string_view key) {
       if (const auto [it, is_new] = sizes.try_emplace(key); is_new) it->second = want(key, wanted);
     });
-    const bool has_token = !view.options.token.empty();
-    const IdempotencyTable* executed = has_token ? applier_.idempotency().table() : nullptr;
-    wanted.answers.add(view, executed, [&](std::string_view key) { return sizes[key]; });
+    if (!view.options.token.empty() && !descriptor_.frozen) {
+      if (wanted.index.commands == 0) wanted.index.is_committed = !is_pending();
+      idempotency_.want_token(view, wanted.index, wanted.answers);
+    }
+    wanted.answers.add(view, [&](std::string_view key) { return sizes[key]; });
     if (view.kind == CommandKind::kStep) {
       wanted.answers.add_effects(effect_bytes(*state_->locks, commands[covered - 1].data));
     }
-    if (has_token && executed == nullptr) wanted.executed = true;
     if (view.kind == CommandKind::kDeleteRange) wanted.range.emplace(view.key, view.end);
     // The state is read at this command, so nothing may be applied together with it.
     if (view.kind == CommandKind::kCheckpoint) break;
     // Later commands are for half of the state and need the committed split.
     if (view.kind == CommandKind::kSplit) break;
   }
-  const LogIndex at = applied_index();
+  if (wanted.index.commands > 0) {
+    idempotency_.want_oldest(commands[covered - 1].index, wanted.index);
+    want_horizon(wanted.index);
+  }
   if (!wanted.needs_disk()) {
     const MutexLock lock(state_->mutex);
     state_->prefetched = {at, std::move(wanted.known), {}};
@@ -412,23 +438,19 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     if (wanted.range) {
       spans = list_keys(*state, at, is_next, wanted.range->first, wanted.range->second);
     }
-    std::optional<IdempotencyTable> executed;
-    if (wanted.executed) {
-      IdempotencyLoader loader;
-      const Status loaded = for_each_row(*state, Space::kIdempotency,
-                                         [&](const Record& record) { return loader.add(record); });
-      if (loaded) executed = loader.take();
-    }
+    std::shared_ptr<FetchedIndex> index;
+    if (!wanted.index.empty()) index = fetch_index(*state, std::move(wanted.index));
     const MutexLock lock(state->mutex);
-    state->prefetched = {at, std::move(wanted.known), std::move(executed), std::move(spans)};
+    state->prefetched = {at, std::move(wanted.known), std::move(index), std::move(spans)};
   };
   return {std::move(reads), covered};
 }
 
 }  // namespace
 
-std::unique_ptr<KvStateMachine> make_rocks_state_machine(std::shared_ptr<RocksState> state) {
-  return std::make_unique<RocksStateMachine>(std::move(state));
+std::unique_ptr<KvStateMachine> make_rocks_state_machine(std::shared_ptr<RocksState> state,
+                                                         std::optional<IndexHead> index) {
+  return std::make_unique<RocksStateMachine>(std::move(state), std::move(index));
 }
 
 }  // namespace multiraft::kv

@@ -129,9 +129,10 @@ class SpillingStoreRows final : public SpillingRows {
 
   size_t buffer_bytes_max() const override { return buffer_bytes_max_; }
   bool has_spilled() const override { return runs_.has_value(); }
-  /// The cache is an eighth of the memory by default, and the changes are copied twice.
+  /// This is a sixteenth of the memory by default, because the changes are copied twice.
   void enlarge_buffer() override {
-    buffer_bytes_max_ = std::max(buffer_bytes_max_, state_.engine.options().block_cache_bytes / 2);
+    buffer_bytes_max_ =
+        std::max(buffer_bytes_max_, state_.engine.options().block_cache_bytes * 3 / 8);
   }
 
   Status spill(const RowChanges& changes) override {

@@ -33,7 +33,9 @@ class TombstoneCollector final : public rocksdb::TablePropertiesCollector {
 
   rocksdb::Status AddUserKey(const rocksdb::Slice& key, const rocksdb::Slice& value,
                              rocksdb::EntryType type, rocksdb::SequenceNumber, uint64_t) override {
-    if (type == rocksdb::kEntryDelete) add_point(to_view(key));
+    if (type == rocksdb::kEntryDelete || type == rocksdb::kEntrySingleDelete) {
+      add_point(to_view(key));
+    }
     if (type == rocksdb::kEntryRangeDeletion && to_view(key) < to_view(value)) {
       ranges_.push_back({key.ToString(), value.ToString()});
     }

@@ -1,0 +1,100 @@
+#pragma once
+// The rows in which a replica indexes its idempotency keys (docs/formats/kv.md). They are local,
+// and are part of no snapshot and no hash.
+//
+//   tablet | 4 | group | 0           -> IndexHead, with the last page
+//                      | 1           -> a later applied index at which the head was still right
+//                      | 2 | number  -> the place of a request with a large response
+//                      | 3 | number  -> a page: requests in the order in which they are forgotten
+//                      | 4 | token   -> the place of the newest such request that is not hashed
+
+#include <absl/functional/function_ref.h>
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "kv/idempotency.h"
+#include "kv/rocks/rocks_extent.h"
+#include "kv/rocks/rocks_keys.h"
+
+namespace multiraft::kv {
+
+/// A page is complete once it has this size. Each commit rewrites the last page, so larger pages
+/// would fill the memtable faster, and smaller ones would need more rows and reads.
+inline constexpr size_t kIndexPageBytes = 384;
+
+/// Where a request begins: its page times kIndexPageBytes, plus its offset in that page.
+using EntryPlace = uint64_t;
+inline uint64_t page_of(EntryPlace place) { return place / kIndexPageBytes; }
+inline size_t offset_of(EntryPlace place) { return place % kIndexPageBytes; }
+
+/// Builds the database's keys for one index. Each result is valid until the next call.
+class IndexKeys {
+ public:
+  /// `tablet` is that of the group's first extent.
+  IndexKeys(TabletId tablet, GroupId group);
+
+  TabletId tablet() const { return tablet_of(key_); }
+  KeySpan span() const;
+  std::string_view head() { return begin(0); }
+  std::string_view confirmation() { return begin(1); }
+  std::string_view large(uint64_t number);
+  std::string_view page(uint64_t number);
+  std::string_view token(std::string_view token) { return begin(4).append(token); }
+
+ private:
+  std::string& begin(char kind);
+
+  std::string key_;
+};
+
+/// A request in a page.
+struct IndexEntry {
+  RememberedRequest request;
+  bool was_large = false;      ///< It has the fields of a large response, even after shrinking.
+  bool is_superseded = false;  ///< The row of its token belongs to a newer request.
+  size_t bytes = 0;            ///< Its size in the page; set by decoding.
+};
+void encode_index_entry(const IndexEntry& entry, std::string& page);
+/// The entry that begins at `offset`. Its view points into the page.
+std::optional<IndexEntry> decode_index_entry(std::string_view page, size_t offset);
+/// The place that follows the entry at `place`.
+EntryPlace place_after(EntryPlace place, const IndexEntry& entry);
+
+/// The contents of the rows that hold a single number.
+std::string encode_index_number(uint64_t number);
+std::optional<uint64_t> decode_index_number(std::string_view row);
+
+using PutIndexRow = absl::FunctionRef<void(std::string_view key, std::string_view contents)>;
+
+struct IndexHead {
+  EntryPlace end() const { return last_page_number * kIndexPageBytes + last_page.size(); }
+  bool is_hashed(EntryPlace place) const { return place >= hashed_begin && place < hashed_end; }
+  bool has_token_rows() const { return totals.all.count > hashed_count; }
+  /// Adds a request and returns its place. The caller hashes its token or writes the token's row.
+  EntryPlace append(const RememberedRequest& request, bool is_superseded, IndexKeys& keys,
+                    PutIndexRow put);
+
+  /// The index describes the group at this entry. Older releases apply entries without changing it.
+  LogIndex applied;
+  IdempotencyTotals totals;
+  EntryPlace begin = 0;  ///< Of the oldest request.
+  /// The numbers of the rows for large responses.
+  uint64_t large_begin = 0;
+  uint64_t large_end = 0;
+  /// The requests between these places have no row for their token, but a hash in memory.
+  EntryPlace hashed_begin = 0;
+  EntryPlace hashed_end = 0;
+  uint64_t hashed_count = 0;
+  uint64_t last_page_number = 0;
+  std::string last_page;  ///< It is not complete, and has no row of its own.
+};
+void encode_index_head(const IndexHead& head, std::string& out);
+/// nullopt if it has another version, is malformed, or is kUnfinishedIndex.
+std::optional<IndexHead> decode_index_head(std::string_view row);
+/// Takes the place of the head while an index is built, so that a removal finds the other rows.
+inline constexpr std::string_view kUnfinishedIndex{"\0", 1};
+
+}  // namespace multiraft::kv

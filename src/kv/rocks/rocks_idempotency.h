@@ -1,0 +1,99 @@
+#pragma once
+// RocksDB's index of idempotency keys (docs/adr/0064-an-index-of-idempotency-keys.md).
+//
+// The requests form a queue of pages in the database (idempotency_rows.h), which is changed in the
+// same batches as the group's rows. Only its two ends are in memory. A token is found by a hash in
+// memory if the node's budget had room for one, and otherwise by a row of its own. So a write reads
+// at most that row and, every few writes, the oldest page. It never needs an iterator.
+
+#include <absl/container/flat_hash_set.h>
+
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "kv/answer_budget.h"
+#include "kv/idempotency.h"
+#include "kv/rocks/idempotency_disk.h"
+
+namespace multiraft::kv {
+
+/// One per state machine, and used on its thread. The methods of the base class may be called
+/// between load() and end_apply().
+class RocksIdempotency final : public IdempotencyIndex {
+ public:
+  /// `head` is the stored one, if it describes the state at `position`.
+  RocksIdempotency(RocksState& state, const StatePosition& position, std::optional<IndexHead> head);
+  ~RocksIdempotency() override { discard(); }
+  RocksIdempotency(const RocksIdempotency&) = delete;
+  RocksIdempotency& operator=(const RocksIdempotency&) = delete;
+
+  /// Call this first in prefetch() and apply(). It notices if a snapshot has replaced the state.
+  void follow(TabletId tablet, LogIndex applied);
+  /// The group's rows have changed in another way. The next load() builds the index again.
+  void discard();
+
+  /// For prefetch(): looks the command's token up, as far as that needs no disk.
+  void want_token(const CommandView& command, IndexReads& reads, AnswerBudget& answers);
+  /// Follows the last want_token(), and finds the pages that the commands may forget.
+  void want_oldest(LogIndex last_index, IndexReads& reads);
+
+  /// `is_pending`: the batch has effects of this group. `fetched` may be null.
+  void begin_apply(PendingRows& batch, bool is_pending, FetchedIndex* fetched);
+  /// Reads or builds whatever prefetch() has not provided.
+  Status load();
+  /// Records in the batch that the index describes the state at this entry.
+  void end_apply(LogIndex last_index);
+
+  const IdempotencyTotals& totals() const override { return head_->totals; }
+  Result<std::optional<RememberedRequest>> find(std::string_view token) override;
+  Status add(const RememberedRequest& request) override;
+  RememberedRequest oldest() const override { return oldest_.request; }
+  Status drop_oldest() override;
+  Result<RememberedRequest> oldest_large() override;
+  Status shrink_oldest_large(uint32_t answer_bytes) override;
+
+ private:
+  /// Valid until the next read or write; empty if there is no such row.
+  Result<std::string_view> read(std::string_view key, ReadTier tier);
+  void put(std::string_view key, std::string_view contents);
+  void erase(std::string_view key);
+  void erase_token_row(std::string_view token);
+
+  Result<std::string*> page(uint64_t number, ReadTier tier = ReadTier::kAny);
+  Result<IndexEntry> entry_at(EntryPlace place);
+  /// The entry must keep its size.
+  Status replace(EntryPlace place, const IndexEntry& entry);
+  /// The place that the token's row names, if there is one.
+  Result<std::optional<EntryPlace>> find_token_row(std::string_view token, ReadTier tier);
+  Result<EntryPlace> oldest_large_place();
+  Status load_oldest();
+  Status build();
+  Status add_with_token_row(const RememberedRequest& request);
+  void update_budget();
+  void release_reads();
+
+  RocksState& state_;
+  IndexKeys keys_;
+  LogIndex applied_;
+  std::optional<IndexHead> head_;          ///< Empty if the index has to be built.
+  std::optional<TokenHashes> hashes_;      ///< Empty if they have to be read.
+  uint64_t charged_tokens_ = 0;            ///< What the budget counts for this group.
+  std::map<uint64_t, std::string> pages_;  ///< The oldest ones, and others that commands need.
+  absl::flat_hash_set<std::string> tokens_without_rows_;  ///< So that each is looked up only once.
+  LogIndex prefetched_through_;
+
+  // For the current apply().
+  PendingRows* batch_ = nullptr;
+  bool has_pending_rows_ = false;
+  bool is_loaded_ = false;
+  bool has_changed_ = false;
+  IndexEntry oldest_;
+  uint64_t added_ = 0;
+  uint64_t added_row_bytes_ = 0;
+  WallTime added_at_;
+  std::string buffer_;
+};
+
+}  // namespace multiraft::kv

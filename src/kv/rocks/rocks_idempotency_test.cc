@@ -1,0 +1,393 @@
+// RocksDB's index of idempotency keys decides like the table of the memory engine, and what it
+// reads and writes for a command does not depend on how many keys there are.
+
+#include <gtest/gtest.h>
+#include <rocksdb/iterator.h>
+#include <rocksdb/perf_context.h>
+
+#include <map>
+#include <set>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "base/prng.h"
+#include "base/small_limits.h"
+#include "kv/rocks/rocks_engine.h"
+#include "kv/rocks/token_hashes.h"
+#include "kv/testing/keyspace_ranges.h"
+#include "kv/testing/rocks_fixture.h"
+
+namespace multiraft::kv {
+namespace {
+
+/// Applies the commands in the pieces that prefetch() chooses, as the host does.
+std::vector<Outcome> run_as_host(KvEngine& engine, StateMachine& machine,
+                                 const std::vector<SharedBytes>& payloads, WallTime now) {
+  std::vector<SharedBytes> entries;
+  std::vector<Command> commands;
+  for (const SharedBytes& payload : payloads) {
+    entries.push_back(testing::as_entry(payload, now));
+    commands.push_back({machine.applied_index() + entries.size(), Term(1), entries.back().view()});
+  }
+  std::vector<Outcome> outcomes;
+  for (std::span<const Command> rest = commands; !rest.empty();) {
+    StateMachine::Prefetch prefetch = machine.prefetch(rest);
+    if (prefetch.reads) prefetch.reads();
+    // The host may divide a piece further, and commits each part.
+    const size_t half = prefetch.commands / 2;
+    for (const size_t count : {half, prefetch.commands - half}) {
+      if (count == 0) continue;
+      std::vector<ApplyResult> results(count);
+      const Status applied =
+          machine.apply(rest.first(count), rest[count - 1].index, Term(1), results);
+      EXPECT_TRUE(applied.is_ok()) << applied.to_string();
+      EXPECT_TRUE(testing::commit(engine).is_ok());
+      for (size_t i = 0; i < count; ++i)
+        outcomes.push_back(*decode_outcome(results[i], rest[i].index));
+      rest = rest.subspan(count);
+    }
+  }
+  return outcomes;
+}
+
+rocksdb::DB& db_of(KvEngine& engine) { return static_cast<RocksEngine&>(engine).db(); }
+
+/// The rows of all indexes in the database.
+std::map<std::string, std::string> index_rows(KvEngine& engine) {
+  std::map<std::string, std::string> rows;
+  const std::unique_ptr<rocksdb::Iterator> it(db_of(engine).NewIterator(rocksdb::ReadOptions()));
+  for (it->SeekToFirst(); it->Valid(); it->Next()) {
+    const std::string_view key = to_view(it->key());
+    if (tablet_of(key) && key[kTabletPrefixBytes - 1] == static_cast<char>(kIndexSpace)) {
+      rows.emplace(key, to_view(it->value()));
+    }
+  }
+  return rows;
+}
+
+TEST(IndexRows, Bytes_AreGolden) {
+  using namespace std::string_literals;
+  IndexKeys keys(TabletId(7), GroupId(9));
+  const std::string prefix = "\0\0\0\0\0\0\0\7\4\0\0\0\0\0\0\0\x09"s;
+  EXPECT_EQ(keys.head(), prefix + '\0');
+  EXPECT_EQ(keys.confirmation(), prefix + '\1');
+  EXPECT_EQ(keys.large(5), prefix + "\2\0\0\0\0\0\0\0\5"s);
+  EXPECT_EQ(keys.page(6), prefix + "\3\0\0\0\0\0\0\0\6"s);
+  EXPECT_EQ(keys.token("t"), prefix + "\4t");
+
+  IndexHead head;
+  head.applied = LogIndex(300);
+  std::map<std::string, std::string> written;
+  const auto put = [&](std::string_view key, std::string_view row) { written.emplace(key, row); };
+  const std::string row = idempotency_row("k", "t");
+  head.append({row, WallTime(2), 9, 1, true, false, Revision(3), 4}, true, keys, put);
+  head.append({row, WallTime(2), 0x4000, 1, false, true, Revision(3), 4}, false, keys, put);
+  EXPECT_EQ(written, (decltype(written){{std::string(keys.large(0)), "\x14"}}));
+  const std::string numbers =
+      "\xac\2\0\x08\2\x89\x80\1\x80\x80\1\1\x80\x80\1\x80\x80\1\0\0\1\0\0\0\0"s;
+  const std::string small = "\3\x09\0\0\0\2\0\0\0\0\0\0\0\1\4\0k\0\0t"s;
+  const std::string large =
+      "\x0c\0\x40\0\0\2\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\4\0\0\0\0\0\0\0\1\4\0k\0\0t"s;
+  std::string bytes;
+  encode_index_head(head, bytes);
+  EXPECT_EQ(bytes, '\1' + numbers + small + large);
+  EXPECT_EQ(decode_index_head(bytes)->end(), head.end());
+  EXPECT_FALSE(decode_index_head(kUnfinishedIndex));
+}
+
+TEST(TokenHashes, Places_BeyondFourBytes_AreFound_UntilTheyAreDropped) {
+  constexpr uint64_t kKept = 100;
+  const auto place_of = [](uint64_t i) { return (uint64_t{1} << 32) - 20'000 + 70 * i; };
+  const auto is_found = [&](const TokenHashes& hashes, uint64_t i) {
+    return std::ranges::count(hashes.find(std::to_string(i)), place_of(i)) == 1;
+  };
+  TokenHashes hashes;
+  for (uint64_t i = 0; i < 1'000; ++i) {
+    hashes.add(std::to_string(i), place_of(i));
+    if (i < kKept) continue;
+    ASSERT_TRUE(is_found(hashes, i - kKept));
+    hashes.drop(place_of(i - kKept));
+    ASSERT_FALSE(is_found(hashes, i - kKept));
+  }
+}
+
+// -- The same history in both engines.
+
+/// The parameter is the seed. It also chooses whether no, some or all tokens are hashed.
+class IndexHistory : public ::testing::TestWithParam<uint64_t> {
+ protected:
+  std::string any_key() {
+    std::string key(1, static_cast<char>('a' + random_.below(8)));
+    if (random_.chance(0.1)) key.append(random_.below(500), random_.chance(0.5) ? 'x' : '\0');
+    return key;
+  }
+
+  /// Tokens recur, so that some are retries, some are reused, and some occur in several ranges.
+  SharedBytes any_command(const std::string& key) {
+    if (!sent_.empty() && random_.chance(0.25)) {
+      return sent_[sent_.size() - 1 - random_.below(std::min<size_t>(sent_.size(), 60))];
+    }
+    if (random_.chance(0.1)) return encode_put(key, std::string(random_.below(300), 'v'));
+    const std::string token = std::to_string(random_.chance(0.3) ? random_.below(30) : ++tokens_);
+    const std::string end = key + "z";
+    Stamp stamp{now_, 0, false, random_.chance(0.05)};
+    SharedBytes command = encode_put(key, std::string(random_.below(300), 'v'), {.token = token});
+    if (random_.chance(0.3)) {
+      command = encode_transaction(
+          {{}, {{Operation::Kind::kGet, key}, {Operation::Kind::kPut, end, "v"}}, {}, token});
+    } else if (random_.chance(0.3)) {
+      // Parts of one deletion have the same token in one range.
+      command = encode_delete_range(key, end, std::to_string(random_.below(3)) + " deletion");
+      stamp.fingerprint = 77;
+    }
+    const bool is_stamped = step_ >= kUnstampedSteps && random_.chance(0.9);
+    return sent_.emplace_back(is_stamped ? with_stamp(command, stamp) : command);
+  }
+
+  void run_commands() {
+    now_ = now_ + (random_.chance(0.02) ? 3'000'000 : random_.below(4'000));
+    std::string key = any_key();
+    std::vector<SharedBytes> commands;
+    for (uint64_t i = random_.between(1, 12); i > 0; --i) {
+      if (const std::string other = any_key(); rocks_.id_of(other) == rocks_.id_of(key))
+        key = other;
+      commands.push_back(any_command(key));
+    }
+    const std::vector<Outcome> expected = testing::outcomes_of(memory_[key], commands, now_);
+    const std::vector<Outcome> actual =
+        random_.chance(0.8) ? run_as_host(*rocks_.engine, rocks_[key], commands, now_)
+                            : testing::outcomes_of(rocks_[key], commands, now_);
+    ASSERT_TRUE(testing::commit(*rocks_.engine).is_ok());
+    ASSERT_TRUE(actual == expected);
+    ASSERT_EQ(testing::hash_of(rocks_[key]), testing::hash_of(memory_[key]));
+    for (const Outcome& outcome : expected) codes_.insert(outcome.code);
+  }
+
+  void split_or_merge() {
+    const std::string border(1, "ceg"[random_.below(3)]);
+    const bool exists = rocks_.descriptor(border).start == border;
+    for (testing::KeyspaceRanges* ranges : {&rocks_, &memory_}) {
+      exists ? ranges->merge(border) : ranges->split(border);
+    }
+  }
+
+  /// An older release applies entries, and leaves the indexes as they were.
+  void downgrade_and_upgrade() {
+    const std::map<std::string, std::string> before = index_rows(*rocks_.engine);
+    for (int i = 0; i < 3; ++i) run_commands();
+    rocksdb::WriteBatch batch;
+    std::set<std::string> prefixes;
+    for (const auto& row : index_rows(*rocks_.engine))
+      prefixes.insert(row.first.substr(0, kTabletPrefixBytes));
+    for (const std::string& prefix : prefixes)
+      ASSERT_TRUE(batch.DeleteRange(prefix, prefix + '\xff').ok());
+    for (const auto& [key, row] : before) ASSERT_TRUE(batch.Put(key, row).ok());
+    ASSERT_TRUE(db_of(*rocks_.engine).Write(unlogged(false), &batch).ok());
+    rocks_.restart();
+  }
+
+  static constexpr int kUnstampedSteps = 40;
+  const SmallLimits limits_{[](std::string_view name, size_t usual, size_t) -> size_t {
+    if (name == "hashed tokens") return GetParam() % 3 == 0 ? 0 : GetParam() % 3 == 1 ? 30 : usual;
+    if (name == "idempotency keys") return 25;
+    if (name == "merged idempotency keys") return 40;
+    if (name == "large answer") return 100;
+    return name == "idempotency answers" ? 600 : usual;
+  }};
+  Prng random_{GetParam()};
+  testing::KeyspaceRanges memory_{testing::EngineKind::kMemory};
+  testing::KeyspaceRanges rocks_{testing::EngineKind::kRocks};
+  WallTime now_{1'000'000};
+  int step_ = 0;
+  uint64_t tokens_ = 100;
+  std::vector<SharedBytes> sent_;
+  std::set<ResultCode> codes_;
+};
+
+INSTANTIATE_TEST_SUITE_P(Seeds, IndexHistory, ::testing::Range<uint64_t>(0, 6));
+
+TEST_P(IndexHistory, WithRestartsSplitsMergesAndSnapshots_BothEnginesAgree) {
+  for (; step_ < 500 && !HasFailure(); ++step_) {
+    SCOPED_TRACE("seed " + std::to_string(GetParam()) + ", step " + std::to_string(step_));
+    const std::string key = any_key();
+    switch (random_.below(80)) {
+      case 0:
+        rocks_.restart();
+        break;
+      case 1:
+        rocks_.move(key);
+        break;
+      case 2:
+        ASSERT_TRUE(testing::restore(rocks_[key], testing::take_snapshot(memory_[key])).is_ok());
+        break;
+      case 3:
+        downgrade_and_upgrade();
+        break;
+      case 4:
+      case 5:
+        split_or_merge();
+        break;
+      default:
+        run_commands();
+    }
+  }
+  for (const ResultCode code :
+       {ResultCode::kOtherRequest, ResultCode::kForgotten, ResultCode::kResponseDropped}) {
+    EXPECT_TRUE(codes_.contains(code)) << static_cast<int>(code);
+  }
+}
+
+// -- Costs, crashes and removals.
+
+/// The parameter says whether the budget has room for hashes. Groups keep 1,000 keys.
+class IndexCosts : public testing::RocksTest, public ::testing::WithParamInterface<bool> {
+ protected:
+  static constexpr size_t kKeys = 1'000;
+
+  struct Work {
+    uint64_t bytes_read = 0;
+    uint64_t bytes_iterated = 0;
+    uint64_t rows_written = 0;
+  };
+
+  SharedBytes request(uint64_t number) const {
+    const std::string token = std::string(26, 't') + std::to_string(100'000 + number);
+    return with_stamp(encode_put(key(static_cast<int>(number % 97)), "v", {.token = token}),
+                      {time_of(number)});
+  }
+  /// So slow that the oldest key is never recent.
+  static WallTime time_of(uint64_t number) { return WallTime(1'000'000 + 20 * number); }
+  Outcome send(StateMachine& machine, uint64_t number) {
+    return run_as_host(*engine_, machine, {request(number)}, time_of(written_)).front();
+  }
+  /// Executes new requests, each in a commit of its own.
+  Work write(StateMachine& machine, size_t count) {
+    const uint64_t sequence = db_of(*engine_).GetLatestSequenceNumber();
+    rocksdb::PerfContext& counts = *rocksdb::get_perf_context();
+    counts.Reset();
+    for (size_t i = 0; i < count; ++i, ++written_) {
+      const Outcome outcome = send(machine, written_);
+      EXPECT_TRUE(outcome.code == ResultCode::kApplied && !outcome.replayed);
+    }
+    EXPECT_EQ(counts.internal_delete_skipped_count, 0U);
+    return {counts.get_read_bytes, counts.iter_read_bytes,
+            db_of(*engine_).GetLatestSequenceNumber() - sequence};
+  }
+  void restart() {
+    ASSERT_TRUE(engine_->flush().is_ok());
+    crash();
+    machine_ = testing::open_group(*engine_);
+  }
+  void SetUp() override {
+    start();
+    machine_ = testing::open_group(*engine_);
+    write(*machine_, 2 * kKeys);
+  }
+
+  const SmallLimits limits_{[](std::string_view name, size_t usual, size_t) -> size_t {
+    if (name == "hashed tokens") return GetParam() ? 3 * kKeys / 2 : 0;
+    return name == "idempotency keys" ? kKeys : usual;
+  }};
+  uint64_t written_ = 0;
+};
+
+INSTANTIATE_TEST_SUITE_P(Hashed, IndexCosts, ::testing::Bool());
+
+TEST_P(IndexCosts, WriteToAFullWindow_ReadsOneEntry_AndWritesFewRows) {
+  const Work work = write(*machine_, kKeys);
+  EXPECT_EQ(work.bytes_iterated, 0U);
+  EXPECT_LT(work.bytes_read, 70 * kKeys);
+  // The value, the position, two rows of requests and the head; at times a page or the horizon.
+  const uint64_t token_rows = GetParam() ? 0 : 2 * kKeys;
+  EXPECT_LT(work.rows_written, 5 * kKeys + kKeys / 2 + token_rows);
+}
+
+TEST_P(IndexCosts, FirstWriteAfterARestart_BuildsNothing_AndReadsOnlyHashedPages) {
+  testing::run(*engine_, *machine_, {encode_put("without", "a token")});
+  restart();
+  const Work work = write(*machine_, 1);
+  EXPECT_LE(work.rows_written, 10U);
+  EXPECT_LT(work.bytes_read, 4 * limits::kKiB);
+  EXPECT_LE(work.bytes_iterated, GetParam() ? 70 * kKeys : 0);
+  EXPECT_TRUE(send(*machine_, written_ - kKeys).replayed);
+  EXPECT_EQ(send(*machine_, written_ - kKeys - 1).code, ResultCode::kForgotten);
+}
+
+TEST_P(IndexCosts, MoreGroupsThanTheBudgetHolds_NeedNoMoreMemory_AndReloadNothing) {
+  std::vector<std::unique_ptr<KvStateMachine>> others;
+  for (uint64_t group = 2; group < 5; ++group) {
+    write(*others.emplace_back(testing::open_group(*engine_, group)), kKeys);
+  }
+  EXPECT_LE(engine_->idempotency_memory().used_bytes, 3 * kKeys / 2 * TokenHashes::kBytesPerToken);
+  uint64_t bytes = 0;
+  for (size_t i = 0; i < 300; ++i) {
+    const Work work = write(*others[i % others.size()], 1);
+    bytes += work.bytes_read + work.bytes_iterated;
+  }
+  EXPECT_LT(bytes, 300 * 100U);
+  others.clear();
+  machine_.reset();
+  EXPECT_EQ(engine_->idempotency_memory().used_bytes, 0U);
+}
+
+TEST_P(IndexCosts, Prefetch_AfterAnIdleHour_LeavesNothingForApplyToRead) {
+  restart();
+  const WallTime later = time_of(written_) + uint64_t{1'000} * limits::kIdempotencySeconds;
+  const SharedBytes entry =
+      testing::as_entry(with_stamp(encode_put("k", "v", {.token = "late"}), {later}), later);
+  const Command command{machine_->applied_index() + 1, Term(1), entry.view()};
+  StateMachine::Prefetch prefetch = machine_->prefetch({&command, 1});
+  ASSERT_TRUE(prefetch.reads != nullptr);
+  prefetch.reads();
+  rocksdb::get_perf_context()->Reset();
+  ApplyResult result;
+  ASSERT_TRUE(machine_->apply({&command, 1}, command.index, Term(1), {&result, 1}).is_ok());
+  EXPECT_EQ(rocksdb::get_perf_context()->block_read_count, 0U);
+  ASSERT_TRUE(testing::commit(*engine_).is_ok());
+  EXPECT_LE(index_rows(*engine_).size(), 2U) << "only the head and one token are left";
+}
+
+TEST_P(IndexCosts, PowerLoss_AfterAnIndexWasBuilt_ReplaysToTheSameState) {
+  ASSERT_TRUE(testing::restore(*machine_, testing::take_snapshot(*machine_, 1 << 20)).is_ok());
+  const uint64_t end = written_ + 100;
+  // The rows of a build become durable, but no command uses them.
+  const SharedBytes entry = testing::as_entry(request(written_), time_of(written_));
+  const Command command{machine_->applied_index() + 1, Term(1), entry.view()};
+  machine_->prefetch({&command, 1}).reads();
+  restart();
+  write(*machine_, end - written_);
+  const uint64_t hash = testing::hash_of(*machine_);
+  crash();
+  machine_ = testing::open_group(*engine_);
+  written_ = machine_->applied_index().value;
+  for (; written_ < end; ++written_) send(*machine_, written_);
+  EXPECT_EQ(testing::hash_of(*machine_), hash);
+  EXPECT_TRUE(send(*machine_, end - kKeys).replayed);
+}
+
+TEST_P(IndexCosts, Build_ThatRunsAfterTheRemovalOfItsGroup_WritesNothing) {
+  ASSERT_TRUE(testing::restore(*machine_, testing::take_snapshot(*machine_, 1 << 20)).is_ok());
+  const SharedBytes entry = testing::as_entry(request(written_), time_of(written_));
+  const Command command{machine_->applied_index() + 1, Term(1), entry.view()};
+  StateMachine::Prefetch prefetch = machine_->prefetch({&command, 1});
+  machine_.reset();
+  ASSERT_TRUE(engine_->destroy(GroupId(1)).is_ok());
+  prefetch.reads();
+  EXPECT_TRUE(index_rows(*engine_).empty());
+}
+
+TEST(IndexRows, OfARangeThatLeavesASharedTablet_AreDeleted) {
+  testing::KeyspaceRanges ranges(testing::EngineKind::kRocks);
+  ranges.split("m");
+  ranges.run("z", encode_put("z", "v", {.token = "moved"}));
+  ASSERT_FALSE(index_rows(*ranges.engine).empty());
+  ranges.move("z");
+  EXPECT_TRUE(index_rows(*ranges.engine).empty());
+  ranges.run("z", encode_put("z", "v", {.token = "absorbed"}));
+  ranges.merge("m");
+  EXPECT_TRUE(index_rows(*ranges.engine).empty());
+}
+
+}  // namespace
+}  // namespace multiraft::kv
