@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/field_codec.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
@@ -163,6 +164,30 @@ void error_fields(Io& io, T& error) {
   }
 }
 
+/// What an item of a page takes besides its key and value: their sizes, its revision and its
+/// expiry.
+constexpr size_t kItemFramingBytes = 2 * sizeof(uint32_t) + 2 * sizeof(uint64_t);
+
+/// Appends the page to `head`, which is used up. Each value is copied only once.
+SharedBytes with_page(std::string& head, const kv::ScanPage& page) {
+  ByteWriter out(head);
+  FieldEncoder io(out);
+  io(page.count, page.revision, page.next);
+  size_t size = head.size();
+  for (const kv::KvItem& item : page.items) {
+    size += kItemFramingBytes + item.key.size() + item.value.size();
+  }
+  return SharedBytes::make(size, [&](char* data) {
+    char* at = std::ranges::copy(head, data).out;
+    for (const kv::KvItem& item : page.items) {
+      head.clear();
+      io(item.key, item.revision, item.expires_at, static_cast<uint32_t>(item.value.size()));
+      MR_ASSERT(head.size() == kItemFramingBytes + item.key.size());
+      at = std::ranges::copy(item.value.view(), std::ranges::copy(head, at).out).out;
+    }
+  });
+}
+
 RangeAnswer read_answer(FieldDecoder& io, const SharedBytes& bytes, Kind kind) {
   if (kind == Kind::kSplit) return service::Done();
   if (kind == Kind::kRead) {
@@ -178,6 +203,7 @@ RangeAnswer read_answer(FieldDecoder& io, const SharedBytes& bytes, Kind kind) {
     kv::ScanPage page;
     io(page.count, page.revision, page.next);
     io.require(!page.next || page.next->size() <= kCursorBytesMax);
+    page.items.reserve(std::min<uint64_t>(page.count, io.in.remaining() / kItemFramingBytes));
     while (io.in.remaining() > 0) {
       kv::KvItem& item = page.items.emplace_back();
       io(item.key, item.revision, item.expires_at);
@@ -268,11 +294,7 @@ SharedBytes encode_reply(const RangeReply& reply) {
     io(read->revision, read->expires_at, read->expires_in_s);
     return joined(head, *read->value);
   } else if (const auto* scanned = std::get_if<service::ScanAnswer>(&reply.value())) {
-    const kv::ScanPage& page = scanned->page;
-    io(page.count, page.revision, page.next);
-    for (const kv::KvItem& item : page.items) {
-      io(item.key, item.revision, item.expires_at, item.value.view());
-    }
+    return with_page(head, scanned->page);
   }
   return SharedBytes::copy_of(head);
 }

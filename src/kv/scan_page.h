@@ -16,7 +16,9 @@ class PageBuilder {
   explicit PageBuilder(const ScanRequest& request)
       : items_max_(std::max<size_t>(request.items_max, 1)),
         bytes_max_(request.bytes_max),
-        reverse_(request.reverse) {}
+        reverse_(request.reverse) {
+    if (!request.count_only) page_.items.reserve(std::min(items_max_, kReservedItemsMax));
+  }
 
   /// False: the page is full, and the next one begins with this key.
   bool has_room_for(std::string_view key) {
@@ -30,6 +32,21 @@ class PageBuilder {
     bytes_ += key.size() + value.size();
     page_.items.push_back({std::string(key), std::move(value), stored.revision, stored.expires_at});
   }
+  /// Copies the value of the next item. Small values share a buffer, because a page of them would
+  /// otherwise spend more time on allocations than on copying.
+  SharedBytes copy_value(std::string_view value) {
+    if (value.empty() || value.size() > kBufferBytesMax / 8) return SharedBytes::copy_of(value);
+    if (value.size() > buffer_.size() - buffer_used_) {
+      // Buffers grow with the page, so that a page that ends early leaves little of them unused.
+      const size_t expected_bytes = value.size() * (items_max_ - page_.items.size());
+      buffer_ = SharedBytes::allocate(
+          std::min({kBufferBytesMax, expected_bytes, std::max(8 * value.size(), bytes_)}));
+      buffer_used_ = 0;
+    }
+    std::ranges::copy(value, buffer_.mutable_data() + buffer_used_);
+    buffer_used_ += value.size();
+    return buffer_.slice(buffer_used_ - value.size(), value.size());
+  }
   /// `revision` is that of the state that was read.
   ScanPage take(Revision revision) {
     page_.count = page_.items.size();
@@ -38,11 +55,17 @@ class PageBuilder {
   }
 
  private:
+  static constexpr size_t kReservedItemsMax = 128;
+  /// With its header, such a buffer is the largest that jemalloc takes from its slabs.
+  static constexpr size_t kBufferBytesMax = 14 * limits::kKiB - 16;
+
   size_t items_max_;
   size_t bytes_max_;
   bool reverse_;
   size_t bytes_ = 0;
   ScanPage page_;
+  SharedBytes buffer_;  ///< Items refer only to its first `buffer_used_` bytes.
+  size_t buffer_used_ = 0;
 };
 
 }  // namespace multiraft::kv

@@ -191,8 +191,7 @@ class SpanScanner {
       if (full_) break;
       const std::optional<StoredValue> value = decode_stored(to_view(it->value()));
       if (!value) return damaged_value(state_.group);
-      page_.add(key, request_.keys_only ? SharedBytes() : SharedBytes::copy_of(value->value),
-                *value);
+      page_.add(key, request_.keys_only ? SharedBytes() : page_.copy_value(value->value), *value);
     }
     note_hidden_rows(memtable_steps() - memtable_steps_before, found + steps.rows());
     if (it->status().ok() && steps.is_high(found)) {
