@@ -1,7 +1,7 @@
 mr_module(env
   PUBLIC blocking_pool.h clock.h direct_writer.h env.h event_history.h event_log.h executor.h file_system.h network.h
-         memory/memory_environment.h peer.h whole_file.h yield_cpu.h
-  SOURCES address.cc blocking_pool.cc event_history.cc executor.cc file_system.cc
+         memory/memory_environment.h peer.h whole_file.h yield_cpu.h external_sorter.h unnamed_file.h
+  SOURCES address.cc blocking_pool.cc event_history.cc executor.cc external_sorter.cc file_system.cc
           memory/memory_environment.cc memory/memory_file_system.cc
           posix/yield_cpu.cc  # It has no observable effect, so simulations use it too.
   DEPS mr_base)
@@ -30,7 +30,7 @@ mr_testing(mr_env_sim
 
 mr_test(env_sim_test
   SOURCES event_history_test.cc sim/sim_direct_writer_test.cc sim/sim_environment_test.cc sim/sim_file_system_test.cc
-          sim/sim_network_test.cc
+          sim/sim_network_test.cc external_sorter_test.cc
   DEPS mr_env_sim)
 
 mr_test(env_test

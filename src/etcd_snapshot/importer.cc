@@ -11,10 +11,10 @@
 #include "base/crc32c.h"
 #include "base/field_codec.h"
 #include "base/limits.h"
+#include "env/external_sorter.h"
 #include "etcd_api/storage.pb.h"
 #include "etcd_api/validation.h"
 #include "etcd_snapshot/bolt_reader.h"
-#include "etcd_snapshot/external_sorter.h"
 #include "etcd_snapshot/schema.h"
 #include "etcd_snapshot/sha256.h"
 #include "mvcc/command.h"
@@ -372,8 +372,8 @@ class FileImporter final : public Importer {
   BoltReader database_;
   Contents contents_;
   std::map<uint64_t, mvcc::LeaseRow> leases_;  ///< The ids are unsigned, as in the order of rows.
-  ExternalSorter newest_;
-  ExternalSorter attached_;       ///< The rows of Table::kAttached.
+  env::ExternalSorter newest_;
+  env::ExternalSorter attached_;  ///< The rows of Table::kAttached.
   std::vector<bool> is_current_;  ///< For each record of kKeyBucket.
   uint32_t changes_checksum_ = 0;
 };

@@ -14,8 +14,8 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "env/unnamed_file.h"
 #include "etcd_snapshot/bolt_reader.h"
-#include "etcd_snapshot/unnamed_file.h"
 #include "etcd_snapshot/zip_directory.h"
 
 namespace multiraft::etcd_snapshot {
@@ -118,7 +118,7 @@ Result<std::unique_ptr<env::File>> extract(env::Environment& env, const Packed& 
         absl::StrCat("cannot unpack the snapshot in ", options.temporary_directory, ": ",
                      error.message(), "; set TMPDIR to a directory with enough free space"));
   };
-  auto file = create_unnamed_file(env, options.temporary_directory);
+  auto file = env::create_unnamed_file(env, options.temporary_directory);
   if (!file) return cannot_write(file.status());
   Status written;
   uint64_t bytes = 0;

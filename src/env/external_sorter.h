@@ -1,0 +1,74 @@
+#pragma once
+// Sorts more records than fit into memory.
+
+#include <absl/functional/function_ref.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "env/env.h"
+#include "multiraft/status.h"
+
+namespace multiraft::env {
+
+/// Whenever its buffer is full, it appends a sorted run to a temporary file. That file has no name,
+/// so it disappears even if the process is killed. However many records there are, it needs memory
+/// for about the buffer and one record. Blocks; for one thread. After an error, only destroy it.
+class ExternalSorter {
+ public:
+  using Visit = absl::FunctionRef<Status(std::string_view key, std::string_view value)>;
+  enum class Duplicates : uint8_t {
+    kKeepLast,  ///< A record replaces earlier ones with the same key.
+    kKeepAll,   ///< Records with the same key stay in the order in which they were added.
+  };
+  static constexpr size_t kKeyBytesMax = 8'192;
+  static constexpr size_t kValueBytesMax = size_t{1} << 30;
+  /// What a record takes besides its key and value, in the buffer and at most in the file.
+  static constexpr size_t kOverheadBytes = 10;
+
+  /// `env` must outlive the sorter.
+  ExternalSorter(Environment& env, std::string directory, size_t buffer_bytes,
+                 Duplicates duplicates = Duplicates::kKeepLast)
+      : env_(env),
+        directory_(std::move(directory)),
+        buffer_bytes_(buffer_bytes),
+        duplicates_(duplicates) {}
+
+  Status add(std::string_view key, std::string_view value);
+  /// Does all remaining writes. If there are too many runs to read at once, it merges them into
+  /// fewer, and needs twice the disk space meanwhile. No record may be added afterwards.
+  Status finish();
+  /// Calls finish(), and visits the records in the order of their keys. May be called repeatedly.
+  Status for_each(Visit visit);
+
+ private:
+  /// Run `i` lies between `bounds[i]` and `bounds[i + 1]`.
+  struct Runs {
+    std::unique_ptr<File> file{};
+    std::vector<uint64_t> bounds = {0};
+
+    size_t count() const { return bounds.size() - 1; }
+  };
+
+  bool comes_first(int key_order, size_t position, size_t other_position) const;
+  Status visit_buffer(Visit visit);
+  Status append_run(Runs& runs, absl::FunctionRef<Status(Visit)> produce);
+  Status spill();
+  Status merge(size_t first_run, size_t end_run, Visit visit);
+  Status explain(const Status& error) const;
+
+  Environment& env_;
+  const std::string directory_;
+  const size_t buffer_bytes_;
+  const Duplicates duplicates_;
+  std::string buffer_;
+  std::vector<uint32_t> offsets_;  ///< Of the records in the buffer.
+  Runs runs_;
+};
+
+}  // namespace multiraft::env
