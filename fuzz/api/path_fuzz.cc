@@ -8,6 +8,7 @@
 #include "api/query.h"
 #include "api/text.h"
 #include "base/assert.h"
+#include "base/base64.h"
 #include "http/uri.h"
 #include "rest/redirect.h"
 #include "rest/routes/route.h"
@@ -27,8 +28,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (wrong.empty()) (void)query.take_bytes("prefix", prefix);
 
   std::string encoded;
-  api::append_base64(encoded, target);
-  MR_ASSERT(api::decode_base64(encoded) == target);
+  append_base64(encoded, target);
+  MR_ASSERT(decode_base64(encoded) == target);
 
   // Also use the target as the client's address and as its Host field.
   const std::vector<service::MemberAddress> members = {{NodeId(1), std::string(target)},

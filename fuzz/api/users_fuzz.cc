@@ -11,6 +11,7 @@
 #include "api/text.h"
 #include "api/user_json.h"
 #include "base/assert.h"
+#include "base/utf8.h"
 
 using namespace multiraft;
 
@@ -24,7 +25,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
 
   std::vector<auth::Grant> grants;
   const std::string wrong = api::parse_user_body(input, grants);
-  MR_ASSERT(api::is_utf8(wrong));
+  MR_ASSERT(is_utf8(wrong));
   if (wrong.empty()) {
     MR_ASSERT(auth::UserTable().put({"user", grants}).is_ok());
     std::vector<auth::Grant> again;
@@ -39,7 +40,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   }
   if (api::parse_stored_token_body(input, token).empty()) {
     MR_ASSERT(auth::UserTable().put({"user", {}, {token}}).is_ok());
-    MR_ASSERT(api::is_utf8(api::token_text(token)));
+    MR_ASSERT(is_utf8(api::token_text(token)));
   }
   return 0;
 }

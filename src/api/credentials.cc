@@ -3,6 +3,7 @@
 #include <absl/strings/match.h>
 
 #include "api/text.h"
+#include "base/base64.h"
 
 namespace multiraft::api {
 namespace {

@@ -7,7 +7,9 @@
 
 #include "api/json_document.h"
 #include "api/text.h"
+#include "base/base64.h"
 #include "base/typed_text.h"
+#include "base/utf8.h"
 
 namespace multiraft::api {
 namespace {

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "api/text.h"
+#include "base/base64.h"
 #include "http/uri.h"
 
 namespace multiraft::api {

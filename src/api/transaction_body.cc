@@ -7,6 +7,7 @@
 
 #include "api/json_document.h"
 #include "api/text.h"
+#include "base/base64.h"
 #include "base/limits.h"
 #include "kv/counter.h"
 

@@ -8,6 +8,7 @@
 
 #include "api/json_document.h"
 #include "api/text.h"
+#include "base/base64.h"
 
 namespace multiraft::api {
 namespace {

@@ -1,13 +1,12 @@
 #include "backup/answers.h"
 
-#include <absl/strings/escaping.h>
-
 #include <algorithm>
 #include <boost/json/parse.hpp>
 #include <charconv>
 #include <optional>
 #include <utility>
 
+#include "base/base64.h"
 #include "base/cluster_version.h"
 #include "client/problem.h"
 #include "kv/txn/step.h"
@@ -51,14 +50,12 @@ std::optional<uint64_t> number(const json::value& document, std::string_view nam
 std::string key(const json::value& range, const std::string& name) {
   const std::string encoded = text(range, name + "_base64");
   if (encoded.empty()) return text(range, name);
-  std::string bytes;
-  absl::Base64Unescape(encoded, &bytes);
-  return bytes;
+  return decode_base64(encoded).value_or("");
 }
 
 /// In the standard alphabet, percent-encoded, the longest keys do not fit into a request line.
 std::string key_parameter(const std::string& name, std::string_view bytes) {
-  return name + "_base64=" + absl::WebSafeBase64Escape({bytes.data(), bytes.size()});
+  return name + "_base64=" + encode_base64(bytes, Base64::kUrl);
 }
 
 Result<json::value> get(client::Client& client, std::string target) {

@@ -2,13 +2,14 @@
 
 #include <absl/time/time.h>
 
-#include <absl/strings/escaping.h>
 #include <absl/strings/numbers.h>
 
 #include <array>
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <utility>
+
+#include "base/base64.h"
 
 namespace multiraft::backup {
 namespace {
@@ -33,8 +34,10 @@ bool read_value(const json::value& value, GroupId& out) { return read_value(valu
 bool read_value(const json::value& value, registry::RestoreSpan& out) {
   const auto read_key = [&value](const char* name, std::string& bytes) {
     const json::value* encoded = value.get_object().if_contains(name);
-    return encoded != nullptr && encoded->is_string() &&
-           absl::Base64Unescape(std::string(encoded->get_string()), &bytes);
+    if (encoded == nullptr || !encoded->is_string()) return false;
+    std::optional<std::string> decoded = decode_lenient_base64(std::string(encoded->get_string()));
+    if (decoded) bytes = std::move(*decoded);
+    return decoded.has_value();
   };
   return value.is_object() && read_key("start_base64", out.start) &&
          read_key("end_base64", out.end);
@@ -99,8 +102,8 @@ json::object shared_fields(const T& in) {
   for (const GroupId group : in.scope.groups) groups.emplace_back(to_string(group));
   json::array spans;
   for (const registry::RestoreSpan& span : in.scope.spans) {
-    spans.push_back(json::object{{"start_base64", absl::Base64Escape(span.start)},
-                                 {"end_base64", absl::Base64Escape(span.end)}});
+    spans.push_back(json::object{{"start_base64", encode_base64(span.start)},
+                                 {"end_base64", encode_base64(span.end)}});
   }
   return {{"run", std::to_string(in.run)},
           {"cluster", to_string(in.source.cluster)},

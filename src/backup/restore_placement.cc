@@ -1,7 +1,5 @@
 // The part of a restore that prepares the keyspace: rules, boundaries and balance.
 
-#include <absl/strings/escaping.h>
-
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
@@ -11,6 +9,7 @@
 #include "backup/answers.h"
 #include "backup/balance_wait.h"
 #include "backup/restore.h"
+#include "base/base64.h"
 #include "base/typed_text.h"
 #include "registry/types.h"
 
@@ -99,7 +98,7 @@ Status Restorer::divide_ranges(const registry::RegistryView& former) {
     for (size_t first = 0; first < borders.size(); first += kBordersAtOnce) {
       json::array keys;
       const size_t end = std::min(borders.size(), first + kBordersAtOnce);
-      for (size_t i = first; i < end; ++i) keys.emplace_back(absl::Base64Escape(borders[i]));
+      for (size_t i = first; i < end; ++i) keys.emplace_back(encode_base64(borders[i]));
       done += keys.size();
       options_.progress("splitting the keyspace: " + std::to_string(done) + " of " +
                         std::to_string(former.ranges().size() - 1) + " boundaries");
@@ -134,8 +133,8 @@ Status Restorer::set_rules(const std::vector<placement::Rule>& rules) {
     LabelFilter labels;
     const bool is_isolated = !rule.isolation.empty() && labels.keeps(rule.isolation);
     const json::object body{{"priority", rule.priority},
-                            {"start_base64", absl::Base64Escape(rule.start)},
-                            {"end_base64", absl::Base64Escape(rule.end)},
+                            {"start_base64", encode_base64(rule.start)},
+                            {"end_base64", encode_base64(rule.end)},
                             {"voters", rule.voters},
                             {"learners", rule.learners},
                             {"constraints", labels.kept(rule.constraints)},

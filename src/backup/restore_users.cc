@@ -1,6 +1,5 @@
 // The part of Restorer that brings back users, the hashes of their tokens, and revocations.
 
-#include <absl/strings/escaping.h>
 #include <absl/time/time.h>
 
 #include <boost/json/array.hpp>
@@ -9,6 +8,7 @@
 
 #include "backup/answers.h"
 #include "backup/restore.h"
+#include "base/base64.h"
 #include "base/returned_rights.h"
 
 namespace multiraft::backup {
@@ -20,7 +20,7 @@ std::string user_body(const auth::User& user) {
     boost::json::object object{{"role", std::string(auth::name_of(grant.role))}};
     if (auth::is_for_keys(grant.role)) {
       object["group"] = auth::group_text(grant);
-      object["prefix_base64"] = absl::Base64Escape(grant.prefix);
+      object["prefix_base64"] = encode_base64(grant.prefix);
     }
     grants.push_back(std::move(object));
   }

@@ -1,11 +1,11 @@
 #include "cli/documents.h"
 
-#include <absl/strings/escaping.h>
-
 #include <algorithm>
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <utility>
+
+#include "base/base64.h"
 
 namespace multiraft::cli {
 
@@ -71,7 +71,7 @@ std::string text_in(const json::value& document, std::string_view path) {
 
 std::string bytes_in(const json::value& document, const std::string& name) {
   std::string bytes = text_in(document, name);
-  if (bytes.empty()) absl::Base64Unescape(text_in(document, name + "_base64"), &bytes);
+  if (bytes.empty()) bytes = decode_base64(text_in(document, name + "_base64")).value_or("");
   return bytes;
 }
 

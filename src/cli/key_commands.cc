@@ -1,6 +1,5 @@
 // The commands get, put, add, del, scan, txn and watch.
 
-#include <absl/strings/escaping.h>
 #include <absl/strings/numbers.h>
 
 #include <algorithm>
@@ -10,6 +9,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/base64.h"
 #include "base/limits.h"
 #include "cli/event_stream.h"
 #include "cli/input.h"
@@ -63,7 +63,7 @@ void add_parameter(std::string& target, std::string_view name, const std::string
 void add_key_parameter(std::string& target, std::string_view name, const std::string& key) {
   constexpr size_t kLongKeyBytes = 1024;
   if (key.size() < kLongKeyBytes) return add_parameter(target, name, key);
-  add_parameter(target, std::string(name) + "_base64", absl::WebSafeBase64Escape(key));
+  add_parameter(target, std::string(name) + "_base64", encode_base64(key, Base64::kUrl));
 }
 
 Exit run_get(Session& session, const Arguments& arguments) {
@@ -115,7 +115,7 @@ Exit run_add(Session& session, const Arguments& arguments) {
   if (!absl::SimpleAtoi(arguments.text("N"), &by)) {
     return session.refuse_usage("N must be a signed 64-bit integer, such as 1 or -5");
   }
-  json::object add{{"key_base64", absl::Base64Escape(arguments.text("KEY"))},
+  json::object add{{"key_base64", encode_base64(arguments.text("KEY"))},
                    {"by", std::to_string(by)}};
   if (arguments.has("ttl")) add["ttl"] = parse_number(arguments.text("ttl")).value_or(0);
   const std::string body = R"({"then":[{"add":)" + to_json(add) + "}]}";

@@ -1,9 +1,8 @@
 #include "cli/key_request.h"
 
-#include <absl/strings/escaping.h>
-
 #include <algorithm>
 
+#include "base/base64.h"
 #include "client/problem.h"
 
 namespace multiraft::cli {
@@ -26,7 +25,7 @@ bool survives_in_path(std::string_view key) {
 std::string key_target(const std::string& keyspace, std::string_view key) {
   // The server explains that a key cannot be empty.
   if (key.empty() || survives_in_path(key)) return keyspace + "/kv/" + std::string(key);
-  return keyspace + std::string(kKeyInQuery) + absl::WebSafeBase64Escape(std::string(key));
+  return keyspace + std::string(kKeyInQuery) + encode_base64(key, Base64::kUrl);
 }
 
 std::optional<std::string> with_key_in_path(std::string_view target) {
@@ -34,10 +33,9 @@ std::optional<std::string> with_key_in_path(std::string_view target) {
   if (at == std::string_view::npos) return std::nullopt;
   const std::string_view query = target.substr(at + kKeyInQuery.size());
   const size_t key_end = std::min(query.find('&'), query.size());
-  std::string key;
-  if (!absl::WebSafeBase64Unescape(std::string(query.substr(0, key_end)), &key))
-    return std::nullopt;
-  std::string result = std::string(target.substr(0, at)) + "/kv/" + client::percent_encode(key);
+  const std::optional<std::string> key = decode_base64(query.substr(0, key_end));
+  if (!key) return std::nullopt;
+  std::string result = std::string(target.substr(0, at)) + "/kv/" + client::percent_encode(*key);
   if (key_end < query.size()) result += "?" + std::string(query.substr(key_end + 1));
   return result;
 }

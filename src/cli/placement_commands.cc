@@ -1,10 +1,9 @@
 // The commands placement and rule.
 
-#include <absl/strings/escaping.h>
-
 #include <string>
 #include <utility>
 
+#include "base/base64.h"
 #include "base/typed_text.h"
 #include "cli/session.h"
 
@@ -93,7 +92,7 @@ Exit run_rule_set(Session& session, const Arguments& arguments) {
     rule[name] = *number;
   }
   for (const std::string name : {"start", "end"}) {
-    if (arguments.has(name)) rule[name + "_base64"] = absl::Base64Escape(arguments.text(name));
+    if (arguments.has(name)) rule[name + "_base64"] = encode_base64(arguments.text(name));
   }
   for (const std::string name : {"constraints", "spread", "leaders"}) {
     if (arguments.has(name)) rule[name] = split_at_commas(arguments.text(name));

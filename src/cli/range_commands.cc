@@ -1,11 +1,10 @@
 // The command range: parts of the sharded keyspace.
 
-#include <absl/strings/escaping.h>
-
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "base/base64.h"
 #include "cli/session.h"
 
 namespace multiraft::cli {
@@ -96,7 +95,7 @@ Exit run_range_show(Session& session, const Arguments& arguments) {
 }
 
 Exit run_range_split(Session& session, const Arguments& arguments) {
-  const std::string key = absl::Base64Escape(arguments.text("KEY"));
+  const std::string key = encode_base64(arguments.text("KEY"));
   json::object body{{"keys_base64", json::array{key}}};
   if (arguments.has("sticky")) {
     const auto seconds = parse_number(arguments.text("sticky"));

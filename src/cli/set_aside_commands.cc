@@ -1,6 +1,5 @@
 // set-aside: lists, reads, exports and deletes the copies that recoveries have kept.
 
-#include <absl/strings/escaping.h>
 #include <absl/time/time.h>
 
 #include <boost/json/serialize.hpp>
@@ -8,6 +7,7 @@
 #include <utility>
 
 #include "backup/set_aside.h"
+#include "base/base64.h"
 #include "cli/session.h"
 #include "env/posix/posix_env.h"
 
@@ -77,7 +77,7 @@ void add_text_or_base64(json::object& row, const std::string& name, std::string_
   if (parse_json(json::serialize(text)).is_string()) {
     row[name] = text;
   } else {
-    row[name + "_base64"] = absl::Base64Escape(std::string(bytes));
+    row[name + "_base64"] = encode_base64(bytes);
   }
 }
 

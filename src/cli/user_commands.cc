@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "base/base64.h"
 #include "base/typed_text.h"
 #include "cli/session.h"
 
@@ -34,7 +35,7 @@ Result<json::object> typed_grant(std::string_view text) {
     return Status(StatusCode::kInvalidArgument,
                   "a backslash in a prefix must begin an escape, such as \\x2c for a comma");
   }
-  grant["prefix_base64"] = absl::Base64Escape(prefix);
+  grant["prefix_base64"] = encode_base64(prefix);
   return grant;
 }
 
@@ -45,7 +46,7 @@ std::string grant_as_typed(const json::object& grant) {
     const json::value* value = grant.if_contains(field);
     if (value == nullptr || !value->is_string()) continue;
     std::string part(value->get_string().data(), value->get_string().size());
-    if (std::string_view(field) == "prefix_base64") absl::Base64Unescape(std::string(part), &part);
+    if (std::string_view(field) == "prefix_base64") part = decode_base64(part).value_or("");
     text.append(text.empty() ? "" : ":").append(part);
   }
   return text;

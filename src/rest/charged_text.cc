@@ -1,22 +1,18 @@
 #include "rest/charged_text.h"
 
 #include <algorithm>
-#include <cstring>
-#include <utility>
 
 #include "admission/meter.h"
-#include "api/text.h"
 #include "base/assert.h"
-#include "base/coverage.h"
 #include "base/limits.h"
 
 namespace multiraft::rest {
 namespace {
 
-/// A text of up to this size, such as a full page of ordinary values, is written only once.
-constexpr size_t kWholeTextBytesMax = 6 * limits::kMiB;
-/// A multiple of three, so that base64 pads only the last slice.
-constexpr size_t kTextSliceBytes = 48 * limits::kKiB;
+/// A text of up to this size takes no more space in the framing than a reference to it would.
+constexpr size_t kCopiedTextBytesMax = 40;
+/// Longer values are measured only if the budget has space for at least their own size.
+constexpr size_t kAlwaysMeasuredBytesMax = 48 * limits::kKiB;
 /// Escaping takes a few times as long as copying.
 constexpr admission::Cost kCostPerTextByte = 4;
 
@@ -30,84 +26,55 @@ bool has_space(MemoryBudget& budget, size_t bytes) {
 
 std::optional<http::BodyPiece> make_charged_text(const std::shared_ptr<MemoryBudget>& budget,
                                                  WriteText write) {
-  TextWriter first;
-  first.budget_ = budget.get();
-  write(first);
-  const size_t size = first.passed_bytes_ + first.text_.size();
+  TextWriter writer(budget.get());
+  write(writer);
+  const size_t size = writer.size();
   admission::Meter::count(kCostPerTextByte * size);
-  if (first.is_refused_) return std::nullopt;
+  if (writer.is_refused_) return std::nullopt;
   http::BodyPiece piece;
   if (size >= kChargedBytesMin) {
     piece.charge = MemoryCharge::take(budget, size);
     if (!piece.charge) return std::nullopt;
   }
-  if (first.is_whole()) {
-    piece.bytes = SharedBytes::copy_of(first.text_);
-    return piece;
-  }
-  MR_COVERAGE("rest: a large text is written in place");
-  TextWriter second;
-  second.target_ = SharedBytes::allocate(size);
-  write(second);
-  second.pass_on();
-  MR_ASSERT(second.passed_bytes_ == size);
-  piece.bytes = std::move(second.target_);
+  piece.bytes = SharedBytes::make(size, [&writer](char* out) { writer.write(out); });
   return piece;
 }
 
-void TextWriter::expect(size_t bytes) {
-  if (is_whole() && bytes <= kWholeTextBytesMax) text_.reserve(bytes);
+void TextWriter::expect_items(size_t count) {
+  constexpr size_t kItemBytes = 96;
+  framing_.reserve((count + 2) * kItemBytes);
+  insertions_.reserve(count);
 }
 
-void TextWriter::append_text(std::string_view text) {
-  if (text.size() <= kTextSliceBytes) {
-    text_ += text;
-    return;
-  }
-  pass_on();
-  pass_on(text);
-}
+void TextWriter::append_text(std::string_view text) { insert(api::BytesText::verbatim(text)); }
 
 void TextWriter::append_bytes(std::string_view name, std::string_view bytes) {
-  if (bytes.size() <= kTextSliceBytes) {
-    api::append_bytes(text_, name, bytes);
-  } else if (!target_.empty()) {
-    append_in_slices(name, bytes);
-  } else if (is_refused_ || !has_space(*budget_, passed_bytes_ + text_.size() + bytes.size())) {
-    // Measuring reads every byte. Hundreds of watches that wait for memory would stall the worker.
-    is_refused_ = true;
-  } else if (const size_t size = api::bytes_text_size(name, bytes);
-             is_whole() && text_.size() + size <= kWholeTextBytesMax) {
-    text_.reserve(text_.size() + size + limits::kKiB);
-    api::append_bytes(text_, name, bytes);
-  } else {
-    passed_bytes_ += size;
+  // Measuring reads every byte. Hundreds of watches that wait for memory would stall the worker.
+  if (bytes.size() > kAlwaysMeasuredBytesMax && !is_refused_) {
+    is_refused_ = !has_space(*budget_, size() + bytes.size());
   }
-  if (text_.size() > (is_whole() ? kWholeTextBytesMax : kTextSliceBytes)) pass_on();
+  if (is_refused_) return;
+  const api::BytesText text(bytes);
+  text.open_field(framing_, name);
+  insert(text);
+  framing_ += '"';
 }
 
-void TextWriter::append_in_slices(std::string_view name, std::string_view bytes) {
-  const bool is_text = api::is_utf8(bytes);
-  text_.append("\"").append(name).append(is_text ? "\":\"" : "_base64\":\"");
-  for (size_t at = 0; at < bytes.size(); at += kTextSliceBytes) {
-    const std::string_view slice = bytes.substr(at, kTextSliceBytes);
-    is_text ? api::append_escaped(text_, slice) : api::append_base64(text_, slice);
-    pass_on();
-  }
-  text_ += '"';
+void TextWriter::insert(const api::BytesText& text) {
+  if (text.size() <= kCopiedTextBytesMax) return text.append_to(framing_);
+  insertions_.push_back({framing_.size(), text});
+  inserted_bytes_ += text.size();
 }
 
-void TextWriter::pass_on() {
-  pass_on(text_);
-  text_.clear();
-}
-
-void TextWriter::pass_on(std::string_view text) {
-  if (!target_.empty()) {
-    MR_ASSERT(passed_bytes_ + text.size() <= target_.size());
-    std::memcpy(target_.mutable_data() + passed_bytes_, text.data(), text.size());
+void TextWriter::write(char* out) const {
+  const char* const end = out + size();
+  size_t done = 0;
+  for (const Insertion& insertion : insertions_) {
+    out = insertion.text.write(std::copy_n(framing_.data() + done, insertion.at - done, out));
+    done = insertion.at;
   }
-  passed_bytes_ += text.size();
+  out = std::copy_n(framing_.data() + done, framing_.size() - done, out);
+  MR_ASSERT(out == end);
 }
 
 }  // namespace multiraft::rest

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "api/text.h"
+#include "base/base64.h"
 #include "base/limits.h"
 #include "kv/kv_engine.h"
 
@@ -41,17 +42,16 @@ std::string page_token(const std::string& border, bool reverse, size_t prefix_by
   constexpr size_t kLongPrefixBytes = 2 * limits::kKiB;
   std::string token;
   if (prefix_bytes > kLongPrefixBytes && border.size() >= prefix_bytes) {
-    api::append_base64(token, (reverse ? "D" : "A") + border.substr(prefix_bytes),
-                       api::Base64::kUrl);
+    append_base64(token, (reverse ? "D" : "A") + border.substr(prefix_bytes), Base64::kUrl);
   } else {
-    api::append_base64(token, (reverse ? "d" : "a") + border, api::Base64::kUrl);
+    append_base64(token, (reverse ? "d" : "a") + border, Base64::kUrl);
   }
   return token;
 }
 
 std::string take_page_token(std::string_view token, KeyBounds& bounds, bool reverse) {
   constexpr std::string_view kWrong = "this \"page_token\" belongs to another list";
-  const std::optional<std::string> decoded = api::decode_base64(token);
+  const std::optional<std::string> decoded = decode_base64(token);
   if (!decoded || decoded->empty()) return std::string(kWrong);
   std::string border = decoded->substr(1);
   if (bounds.is_prefix && decoded->front() == (reverse ? 'D' : 'A')) {

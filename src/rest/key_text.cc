@@ -89,16 +89,12 @@ void write_key_text(TextWriter& writer, std::string_view key, const service::Rea
 
 void write_page(TextWriter& writer, const kv::ScanPage& page, bool keys_only,
                 std::string_view token) {
-  // A page may have megabytes, which would be copied each time the text outgrows its memory.
-  constexpr size_t kFramingBytes = 64;
-  size_t bytes = kFramingBytes + token.size();
-  for (const kv::KvItem& item : page.items)
-    bytes += kFramingBytes + item.key.size() + item.value.size();
-  writer.expect(bytes);
+  writer.expect_items(page.items.size());
   std::string& out = writer.text();
   out += "{\"items\":[";
   for (const kv::KvItem& item : page.items) {
-    out += &item == page.items.data() ? "{" : ",{";
+    if (&item != page.items.data()) out += ',';
+    out += '{';
     writer.append_bytes("key", item.key);
     if (!keys_only) {
       out += ',';

@@ -4,9 +4,9 @@
 #include <string_view>
 #include <utility>
 
-#include "api/text.h"
 #include "base/typed_path.h"
 #include "base/typed_text.h"
+#include "base/utf8.h"
 #include "env/whole_file.h"
 
 namespace multiraft::server {
@@ -30,7 +30,7 @@ Result<std::string> setting_value(env::FileSystem& fs, std::string_view name,
   }
   const Result<std::string_view> value = typed_value(text);
   if (!value) return value.status();
-  if (!api::is_utf8(*value)) return misconfigured("the value is not UTF-8; save the file as UTF-8");
+  if (!is_utf8(*value)) return misconfigured("the value is not UTF-8; save the file as UTF-8");
   const bool is_quoted = value->data() != trim_blanks(text).data();
   if (!is_quoted && (value->find(';') != std::string_view::npos ||
                      value->find(" //") != std::string_view::npos)) {

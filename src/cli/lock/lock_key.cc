@@ -1,12 +1,12 @@
 #include "cli/lock/lock_key.h"
 
-#include <absl/strings/escaping.h>
 #include <absl/synchronization/notification.h>
 
 #include <algorithm>
 #include <atomic>
 #include <utility>
 
+#include "base/base64.h"
 #include "cli/lock/guard.h"
 #include "cli/lock/lock_watch.h"
 #include "client/problem.h"
@@ -17,8 +17,8 @@ LockKey::LockKey(const Session& session, std::string key, std::string value, uin
     : session_(session),
       key_(std::move(key)),
       value_(std::move(value)),
-      key_field_(R"("key_base64":")" + absl::Base64Escape(key_) + '"'),
-      value_field_(R"("value_base64":")" + absl::Base64Escape(value_) + '"'),
+      key_field_(R"("key_base64":")" + encode_base64(key_) + '"'),
+      value_field_(R"("value_base64":")" + encode_base64(value_) + '"'),
       ttl_seconds_(ttl_seconds) {}
 
 std::string LockKey::target_of(std::string_view route, const std::string& query) const {

@@ -1,10 +1,9 @@
 #include "cli/lock/lock_watch.h"
 
-#include <absl/strings/escaping.h>
-
 #include <algorithm>
 #include <utility>
 
+#include "base/base64.h"
 #include "client/access.h"
 #include "client/problem.h"
 
@@ -16,7 +15,7 @@ LockWatch::LockWatch(const Session& session, const std::string& key,
       events_(std::move(events)),
       env_(session.environment()),
       thread_(env_.start_executor("lock-watch")) {
-  const std::string query = "?key_base64=" + absl::WebSafeBase64Escape(key) +
+  const std::string query = "?key_base64=" + encode_base64(key, Base64::kUrl) +
                             (session.options().group.empty() ? "" : "&forward=1");
   read_target_ = session.keyspace() + "/kv" + query;
   watch_target_ = session.keyspace() + "/watch" + query;

@@ -1,7 +1,6 @@
 // Rows as CSV (RFC 4180), and as spreadsheets save it.
 
 #include <absl/strings/ascii.h>
-#include <absl/strings/escaping.h>
 #include <absl/strings/str_join.h>
 #include <absl/strings/str_replace.h>
 
@@ -9,6 +8,7 @@
 #include <set>
 #include <utility>
 
+#include "base/base64.h"
 #include "base/typed_text.h"
 #include "cli/output.h"
 #include "cli/rows/row.h"
@@ -462,7 +462,7 @@ std::pair<std::string, std::string> csv_cells(const std::optional<std::string>& 
   // Control characters would not survive an editor, and a reader changes carriage returns.
   const bool is_safe = printable_lines(*text) == *text && !hides_formula(*text);
   if (is_safe) return {guarded(*text), ""};
-  return {"", guarded(absl::Base64Escape(*text))};
+  return {"", guarded(encode_base64(*text))};
 }
 
 }  // namespace

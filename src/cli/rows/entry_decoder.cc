@@ -1,11 +1,10 @@
 #include "cli/rows/entry_decoder.h"
 
-#include <absl/strings/escaping.h>
-
 #include <algorithm>
 #include <span>
 #include <utility>
 
+#include "base/base64.h"
 #include "cli/output.h"
 
 namespace multiraft::cli {
@@ -90,14 +89,14 @@ Result<Row> decode_plain_row(JsonEntry& entry) {
 /// Accepts only the base64 that Consul and etcd write. Much plain text would pass a lenient
 /// decoder.
 Status decode_exact_base64(const char* name, Origin origin, std::string& text) {
-  std::string bytes;
-  if (!absl::Base64Unescape(text, &bytes) || absl::Base64Escape(bytes) != text) {
+  std::optional<std::string> bytes = decode_base64(text);
+  if (!bytes || encode_base64(*bytes) != text) {
     return bad_entry(std::string("the ") + name + " is not base64, as it is in an export of " +
                      store_name(origin) +
                      "; if it is decoded already, write one object per line with only the fields "
                      "key and value");
   }
-  text = std::move(bytes);
+  text = std::move(*bytes);
   return Status::ok();
 }
 

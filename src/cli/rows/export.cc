@@ -1,6 +1,5 @@
 // The command export.
 
-#include <absl/strings/escaping.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -10,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/base64.h"
 #include "cli/rows/export_file.h"
 #include "cli/rows/transfer.h"
 
@@ -33,7 +33,7 @@ std::string export_text(RowFormat format, const json::object& item) {
 }
 
 std::string bound_parameter(std::string_view name, const std::string& key) {
-  return "&" + std::string(name) + "_base64=" + absl::WebSafeBase64Escape(key);
+  return "&" + std::string(name) + "_base64=" + encode_base64(key, Base64::kUrl);
 }
 
 /// The request for the keys up to the last with the prefix. It lacks their start, since start, end

@@ -2,12 +2,12 @@
 
 #include "cli/rows/row.h"
 
-#include <absl/strings/escaping.h>
 #include <absl/strings/numbers.h>
 #include <absl/time/time.h>
 
 #include <utility>
 
+#include "base/base64.h"
 #include "base/limits.h"
 #include "base/typed_duration.h"
 #include "base/typed_text.h"
@@ -27,9 +27,9 @@ Status take_row_bytes(const std::string& name, std::optional<std::string>& text,
       return bad_row("the row has both " + name + " and " + name + "_base64; to use the text in " +
                      name + ", empty " + name + "_base64, and otherwise empty " + name);
     }
-    if (!absl::Base64Unescape(*base64, &bytes) && !absl::WebSafeBase64Unescape(*base64, &bytes)) {
-      return bad_row(name + "_base64 is not valid base64");
-    }
+    std::optional<std::string> decoded = decode_lenient_base64(*base64);
+    if (!decoded) return bad_row(name + "_base64 is not valid base64");
+    bytes = std::move(*decoded);
   }
   if (bytes.size() <= bytes_max) return Status::ok();
   return bad_row("the " + name + " has more than " + std::to_string(bytes_max) + " bytes");

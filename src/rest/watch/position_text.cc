@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "api/text.h"
+#include "base/base64.h"
 #include "base/bytes.h"
 
 namespace multiraft::rest {
@@ -44,7 +45,7 @@ std::string dotted_text(const WatchPosition& position) {
   std::string text;
   for (const auto& [border, revision] : position) {
     if (!text.empty()) {
-      api::append_base64(text += '.', border, api::Base64::kUrl);
+      append_base64(text += '.', border, Base64::kUrl);
       text += '.';
     }
     text += to_string(revision);
@@ -69,7 +70,7 @@ std::string packed_text(const WatchPosition& position) {
     before = border;
   }
   std::string text(1, kPackedMark);
-  api::append_base64(text, bytes, api::Base64::kUrl);
+  append_base64(text, bytes, Base64::kUrl);
   return text;
 }
 
@@ -79,7 +80,7 @@ bool is_next_border(const std::string& next, const std::string& border, const st
 
 std::optional<WatchPosition> parse_packed(std::string_view text, std::string border,
                                           const std::string& end) {
-  const std::string bytes = api::decode_base64(text).value_or("");
+  const std::string bytes = decode_base64(text).value_or("");
   ByteReader in(bytes);
   for (WatchPosition position;;) {
     position[border].value = read_varint(in);
@@ -119,7 +120,7 @@ std::optional<WatchPosition> parse_position(std::string_view text, const std::st
   for (std::string border = start;;) {
     if (!api::parse_number(take_until_dot(text), position[border].value)) return std::nullopt;
     if (text.empty()) return position;
-    std::optional<std::string> next = api::decode_base64(take_until_dot(text));
+    std::optional<std::string> next = decode_base64(take_until_dot(text));
     if (!next || !is_next_border(*next, border, end)) return std::nullopt;
     border = std::move(*next);
   }
