@@ -191,11 +191,22 @@ def numbered_table(count, **replaced):
 
 
 def test_the_last_row_wins_over_an_earlier_batch_that_is_slow(node, ctl):
-    table = numbered_table(4000, row_1000="twice,earlier", row_3000="twice,later")
+    # Once they are sorted, one row ends the second batch, and the other begins the third.
+    table = numbered_table(4000, row_1000="n/01999x,earlier", row_3000="n/01999x,later")
     with HoldingProxy(node.api_port, b'"earlier"') as proxy:
         ctl("--endpoints", proxy.address, "--timeout", "8", "import", "-", data=table)
         assert proxy.is_holding.is_set()
-    assert (ctl("get", "twice"), int(ctl("scan", "--count"))) == (b"later", 3999)
+    assert (ctl("get", "n/01999x"), int(ctl("scan", "--count"))) == (b"later", 3999)
+
+
+def test_shuffled_rows_are_written_in_transactions_of_adjacent_keys(node, ctl):
+    numbers = random.Random(1).sample(range(3000), 3000)
+    lines = [f"n/{number:05},v,600\n" for number in numbers]
+    ctl("import", "-", data="".join(["key,value,ttl\n", *lines]).encode())
+    items = node.ask("GET", "/v1/kv?prefix=n/&limit=3000").json()["items"]
+    etags = [{item["etag"] for item in items[first:first + 1000]} for first in (0, 1000, 2000)]
+    assert [len(each) for each in etags] == [1, 1, 1]
+    assert all("expires_at" in item for item in items)
 
 
 def test_an_import_continues_at_a_failed_batch_although_later_ones_are_written(node, ctl, tmp_path):

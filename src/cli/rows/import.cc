@@ -1,4 +1,5 @@
-// The command import. It reads its file twice: first to check every row, then to write them.
+// The command import. It reads its file twice: first to check every row, then to write them. If
+// the keys are not in order, the second pass sorts the rows, and they are written afterwards.
 
 #include <absl/container/flat_hash_map.h>
 #include <absl/container/flat_hash_set.h>
@@ -13,6 +14,7 @@
 #include "base/limits.h"
 #include "cli/rows/import_pipeline.h"
 #include "cli/rows/mark_file.h"
+#include "cli/rows/sorted_rows.h"
 #include "cli/rows/transfer.h"
 #include "cli/rows/two_pass_file.h"
 
@@ -35,27 +37,49 @@ bool is_import_mark(std::string_view text) {
          words[2].starts_with("/v1") && words[3].ends_with(',') && parse_number(words[4]);
 }
 
-/// Remembers beside the file how many of its rows are imported. If it cannot, --continue starts
-/// from the first row.
+enum class RowOrder : uint8_t { kOfFile, kByKey };
+
+/// Remembers beside the file how many of its rows are imported, and in which order. If it cannot,
+/// --continue starts from the first row.
 class ImportMark {
  public:
-  /// `subject` names the rows and where they go.
-  ImportMark(const std::string& file, std::string subject)
+  struct Progress {
+    uint64_t rows = 0;
+    RowOrder order = RowOrder::kOfFile;
+  };
+
+  /// `subject` has the number of rows and where they go.
+  ImportMark(const std::string& file, uint32_t checksum, std::string subject)
       : file_(file == "-" ? "" : file + ".imported", is_import_mark),
-        subject_(std::move(subject) + " ") {}
+        checksum_(checksum),
+        subject_(std::move(subject)) {}
 
   const MarkFile& file() const { return file_; }
   /// Nullopt if the mark is for other rows or another place.
-  std::optional<uint64_t> read() const {
+  std::optional<Progress> read() const {
     const std::optional<std::string> text = file_.read();
-    if (!text) return 0;
-    if (!text->starts_with(subject_)) return std::nullopt;
-    return parse_number(text->substr(subject_.size())).value_or(0);
+    if (!text) return Progress();
+    for (const RowOrder order : {RowOrder::kOfFile, RowOrder::kByKey}) {
+      const std::string head = head_for(order);
+      if (!text->starts_with(head)) continue;
+      return Progress{parse_number(text->substr(head.size())).value_or(0), order};
+    }
+    return std::nullopt;
   }
-  void write(uint64_t rows) const { file_.write(subject_ + std::to_string(rows)); }
+  void write(const Progress& progress) const {
+    file_.write(head_for(progress.order) + std::to_string(progress.rows));
+  }
 
  private:
+  /// The order is a 33rd bit of the checksum. A version that does not sort therefore takes the mark
+  /// of sorted rows for that of another file, instead of skipping the wrong rows.
+  std::string head_for(RowOrder order) const {
+    const uint64_t order_bit = order == RowOrder::kByKey ? uint64_t{1} << 32 : 0;
+    return std::to_string(order_bit | checksum_) + " " + subject_ + " ";
+  }
+
   const MarkFile file_;
+  const uint32_t checksum_;
   const std::string subject_;
 };
 
@@ -67,6 +91,7 @@ class RepeatedKeys {
   bool add(const std::string& key) {
     const bool is_greatest = key > greatest_;
     if (is_greatest) greatest_ = key;
+    is_sorted_ = is_sorted_ && (is_greatest || key == greatest_);
     const size_t hash = std::hash<std::string>()(key);
     if (hashes_.contains(hash)) {
       if (count_++ == 0) first_ = key;
@@ -79,6 +104,8 @@ class RepeatedKeys {
     hashes_.insert(hash);
     return false;
   }
+  /// True if no key was less than the one before it.
+  bool is_sorted() const { return is_sorted_; }
   std::vector<std::string> notes() const {
     std::vector<std::string> texts;
     if (count_ > 0) {
@@ -100,6 +127,7 @@ class RepeatedKeys {
   absl::flat_hash_set<size_t> hashes_;
   uint64_t count_ = 0;
   bool may_have_missed_ = false;
+  bool is_sorted_ = true;
   std::string first_;
   std::string greatest_;
 };
@@ -161,6 +189,7 @@ class Import {
                                      "the file by key and keep one row per key");
       }
       checksum_ = crc32c(row.value, crc32c(row.key, checksum_));
+      sort_bytes_ += SortedRows::bytes_of(row);
       return Exit::kOk;
     });
     if (checked != Exit::kOk) return session_.fail(checked, "nothing was imported");
@@ -172,22 +201,36 @@ class Import {
     // A cluster that cannot be reached at all is not waited for.
     const Answer alive = session_.call(make_request("GET", "/livez"));
     if (!alive) return alive.exit;
-    const ImportMark mark(path_, std::to_string(checksum_) + " " + std::to_string(total_) + " " +
-                                     session_.keyspace() + " " + endpoints_text());
+    const ImportMark mark(
+        path_, checksum_,
+        std::to_string(total_) + " " + session_.keyspace() + " " + endpoints_text());
     if (mark.file().is_foreign()) {
       const std::string why = mark.file().path() + " was not written by import and is left alone";
       if (continues) return session_.refuse_usage(why + ": leave out --continue");
       session_.complain(why + ", so this import cannot be continued after an interruption");
     }
-    const std::optional<uint64_t> skipped = continues ? mark.read() : 0;
-    if (!skipped) {
+    const std::optional<ImportMark::Progress> before =
+        continues ? mark.read() : ImportMark::Progress();
+    if (!before) {
       return session_.refuse_usage(
           "the interrupted import had other rows, endpoints or another group: leave out "
           "--continue");
     }
+    // Sorting saves nothing within one group, or for rows that may be one transaction anyway.
+    const bool is_group = !session_.options().group.empty();
+    const bool gains = !repeated.is_sorted() && !is_group && total_ > ImportBatch::kRowsMax;
+    const bool is_resumed = before->rows > 0;
+    if (is_resumed ? before->order == RowOrder::kByKey : gains) {
+      if (const Exit sorted = sort_rows(is_resumed); sorted != Exit::kOk) {
+        return session_.fail(sorted, "nothing was imported");
+      }
+    }
     const bool has_idempotency = !alive.response.field("Multiraft-Time").empty();
-    const Exit exit =
-        write_rows(*skipped, mark, has_idempotency || !session_.options().group.empty());
+    return report(write_rows(before->rows, mark, has_idempotency || is_group), before->rows, mark);
+  }
+
+ private:
+  Exit report(Exit exit, uint64_t skipped, const ImportMark& mark) {
     session_.show_progress("");
     if (expired_ > 0) {
       session_.complain(path_ +
@@ -201,7 +244,8 @@ class Import {
           "respond or have restarted before you write these keys again");
     }
     if (exit != Exit::kOk) {
-      const bool can_continue = path_ != "-" && mark.read().value_or(0) > 0;
+      const bool can_continue =
+          path_ != "-" && mark.read().value_or(ImportMark::Progress()).rows > 0;
       return session_.fail(exit,
                            std::string("the import is not complete") +
                                (can_continue ? ": after you fix the cause, add --continue" : ""));
@@ -209,13 +253,11 @@ class Import {
     mark.file().remove();
     session_.show_card(
         {{"imported", "imported"}, {"expired", "expired"}, {"done before", "before"}},
-        json::object{{"imported", total_ - *skipped - expired_},
-                     {"expired", expired_},
-                     {"before", *skipped}});
+        json::object{
+            {"imported", total_ - skipped - expired_}, {"expired", expired_}, {"before", skipped}});
     return exit;
   }
 
- private:
   std::string endpoints_text() const {
     std::string text;
     for (const std::string& endpoint : session_.options().client.endpoints) text += endpoint + ",";
@@ -242,6 +284,55 @@ class Import {
     }
   }
 
+  /// Gets a row and its number in the file, from 1.
+  using TakeRow = std::function<Exit(const Row&, uint64_t number)>;
+
+  /// Reads the file again, and fails at its end if it differs from what was checked.
+  Exit for_each_checked_row(const TakeRow& take) {
+    uint64_t number = 0;
+    uint32_t checksum = 0;
+    const Exit exit = for_each_row(false, [&](const Row& row) {
+      checksum = crc32c(row.value, crc32c(row.key, checksum));
+      return take(row, ++number);
+    });
+    if (exit != Exit::kOk || (number == total_ && checksum == checksum_)) return exit;
+    return session_.fail(Exit::kFailure, path_ + " has changed during the import");
+  }
+
+  Exit for_each_sorted_row(const TakeRow& take) {
+    Exit exit = Exit::kOk;
+    const Status read = sorted_->for_each([&](const Row& row, uint64_t number) {
+      exit = take(row, number);
+      return exit == Exit::kOk;
+    });
+    return read ? exit : session_.fail(Exit::kFailure, read.message());
+  }
+
+  /// Fills `sorted_`. If the temporary directory does not allow that, the import only takes longer,
+  /// unless the sorted order `is_required` to find the rows that an earlier run has written.
+  Exit sort_rows(bool is_required) {
+    Status status = sorted_.emplace(session_.environment()).check_space(sort_bytes_);
+    if (status) {
+      show_step(session_, "sorting", total_);
+      const Exit read = for_each_checked_row([&](const Row& row, uint64_t number) {
+        status = sorted_->add(row, number);
+        return status ? Exit::kOk : Exit::kFailure;
+      });
+      if (status && read == Exit::kOk) status = sorted_->finish();
+      session_.show_progress("");
+      if (status && read != Exit::kOk) return read;
+    }
+    if (!status) {
+      sorted_.reset();
+      if (is_required) return session_.refuse_usage(status.message() + ", or leave out --continue");
+      session_.complain(status.message());
+      session_.complain(path_ + " is imported in its own order, which takes longer");
+    }
+    // The node may have closed the idle connection meanwhile. A read can be retried safely then.
+    const Answer alive = session_.call(make_request("GET", "/livez"));
+    return alive ? Exit::kOk : alive.exit;
+  }
+
   void skip_expired(const Row& row) {
     if (expired_++ == 0) first_expired_key_ = row.key;
   }
@@ -249,21 +340,19 @@ class Import {
   Exit write_rows(uint64_t skipped, const ImportMark& mark, bool as_transactions) {
     ImportPipeline pipeline(session_, [&](uint64_t rows) {
       if (rows == total_) return;
-      mark.write(rows);
+      mark.write({rows, sorted_ ? RowOrder::kByKey : RowOrder::kOfFile});
       show_transfer(session_, rows, total_);
     });
     ImportBatch batch(as_transactions);
     uint64_t passed = 0;
-    uint32_t checksum = 0;
-    Exit exit = for_each_row(false, [&](const Row& row) {
-      checksum = crc32c(row.value, crc32c(row.key, checksum));
+    const TakeRow write = [&](const Row& row, uint64_t number) {
       if (passed++ < skipped) return Exit::kOk;
       if (!batch.has_space_for(row)) {
         const Exit sent =
             pipeline.send(std::exchange(batch, ImportBatch(as_transactions)), passed - 1);
         if (sent != Exit::kOk) return sent;
       }
-      if (const ExpiringRows::Last* later = expiring_.find_later(row.key, passed)) {
+      if (const ExpiringRows::Last* later = expiring_.find_later(row.key, number)) {
         if (later->has_expired) skip_expired(row);
         return Exit::kOk;
       }
@@ -272,12 +361,9 @@ class Import {
         batch.add(row, static_cast<uint32_t>(std::min<uint64_t>(*ttl, limits::kTtlSecondsMax)));
       if (!ttl) skip_expired(row);
       return Exit::kOk;
-    });
-    if (exit == Exit::kOk) {
-      exit = passed == total_ && checksum == checksum_
-                 ? pipeline.send(std::move(batch), passed)
-                 : session_.fail(Exit::kFailure, path_ + " has changed during the import");
-    }
+    };
+    Exit exit = sorted_ ? for_each_sorted_row(write) : for_each_checked_row(write);
+    if (exit == Exit::kOk) exit = pipeline.send(std::move(batch), passed);
     const Exit written = pipeline.finish();
     return written == Exit::kOk ? exit : written;
   }
@@ -288,7 +374,9 @@ class Import {
   const RowFormat format_;
   const std::string encoding_;
   ExpiringRows expiring_;
+  std::optional<SortedRows> sorted_;  ///< Empty if the rows are written in the order of the file.
   uint64_t total_ = 0;
+  uint64_t sort_bytes_ = 0;
   uint32_t checksum_ = 0;  ///< Of the keys and values that were checked.
   uint64_t expired_ = 0;
   std::string first_expired_key_;

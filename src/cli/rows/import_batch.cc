@@ -1,6 +1,5 @@
 #include "cli/rows/import_batch.h"
 
-#include <absl/strings/escaping.h>
 #include <absl/strings/str_join.h>
 #include <absl/time/clock.h>
 
@@ -8,12 +7,12 @@
 #include <boost/json/serialize.hpp>
 #include <utility>
 
+#include "base/base64.h"
 #include "client/problem.h"
 
 namespace multiraft::cli {
 namespace {
 
-constexpr size_t kBatchRowsMax = 1'000;
 /// Below the 1 MiB that nginx accepts by default.
 constexpr size_t kBatchBytesMax = 1'000'000;
 
@@ -47,14 +46,15 @@ void append_put_field(std::string& put, std::string_view name, const std::string
       return;
     }
   }
-  put.append("_base64\":\"").append(absl::Base64Escape(bytes)).append("\"");
+  append_base64(put += "_base64\":\"", bytes);
+  put += '"';
 }
 
 }  // namespace
 
 bool ImportBatch::has_space_for(const Row& row) const {
   const size_t base64_bytes = (row.key.size() + row.value.size()) / 3 * 4;
-  return puts_.empty() || (puts_.size() < kBatchRowsMax && bytes_ + base64_bytes <= kBatchBytesMax);
+  return puts_.empty() || (puts_.size() < kRowsMax && bytes_ + base64_bytes <= kBatchBytesMax);
 }
 
 void ImportBatch::add(const Row& row, uint32_t ttl_seconds) {

@@ -17,6 +17,8 @@ namespace multiraft::cli {
 /// resent only under an idempotency key, which a transaction accepts and a batch does not.
 class ImportBatch {
  public:
+  static constexpr size_t kRowsMax = 1'000;
+
   explicit ImportBatch(bool is_transaction) : is_transaction_(is_transaction) {}
 
   bool has_space_for(const Row& row) const;

@@ -14,11 +14,11 @@
 
 namespace multiraft::cli {
 
-/// Batches that share a key are written in the order of the file, so that the last row wins. Used
+/// Batches that share a key are written in the order of send(), so that the last row wins. Used
 /// on one thread, which must send no request through `session` until finish() has returned.
 class ImportPipeline {
  public:
-  /// Gets the number of rows at the beginning of the file that have all been written.
+  /// Gets the number of rows, from the first that was sent, that have all been written.
   using Progress = std::function<void(uint64_t rows)>;
 
   ImportPipeline(Session& session, Progress progress);

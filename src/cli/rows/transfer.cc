@@ -8,6 +8,11 @@
 #include <cstring>
 
 namespace multiraft::cli {
+namespace {
+
+constexpr uint64_t kLongTransfer = 100'000;
+
+}  // namespace
 
 Result<RowFormat> row_format_of(const Arguments& arguments, const std::string& path) {
   const bool is_table =
@@ -31,7 +36,6 @@ std::string file_error(const std::string& path) { return path + ": " + std::stre
 
 void show_transfer(Session& session, uint64_t done, uint64_t total) {
   constexpr uint64_t kWidth = 30;
-  constexpr uint64_t kLongTransfer = 100'000;
   if (total == 0) return;
   const uint64_t percent = 100 * std::min(done, total) / total;
   if (isatty(STDERR_FILENO) != 0) {
@@ -43,6 +47,11 @@ void show_transfer(Session& session, uint64_t done, uint64_t total) {
     session.show_progress(std::to_string(percent / 10 * 10) + " % of " + std::to_string(total) +
                           " keys");
   }
+}
+
+void show_step(Session& session, const std::string& step, uint64_t total) {
+  if (isatty(STDERR_FILENO) == 0 && total < kLongTransfer) return;
+  session.show_progress(step + " " + std::to_string(total) + " keys");
 }
 
 }  // namespace multiraft::cli

@@ -31,6 +31,8 @@ std::string file_error(const std::string& path);
 
 /// A bar on a terminal; otherwise a line for each tenth of a long transfer.
 void show_transfer(Session& session, uint64_t done, uint64_t total);
+/// Names a step that precedes the transfer, wherever show_transfer() would show something.
+void show_step(Session& session, const std::string& step, uint64_t total);
 
 Command export_command();
 Command import_command();

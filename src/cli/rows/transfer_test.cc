@@ -4,14 +4,17 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
+#include <cstdlib>
 #include <ctime>
 #include <filesystem>
 #include <fstream>
 #include <iterator>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "base/crc32c.h"
 #include "base/range_groups.h"
 #include "base/testing/scratch.h"
 #include "cli/command_line.h"
@@ -380,6 +383,94 @@ TEST_F(TransferTest, RowsBeforeTheLastOfAKey_ExpireWithIt) {
   EXPECT_EQ(result.at("imported"), 2);
   EXPECT_EQ(result.at("expired"), 2);
   EXPECT_EQ(take_stored(), (Pairs{{"b", "2"}}));
+}
+
+/// Imports 3,000 rows with descending keys, from k3999 to k1000.
+class UnsortedImportTest : public TransferTest {
+ protected:
+  static constexpr uint64_t kSortedBit = uint64_t{1} << 32;
+
+  ~UnsortedImportTest() override {
+    tmpdir_ ? setenv("TMPDIR", tmpdir_->c_str(), 1) : unsetenv("TMPDIR");
+  }
+
+  /// The first `large_rows` rows have values of 7 MiB.
+  std::string write_rows(int large_rows = 0, const std::string& more_rows = "") {
+    std::string table = "key,value,expires_at\n";
+    for (int i = 0; i < 3'000; ++i) {
+      const std::string key = "k" + std::to_string(3'999 - i);
+      const std::string value(i < large_rows ? 7 << 20 : 1, 'v');
+      table.append(key).append(",").append(value).append(",\n");
+      checksum_ = crc32c(value, crc32c(key, checksum_));
+    }
+    return write_file(table + more_rows);
+  }
+  /// As left by an import that was interrupted after 1,000 rows.
+  void write_mark(uint64_t order_bit) {
+    write_file(std::to_string(order_bit | checksum_) +
+                   " 3000 /v1 127.0.0.1:" + std::to_string(server_.server().port()) + ", 1000",
+               "input.imported");
+  }
+  /// Nullopt if the key does not exist.
+  std::optional<std::string> value_of(const std::string& key) {
+    const auto response = server_.request("GET", "/v1/kv/" + key);
+    return response.status == 200 ? std::optional(response.body) : std::nullopt;
+  }
+  uint64_t etag_of(const std::string& key) {
+    const json::value page = parse_json(server_.request("GET", "/v1/kv?prefix=" + key).body);
+    return std::stoull(text_in(page.at("items").at(0), "etag"));
+  }
+
+  uint32_t checksum_ = 0;
+  const std::optional<std::string> tmpdir_ = std::getenv("TMPDIR") != nullptr
+                                                 ? std::optional<std::string>(std::getenv("TMPDIR"))
+                                                 : std::nullopt;
+};
+
+TEST_F(UnsortedImportTest, Rows_AreWrittenByKey_AndTheLastOfAKeyWins) {
+  // So few rows need no temporary directory.
+  setenv("TMPDIR", path_of("missing").c_str(), 1);
+  const std::string path =
+      write_rows(0, "k1999,last,\nk3000,gone,2001-01-01T00:00:00Z\nk1000,last,\n");
+  const Ended ended = succeed({"import", path, "-o", "json"});
+  EXPECT_THAT(ended.err, testing::Not(HasSubstr("cannot sort")));
+  EXPECT_EQ(parse_json(ended.out).at("imported"), 3'001);
+  EXPECT_EQ(parse_json(ended.out).at("expired"), 2);
+  EXPECT_EQ(value_of("k1000"), "last");
+  EXPECT_EQ(value_of("k1999"), "last");
+  EXPECT_EQ(value_of("k3000"), std::nullopt);
+  EXPECT_EQ(etag_of("k1000"), etag_of("k1998"));
+  EXPECT_LT(etag_of("k1000"), etag_of("k3999"));
+}
+
+TEST_F(UnsortedImportTest, Continue_KeepsTheOrderOfTheInterruptedRun) {
+  const std::string path = write_rows();
+  for (const uint64_t order_bit : {uint64_t{0}, kSortedBit}) {
+    write_mark(order_bit);
+    succeed({"import", path, "--continue"});
+    EXPECT_EQ(value_of("k1999").has_value(), order_bit == 0);
+    EXPECT_EQ(value_of("k2000"), "v");
+    EXPECT_EQ(value_of("k2999"), "v");
+    EXPECT_EQ(value_of("k3000").has_value(), order_bit != 0);
+    take_stored();
+  }
+}
+
+TEST_F(UnsortedImportTest, RowsBeyondTheBuffer_AreSortedOnDisk_OrWrittenUnsorted) {
+  const std::string path = write_rows(5);
+  setenv("TMPDIR", path_of("missing").c_str(), 1);
+  write_mark(kSortedBit);
+  EXPECT_THAT(refusal_of({"import", path, "--continue"}), HasSubstr("or leave out --continue"));
+  EXPECT_THAT(server_.cluster.calls(), IsEmpty());
+
+  EXPECT_THAT(succeed({"import", path}).err, HasSubstr("is imported in its own order"));
+  EXPECT_GT(etag_of("k1000"), etag_of("k3999"));
+
+  setenv("TMPDIR", directory_.c_str(), 1);
+  EXPECT_EQ(succeed({"import", path}).err, "");
+  EXPECT_LT(etag_of("k1000"), etag_of("k3999"));
+  EXPECT_TRUE(value_of("k3999") == std::string(7 << 20, 'v'));
+  EXPECT_EQ(std::distance(std::filesystem::directory_iterator(directory_), {}), 1);
 }
 
 TEST_F(TransferTest, Export_IsImportedUnchanged_WithoutANote) {
