@@ -116,7 +116,7 @@ void Restorer::release_boundaries(const registry::RegistryView& former) {
   former.ranges().for_each([&](const registry::RangeEntry& range) {
     if (range.start.empty() || !former.group(range.group)->range->has_automatic_start()) return;
     if (batches.empty() || batches.back().size() == kBordersAtOnce) batches.emplace_back();
-    batches.back().emplace_back(absl::Base64Escape(range.start));
+    batches.back().emplace_back(encode_base64(range.start));
   });
   for (json::array& keys : batches) {
     const Status released =

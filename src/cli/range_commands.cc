@@ -141,7 +141,7 @@ Exit run_range_release(Session& session, const Arguments& arguments) {
   for (size_t next = 0; next < keys.size();) {
     json::array batch;
     for (; next < keys.size() && batch.size() < kKeysPerRequest; ++next) {
-      batch.emplace_back(absl::Base64Escape(keys[next]));
+      batch.emplace_back(encode_base64(keys[next]));
     }
     const Answer answer = session.call(make_request(
         "POST", "/v1/ranges/release", json::object{{"keys_base64", std::move(batch)}}));

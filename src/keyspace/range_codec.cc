@@ -28,11 +28,15 @@ constexpr size_t kUsualHeadBytes = 128;
 constexpr uint8_t kEnvelopeOperation = 25;
 constexpr size_t kTenantBytesMax = 256;
 
+/// Returns the end of the copy. With g++ 12, std::ranges::copy would copy one byte at a time.
+char* copy_to(char* out, std::string_view bytes) {
+  return std::copy_n(bytes.data(), bytes.size(), out);
+}
+
 /// Copies a large tail only once.
 SharedBytes joined(std::string_view head, std::string_view tail) {
-  return SharedBytes::make(head.size() + tail.size(), [&](char* data) {
-    std::ranges::copy(tail, std::ranges::copy(head, data).out);
-  });
+  return SharedBytes::make(head.size() + tail.size(),
+                           [&](char* data) { copy_to(copy_to(data, head), tail); });
 }
 
 /// `part` lies within `all`, and the result shares its buffer.
@@ -178,12 +182,12 @@ SharedBytes with_page(std::string& head, const kv::ScanPage& page) {
     size += kItemFramingBytes + item.key.size() + item.value.size();
   }
   return SharedBytes::make(size, [&](char* data) {
-    char* at = std::ranges::copy(head, data).out;
+    char* at = copy_to(data, head);
     for (const kv::KvItem& item : page.items) {
       head.clear();
       io(item.key, item.revision, item.expires_at, static_cast<uint32_t>(item.value.size()));
       MR_ASSERT(head.size() == kItemFramingBytes + item.key.size());
-      at = std::ranges::copy(item.value.view(), std::ranges::copy(head, at).out).out;
+      at = copy_to(copy_to(at, head), item.value);
     }
   });
 }

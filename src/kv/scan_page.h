@@ -43,7 +43,7 @@ class PageBuilder {
           std::min({kBufferBytesMax, expected_bytes, std::max(8 * value.size(), bytes_)}));
       buffer_used_ = 0;
     }
-    std::ranges::copy(value, buffer_.mutable_data() + buffer_used_);
+    std::copy_n(value.data(), value.size(), buffer_.mutable_data() + buffer_used_);
     buffer_used_ += value.size();
     return buffer_.slice(buffer_used_ - value.size(), value.size());
   }
