@@ -87,11 +87,13 @@ Traffic RangeMeter::take(GroupId range) {
   return std::exchange(entry.traffic, {});
 }
 
-bool RangeMeter::has_traffic(GroupId range) const {
+Traffic RangeMeter::peek(GroupId range) const {
   Shard& shard = shard_of(range);
   const MutexLock lock(shard.mutex);
   const auto it = shard.ranges.find(range);
-  return it != shard.ranges.end() && it->second.traffic.writes + it->second.traffic.reads > 0;
+  if (it == shard.ranges.end()) return {};
+  const Traffic& traffic = it->second.traffic;
+  return {.writes = traffic.writes, .reads = traffic.reads, .bytes = traffic.bytes};
 }
 
 void RangeMeter::set_sampling(GroupId range, bool on) {

@@ -44,7 +44,8 @@ class RangeMeter {
   void see_command(GroupId range, std::string_view payload);
   /// Returns the traffic since the previous call.
   Traffic take(GroupId range);
-  bool has_traffic(GroupId range) const;
+  /// The counts that take() would return, without the samples.
+  Traffic peek(GroupId range) const;
   void set_sampling(GroupId range, bool on);
 
   /// See cluster::RangeStats::is_full.

@@ -1,7 +1,9 @@
 #include "upkeep/range_sizer.h"
 
+#include <absl/container/flat_hash_map.h>
+
+#include <algorithm>
 #include <deque>
-#include <map>
 #include <optional>
 #include <utility>
 
@@ -14,14 +16,24 @@ namespace multiraft::upkeep {
 namespace {
 
 constexpr size_t kVisitsAtOnce = 4;
-constexpr size_t kSplitsAtOnce = 8;
+constexpr size_t kSplitsAtOnce = 32;
+constexpr size_t kSlowdownMax = 10;
+/// A range is quiet while it has had fewer operations since its last visit, and fewer bytes than
+/// this part of its limit.
+constexpr uint64_t kQuietOps = 100;
+constexpr uint64_t kQuietBytesDivisor = 16;
+/// A split by size waits for others for so many intervals per step of the slowdown, and only until
+/// the range exceeds its limit by this part.
+constexpr int64_t kGatheringIntervals = 6;
+constexpr uint64_t kGatheringExcessDivisor = 4;
 
 /// What a visit finds out about the replica on this node.
 struct Reading {
-  NodeId leader;
-  std::shared_ptr<const kv::KvReader> reader;  ///< Null: it was not measured.
+  NodeId leader{};
+  std::shared_ptr<const kv::KvReader> reader{};  ///< Null: it was not measured.
   uint64_t version = 0;
   uint64_t size_bytes = 0;
+  bool lacks_leader = false;
 };
 
 }  // namespace
@@ -51,6 +63,9 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
  private:
   struct Range {
     env::MonotonicTime visited_at;
+    uint64_t listed_version = 0;
+    uint64_t listed_in_round = 0;
+    bool is_quiet = false;  ///< At its last visit; a range that is too large is not.
     uint64_t version = 0;
     /// Null unless this node leads the range. Shared with a split in progress.
     std::shared_ptr<SplitPolicy> policy = nullptr;
@@ -83,31 +98,54 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
     MR_ASSERT_MSG(visits_ == 0, "a range could be dropped during its visit");
     MR_ASSERT(waiting_.empty());
     const env::MonotonicTime now = clock_.now();
-    std::map<GroupId, Range> former = std::exchange(ranges_, {});
-    for (const GroupId id : options_.ranges()) {
-      auto known = former.extract(id);
-      if (!known || meter_.has_traffic(id) || meter_.is_full(id) ||
-          now - known.mapped().visited_at >= options_.idle_interval_ns) {
-        waiting_.push_back(id);
-      }
-      ranges_.emplace(id, known ? std::move(known.mapped()) : Range{now + -options_.interval_ns});
+    const std::vector<ListedRange> listed = options_.ranges();
+    slowdown_ = static_cast<int64_t>(
+        std::min(1 + listed.size() / options_.ranges_per_slowdown, kSlowdownMax));
+    ++round_;
+    has_seen_writes_ = false;
+    for (const auto& [id, version] : listed) {
+      const auto [at, is_new] = ranges_.try_emplace(id, Range{now + -options_.interval_ns});
+      Range& range = at->second;
+      range.listed_in_round = round_;
+      const bool has_changed = std::exchange(range.listed_version, version) != version;
+      const Traffic traffic = meter_.peek(id);
+      has_seen_writes_ |= traffic.writes > 0;
+      if (is_new || has_changed || is_due(id, range, traffic, now)) waiting_.push_back(id);
     }
-    for (const auto& gone : former) {
-      stats_.erase(gone.first);
-      meter_.forget(gone.first);
-    }
+    absl::erase_if(ranges_, [this](const auto& entry) {
+      if (entry.second.listed_in_round == round_) return false;
+      stats_.erase(entry.first);
+      meter_.forget(entry.first);
+      return true;
+    });
     visit_next();
+  }
+  bool is_due(GroupId id, const Range& range, const Traffic& traffic,
+              env::MonotonicTime now) const {
+    const int64_t slowdown = range.is_quiet && is_light(traffic) ? slowdown_ : 1;
+    const int64_t since_ns = now - range.visited_at;
+    if (traffic.reads + traffic.writes > 0) {
+      return slowdown == 1 || since_ns >= slowdown * options_.interval_ns;
+    }
+    return since_ns >= slowdown * options_.idle_interval_ns ||
+           (!range.is_quiet && meter_.is_full(id));
+  }
+  bool is_light(const Traffic& traffic) const {
+    return traffic.reads + traffic.writes < kQuietOps &&
+           !options_.limits.is_too_large(traffic.bytes * kQuietBytesDivisor);
   }
   void visit_next() {
     while (!waiting_.empty() && visits_ < kVisitsAtOnce) {
       const GroupId id = waiting_.front();
       waiting_.pop_front();
       ++visits_;
-      const bool active = meter_.has_traffic(id) || meter_.is_full(id);
+      const Traffic traffic = meter_.peek(id);
+      const bool active = traffic.reads + traffic.writes > 0 || meter_.is_full(id);
       host_.inspect(id, [self = shared_from_this(), id, active](const host::ReadPermit& permit) {
         self->inspected(id, active, permit);
       });
     }
+    if (visits_ == 0) split_large_ranges();
   }
   /// Runs on the thread of the range's worker. A follower is only inspected, because a read would
   /// make it apply its log at once. A leader acts on what it finds, so it must pass the checks of a
@@ -129,7 +167,9 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
   void measure(GroupId id, bool active, const host::ReadPermit& permit) {
     const NodeId leader = permit.leader.node();
     if (!permit.status || (leader != options_.node && !active)) {
-      return post([this, id] { measured(id, Reading()); });
+      return post([this, id, has_leader = permit.status && leader] {
+        measured(id, Reading{.lacks_leader = !has_leader});
+      });
     }
     host_.pool().post(
         env::BlockingPool::Lane::kUrgent, [this, self = shared_from_this(), id, leader,
@@ -148,6 +188,8 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
     const env::MonotonicTime now = clock_.now();
     const int64_t duration_ns = now - std::exchange(range.visited_at, now);
     Traffic traffic = meter_.take(id);
+    range.is_quiet = is_light(traffic) && !reading.lacks_leader &&
+                     !options_.limits.is_too_large(reading.size_bytes);
     if (reading.leader != options_.node) return follow(id, reading);
     if (!range.policy || range.version != reading.version) {
       range.policy = std::make_shared<SplitPolicy>(options_.limits);
@@ -177,23 +219,51 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
       policy->set_has_idle_worker(worker_use_.has_idle_worker() ||
                                   (options_.has_spare_node && options_.has_spare_node(id)));
     }
+    if (policy->has_middle()) {
+      if (large_.empty()) gathering_since_ = clock_.now();
+      if (std::ranges::find(large_, id) == large_.end() && large_.size() < kSplitsAtOnce) {
+        large_.push_back(id);
+      }
+    }
+    publish(id, /*may_split=*/!policy->has_middle());
+    end_visit();
+  }
+  void publish(GroupId id, bool may_split) {
+    const std::shared_ptr<SplitPolicy> policy = ranges_.at(id).policy;
     std::optional<SplitOrder> order;
-    if (splits_ < kSplitsAtOnce) order = policy->start_split(options_.entity_of);
+    if (may_split && splits_ < kSplitsAtOnce) order = policy->start_split(options_.entity_of);
     const cluster::RangeStats stats = policy->stats();
     if (stats.is_full && !meter_.is_full(id) && options_.on_full) options_.on_full(id, stats);
     stats_.put(id, stats);
     meter_.set_full(id, stats.is_full);
     meter_.set_sampling(id, policy->wants_samples());
-    if (order) {
-      ++splits_;
-      options_.split(id, std::move(*order),
-                     [self = shared_from_this(), policy](const Status& status) {
-                       MR_ASSERT(self->splits_ > 0);
-                       --self->splits_;
-                       policy->split_ended(status);
-                     });
+    if (!order) return;
+    ++splits_;
+    options_.split(id, std::move(*order),
+                   [self = shared_from_this(), policy](const Status& status) {
+                     MR_ASSERT(self->splits_ > 0);
+                     --self->splits_;
+                     policy->split_ended(status);
+                   });
+  }
+  /// At the end of a round. Without writes, a flush leaves no small table file, so nothing is
+  /// gained by waiting.
+  void split_large_ranges() {
+    std::erase_if(large_, [this](GroupId id) {
+      const auto found = ranges_.find(id);
+      return found == ranges_.end() || !found->second.policy || !found->second.policy->has_middle();
+    });
+    const uint64_t limit = options_.limits.bytes_max;
+    const auto cannot_wait = [&](GroupId id) {
+      return ranges_.at(id).policy->stats().size_bytes > limit + limit / kGatheringExcessDivisor;
+    };
+    const int64_t patience_ns = (slowdown_ - 1) * kGatheringIntervals * options_.interval_ns;
+    if (has_seen_writes_ && large_.size() < kSplitsAtOnce &&
+        clock_.now() - gathering_since_ < patience_ns &&
+        std::ranges::none_of(large_, cannot_wait)) {
+      return;
     }
-    end_visit();
+    for (const GroupId id : std::exchange(large_, {})) publish(id, /*may_split=*/true);
   }
   /// Followers accept writes too, so they must know whether the range is full. They cannot decide
   /// that themselves: their estimate may include garbage that the leader has compacted away.
@@ -221,7 +291,12 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
   env::Executor& executor_;
   bool stopped_ = false;
   env::TimerId timer_ = 0;
-  std::map<GroupId, Range> ranges_;  ///< Ranges come and go only between two rounds.
+  absl::flat_hash_map<GroupId, Range> ranges_;  ///< They come and go only between two rounds.
+  uint64_t round_ = 0;
+  int64_t slowdown_ = 1;          ///< The factor for the intervals of quiet ranges.
+  bool has_seen_writes_ = false;  ///< In this round.
+  std::vector<GroupId> large_;    ///< Ranges that wait to be split together.
+  env::MonotonicTime gathering_since_;
   std::deque<GroupId> waiting_;
   size_t visits_ = 0;
   size_t splits_ = 0;

@@ -15,6 +15,11 @@
 
 namespace multiraft::upkeep {
 
+struct ListedRange {
+  GroupId id;
+  uint64_t version = 0;  ///< Of its boundaries.
+};
+
 /// Except for `entity_of` and `thread_busy_ns`, the functions are called on executor 0 of the host,
 /// and must call `done` there, even after an error.
 struct RangeSizerOptions {
@@ -23,8 +28,11 @@ struct RangeSizerOptions {
   EntityLookup entity_of;
   int64_t interval_ns = env::kSecond;
   int64_t idle_interval_ns = 3 * env::kSecond;  ///< For ranges without traffic.
+  /// For so many ranges each, the node adds one interval to the pause between two visits of a quiet
+  /// range, and its splits by size wait longer for each other.
+  size_t ranges_per_slowdown = 250;
   /// The ranges that have a replica on this node.
-  std::function<std::vector<GroupId>()> ranges;
+  std::function<std::vector<ListedRange>()> ranges;
   std::function<void(GroupId range, SplitOrder order, Callback<void(Status)> done)> split;
   /// Asks the leader whether the range is full; false without an answer. May be null.
   std::function<void(GroupId range, NodeId leader, Callback<void(bool)> done)> ask_if_full;
@@ -39,6 +47,10 @@ struct RangeSizerOptions {
 /// One per node. Visits its ranges a few at a time, and reads sizes and keys on the pool. Keeps
 /// the measurements of those that it leads in `stats`, and marks the full ones in `meter`, whoever
 /// leads them. A range that is still too large after a split is found at the next visit.
+///
+/// Its cost follows the traffic rather than the number of ranges: a node with many ranges visits
+/// the quiet ones less often. Splits by size start together, because each split makes all members
+/// flush their whole engine, and simultaneous splits share these flushes.
 class RangeSizer {
  public:
   /// All must outlive this object. Starts to work at once.

@@ -4,7 +4,9 @@
 #include <gtest/gtest.h>
 
 #include <memory>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "base/range_groups.h"
 #include "host/testing/sim_hosts.h"
@@ -36,9 +38,11 @@ class RangeSizerTest : public ::testing::Test {
     options.ask_if_full = [this](GroupId, NodeId, Callback<void(bool)> done) {
       done(full_at_leader_);
     };
-    options.ranges = [] { return std::vector<GroupId>{kFirstRangeGroup}; };
+    options.ranges_per_slowdown = ranges_per_slowdown_;
+    options.ranges = [this] { return ranges_; };
     options.split = [this](GroupId range, SplitOrder order, Callback<void(Status)> done) {
-      EXPECT_EQ(range, kFirstRangeGroup);
+      EXPECT_LT(range.value - kFirstRangeGroup.value, ranges_.size());
+      split_times_.insert(hosts_.now());
       borders_.push_back(std::move(order.key));
       done(Status::ok());
     };
@@ -61,6 +65,45 @@ class RangeSizerTest : public ::testing::Test {
     }
   }
 
+  /// Gives the first node ten ranges, which count as many.
+  void add_many_ranges() {
+    ranges_per_slowdown_ = 1;
+    const ReplicaId replica = ReplicaId::make(NodeId(1), 1);
+    raft::Snapshot founding{LogIndex(1), Term(1), {}};
+    founding.conf_state.voters = {replica};
+    while (ranges_.size() < 10) {
+      const GroupId id(kFirstRangeGroup.value + ranges_.size());
+      ranges_.push_back({id});
+      hosts_.host(0).create_replica(id, replica, founding, hosts_.host(0).executor(0),
+                                    [](const Status& status) { EXPECT_TRUE(status); });
+      ASSERT_TRUE(hosts_.until([&] { return hosts_.leads(0, id); }));
+      const SimHosts::Write claim = hosts_.start_write(0, kv::encode_claim("", ""), id);
+      ASSERT_TRUE(hosts_.until([&] { return claim->has_value(); }));
+    }
+  }
+  /// Stores about so many thousand bytes in a range.
+  void grow(size_t range, int thousands) {
+    for (int i = 0; i < thousands; ++i) {
+      ASSERT_TRUE(hosts_.put(0, std::to_string(i), std::string(1'000, 'x'), ranges_[range].id));
+    }
+  }
+  /// Counts the writes of each second for the first range, and returns how often it was measured.
+  int visits_while_writing(int seconds, size_t writes_per_s, size_t value_bytes = 1) {
+    const std::string value(value_bytes, 'x');
+    const std::vector<kv::Change> changes(writes_per_s, {kv::Revision(1), "k", value});
+    int visits = 0;
+    for (int second = 0; second < seconds; ++second) {
+      stats_.erase(kFirstRangeGroup);
+      meter_.count_writes(kFirstRangeGroup, changes);
+      hosts_.pass(env::kSecond);
+      visits += stats_.find(kFirstRangeGroup) ? 1 : 0;
+    }
+    return visits;
+  }
+
+  std::vector<ListedRange> ranges_{{kFirstRangeGroup}};
+  size_t ranges_per_slowdown_ = RangeSizerOptions().ranges_per_slowdown;
+  std::set<env::MonotonicTime> split_times_;
   uint64_t ops_per_s_max_ = 0;
   int64_t busy_ns_ = 0;
   bool has_spare_node_ = false;
@@ -143,6 +186,66 @@ TEST_F(RangeSizerTest, Follower_LeavesItToTheLeader) {
   }
   hosts_.pass(10 * env::kSecond);
   EXPECT_THAT(borders_, IsEmpty());
+}
+
+TEST_F(RangeSizerTest, FewRanges_AreMeasuredAfterAnyWrite) {
+  start(0, 1'000'000);
+  EXPECT_GE(visits_while_writing(30, 1), 29);
+}
+
+TEST_F(RangeSizerTest, ManyRanges_QuietOnesAreMeasuredRarely) {
+  add_many_ranges();
+  start(0, 1'000'000);
+  hosts_.pass(2 * env::kSecond);
+  EXPECT_THAT(visits_while_writing(100, 0), AllOf(Gt(1), Le(4)));
+  EXPECT_THAT(visits_while_writing(100, 1), AllOf(Gt(7), Le(11)));
+}
+
+TEST_F(RangeSizerTest, ManyRanges_BusyOrGrowingOnesAreMeasuredEverySecond) {
+  add_many_ranges();
+  start(0, 1'000'000);
+  hosts_.pass(2 * env::kSecond);
+  EXPECT_GE(visits_while_writing(30, 100), 29);
+  EXPECT_GE(visits_while_writing(30, 1, 100'000), 29);
+}
+
+TEST_F(RangeSizerTest, ManyRanges_NewBoundariesAreMeasuredAtOnce) {
+  add_many_ranges();
+  start(0, 1'000'000);
+  hosts_.pass(5 * env::kSecond);
+  ASSERT_EQ(visits_while_writing(5, 0), 0);
+  ++ranges_[0].version;
+  EXPECT_EQ(visits_while_writing(5, 0), 1);
+}
+
+TEST_F(RangeSizerTest, ManyRanges_DuringWrites_SplitsBySizeStartTogether) {
+  add_many_ranges();
+  start(0, 20'000);
+  for (size_t range = 1; range <= 3; ++range) {
+    grow(range, 21);
+    meter_.count_read(ranges_[range].id, "k", 21'000);
+    visits_while_writing(10, 1);
+  }
+  EXPECT_THAT(borders_, IsEmpty());
+  for (int second = 0; second < 30 && borders_.empty(); ++second) visits_while_writing(1, 1);
+  EXPECT_EQ(borders_.size(), 3u);
+  EXPECT_EQ(split_times_.size(), 1u);
+}
+
+TEST_F(RangeSizerTest, ManyRanges_RangeFarAboveItsLimit_DoesNotWait) {
+  add_many_ranges();
+  grow(1, 30);
+  start(0, 20'000);
+  visits_while_writing(3, 1);
+  EXPECT_THAT(borders_, Not(IsEmpty()));
+}
+
+TEST_F(RangeSizerTest, ManyRanges_WithoutWrites_SplitDoesNotWait) {
+  add_many_ranges();
+  grow(1, 21);
+  start(0, 20'000);
+  visits_while_writing(3, 0);
+  EXPECT_THAT(borders_, Not(IsEmpty()));
 }
 
 }  // namespace

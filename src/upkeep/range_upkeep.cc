@@ -50,13 +50,13 @@ void RangeUpkeep::start(RangeSizerOptions options, host::NodeHost& host,
                                         controller.range_stats());
 }
 
-std::vector<GroupId> RangeUpkeep::ranges_on(NodeId node) const {
-  std::vector<GroupId> ranges;
+std::vector<ListedRange> RangeUpkeep::ranges_on(NodeId node) const {
+  std::vector<ListedRange> ranges;
   const auto view = controller_->view();
   if (view->range_count_of(node) == 0) return ranges;
   view->ranges().for_each([&](const registry::RangeEntry& range) {
     const registry::GroupRecord* record = view->group(range.group);
-    if (record && record->member_on(node)) ranges.push_back(range.group);
+    if (record && record->member_on(node)) ranges.push_back({range.group, range.version});
   });
   return ranges;
 }

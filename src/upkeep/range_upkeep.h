@@ -42,7 +42,7 @@ class RangeUpkeep {
   RangeMetrics metrics() const;
 
  private:
-  std::vector<GroupId> ranges_on(NodeId node) const;
+  std::vector<ListedRange> ranges_on(NodeId node) const;
   void split(GroupId range, SplitOrder order, Callback<void(Status)> done);
 
   env::Environment& env_;

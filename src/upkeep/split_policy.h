@@ -45,6 +45,8 @@ class SplitPolicy {
   /// If true, the caller passes the result of border_by_size() to set_middle().
   bool wants_middle() const;
   void set_middle(Result<std::string> middle);
+  /// If true, start_split() returns a split by size.
+  bool has_middle() const { return !middle_.empty() && !splitting_; }
 
   /// Without an idle worker to take a half, a split for load would only add the cost of a range.
   void set_has_idle_worker(bool has) { has_idle_worker_ = has; }
