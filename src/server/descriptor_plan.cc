@@ -12,7 +12,10 @@ namespace {
 constexpr uint64_t kFixed = 64;
 /// For the poller, io_uring and the current segments of a worker.
 constexpr uint64_t kPerWorker = 12;
-constexpr uint64_t kEngineFilesMax = 4'096;
+/// A read from a table file that is not open must first open it and load its index, so the engine
+/// should keep all of them open. Each then takes about 10 KiB.
+constexpr uint64_t kMemoryBytesPerEngineFile = 128 * limits::kKiB;
+constexpr uint64_t kEngineFilesOfSmallNode = 4'096;
 constexpr uint64_t kLogFilesMax = 8'192;
 constexpr uint64_t kRaftConnectionsMax = 8'192;
 constexpr uint64_t kProbesMax = 256;
@@ -24,11 +27,13 @@ constexpr uint64_t kLeast = 16;
 }  // namespace
 
 DescriptorPlan plan_for_descriptors(uint64_t limit, uint32_t workers, uint32_t engine_files,
-                                    bool serves_etcd) {
+                                    bool serves_etcd, uint64_t memory_bytes) {
   const uint64_t fixed = kFixed + kPerWorker * workers;
   const uint64_t free = limit > fixed ? limit - fixed : 0;
+  const uint64_t engine_max =
+      std::max(kEngineFilesOfSmallNode, memory_bytes / kMemoryBytesPerEngineFile);
   const uint64_t engine = engine_files == 0
-                              ? std::clamp(free / 4, kLeast, kEngineFilesMax)
+                              ? std::clamp(free / 4, kLeast, engine_max)
                               : std::max(kLeast, std::min<uint64_t>(engine_files, free / 2));
   const uint64_t log = std::min(free / 8, kLogFilesMax);
   const uint64_t raft = std::clamp(free / 8, kLeast, kRaftConnectionsMax);

@@ -20,8 +20,9 @@ struct DescriptorPlan {
 /// `limit`: the limit for open files (RLIMIT_NOFILE). `engine_files`: what the operator wants the
 /// engine to have, which gets at most half of the limit; 0: the default. `serves_etcd`: the
 /// ports of stores get half of what is left for clients, and all that HTTP does not need.
+/// `memory_bytes`: the node's memory, with which the default of the engine grows.
 DescriptorPlan plan_for_descriptors(uint64_t limit, uint32_t workers, uint32_t engine_files = 0,
-                                    bool serves_etcd = false);
+                                    bool serves_etcd = false, uint64_t memory_bytes = 0);
 
 /// Below this limit clients are noticeably restricted, and the operator is warned.
 inline constexpr uint64_t kDescriptorsComfortable = 8'192;

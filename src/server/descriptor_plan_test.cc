@@ -41,6 +41,16 @@ TEST(DescriptorPlan, AmpleLimit_AllowsTheMostConnections) {
   EXPECT_EQ(plan.http_probes_max, 256u);
 }
 
+TEST(DescriptorPlan, EngineFiles_GrowWithTheMemory_AndLeaveTheClientsTheirs) {
+  constexpr uint64_t kGiB = 1'024 * limits::kMiB;
+  EXPECT_EQ(plan_for_descriptors(524'288, 2, 0, false, kGiB / 2).engine_files_max, 4'096);
+  EXPECT_EQ(plan_for_descriptors(524'288, 2, 0, false, 8 * kGiB).engine_files_max, 65'536);
+  const DescriptorPlan plan = plan_for_descriptors(65'536, 16, 0, true, 64 * kGiB);
+  EXPECT_GT(plan.engine_files_max, 16'000);
+  EXPECT_EQ(plan.http_connections_max, limits::kHttpConnectionsMax);
+  EXPECT_LE(planned(plan) + plan.etcd_descriptors_max, 65'536u);
+}
+
 TEST(DescriptorPlan, UsualLimit_ServesSomeHundredClients) {
   EXPECT_GT(plan_for_descriptors(1'024, 2).http_connections_max, 300u);
 }

@@ -62,8 +62,9 @@ class ServerImpl final : public Server {
   Status open_state();
   uint32_t worker_count() const;
   DescriptorPlan descriptors(uint32_t workers) const {
-    return plan_for_descriptors(descriptors_max_, workers, options_.engine_files,
-                                !options_.etcd.empty());
+    return plan_for_descriptors(
+        descriptors_max_, workers, options_.engine_files, !options_.etcd.empty(),
+        options_.memory_bytes != 0 ? options_.memory_bytes : env::memory_bytes());
   }
   Status check_engine();
   Status wait_until_addresses_are_there();
