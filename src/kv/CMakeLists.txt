@@ -20,6 +20,7 @@ mr_module(kv
           rocks/rocks_idempotency.cc rocks/token_hashes.cc
           txn/backup_reader.cc txn/step.cc txn/step_runner.cc txn/txn_rows.cc txn/txn_table.cc
           rocks/sorted_keys.cc rocks/sorted_runs.cc rocks/staged_tables.cc
+          rocks/level0_compactor.cc rocks/level0_plan.cc rocks/table_cuts.cc
           store/changed_rows.cc store/store_runner.cc memory/memory_store.cc rocks/rocks_store.cc
   DEPS mr_base absl::function_ref absl::btree absl::flat_hash_map absl::flat_hash_set
   PRIVATE_DEPS mr_admission mr_env PkgConfig::ISAL multiraft::rocksdb)
@@ -49,6 +50,8 @@ mr_test(kv_idempotency_test
 mr_test(kv_deleted_test
   SOURCES rocks/expiry_index_test.cc rocks/garbage_collector_test.cc
   DEPS mr_kv_testing)
+
+mr_test(kv_levels_test SOURCES rocks/level0_compactor_test.cc DEPS mr_kv_testing)
 
 mr_test(kv_txn_test SOURCES txn/formats_test.cc txn/steps_test.cc apply_cost_test.cc
   counter_test.cc DEPS mr_kv_testing)

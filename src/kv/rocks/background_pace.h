@@ -16,8 +16,8 @@ namespace multiraft::kv {
 /// Thread-safe. A race can only change the speed of a job.
 class BackgroundPace {
  public:
-  /// A compaction of level 0 starts at 4 files.
-  static constexpr uint64_t kLevel0FilesBehind = 8;
+  /// A compaction of level 0 starts at 4 to 8 files; see level0_limits().
+  static constexpr uint64_t kLevel0FilesBehind = 10;
   /// At least this, and more with large memtables.
   static constexpr uint64_t kPendingBytesBehind = uint64_t{4} << 30;
   static_assert(kLevel0FilesBehind < WritePressure::kFilesPaced);

@@ -24,7 +24,9 @@ class GarbageTest : public testing::RocksTest {
   }
 
   rocksdb::DB& db() { return static_cast<RocksEngine&>(*engine_).db(); }
-  void settle() { ASSERT_TRUE(db().WaitForCompact({}).ok()); }
+  void settle() {
+    ASSERT_TRUE(static_cast<RocksEngine&>(*engine_).level0_compactor().wait_for_compactions().ok());
+  }
   void restart() {
     machine_.reset();
     engine_.reset();

@@ -66,7 +66,8 @@ RocksEngine::RocksEngine(const RocksOptions& options)
       env_(with_passing_errors(options.env ? *options.env : *rocksdb::Env::Default())),
       rocks_options_(make_rocks_options(options, listener_)),
       room_(std::make_shared<CompactionRoom>(env_->GetFileSystem())),
-      recovery_fence_(std::make_shared<RecoveryFence>(room_)) {
+      recovery_fence_(std::make_shared<RecoveryFence>(room_)),
+      level0_compactor_(Level0Compactor::add_to(rocks_options_, *listener_)) {
   rocks_options_.env = env_.get();
   rocks_options_.table_properties_collector_factories.push_back(make_tombstone_collector());
   use_yielding_jobs(listener_->pace(), rocks_options_);
@@ -79,6 +80,7 @@ RocksEngine::RocksEngine(const RocksOptions& options)
 
 RocksEngine::~RocksEngine() {
   MR_ASSERT_MSG(open_groups_.empty(), "state machines outlive it");
+  level0_compactor_->stop();
   recovery_fence_->close();
 }
 
@@ -90,6 +92,7 @@ Status RocksEngine::start() {
   make_directory_private(options_);
   const rocksdb::Status opened = open_rocks(rocks_options_, options_.directory, db_);
   MR_RETURN_IF_ERROR(from_rocks(opened, "open " + options_.directory));
+  level0_compactor_->start(*db_);
   expiry_.emplace(*db_);
   garbage_.emplace(*this, *room_);
   // Only now, because opening took the lock: existing files are from an earlier process.

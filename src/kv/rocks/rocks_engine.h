@@ -29,6 +29,7 @@
 #include "kv/rocks/garbage_collector.h"
 #include "kv/rocks/idempotency_budget.h"
 #include "kv/rocks/idempotency_rows.h"
+#include "kv/rocks/level0_compactor.h"
 #include "kv/rocks/level0_room.h"
 #include "kv/rocks/passing_errors.h"
 #include "kv/rocks/pending_rows.h"
@@ -257,6 +258,7 @@ class RocksEngine final : public KvEngine {
   Status can_flush() const { return listener_->can_flush(); }
   ExpiryIndex& expiry() { return *expiry_; }
   GarbageCollector& garbage() { return *garbage_; }
+  Level0Compactor& level0_compactor() { return *level0_compactor_; }
   Level0Room& level0_room() { return level0_room_; }
   /// The batch of the calling thread.
   RocksBatch& batch_of_thread();
@@ -308,6 +310,7 @@ class RocksEngine final : public KvEngine {
   rocksdb::Options rocks_options_;
   std::shared_ptr<CompactionRoom> room_;
   const std::shared_ptr<RecoveryFence> recovery_fence_;
+  const std::shared_ptr<Level0Compactor> level0_compactor_;
   std::unique_ptr<rocksdb::DB> db_;
   std::optional<ExpiryIndex> expiry_;
   std::optional<GarbageCollector> garbage_;

@@ -7,11 +7,12 @@
 #include <array>
 #include <atomic>
 #include <bit>
+#include <cstdlib>
 #include <cstring>
 #include <memory>
 #include <new>
+#include <span>
 #include <string_view>
-#include <vector>
 
 #include "base/assert.h"
 #include "kv/rocks/memtable_row.h"
@@ -119,10 +120,21 @@ class ArenaIterator final : public MemtableIterator {
   ArenaIterator& operator=(const ArenaIterator&) = delete;
 };
 
+/// A worker creates the next memtable, and must not spend milliseconds on clearing its table.
+/// calloc() can leave that to the first use of each page.
+std::span<std::atomic<MemtableRow*>> empty_buckets(size_t count) {
+  void* memory = std::calloc(count, sizeof(std::atomic<MemtableRow*>));
+  MR_ASSERT(memory != nullptr);
+  return {static_cast<std::atomic<MemtableRow*>*>(memory), count};
+}
+
 class HashedMemtable final : public rocksdb::MemTableRep {
  public:
   HashedMemtable(rocksdb::Allocator* allocator, size_t buckets)
-      : MemTableRep(allocator), buckets_(buckets) {}
+      : MemTableRep(allocator), buckets_(empty_buckets(buckets)) {}
+  ~HashedMemtable() override { std::free(buckets_.data()); }
+  HashedMemtable(const HashedMemtable&) = delete;
+  HashedMemtable& operator=(const HashedMemtable&) = delete;
 
   rocksdb::KeyHandle Allocate(size_t bytes, char** entry) override {
     const size_t needed = sizeof(MemtableRow) + bytes;
@@ -193,8 +205,8 @@ class HashedMemtable final : public rocksdb::MemTableRep {
     return row;
   }
 
-  std::vector<std::atomic<MemtableRow*>> buckets_;  ///< A power of two.
-  std::atomic<bool> is_crowded_ = false;            ///< From then on only `keys_` has all keys.
+  const std::span<std::atomic<MemtableRow*>> buckets_;  ///< A power of two.
+  std::atomic<bool> is_crowded_ = false;                ///< From then on only `keys_` has all keys.
   SortedKeys keys_;
   size_t hashed_keys_ = 0;
 };

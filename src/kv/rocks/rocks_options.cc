@@ -9,8 +9,10 @@
 #include <utility>
 
 #include "kv/rocks/block_size.h"
+#include "kv/rocks/level0_plan.h"
 #include "kv/rocks/rocks_engine.h"
 #include "kv/rocks/rocks_memtable.h"
+#include "kv/rocks/table_cuts.h"
 #include "kv/rocks/write_pressure.h"
 
 namespace multiraft::kv {
@@ -21,11 +23,14 @@ constexpr size_t kWarningBytesMax = 512;
 constexpr uint64_t kManifestBytesMax = 16 * limits::kMiB;
 /// Disk space to allocate in advance. RocksDB's 4 MiB are too much for a small disk.
 constexpr size_t kManifestBytesAhead = 64 * limits::kKiB;
+constexpr uint32_t kLastLevelRewriteDelayS = 24 * 3'600;
 
-/// RocksDB warns like this whenever it opens a table file of a snapshot or of an older release.
+/// RocksDB warns like this whenever it opens a table file of a snapshot or of an older release, and
+/// whenever level0_compactor.cc chooses the compression.
 bool is_routine(std::string_view format) {
   return format.find("Tail prefetch size") != format.npos ||
-         format.find("without unique ID to verify") != format.npos;
+         format.find("without unique ID to verify") != format.npos ||
+         format.find("`CompactionOptions::compression`") != format.npos;
 }
 
 /// A thread that finds a memtable full also logs. With a log file on a disk that hangs it would
@@ -82,8 +87,14 @@ rocksdb::Options make_rocks_options(const RocksOptions& options,
   out.max_background_jobs = options.background_jobs_max;
   out.max_open_files = options.open_files_max;
   out.target_file_size_base = options.table_bytes_target;
-  out.max_bytes_for_level_base = 4 * options.write_buffer_bytes;
+  const Level0Limits level0 = level0_limits(options.write_buffer_bytes);
+  out.level0_file_num_compaction_trigger = static_cast<int>(level0.files);
+  out.max_bytes_for_level_base = level0.bytes;
   out.level_compaction_dynamic_level_bytes = true;
+  out.sst_partitioner_factory = make_table_cuts(options.table_bytes_target);
+  // RocksDB rewrites each file that was moved to the bottom, in case it has old versions that a
+  // snapshot needed. That must not compete with the load that has just written the file.
+  out.bottommost_file_compaction_delay = kLastLevelRewriteDelayS;
   // Write background data to disk gradually, so that it does not delay the log's syncs.
   out.bytes_per_sync = 1 * limits::kMiB;
 
