@@ -17,7 +17,8 @@ struct DiskBudget {
 /// How many workers a new state directory may have, so that their logs fit into their share.
 uint32_t workers_max_for_disk(uint64_t total_bytes);
 /// The budget for a state directory on a disk of this size. The logs of all workers share a quarter
-/// of the disk, unless their smallest size is more than that.
-DiskBudget disk_budget_for(uint64_t total_bytes, uint32_t workers);
+/// of the disk, unless their smallest size is more than that. `memtable_bytes` is the size for
+/// which the memory has room.
+DiskBudget disk_budget_for(uint64_t total_bytes, uint32_t workers, uint64_t memtable_bytes);
 
 }  // namespace multiraft::server

@@ -49,8 +49,9 @@ uint64_t in_request_budgets(uint64_t bytes, uint32_t workers) {
 constexpr std::array<BudgetRow, kBudgetCount> kBudgetTable = {{
     {Budget::kBlockCache, "block_cache", BudgetKind::kFixed, fraction(6, 85 * kMiB), undivided,
      "RocksDB's cache; set by -cache_mb"},
-    {Budget::kMemtables, "memtables", BudgetKind::kFixed, exactly(48 * kMiB), undivided,
-     "RocksDB's memtables"},
+    // A split waits for a flush, and a restart applies the memtables again, so they stop growing.
+    {Budget::kMemtables, "memtables", BudgetKind::kFixed, fraction(16, 48 * kMiB, 384 * kMiB),
+     undivided, "RocksDB's three memtables; raised by -engine_buffer_kb"},
     {Budget::kIdempotencyTables, "idempotency_tables", BudgetKind::kFixed, fraction(48, 10 * kMiB),
      undivided, "hashes of idempotency keys"},
     {Budget::kLogCache, "log_cache", BudgetKind::kFixed, fraction(8, 64 * kMiB), in_log_caches,
@@ -114,12 +115,14 @@ uint64_t BudgetBytes::in_parent() const {
   return sum;
 }
 
-MemoryPlan::MemoryPlan(uint64_t total_bytes, uint64_t cache_bytes) : total_bytes_(total_bytes) {
+MemoryPlan::MemoryPlan(uint64_t total_bytes, uint64_t cache_bytes, uint64_t memtable_bytes)
+    : total_bytes_(total_bytes) {
   for (const BudgetRow& row : kBudgetTable) {
     bytes_[row.budget] =
         std::clamp(total_bytes / row.size.divisor, row.size.bytes_min, row.size.bytes_max);
   }
   if (cache_bytes != 0) bytes_[Budget::kBlockCache] = cache_bytes;
+  bytes_[Budget::kMemtables] = std::max(bytes_[Budget::kMemtables], kMemtablesMax * memtable_bytes);
   // A large -cache_mb must not shrink the parent so far that idle clients could use it up. They
   // leave room for the largest body, also to tenants that cannot use the parent's reserve.
   const uint64_t needed = sum_of(BudgetKind::kLasting) + limits::kHttpBodyBytesMax + kMiB;

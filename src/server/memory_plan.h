@@ -86,11 +86,14 @@ class BudgetBytes {
 inline constexpr uint64_t kTlsConnectionBytes = 48 * limits::kKiB;
 /// The most that a read holds, besides its result, while it waits for the disk.
 inline constexpr uint64_t kSlowReadBytes = 4 * limits::kMiB;
+/// One memtable receives writes while the others are flushed.
+inline constexpr int kMemtablesMax = 3;
 
 class MemoryPlan {
  public:
-  /// `cache_bytes` replaces the size of the block cache, unless it is 0.
-  explicit MemoryPlan(uint64_t total_bytes, uint64_t cache_bytes = 0);
+  /// `cache_bytes` replaces the size of the block cache, unless it is 0. The budget of the
+  /// memtables grows if it has no room for memtables of `memtable_bytes`.
+  explicit MemoryPlan(uint64_t total_bytes, uint64_t cache_bytes = 0, uint64_t memtable_bytes = 0);
 
   /// The size with which the budget is configured.
   uint64_t bytes(Budget budget) const { return bytes_[budget]; }
@@ -101,10 +104,11 @@ class MemoryPlan {
   /// The memory that is left for what no budget counts, such as replicas and plain connections.
   uint64_t margin_bytes() const;
   /// By how much the fixed budgets and the parent exceed the memory. This is 0 unless the node has
-  /// less than 512 MiB, or -cache_mb is large.
+  /// less than 512 MiB, or -cache_mb or -engine_buffer_kb is large.
   uint64_t excess_bytes() const;
 
   // -- Limits that follow from the sizes.
+  uint64_t memtable_bytes() const { return bytes(Budget::kMemtables) / kMemtablesMax; }
   uint64_t request_bytes_per_worker() const;
   uint64_t pending_requests_max() const;
   uint32_t read_threads_max() const;

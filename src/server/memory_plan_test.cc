@@ -97,6 +97,20 @@ TEST(MemoryPlan, Limits_AreThoseThatTheWorkersEnforce) {
   }
 }
 
+TEST(MemoryPlan, Memtables_GrowWithTheMemory_UpToALimit) {
+  EXPECT_EQ(MemoryPlan(512 * limits::kMiB).memtable_bytes(), 16 * limits::kMiB);
+  EXPECT_EQ(MemoryPlan(3'072 * limits::kMiB).memtable_bytes(), 64 * limits::kMiB);
+  EXPECT_EQ(MemoryPlan(uint64_t{1} << 40).memtable_bytes(), 128 * limits::kMiB);
+}
+
+TEST(MemoryPlan, LargerMemtablesByFlag_AreTakenFromTheParent) {
+  const MemoryPlan usual(8'192 * limits::kMiB);
+  const MemoryPlan raised(8'192 * limits::kMiB, 0, 512 * limits::kMiB);
+  EXPECT_EQ(raised.memtable_bytes(), 512 * limits::kMiB);
+  EXPECT_EQ(usual.parent_bytes() - raised.parent_bytes(), 3 * 384 * limits::kMiB);
+  EXPECT_EQ(raised.excess_bytes(), 0u);
+}
+
 TEST(MemoryPlan, TinyMachine_StillTakesTheLargestCommand) {
   const MemoryPlan plan(limits::kMiB);
   EXPECT_EQ(plan.workers_max(), 1u);

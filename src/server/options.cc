@@ -5,12 +5,8 @@
 #include <absl/flags/declare.h>
 #include <absl/flags/flag.h>
 #include <absl/flags/reflection.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <array>
-#include <cstdlib>
-#include <map>
 #include <set>
 
 #include "base/commit.h"
@@ -22,9 +18,9 @@
 #include "placement/labels.h"
 #include "rest/openapi.h"
 #include "security/node_security.h"
-#include "server/config_file.h"
 #include "server/flag_names.h"
 #include "server/flag_units.h"
+#include "server/setting_sources.h"
 
 ABSL_FLAG(std::string, state_dir, "",
           "directory for this node's state; created if it does not exist");
@@ -103,8 +99,8 @@ ABSL_FLAG(uint32_t, read_threads, 0,
           "reads of clients that may wait for the disk at a time, 3 to 1024; 0: one per 32 MiB of "
           "memory, at most 64");
 ABSL_FLAG(uint32_t, engine_buffer_kb, 0,
-          "KiB that RocksDB collects in memory before it writes a table file, 64 to 16384; 0: "
-          "based on the disk size");
+          "KiB that RocksDB collects in memory before it writes a table file, from 64 to a sixth "
+          "of the memory, at most 1048576; 0: based on the memory and the disk size");
 ABSL_FLAG(uint32_t, engine_table_kb, 0,
           "KiB of a table file that a compaction writes, 4 to 262144; 0: based on the disk size");
 ABSL_FLAG(std::string, log_format, "text", "log lines as text or json");
@@ -164,118 +160,6 @@ ABSL_FLAG(bool, help, false, "print this text and exit");
 namespace multiraft::server {
 namespace {
 
-constexpr std::string_view kVariablePrefix = "MULTIRAFT_";
-
-Status usage(std::string message) {
-  return Status(StatusCode::kInvalidArgument, std::move(message));
-}
-
-bool known(std::string_view name) {
-  return std::find(kFlagNames.begin(), kFlagNames.end(), name) != kFlagNames.end();
-}
-
-absl::CommandLineFlag& flag(std::string_view name) {
-  return *absl::FindCommandLineFlag(absl::string_view(name.data(), name.size()));
-}
-
-/// Only flags of these types can fail to parse.
-std::string expected_form(const absl::CommandLineFlag& flag) {
-  if (flag.IsOfType<bool>()) return "true or false";
-  const uint64_t max = flag.IsOfType<uint32_t>() ? UINT32_MAX : UINT64_MAX;
-  return "a whole number from 0 to " + std::to_string(max);
-}
-
-Status assign(const std::string& name, const std::string& value, const std::string& origin) {
-  std::string error;
-  const Result<std::string> plain = in_unit_of_flag(name, value);
-  if (plain && flag(name).ParseFrom(*plain, &error)) return Status::ok();
-  return usage(origin + ": \"" + value + "\" is not a valid value for " + name + " (" +
-               std::string(flag(name).Help()) + "); " +
-               (plain ? "write " + expected_form(flag(name)) : plain.status().message()));
-}
-
-/// Accepts one or two dashes, and `=` or a space; boolean flags take a value only after `=`.
-Status read_arguments(int argc, const char* const* argv, std::set<std::string>& given) {
-  for (int i = 1; i < argc; ++i) {
-    const std::string_view argument = argv[i];
-    const size_t dashes = argument.starts_with("--") ? 2 : argument.starts_with("-") ? 1 : 0;
-    if (dashes == 0 || argument.size() == dashes) {
-      return usage("\"" + std::string(argument) + "\" is not a flag. See -help");
-    }
-    const std::string_view body = argument.substr(dashes);
-    const size_t equals = body.find('=');
-    const std::string_view typed = body.substr(0, equals);
-    std::string name(typed == "h" ? "help" : typed);
-    std::replace(name.begin(), name.end(), '-', '_');
-    if (!known(name)) return usage("unknown flag -" + std::string(typed) + ". See -help");
-    std::string value;
-    if (equals != std::string_view::npos) {
-      value = body.substr(equals + 1);
-    } else if (flag(name).IsOfType<bool>()) {
-      value = "true";
-    } else if (i + 1 < argc) {
-      value = argv[++i];
-    } else {
-      return usage("-" + name + " needs a value (" + std::string(flag(name).Help()) + ")");
-    }
-    MR_RETURN_IF_ERROR(assign(name, value, "-" + name));
-    given.insert(name);
-  }
-  return Status::ok();
-}
-
-/// False for flags that only concern one command line. Images use MULTIRAFT_VERSION themselves.
-bool is_setting(std::string_view name) {
-  return name != "version" && name != "help" && name != "check_config" && name != "openapi" &&
-         name != "memory_budgets";
-}
-
-std::string variable_of(std::string_view name) {
-  std::string variable(kVariablePrefix);
-  for (const char c : name) {
-    variable += c >= 'a' && c <= 'z' ? static_cast<char>(c - 32) : c;
-  }
-  return variable;
-}
-
-void note_overridden(Setting setting, std::vector<Setting>& overridden) {
-  const Result<std::string> plain = in_unit_of_flag(setting.name, setting.value);
-  if (plain && flag(setting.name).CurrentValue() == *plain) return;
-  overridden.push_back(std::move(setting));
-}
-
-/// An empty variable counts as not set, because compose files pass it that way.
-Status read_environment(std::set<std::string>& given, std::vector<Setting>& overridden) {
-  for (const std::string name : kFlagNames) {
-    if (!is_setting(name)) continue;
-    const std::string variable = variable_of(name);
-    const char* value = std::getenv(variable.c_str());
-    if (!value || *value == '\0') continue;
-    if (given.contains(name)) {
-      note_overridden({name, value, "environment variable " + variable}, overridden);
-      continue;
-    }
-    MR_RETURN_IF_ERROR(assign(name, value, "environment variable " + variable));
-    given.insert(name);
-  }
-  return Status::ok();
-}
-
-/// Variables that look like settings but are not known, perhaps because of a typo.
-std::vector<std::string> unknown_variables() {
-  std::set<std::string> known_ones;
-  for (const std::string_view name : kFlagNames) known_ones.insert(variable_of(name));
-  std::vector<std::string> unknown;
-  for (char** entry = environ; entry && *entry; ++entry) {
-    const std::string_view text = *entry;
-    if (!text.starts_with(kVariablePrefix)) continue;
-    std::string name(text.substr(0, text.find('=')));
-    if (!known_ones.contains(name)) unknown.push_back(std::move(name));
-  }
-  std::sort(unknown.begin(), unknown.end());
-  return unknown;
-}
-
 Status read_allowed_hosts(const std::string& list, std::vector<std::string>& hosts) {
   for (const std::string_view host : typed_list(list)) {
     if (host.empty() || !http::is_valid_host(host) || http::host_without_port(host) != host) {
@@ -283,59 +167,6 @@ Status read_allowed_hosts(const std::string& list, std::vector<std::string>& hos
                    "\" is not a host name; leave out scheme, port and wildcards");
     }
     hosts.emplace_back(host.ends_with('.') ? host.substr(0, host.size() - 1) : host);
-  }
-  return Status::ok();
-}
-
-constexpr std::array<std::string_view, 4> kPathFlags = {"state_dir", "restore", "gossip_keys",
-                                                        "security_dir"};
-
-Status read_file(const std::string& path, env::FileSystem& fs, std::set<std::string>& given,
-                 std::vector<Setting>& overridden) {
-  const auto settings = read_config_file(fs, path);
-  if (!settings) return settings.status();
-  for (const auto& [name, value, place] : *settings) {
-    if (!known(name)) return usage(place + ": unknown setting \"" + name + "\"");
-    if (!is_setting(name) || name == "config") {
-      return usage(place + ": -" + name + " cannot be given in this file");
-    }
-    if (given.contains(name)) {
-      note_overridden({name, value, place}, overridden);
-      continue;
-    }
-    if (std::ranges::find(kPathFlags, name) != kPathFlags.end()) {
-      const Status checked = check_typed_path(fs, value);
-      if (!checked) return usage(place + ": " + checked.message());
-    }
-    MR_RETURN_IF_ERROR(assign(name, value, place));
-  }
-  for (const Setting& setting : *settings) given.insert(setting.name);
-  return Status::ok();
-}
-
-/// A node that ignores the directory with its data would start as a new, empty cluster. A node that
-/// also overrides the id is another node, which only shares the settings.
-Status check_overridden_state_dir(const CommandLine& line, env::FileSystem& fs) {
-  const auto has_state = [&fs](const std::string& directory) {
-    const Result<bool> exists = fs.exists(directory + "/node");
-    return !exists || *exists;  // The user of the service may be unable to look there.
-  };
-  const std::string& used = line.options.state_dir;
-  if (std::ranges::count(line.overridden, "id", &Setting::name) > 0) return Status::ok();
-  for (const Setting& ignored : line.overridden) {
-    if (ignored.name != "state_dir" || !has_state(ignored.value) || has_state(used)) continue;
-    return usage(ignored.place + ": state_dir " + ignored.value + " is overridden by " + used +
-                 ", where the node would start without its data. Move the data there, or remove "
-                 "one of the two settings; the systemd unit sets -state_dir");
-  }
-  return Status::ok();
-}
-
-/// A shell leaves `-state_dir=~/data` as it is, and a file of variables keeps its quotes.
-Status check_paths(env::FileSystem& fs) {
-  for (const std::string_view name : kPathFlags) {
-    const Status checked = check_typed_path(fs, flag(name).CurrentValue());
-    if (!checked) return usage("-" + std::string(name) + ": " + checked.message());
   }
   return Status::ok();
 }
@@ -473,6 +304,12 @@ Status read_memory(ServerOptions& o, uint64_t machine_mib) {
   MR_RETURN_IF_ERROR(check_memory_flags(memory_mb, cache_mb, machine_mib));
   o.memory_bytes = memory_mb * limits::kMiB;
   o.cache_bytes = cache_mb * limits::kMiB;
+  // All memtables together may take half of the memory.
+  const uint64_t node_kib = uint64_t{memory_mb != 0 ? memory_mb : machine_mib} * 1'024;
+  const auto buffer_kib_max =
+      static_cast<uint32_t>(std::clamp<uint64_t>(node_kib / 2 / kMemtablesMax, 16'384, 1'048'576));
+  MR_RETURN_IF_ERROR(
+      read_size(FLAGS_engine_buffer_kb, 64, buffer_kib_max, o.engine_buffer_bytes, limits::kKiB));
   return read_size(FLAGS_workers, 0, 64, o.workers);
 }
 
@@ -620,8 +457,6 @@ Status check(ServerOptions& o) {
   o.compare_interval_ns = absl::GetFlag(FLAGS_compare_every_s) * env::kSecond;
   if (o.compare_interval_ns == 0) return usage("-compare_every_s must be at least 1");
   o.log_keep_entries = absl::GetFlag(FLAGS_log_keep_entries);
-  // The plan for the memory has no room for larger buffers.
-  MR_RETURN_IF_ERROR(read_size(FLAGS_engine_buffer_kb, 64, 16'384, o.engine_buffer_bytes, kKiB));
   MR_RETURN_IF_ERROR(read_size(FLAGS_engine_table_kb, 4, 262'144, o.engine_table_bytes, kKiB));
   MR_RETURN_IF_ERROR(read_limit(FLAGS_range_max_mb, o.range_bytes_max));
   o.split_ops_per_s = absl::GetFlag(FLAGS_split_ops);
@@ -701,7 +536,7 @@ std::string openapi_text() { return rest::openapi_text(MULTIRAFT_VERSION); }
 
 MemoryPlan memory_plan(const ServerOptions& options) {
   return MemoryPlan(options.memory_bytes != 0 ? options.memory_bytes : env::memory_bytes(),
-                    options.cache_bytes);
+                    options.cache_bytes, options.engine_buffer_bytes);
 }
 
 std::string memory_budgets_text(const ServerOptions& options) {

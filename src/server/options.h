@@ -52,7 +52,7 @@ struct ServerOptions {
   uint32_t engine_files = 0;         ///< 0: depends on the limit of open files.
   uint32_t engine_jobs = 0;          ///< 0: depends on the number of cores.
   uint32_t read_threads = 0;         ///< 0: depends on the memory.
-  uint64_t engine_buffer_bytes = 0;  ///< 0: depends on the size of the disk.
+  uint64_t engine_buffer_bytes = 0;  ///< 0: depends on the memory and the disk.
   uint64_t engine_table_bytes = 0;   ///< 0: depends on the size of the disk.
   bool memory_engine = false;
   bool json_log = false;

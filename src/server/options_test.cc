@@ -114,7 +114,7 @@ TEST_F(Options, ValuesBeyondTheirLimits_AreRefused) {
                                           {"-snapshot_mb_per_s=many"},
                                           {"-cache_mb=4000000000"},
                                           {"-engine_buffer_kb=63"},
-                                          {"-engine_buffer_kb=16385"},
+                                          {"-engine_buffer_kb=1048577"},
                                           {"-engine_table_kb=3"},
                                           {"-engine_table_kb=262145"},
                                           {"-memory_mb=511"},
@@ -160,6 +160,7 @@ TEST_F(Options, Mistake_IsNamed) {
       {"-log_keep_mb=67108864", "67108864 bytes, write 64"},
       {"-log_segment_mb=65536", "65536 KiB, write 64"},
       {"-engine_buffer_kb=4", "4 MiB, write 4096"},
+      {"-engine_buffer_kb=1048576", "from 64 to 174762"},
       {"-engine_table_kb=67108864", "67108864 bytes, write 65536"},
       {"-dead_after_s=1w", "ms, s, m, h or d"},
       {"-gone_s=1500ms", "whole number of seconds"},
@@ -170,6 +171,12 @@ TEST_F(Options, Mistake_IsNamed) {
     EXPECT_THAT(refusal({"-state_dir=/x", "-id=1", "-memory_mb=1024", argument}),
                 ::testing::HasSubstr(advice));
   }
+}
+
+TEST_F(Options, LargeMemtables_AreAccepted_AndCountedInTheBudgets) {
+  const auto line = parse({"-memory_budgets", "-memory_mb=8GiB", "-engine_buffer_kb=1GiB"});
+  ASSERT_TRUE(line.is_ok()) << line.status().message();
+  EXPECT_EQ(memory_plan(line->options).bytes(Budget::kMemtables), uint64_t{3} << 30);
 }
 
 TEST_F(Options, Budgets_MayBeAskedForALargerMachine) {

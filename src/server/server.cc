@@ -85,7 +85,7 @@ class ServerImpl final : public Server {
   const std::function<bool(int64_t)> pause_;
   const uint64_t descriptors_max_ = env::raise_open_files_limit();
   const MemoryPlan memory_ = memory_plan(options_);
-  DiskBudget disk_budget_ = disk_budget_for(UINT64_MAX, 1);
+  DiskBudget disk_budget_ = disk_budget_for(UINT64_MAX, 1, memory_.memtable_bytes());
   const env::MonotonicTime started_ = env_.clock().now();
   const int64_t started_unix_ns_ = env_.clock().wall_ns();
   std::atomic<bool> has_registry_{false};
@@ -218,7 +218,7 @@ Status ServerImpl::open_state() {
   }
   if (auto space = env_.file_system().space(options_.state_dir)) {
     disk_total_bytes_ = space->total_bytes;
-    disk_budget_ = disk_budget_for(space->total_bytes, worker_count());
+    disk_budget_ = disk_budget_for(space->total_bytes, worker_count(), memory_.memtable_bytes());
   }
   MR_RETURN_IF_ERROR(check_engine());
   const kv::KvListeners listeners = kv_node_.listeners();
@@ -231,10 +231,9 @@ Status ServerImpl::open_state() {
   rocks.listeners = listeners;
   rocks.block_cache_bytes = memory_.bytes(Budget::kBlockCache);
   rocks.idempotency_bytes = memory_.bytes(Budget::kIdempotencyTables);
-  rocks.write_buffer_bytes =
-      std::min(options_.engine_buffer_bytes != 0 ? options_.engine_buffer_bytes
-                                                 : disk_budget_.write_buffer_bytes,
-               memory_.bytes(Budget::kMemtables) / static_cast<uint64_t>(rocks.write_buffers_max));
+  rocks.write_buffer_bytes = options_.engine_buffer_bytes != 0 ? options_.engine_buffer_bytes
+                                                               : disk_budget_.write_buffer_bytes;
+  rocks.write_buffers_max = kMemtablesMax;
   rocks.table_bytes_target =
       options_.engine_table_bytes != 0 ? options_.engine_table_bytes : disk_budget_.table_bytes;
   rocks.open_files_max = descriptors(worker_count()).engine_files_max;

@@ -48,7 +48,7 @@ void warn_of_sizes(const ServerOptions& options) {
       excess_mb > 0) {
     log_event(Severity::kWarn, "the memory budgets exceed the node's memory",
               {{"excess_mb", std::to_string(excess_mb)},
-               {"advice", "lower -cache_mb, or give the node more memory"}});
+               {"advice", "lower -cache_mb or -engine_buffer_kb, or give the node more memory"}});
   }
   const std::pair<const char*, uint64_t> limit_flags[] = {
       {"range_max_mb", options.range_bytes_max},

@@ -186,7 +186,7 @@ def log_bytes_on_disk(node):
 @pytest.mark.long
 def test_Log_OfLargeValues_StaysSmall(new_cluster):
     """64 KiB a value: a number of entries alone would keep 700 MiB."""
-    cluster = new_cluster(flags=FLAGS + ["-workers=1"]).start(2)
+    cluster = new_cluster(flags=FLAGS + ["-workers=1", "-engine_buffer_kb=16384"]).start(2)
     leader = cluster.leader()
     put_large(leader, "steady", 2000)  # Ten segments.
 
