@@ -70,6 +70,7 @@ enum class Feature : uint32_t {
   kCheckedCallers = 5,    ///< The registry checks the user who asks for a change.
   kZones = 5,             ///< The registry records the labels of nodes, and spreads voters by them.
   kSafeReplacements = 5,  ///< The replacement of a disk waits if a group would lose its majority.
+  kTinyMerges = 5,        ///< The registry marks the boundaries that the cluster has chosen.
 };
 
 constexpr uint32_t version_of(Feature feature) { return static_cast<uint32_t>(feature); }

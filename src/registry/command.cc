@@ -239,10 +239,7 @@ uint32_t version_needed(const RegistryCommand& command) {
   if (const auto* join = std::get_if<RegisterNode>(&command); join && join->keeps_majorities) {
     return version_of(Feature::kSafeReplacements);
   }
-  if (concerns_automatic_boundaries(command)) {
-    return version_of(
-        Feature::kZones /* NEW kTinyMerges: the registry marks automatic boundaries. */);
-  }
+  if (concerns_automatic_boundaries(command)) return version_of(Feature::kTinyMerges);
   const Addition* addition = kAdditions;
   while (addition->last_number < command.index() + 1) ++addition;
   return addition->version;
