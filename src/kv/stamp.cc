@@ -38,7 +38,7 @@ SharedBytes with_stamp(std::string_view command, const Stamp& stamp) {
   const std::string_view fields = fields_of(command);
   return SharedBytes::make(1 + fields.size() + kStampBytes, [&](char* out) {
     *out++ = kStampedCommandVersion;
-    out = std::ranges::copy(fields, out).out;
+    out += fields.copy(out, fields.size());
     for (const uint64_t number : {stamp.first_attempt.value, stamp.fingerprint}) {
       out = std::copy_n(reinterpret_cast<const char*>(&number), sizeof number, out);
     }

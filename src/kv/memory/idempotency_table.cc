@@ -21,7 +21,7 @@ Result<std::optional<RememberedRequest>> IdempotencyTable::find(std::string_view
 Status IdempotencyTable::add(const RememberedRequest& request) {
   entries_.push_back({request, std::make_unique_for_overwrite<char[]>(request.row.size())});
   Entry& entry = entries_.back();
-  std::ranges::copy(request.row, entry.row.get());
+  request.row.copy(entry.row.get(), request.row.size());
   RememberedRequest& added = entry.request;
   added.row = {entry.row.get(), request.row.size()};
   totals_.add(added);

@@ -123,7 +123,7 @@ Status RocksIdempotency::replace(EntryPlace place, const IndexEntry& entry) {
   std::string encoded;
   encode_index_entry(entry, encoded);
   MR_ASSERT(encoded.size() == entry.bytes);
-  std::ranges::copy(encoded, (*bytes)->data() + offset_of(place));
+  encoded.copy((*bytes)->data() + offset_of(place), encoded.size());
   if (number != head_->last_page_number) put(keys_.page(number), **bytes);
   has_changed_ = true;
   return load_oldest();
