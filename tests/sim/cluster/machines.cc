@@ -56,6 +56,11 @@ NodeSettings Machines::node_settings(uint64_t id) const {
   node.engine = settings_.engine;
   node.compaction.entries = settings_.log_entries;
   node.compaction.tail_entries = settings_.log_entries / 4;
+  // The other nodes keep no backlog, like those of earlier releases. Long absences need snapshots.
+  if (id % 2 == 1) {
+    node.compaction.backlog_bytes_min = 2 * limits::kKiB;
+    node.compaction.backlog_bytes_max = 16 * limits::kKiB;
+  }
   node.workers = settings_.workers_of(id);
   node.worker_buffer_bytes = settings_.worker_buffer_bytes;
   node.range_bytes_max = settings_.range_bytes_max;
