@@ -169,5 +169,31 @@ TEST_F(LineageTest, HistoryThatOneRangeHasLost_EndsOnlyWatchesOfItsKeys) {
   EXPECT_EQ(resume("", "m", kFirstRevision), nullptr);
 }
 
+TEST_F(LineageTest, ReplicaThatWasAwayDuringAMerge_DoesNotSkipTheChangesOfTheAbsorbedRange) {
+  split("t");
+  put("z");
+  put("a");
+  split("m");
+  // The middle range leaves this node, absorbs the last one elsewhere, and returns.
+  Range& middle = range_of("m");
+  feed_.closed(middle.id);
+  feed_.closed(ranges_.extract("t").mapped().id);
+  middle.revision += 10;
+  feed_.open(middle.id, kv::Revision(middle.revision));
+  EXPECT_EQ(resume("t", "", kFirstRevision), nullptr);
+}
+
+TEST_F(LineageTest, MergeThatCameWithASnapshot_IsNotTakenForAnEarlierOne) {
+  split("t");
+  split("m");
+  put("z");
+  merge("m");
+  Range& left = range_of("a");
+  feed_.closed(ranges_.extract("t").mapped().id);
+  left.revision += 10;
+  feed_.replaced(left.id, kv::Revision(left.revision));
+  EXPECT_EQ(resume("t", "", kFirstRevision), nullptr);
+}
+
 }  // namespace
 }  // namespace multiraft::service

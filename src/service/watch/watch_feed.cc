@@ -234,7 +234,10 @@ std::optional<WatchFeed::Lineage> WatchFeed::lineage_of(GroupId range, const std
       holders.add({origin->parent, holder.start, holder.end, since, origin->parent_through});
     }
     if (is_present) {
-      if (since > from) lineage.through = since;
+      if (since == from) break;
+      // A replica that came by a snapshot may have missed merges, and so knows too few ancestors.
+      if (!feed->history().find(since)) return std::nullopt;
+      lineage.through = since;
     } else if (since < holder.through) {
       lineage.pieces.push_back(
           {std::move(feed), std::move(holder.start), std::move(holder.end), since, holder.through});
