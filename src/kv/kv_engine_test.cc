@@ -200,6 +200,15 @@ TEST_P(ScanTest, Pages_ContinuedWhereTheyEnded_GiveEverythingOnce) {
   EXPECT_EQ(keys({.items_max = 0}), "a -> ab");
 }
 
+TEST_P(EngineTest, Scan_LimitNearTheLargestNumber_ReturnsWholeValues) {
+  auto machine = open_group(*engine_);
+  run(*engine_, *machine, {encode_put("a", "even")}, Term(4));
+  const auto page = machine->scan({.items_max = SIZE_MAX / 2 + 1});
+  ASSERT_TRUE(page.is_ok());
+  ASSERT_EQ(page->items.size(), 1u);
+  EXPECT_EQ(page->items[0].value.view(), "even");
+}
+
 TEST_P(ScanTest, Page_BytesReached_Ends) {
   EXPECT_EQ(keys({.bytes_max = 6}), "a ab -> b");
   EXPECT_EQ(keys({.bytes_max = 1}), "a -> ab");

@@ -38,7 +38,8 @@ class PageBuilder {
     if (value.empty() || value.size() > kBufferBytesMax / 8) return SharedBytes::copy_of(value);
     if (value.size() > buffer_.size() - buffer_used_) {
       // Buffers grow with the page, so that a page that ends early leaves little of them unused.
-      const size_t expected_bytes = value.size() * (items_max_ - page_.items.size());
+      const size_t items_left = std::min(items_max_ - page_.items.size(), kBufferBytesMax);
+      const size_t expected_bytes = value.size() * items_left;
       buffer_ = SharedBytes::allocate(
           std::min({kBufferBytesMax, expected_bytes, std::max(8 * value.size(), bytes_)}));
       buffer_used_ = 0;
