@@ -46,6 +46,14 @@ Status uncommitted(GroupId group) {
           "group " + to_string(group) + " has effects that are not committed"};
 }
 
+/// When all ranges of a tablet are removed together, their expiry rows stay. So do their indexes of
+/// idempotency keys if 0.3.0 removes them. The layout of the preview has neither kind of row.
+bool may_outlive_groups(std::string_view key) {
+  if (key.size() <= kTabletPrefixBytes) return false;
+  const auto space = static_cast<uint8_t>(key[kTabletPrefixBytes - 1]);
+  return space == static_cast<uint8_t>(Space::kExpiry) || space == kIndexSpace;
+}
+
 }  // namespace
 
 rocksdb::WriteOptions unlogged(bool no_slowdown) {
@@ -131,7 +139,7 @@ Status RocksEngine::find_tablets() {
       if (!tablets.insert(extent.tablet).second) shared_tablets_.join(extent.tablet);
     }
   }
-  if (it->Valid() && !last) {
+  if (it->Valid() && !last && !may_outlive_groups(to_view(it->key()))) {
     return {
         StatusCode::kUnsupported,
         options_.directory + " was written by a version of multiraft that this one cannot read"};

@@ -389,5 +389,28 @@ TEST(IndexRows, OfARangeThatLeavesASharedTablet_AreDeleted) {
   EXPECT_TRUE(index_rows(*ranges.engine).empty());
 }
 
+class LeftoverRows : public testing::RocksTest {
+ protected:
+  /// Restarts with a database that has no group, but has this row.
+  Status start_with(const std::string& row) {
+    EXPECT_TRUE(db_of(*engine_).Put(unlogged(false), row, "x").ok());
+    EXPECT_TRUE(engine_->flush().is_ok());
+    engine_.reset();
+    Result<std::unique_ptr<KvEngine>> engine = make_rocksdb_engine(options());
+    if (!engine) return engine.status();
+    engine_ = std::move(*engine);
+    return Status::ok();
+  }
+};
+
+TEST_F(LeftoverRows, OfRemovedRanges_DoNotPreventAStart_UnlikeThoseOfThePreview) {
+  const TabletId tablet(5);
+  ASSERT_TRUE(start_with(std::string(IndexKeys(tablet, GroupId(1)).head())).is_ok());
+  ASSERT_TRUE(start_with(TabletPrefix(tablet, Space::kExpiry).with("12345678key")).is_ok());
+  EXPECT_GT(static_cast<RocksEngine&>(*engine_).new_tablet().value, tablet.value);
+  EXPECT_EQ(start_with(TabletPrefix(TabletId(1), uint8_t{0}).with("")).code(),
+            StatusCode::kUnsupported);
+}
+
 }  // namespace
 }  // namespace multiraft::kv
