@@ -25,12 +25,14 @@ class PacingTest : public ::testing::Test {
   static constexpr int64_t kCommitNs = 2 * env::kMillisecond;
   static constexpr GroupId kShared{1};     ///< On the first two nodes.
   static constexpr GroupId kElsewhere{2};  ///< On the first and the third.
+  static constexpr GroupId kEverywhere{3};
   static constexpr size_t kSlow = 1;
 
   struct Node {
     Node(PacingTest& test, NodeId id)
         : pacer(test.env_.clock(),
                 [](GroupId group) {
+                  if (group == kEverywhere) return std::vector{NodeId(1), NodeId(2), NodeId(3)};
                   return std::vector{NodeId(1), NodeId(group.value + 1)};
                 }),
           windows(*test.executor_, test.env_.clock(), kWaitingBytesMax, &pacer),
@@ -244,6 +246,34 @@ TEST_F(PacingTest, SmallWrites_ArePacedUnlessTheNoticeSparesThem) {
   EXPECT_EQ(start({0, account_of("a"), kShared, kMiB, -1}).started, 1U);
   slow_down();
   EXPECT_LT(start({0, account_of("b"), kShared, 4'096, -1}, 300).started, 110U);
+}
+
+TEST_F(PacingTest, SlowMinority_DoesNotDelaySmallWrites) {
+  slow_down({1});
+  EXPECT_EQ(start({0, account_of("a"), kEverywhere, 4'096, -1}, 300).started, 300U);
+}
+
+TEST_F(PacingTest, SlowMinority_PacesALoader_ButNotToACrawl) {
+  slow_down({1});
+  const Client& loader = start({0, account_of("loader"), kEverywhere});
+  measure();
+  EXPECT_NEAR(share_of(loader), 1, 0.05);
+}
+
+TEST_F(PacingTest, SlowMinority_RefusesNothing) {
+  slow_down({1});
+  const Client& burst = start({0, account_of("loader"), kEverywhere, kBatchBytes, -1}, 60);
+  env_.advance(3 * env::kSecond);
+  EXPECT_EQ(burst.started, 60U);
+}
+
+TEST_F(PacingTest, SlowMajority_PacesSmallWrites_AtTheRateOfItsFastestMember) {
+  nodes_[2].limit = PaceExchange::Limit{1};
+  slow_down();
+  const Client& writer = start({0, account_of("a"), kEverywhere, 4'096}, 100);
+  measure();
+  EXPECT_NEAR(share_of(writer), 1, 0.1);
+  EXPECT_TRUE(writer.errors.empty());
 }
 
 TEST_F(PacingTest, Stop_RefusesThePacedWrites) {

@@ -2,35 +2,67 @@
 
 #include <algorithm>
 
-namespace multiraft::admission {
+#include "base/limits.h"
 
+namespace multiraft::admission {
+namespace {
+
+/// A minority cannot slow a flow down further. Beyond this, it falls behind.
+constexpr uint64_t kMinorityBytesPerSecondMin = 4 * limits::kMiB;
+
+bool is_small(const WritePacer::Write& write) { return write.cost <= WritePacer::kSmallCostMax; }
+
+/// How many of the slowest members a group can do without.
+size_t minority_of(const std::vector<NodeId>& members) {
+  return members.empty() ? 0 : (members.size() - 1) / 2;
+}
+
+}  // namespace
+
+// The debts of a large write begin with those to the minority. A small write has no such debts.
 std::vector<WritePacer::Debt> WritePacer::debts_of(const Write& write,
                                                    const std::vector<NodeId>& members) {
-  const bool is_small = write.cost <= kSmallCostMax;
-  std::vector<Debt> debts;
+  std::vector<SlowNode*> nodes;
   for (const NodeId member : members) {
     const auto found = slow_nodes_.find(member);
     if (found == slow_nodes_.end()) continue;
-    SlowNode& node = found->second;
-    if (is_small && node.notice.spares_small_writes) continue;
-    const uint64_t write_ns =
-        (write.bytes + kWriteOverheadBytes) * env::kSecond / node.notice.flow_bytes_per_second;
-    debts.push_back({&node.paid_at[{write.tenant, is_small}],
+    if (is_small(write) && found->second.notice.spares_small_writes) continue;
+    nodes.push_back(&found->second);
+  }
+  std::ranges::stable_sort(nodes, {},
+                           [](const SlowNode* node) { return node->notice.flow_bytes_per_second; });
+  const size_t minority = minority_of(members);
+  std::vector<Debt> debts;
+  for (size_t i = is_small(write) ? minority : 0; i < nodes.size(); ++i) {
+    uint64_t rate = nodes[i]->notice.flow_bytes_per_second;
+    if (i < minority) rate = std::max(rate, kMinorityBytesPerSecondMin);
+    const uint64_t write_ns = (write.bytes + kWriteOverheadBytes) * env::kSecond / rate;
+    debts.push_back({&nodes[i]->paid_at[{write.tenant, is_small(write)}],
                      std::min(static_cast<int64_t>(write_ns), kWriteNsMax)});
   }
   return debts;
 }
 
 // Turns are given out on arrival, so that workers and groups share a flow in that order, and a
-// write that would wait in vain is refused before it holds any memory.
+// write that would wait in vain is refused before it holds any memory. A minority causes no
+// refusal: a write that cannot wait for it takes no turn there.
 std::optional<int64_t> WritePacer::reserve(const Write& write, int64_t wait_ns_max) {
   const std::vector<NodeId> members = members_(write.group);
+  const size_t optional_debts = is_small(write) ? 0 : minority_of(members);
   const env::MonotonicTime now = clock_.now();
   const MutexLock lock(mutex_);
-  const std::vector<Debt> debts = debts_of(write, members);
+  std::vector<Debt> debts = debts_of(write, members);
   int64_t wait_ns = 0;
-  for (const Debt& debt : debts) wait_ns = std::max(wait_ns, *debt.paid_at - now - kBurstNs);
-  if (wait_ns > 0 && wait_ns > wait_ns_max) return std::nullopt;
+  for (size_t i = 0; i < debts.size(); ++i) {
+    const int64_t turn_ns = *debts[i].paid_at - now - kBurstNs;
+    if (turn_ns <= 0 || turn_ns <= wait_ns_max) {
+      wait_ns = std::max(wait_ns, turn_ns);
+    } else if (i < optional_debts) {
+      debts[i].write_ns = 0;
+    } else {
+      return std::nullopt;
+    }
+  }
   for (const Debt& debt : debts) *debt.paid_at = std::max(*debt.paid_at, now) + debt.write_ns;
   return wait_ns;
 }
