@@ -58,7 +58,13 @@ class WriteLimit {
     // The integral advances with the data and not with time, so that it is stable for any disk and
     // memtable. A limit that is far too low would then last long, so the jobs' work counts too.
     const double bytes = error < 0 ? std::max(written, worked / kAmplificationMax) : written;
-    integral_ += shape_.learning * error * bytes / memtable_bytes_;
+    // Some writes do not obey the limit, such as those with which a node catches up. Lowering it
+    // further would not slow them down, and it would remain too low long after them.
+    excess_bytes_ = std::clamp(excess_bytes_ + written - kExcessFactor * rate_ * seconds, 0.0,
+                               2 * memtable_bytes_);
+    if (error < 0 || excess_bytes_ < memtable_bytes_) {
+      integral_ += shape_.learning * error * bytes / memtable_bytes_;
+    }
     if (worked > 0 || sample.lag >= 0) {
       measure_speed(worked, seconds);
     } else {
@@ -78,6 +84,8 @@ class WriteLimit {
   static constexpr double kAveragedSeconds = 5;
   static constexpr double kAmplificationMax = 32;
   static constexpr double kIntegralMax = 8;
+  /// Commands that obey the limit store less than this multiple of it.
+  static constexpr double kExcessFactor = 4;
   /// How fast the limit recovers while no job runs.
   static constexpr double kIdleJobsDoublingSeconds = 30;
   static constexpr double kNoLoadDoublingSeconds = 2;
@@ -104,6 +112,7 @@ class WriteLimit {
   double lag_ = -1;
   double integral_ = 0;
   double rate_ = 0;
+  double excess_bytes_ = 0;  ///< What was recently written beyond kExcessFactor times the rate.
   double job_bytes_ = 0;
   double job_seconds_ = 0;
   int64_t progressed_ns_ = 0;

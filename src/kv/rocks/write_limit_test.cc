@@ -35,14 +35,17 @@ struct Level0Model {
   uint64_t files_gone = 0;
   uint64_t ingested_files = 0;
   std::optional<uint64_t> rate{};
+  bool is_catching_up = false;  ///< The writes come from the log, so the limit has no effect.
 
   uint64_t files() const {
     return static_cast<uint64_t>(written / memtable_bytes) + ingested_files - files_gone;
   }
   void step() {
     now_ns += kSampleNs;
-    written +=
-        std::min(loader_rate, static_cast<double>(rate.value_or(UINT64_MAX))) * kSampleSeconds;
+    const uint64_t allowed = is_catching_up ? UINT64_MAX : rate.value_or(UINT64_MAX);
+    if (files() < kLevel0FilesStop) {
+      written += std::min(loader_rate, static_cast<double>(allowed)) * kSampleSeconds;
+    }
     if (work_left <= 0 && files() >= 4) {
       files_taken = files();
       work_left = static_cast<double>(files_taken) * memtable_bytes * amplification;
@@ -118,6 +121,16 @@ TEST(WriteLimit, AfterTheLoad_Ends) {
   model.loader_rate = 0;
   model.run_for(90'000'000'000);
   EXPECT_FALSE(model.rate);
+}
+
+TEST(WriteLimit, AfterCatchingUp_DoesNotHoldOrdinaryWritesBack) {
+  Level0Model model{64 * kMiBytes, 200 * kMiBytes, 6, /*loader_rate=*/150 * kMiBytes};
+  model.is_catching_up = true;
+  model.run_for(120'000'000'000);
+  model.is_catching_up = false;
+  model.loader_rate = 20 * kMiBytes;
+  while (model.files() >= WritePressure::kFilesPaced) model.step();
+  EXPECT_GE(model.rate.value_or(UINT64_MAX), 20 * limits::kMiB);
 }
 
 TEST(WriteLimit, JobsThatAreStuck_LimitNothing) {
