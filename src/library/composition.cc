@@ -57,6 +57,8 @@ host::HostOptions host_options(const Options& options, const env::Address& liste
   host.compaction.tail_entries = options.log_keep_entries;
   host.compaction.backlog_bytes_max =
       options.log_in_memory ? host.compaction.tail_bytes : UINT64_MAX;
+  // A segment takes up to two descriptors, so the backlogs get a sixteenth of the program's.
+  host.log_retention.segments = env::open_files_max() / 32 / std::max(options.workers, 1U);
   host.snapshot_bytes_per_second = options.snapshot_bytes_per_second;
   if (options.keyspace) return host;
   StateMachineEngine& engine = engine_of(options);
