@@ -47,12 +47,12 @@ uint64_t in_request_budgets(uint64_t bytes, uint32_t workers) {
 }
 
 constexpr std::array<BudgetRow, kBudgetCount> kBudgetTable = {{
-    {Budget::kBlockCache, "block_cache", BudgetKind::kFixed, fraction(6, 85 * kMiB), undivided,
+    {Budget::kBlockCache, "block_cache", BudgetKind::kFixed, fraction(8, 64 * kMiB), undivided,
      "RocksDB's cache; set by -cache_mb"},
     // A split waits for a flush, and a restart applies the memtables again, so they stop growing.
     {Budget::kMemtables, "memtables", BudgetKind::kFixed, fraction(16, 48 * kMiB, 384 * kMiB),
      undivided, "RocksDB's three memtables; raised by -engine_buffer_kb"},
-    {Budget::kIdempotencyTables, "idempotency_tables", BudgetKind::kFixed, fraction(48, 10 * kMiB),
+    {Budget::kIdempotencyTables, "idempotency_tables", BudgetKind::kFixed, fraction(16, 32 * kMiB),
      undivided, "hashes of idempotency keys"},
     {Budget::kLogCache, "log_cache", BudgetKind::kFixed, fraction(8, 64 * kMiB), in_log_caches,
      "cached log entries"},

@@ -122,8 +122,9 @@ ABSL_FLAG(uint32_t, snapshot_mb_per_s, 64,
 ABSL_FLAG(
     uint32_t, memory_mb, 0,
     "MiB of memory used to size caches and queues; 0: the memory of the machine or container");
-ABSL_FLAG(uint32_t, cache_mb, 0,
-          "MiB of values that the engine caches in memory; 0: a sixth of the memory, at least 85");
+ABSL_FLAG(
+    uint32_t, cache_mb, 0,
+    "MiB of values that the engine caches in memory; 0: an eighth of the memory, at least 64");
 ABSL_FLAG(uint64_t, log_keep_entries, 1000,
           "log entries kept per group, so that members that lag behind need no snapshot");
 ABSL_FLAG(uint32_t, log_keep_mb, 0,
