@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <vector>
 
 #include "base/range_groups.h"
 #include "placement/vacancy.h"
@@ -21,6 +22,8 @@ constexpr uint64_t kManyBytesPerS = uint64_t{16} << 20;
 constexpr uint32_t kPauseDoublingsMax = 6;
 /// After this many failed merges in a row, the left range gets new replicas.
 constexpr uint32_t kFailuresBeforeRenewal = 2;
+/// Without Options::merge, a node takes part in at most so many merges per Options::split_pause_ms.
+constexpr uint64_t kMergesPerSplitPause = 4;
 
 /// Why a range is not merged with the next one, in words for users. Null: nothing hinders it.
 using Hindrance = const char*;
@@ -202,6 +205,18 @@ bool renew_a_replica(Round& round, const RangeState& range) {
   return false;
 }
 
+/// Marks the nodes on which a merge has just ended. Each merge flushes their whole engines, so
+/// merges in quick succession would fill level 0 until these nodes refuse all writes.
+std::vector<bool> resting_nodes(const Round& round) {
+  const uint64_t rest_ms = round.options().split_pause_ms / kMergesPerSplitPause;
+  std::vector<bool> is_resting(round.model().nodes().size());
+  for (const RangeState& range : round.model().ranges()) {
+    if (range.merge_ended_ms == 0 || round.now_ms() - range.merge_ended_ms >= rest_ms) continue;
+    for (const Replica& replica : range.replicas) is_resting[replica.node] = true;
+  }
+  return is_resting;
+}
+
 Hindrance hindrance_of(const Round& round, RangeIndex index) {
   const Model& model = round.model();
   const RangeState& left = model.ranges()[index];
@@ -233,10 +248,16 @@ void merge_ranges(Round& round, RangeIndex& cursor) {
   if (!are_merges_on(round.options())) return;
   const Model& model = round.model();
   const size_t all = model.ranges().size();
+  std::vector<bool> is_resting;  // Most rounds find no pair, and do not need it.
   for (size_t i = 0; i < std::min(all, kMergeChecksMax); ++i) {
     cursor = static_cast<RangeIndex>((cursor + 1) % all);
     if (hindrance_of(round, cursor) != nullptr) continue;
     const RangeState& left = model.ranges()[cursor];
+    if (!round.options().merge) {
+      if (is_resting.empty()) is_resting = resting_nodes(round);
+      const auto rests = [&](const Replica& replica) -> bool { return is_resting[replica.node]; };
+      if (std::ranges::any_of(left.replicas, rests)) continue;
+    }
     if (renew_a_replica(round, left)) continue;
     const GroupId right = model.ranges()[model.find_start(left.end)].id;
     round.begin({.kind = ActionKind::kMerge,

@@ -306,6 +306,16 @@ TEST_F(TinyMerge, RangesThatAQueueHasLeft_AreGoneWithinMinutes) {
   EXPECT_EQ(cluster_.ranges().at(range_id(0)).end, border(20));
 }
 
+TEST_F(TinyMerge, NodesOfAMerge_RestBeforeTheNextOne) {
+  start_automatic(3, {{1, 2, 3}, {2, 3, 1}, {3, 1, 2}, {1, 2, 3}, {2, 3, 1}, {3, 1, 2}});
+  const std::vector<Action> first = merges(2);
+  ASSERT_THAT(first, SizeIs(1));
+  cluster_.finish(first[0]);
+  EXPECT_THAT(merges(), IsEmpty());
+  cluster_.pass(3'000);
+  EXPECT_THAT(merges(), SizeIs(1));
+}
+
 TEST_F(TinyMerge, MergeThatKeepsFailing_WaitsLonger_AndRenewsTheLeftRange) {
   start_automatic(4, {{1, 2, 3}, {2, 3, 1}});
   for (int failure = 0; failure < 2; ++failure) {
