@@ -125,12 +125,12 @@ TEST_F(LevelsTest, SortedLoad_AfterASnapshotHasEnded_IsNotRewritten) {
 }
 
 TEST_F(LevelsTest, ManySmallFlushes_DoNotRewriteTheNextLevel) {
-  reopen(64 * kMiB);
+  reopen(16 * kMiB);  // The smallest default.
   load_scattered(8, 500);
   ASSERT_EQ(engine_->stats().l0_files, 0U);
   // RocksDB alone would rewrite the 4 MB after every 240 kB.
   EXPECT_LT(writes_per_byte([&] { load_scattered(32, 30); }), 5);
-  EXPECT_LT(engine_->stats().l0_files, level0_limits(64 * kMiB).files);
+  EXPECT_LT(engine_->stats().l0_files, level0_limits(16 * kMiB).files);
 }
 
 TEST_F(LevelsTest, LittleFreeSpace_ShrinksLevel0_UntilThereIsRoomAgain) {

@@ -74,8 +74,9 @@ TableList worth_merging(TableList level0, uint64_t spanned_bytes, uint64_t files
 }  // namespace
 
 Level0Limits level0_limits(uint64_t memtable_bytes) {
-  const uint64_t files = std::clamp<uint64_t>(memtable_bytes / (8 * limits::kMiB), 4, 8);
-  return {files, files * memtable_bytes};
+  const uint64_t memtables = std::clamp<uint64_t>(memtable_bytes / (8 * limits::kMiB), 4, 8);
+  const uint64_t files = memtable_bytes < 16 * limits::kMiB ? 4 : 8;
+  return {files, memtables * memtable_bytes};
 }
 
 Level0Plan plan_level0(const rocksdb::ColumnFamilyMetaData& tree, const KeySamples& samples,
