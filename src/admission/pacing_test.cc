@@ -26,6 +26,7 @@ class PacingTest : public ::testing::Test {
   static constexpr GroupId kShared{1};     ///< On the first two nodes.
   static constexpr GroupId kElsewhere{2};  ///< On the first and the third.
   static constexpr GroupId kEverywhere{3};
+  static constexpr GroupId kDrained{4};  ///< Everywhere, but the third node is drained.
   static constexpr size_t kSlow = 1;
 
   struct Node {
@@ -33,6 +34,7 @@ class PacingTest : public ::testing::Test {
         : pacer(test.env_.clock(),
                 [](GroupId group) {
                   if (group == kEverywhere) return std::vector{NodeId(1), NodeId(2), NodeId(3)};
+                  if (group == kDrained) return std::vector{NodeId(1), NodeId(2), NodeId()};
                   return std::vector{NodeId(1), NodeId(group.value + 1)};
                 }),
           windows(*test.executor_, test.env_.clock(), kWaitingBytesMax, &pacer),
@@ -251,6 +253,12 @@ TEST_F(PacingTest, SmallWrites_ArePacedUnlessTheNoticeSparesThem) {
 TEST_F(PacingTest, SlowMinority_DoesNotDelaySmallWrites) {
   slow_down({1});
   EXPECT_EQ(start({0, account_of("a"), kEverywhere, 4'096, -1}, 300).started, 300U);
+}
+
+TEST_F(PacingTest, SlowNode_RemainsAMinority_WhileAnotherIsDrained) {
+  nodes_[2].limit = PaceExchange::Limit{1};
+  slow_down({1});
+  EXPECT_EQ(start({0, account_of("a"), kDrained, 4'096, -1}, 300).started, 300U);
 }
 
 TEST_F(PacingTest, SlowMinority_PacesALoader_ButNotToACrawl) {

@@ -36,14 +36,16 @@ bool is_vital_command(std::string_view command) {
 }
 
 /// A group does not depend on its learners. An operator drains a node whose disk is failing, so
-/// that it no longer slows the others down.
+/// that it no longer slows the others down. It still votes, so an empty id takes its place.
+/// Otherwise one slow node of three would count as a majority during every rolling restart.
 std::vector<NodeId> pacing_members(const registry::RegistryView& view, GroupId group) {
   std::vector<NodeId> nodes;
   const registry::GroupRecord* const record = view.group(group);
   if (record == nullptr) return nodes;
   for (const registry::MemberRecord& member : record->members) {
+    if (!member.voter || member.leaving) continue;
     const NodeId node = member.replica.node();
-    if (member.voter && !member.leaving && !cluster::is_drained(view, node)) nodes.push_back(node);
+    nodes.push_back(cluster::is_drained(view, node) ? NodeId() : node);
   }
   return nodes;
 }
