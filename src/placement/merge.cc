@@ -22,7 +22,7 @@ constexpr uint64_t kManyBytesPerS = uint64_t{16} << 20;
 constexpr uint32_t kPauseDoublingsMax = 6;
 /// After this many failed merges in a row, the left range gets new replicas.
 constexpr uint32_t kFailuresBeforeRenewal = 2;
-/// Without Options::merge, a node takes part in at most so many merges per Options::split_pause_ms.
+/// A node that rests takes part in at most so many merges per Options::split_pause_ms.
 constexpr uint64_t kMergesPerSplitPause = 4;
 
 /// Why a range is not merged with the next one, in words for users. Null: nothing hinders it.
@@ -205,6 +205,11 @@ bool renew_a_replica(Round& round, const RangeState& range) {
   return false;
 }
 
+/// Only an operator who lets all ranges merge within seconds gets merges without a pause.
+bool do_nodes_rest(const Options& options) {
+  return !options.merge || options.merge_after_ms >= options.split_pause_ms;
+}
+
 /// Marks the nodes on which a merge has just ended. Each merge flushes their whole engines, so
 /// merges in quick succession would fill level 0 until these nodes refuse all writes.
 std::vector<bool> resting_nodes(const Round& round) {
@@ -253,7 +258,7 @@ void merge_ranges(Round& round, RangeIndex& cursor) {
     cursor = static_cast<RangeIndex>((cursor + 1) % all);
     if (hindrance_of(round, cursor) != nullptr) continue;
     const RangeState& left = model.ranges()[cursor];
-    if (!round.options().merge) {
+    if (do_nodes_rest(round.options())) {
       if (is_resting.empty()) is_resting = resting_nodes(round);
       const auto rests = [&](const Replica& replica) -> bool { return is_resting[replica.node]; };
       if (std::ranges::any_of(left.replicas, rests)) continue;

@@ -181,6 +181,16 @@ TEST_F(Merge, AtATime_OnePerNodeAndEightPerCluster) {
   EXPECT_THAT(merges(), IsEmpty());
 }
 
+TEST_F(Merge, NodesOfAMerge_RestBeforeTheNextOne) {
+  start(3, {{1, 2, 3}, {2, 3, 1}, {3, 1, 2}, {1, 2, 3}, {2, 3, 1}, {3, 1, 2}});
+  const std::vector<Action> first = merges(60);
+  ASSERT_THAT(first, SizeIs(1));
+  cluster_.finish(first[0]);
+  EXPECT_THAT(merges(), IsEmpty());
+  cluster_.pass(3'000);
+  EXPECT_THAT(merges(), SizeIs(1));
+}
+
 TEST_F(Merge, RangesThatMerge_GetNoOtherAction) {
   start_pair();
   cluster_.add_node(5);
