@@ -210,4 +210,5 @@ int main(int argc, char** argv) {
     return 2;
   }
   multiraft::kv::compare(argv[1], seconds, rounds);
+  return 0;
 }
