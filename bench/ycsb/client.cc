@@ -29,7 +29,7 @@
 
 #include "protocol.h"
 
-namespace bench {
+namespace multiraft::bench {
 namespace {
 
 using Clock = std::chrono::steady_clock;
@@ -288,9 +288,10 @@ class Client {
 };
 
 }  // namespace
-}  // namespace bench
+}  // namespace multiraft::bench
 
 int main(int argc, char** argv) {
+  namespace bench = multiraft::bench;
   const std::map<std::string, std::unique_ptr<bench::Protocol> (*)()> protocols = {
       {"multiraft", bench::make_multiraft_protocol},
       {"postgres", bench::make_postgres_protocol},
@@ -302,4 +303,5 @@ int main(int argc, char** argv) {
   for (int i = 3; i < argc; ++i) ports.push_back(static_cast<uint16_t>(std::stoul(argv[i])));
   bench::Client client(protocols.at(argv[1]), std::stoul(argv[2]), ports);
   for (std::string line; std::getline(std::cin, line);) client.run(bench::Job(line));
+  return 0;
 }

@@ -11,7 +11,7 @@
 
 #include "protocol.h"
 
-namespace bench {
+namespace multiraft::bench {
 namespace {
 
 std::string varint(uint64_t number) {
@@ -215,4 +215,4 @@ class EtcdProtocol final : public Protocol {
 
 std::unique_ptr<Protocol> make_etcd_protocol() { return std::make_unique<EtcdProtocol>(); }
 
-}  // namespace bench
+}  // namespace multiraft::bench

@@ -6,7 +6,7 @@
 #include "../common/idempotency_keys.h"
 #include "protocol.h"
 
-namespace bench {
+namespace multiraft::bench {
 namespace {
 
 /// memmem() is much faster than find() on pages of many rows.
@@ -62,7 +62,8 @@ class MultiraftProtocol final : public Protocol {
   }
 
   void write(const std::string& method_and_path, std::string_view body) {
-    output += method_and_path + " HTTP/1.1\r\nHost: localhost\r\n" + idempotency_header_lines() +
+    output += method_and_path + " HTTP/1.1\r\nHost: localhost\r\n" +
+              ::bench::idempotency_header_lines() +
               "Content-Length: " + std::to_string(body.size()) + "\r\n\r\n";
     output += body;
   }
@@ -97,4 +98,4 @@ std::unique_ptr<Protocol> make_multiraft_protocol() {
   return std::make_unique<MultiraftProtocol>();
 }
 
-}  // namespace bench
+}  // namespace multiraft::bench

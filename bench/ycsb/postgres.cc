@@ -8,7 +8,7 @@
 
 #include "protocol.h"
 
-namespace bench {
+namespace multiraft::bench {
 namespace {
 
 using namespace std::string_view_literals;
@@ -108,4 +108,4 @@ class PostgresProtocol final : public Protocol {
 
 std::unique_ptr<Protocol> make_postgres_protocol() { return std::make_unique<PostgresProtocol>(); }
 
-}  // namespace bench
+}  // namespace multiraft::bench

@@ -7,7 +7,7 @@
 #include <string>
 #include <string_view>
 
-namespace bench {
+namespace multiraft::bench {
 
 /// The keys of accounts begin with this prefix. Their values are decimal numbers.
 inline constexpr std::string_view kAccountPrefix = "account-";
@@ -47,4 +47,4 @@ inline void append_big_endian(std::string& bytes, size_t number, int size) {
   for (int i = size - 1; i >= 0; --i) bytes += static_cast<char>(number >> (8 * i));
 }
 
-}  // namespace bench
+}  // namespace multiraft::bench
