@@ -93,6 +93,8 @@ class WriteWindows {
     }
     enqueue(waiting_write(account, write, std::move(start)));
   }
+  /// True while any node of the cluster limits the rate of writes.
+  bool is_pacing() const { return pacer_ != nullptr && pacer_->is_active() && !lifetime_.ended(); }
   /// True if a write may have to wait.
   bool is_full(const Account& account, GroupId group) const;
   /// Fails if the tenant sends writes so much faster than the group applies them that another one
@@ -143,7 +145,6 @@ class WriteWindows {
   void refuse(Waiting waiting, Status why);
   void enqueue(Waiting waiting);
   void enter(Waiting waiting);
-  bool is_pacing() const { return pacer_ != nullptr && pacer_->is_active() && !lifetime_.ended(); }
   void pace(const Account& account, const Write& write, Start start);
   void release_paced();
   Status check(const Waiting& waiting) const;

@@ -7,6 +7,7 @@
 #include <set>
 #include <utility>
 
+#include "admission/write_windows.h"
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "base/small_limits.h"
@@ -19,6 +20,8 @@ namespace {
 /// Limits the parts with gets that are in flight, because each response may have 12 MiB and its
 /// size is not known until it arrives. Parts without gets all run at once.
 constexpr size_t kReadingPartsMax = 8;
+/// Pacing accepts writes for the next two seconds, so the disk stays busy during this pause.
+constexpr int64_t kPacedPartPauseNs = 500 * env::kMillisecond;
 
 class Batch : public std::enable_shared_from_this<Batch> {
  public:
@@ -27,6 +30,7 @@ class Batch : public std::enable_shared_from_this<Batch> {
         operations_(std::move(operations)),
         done_(std::move(done)),
         open_(operations_.size()),
+        paced_time_(scope_.ranges.retry_for(scope_.caller.account)),
         queue_time_(scope_.ranges.options.patience_ns) {
     answer_.results.resize(operations_.size());
   }
@@ -108,11 +112,31 @@ class Batch : public std::enable_shared_from_this<Batch> {
           self->reading_ -= reads ? 1 : 0;
           if (reply.is_ok()) {
             self->take(part, writes, reply_as<service::WriteAnswer>(std::move(reply)));
+          } else if (writes && self->may_wait_for_pacing(reply.error())) {
+            self->postpone(std::move(part));
           } else {
             self->refused(std::move(part), reply);
           }
           self->run_queued();
         });
+  }
+
+  // Each part takes a turn of its own, so a single batch can ask for more turns than pacing gives
+  // out in advance. A part that is refused as overload was not applied. It is sent again for as
+  // long as other parts succeed, so that the batch proceeds at the rate of the disk.
+  bool may_wait_for_pacing(const service::Error& error) {
+    const RangeCaller& ranges = scope_.ranges;
+    return error.code == StatusCode::kOverloaded && error.reason.empty() && !ranges.is_stopped() &&
+           ranges.options.windows != nullptr && ranges.options.windows->is_pacing() &&
+           paced_time_.has_time(ranges.clock.now() + kPacedPartPauseNs);
+  }
+
+  void postpone(Part part) {
+    // This wait must not use up the time for following a split.
+    part.retry.progress();
+    scope_.ranges.later(kPacedPartPauseNs, [self = shared_from_this(), part = std::move(part)] {
+      self->divide(part);
+    });
   }
 
   void refused(Part part, const RangeReply& reply) {
@@ -133,6 +157,7 @@ class Batch : public std::enable_shared_from_this<Batch> {
 
   void take(const Part& part, bool writes, Routed<service::WriteAnswer> reply) {
     queue_time_.progress();
+    paced_time_.progress();
     kv::Outcome& outcome = std::get<service::WriteAnswer>(reply.result).outcome;
     if (std::optional<kv::AddFailure> failure = kv::add_failure_of(outcome)) {
       if (failure->position < part.places.size())
@@ -188,6 +213,7 @@ class Batch : public std::enable_shared_from_this<Batch> {
   BatchAnswer answer_;
   size_t open_;  ///< Operations without a result.
   std::set<std::string, std::less<>> borders_;
+  Retry paced_time_;
   // -- Parts with gets.
   std::deque<Part> queued_;
   Retry queue_time_;

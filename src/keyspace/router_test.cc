@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "admission/testing/callers.h"
+#include "admission/write_windows.h"
 #include "base/cluster_version.h"
 #include "base/range_groups.h"
 #include "env/sim/sim_environment.h"
@@ -520,6 +521,33 @@ TEST_F(RouterTest, Batch_HasOneLimitForAllItsValues) {
   EXPECT_EQ(count_of(answer, StatusCode::kTooLarge), 17U);
   EXPECT_LT(asked_.size(), keys.size());
   EXPECT_EQ(node(1).budget->used(), 3 * kValueBytes);
+}
+
+TEST_F(RouterTest, Batch_WhileWritesArePaced_RetriesRefusedParts_AsLongAsOthersSucceed) {
+  admission::WritePacer pacer(env_.clock(), [](GroupId) { return std::vector<NodeId>(); });
+  const admission::WriteWindows windows(*executor_, env_.clock(), limits::kMiB, &pacer);
+  start({.windows = &windows});
+  add_lettered_ranges(3);
+  const std::vector<kv::Operation> puts{{Op::kPut, "a"}, {Op::kPut, "b"}, {Op::kPut, "c"}};
+  const service::Error overloaded{StatusCode::kOverloaded, "its turn is too far away"};
+  node(3).cluster.fail_with(overloaded);
+  node(4).cluster.fail_with(overloaded);
+  EXPECT_EQ(count_of(batch(puts), StatusCode::kOverloaded), 2U);
+  EXPECT_THAT(asked_, ElementsAre(2, 3, 4)) << "without pacing, an overload is reported at once";
+
+  pacer.on_notice(NodeId(3), {limits::kMiB});
+  EXPECT_EQ(count_of(batch(puts), StatusCode::kOverloaded), 2U) << "nothing has made progress";
+
+  asked_.clear();
+  after(4 * env::kSecond, [this] { node(3).cluster.fail_with(std::nullopt); });
+  after(8 * env::kSecond, [this] { node(4).cluster.fail_with(std::nullopt); });
+  EXPECT_EQ(count_of(batch(puts), StatusCode::kOk), 3U);
+  EXPECT_EQ(std::ranges::count(asked_, 2U), 1);
+
+  asked_.clear();
+  node(4).link = Link::kLosesAnswers;
+  EXPECT_EQ(count_of(batch(puts), StatusCode::kUnknownOutcome), 1U);
+  EXPECT_THAT(asked_, ElementsAre(2, 3, 4));
 }
 
 TEST_F(RouterTest, LargeAnswers_WaitForEarlierOnesToTheSameNode_UnlessItIsSilent) {
