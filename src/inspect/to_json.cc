@@ -116,7 +116,8 @@ object key_value_command(std::string_view data) {
       out["value_bytes"] = command.value.size();
       break;
     case kv::CommandKind::kDelete:
-      out["delete"] = printable(command.key);
+      out[command.stamp && command.stamp->sweeps ? "sweep_from" : "delete"] =
+          printable(command.key);
       break;
     case kv::CommandKind::kDeleteRange:
       out["delete_from"] = printable(command.key);

@@ -444,7 +444,10 @@ Status check_known(std::string_view payload) {
 uint32_t version_needed(std::string_view payload) {
   // A command that this program does not know must not be proposed.
   if (!check_known(payload)) return std::numeric_limits<uint32_t>::max();
-  if (is_stamped(payload)) return version_of(Feature::kStamps);
+  if (is_stamped(payload)) {
+    const bool sweeps = stamp_of(payload).value_or(Stamp()).sweeps;
+    return version_of(sweeps ? Feature::kTinyMerges : Feature::kStamps);
+  }
   if (has_add(payload)) return version_of(Feature::kCounters);
   const CommandKind kind = encoded_kind(payload);
   if (kind == kKeepingAbsorb) return version_of(Feature::kKeepingAbsorb);

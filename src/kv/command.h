@@ -200,6 +200,7 @@ struct Stamp {
   uint64_t fingerprint = 0;
   bool only_looks_up = false;  ///< Returns the stored response, and never executes the command.
   bool saves_memory = false;   ///< The group keeps no more than limits::kIdempotencyKeysMax keys.
+  bool sweeps = false;         ///< See encode_sweep().
   friend bool operator==(const Stamp&, const Stamp&) = default;
 };
 
@@ -288,6 +289,9 @@ std::optional<Stamp> stamp_of(std::string_view command);
 uint64_t fingerprint_of(std::string_view command);
 /// A command that returns the stored response to a request whose first key is `key`.
 SharedBytes encode_lookup(std::string_view key, std::string_view token, Stamp stamp);
+/// Makes the range that begins at `start` forget some of the idempotency keys that are overdue, or
+/// that merges have added beyond its limits. The result is kApplied if more of them remain.
+SharedBytes encode_sweep(std::string_view start);
 
 /// How many keys a command other than a step reads or writes, from its first bytes alone. nullopt
 /// if it names a span.

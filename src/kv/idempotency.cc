@@ -143,6 +143,13 @@ bool IdempotencyIndex::has_too_many(WallTime now, bool saves_memory) const {
          sum.row_bytes + small_answer_bytes > kRecentRowBytesMax;
 }
 
+bool IdempotencyIndex::has_inherited_surplus(WallTime now) const {
+  if (empty() || !oldest().is_inherited || is_request_recent(oldest().time, now)) return false;
+  const IdempotencyTotals& sum = totals();
+  return sum.all.count > merged_keys_max() || sum.row_bytes > kMergedRowBytesMax ||
+         sum.all.answer_bytes > kMergedAnswerBytesMax;
+}
+
 bool IdempotencyIndex::has_too_many_results(size_t answer_bytes) const {
   const IdempotencyTotals& sum = totals();
   if (sum.all.large_answer_bytes == 0 || answer_bytes <= small_answer_bytes_max()) return false;

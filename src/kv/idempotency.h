@@ -128,6 +128,8 @@ class IdempotencyIndex {
   bool displaced_by(size_t answer_bytes) const;
   /// The rule of all other groups. It keeps recent requests, unless `saves_memory` is set.
   bool has_too_many(WallTime now, bool saves_memory) const;
+  /// True if the oldest request is not recent, and merges have added it beyond the limits.
+  bool has_inherited_surplus(WallTime now) const;
   /// True if a large response must lose its results before one of `answer_bytes` is added.
   bool has_too_many_results(size_t answer_bytes) const;
   /// True if such a response could only displace one from the last second. The new one is then

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/small_limits.h"
 #include "kv/applier.h"
 #include "kv/row_keys.h"
 #include "kv/stored_value.h"
@@ -143,6 +144,7 @@ Result<Response> IdempotencyKeeper::begin(const KeyedRequest& request, RowStore&
     if (!index_->empty()) horizon_->forget(index_->oldest().time, now);
   }
   if (horizon_) horizon_->notice_clock(now);
+  if (request.command.stamp && request.command.stamp->sweeps) return sweep(request, rows);
   const size_t overdue_max = horizon_ ? limits::kIdempotencyKeysMax : SIZE_MAX;
   for (size_t i = 0; i < overdue_max && index_->overdue(now); ++i) {
     MR_RETURN_IF_ERROR(drop_oldest(request, rows));
@@ -152,6 +154,17 @@ Result<Response> IdempotencyKeeper::begin(const KeyedRequest& request, RowStore&
 }
 
 // -- Remembering and forgetting.
+
+Result<Response> IdempotencyKeeper::sweep(const KeyedRequest& request, RowStore& rows) {
+  const WallTime now = request.command.time;
+  const auto has_more = [&] { return index_->overdue(now) || index_->has_inherited_surplus(now); };
+  const size_t swept_max = limit_of("swept idempotency keys", 1'000);
+  for (size_t i = 0; i < swept_max && has_more(); ++i) {
+    MR_RETURN_IF_ERROR(drop_oldest(request, rows));
+  }
+  store_horizon(request.descriptor, request.revision(), rows);
+  return response_of(has_more() ? ResultCode::kApplied : ResultCode::kEnded);
+}
 
 Status IdempotencyKeeper::drop_oldest(const KeyedRequest& request, RowStore& rows) {
   const RememberedRequest oldest = index_->oldest();

@@ -50,6 +50,7 @@ class IdempotencyKeeper {
   Status load_horizon(const RangeDescriptor& descriptor, RowStore& rows);
   Status load(const RangeDescriptor& descriptor, RowStore& rows);
   Result<std::optional<ApplyResult>> find_response(const KeyedRequest& request, RowStore& rows);
+  Result<std::optional<ApplyResult>> sweep(const KeyedRequest& request, RowStore& rows);
   Status drop_oldest(const KeyedRequest& request, RowStore& rows);
   Status make_room(const KeyedRequest& request, size_t answer_bytes, RowStore& rows);
   void store_horizon(const RangeDescriptor& descriptor, Revision revision, RowStore& rows);

@@ -14,6 +14,7 @@ namespace {
 
 constexpr uint8_t kOnlyLooksUp = 1;
 constexpr uint8_t kSavesMemory = 2;
+constexpr uint8_t kSweepsKeys = 4;
 constexpr size_t kTokenSizeOffset = 3;
 
 /// The bytes between the version and the stamp.
@@ -43,7 +44,8 @@ SharedBytes with_stamp(std::string_view command, const Stamp& stamp) {
       out = std::copy_n(reinterpret_cast<const char*>(&number), sizeof number, out);
     }
     *out = static_cast<char>((stamp.only_looks_up ? kOnlyLooksUp : 0) |
-                             (stamp.saves_memory ? kSavesMemory : 0));
+                             (stamp.saves_memory ? kSavesMemory : 0) |
+                             (stamp.sweeps ? kSweepsKeys : 0));
   });
 }
 
@@ -51,11 +53,12 @@ std::optional<Stamp> decode_stamp(std::string_view bytes) {
   Stamp stamp;
   uint8_t flags = 0;
   if (!decode_fields(bytes, stamp.first_attempt, stamp.fingerprint, flags) ||
-      flags > (kOnlyLooksUp | kSavesMemory)) {
+      (flags > (kOnlyLooksUp | kSavesMemory) && flags != (kOnlyLooksUp | kSweepsKeys))) {
     return std::nullopt;
   }
   stamp.only_looks_up = (flags & kOnlyLooksUp) != 0;
   stamp.saves_memory = (flags & kSavesMemory) != 0;
+  stamp.sweeps = (flags & kSweepsKeys) != 0;
   return stamp;
 }
 
@@ -74,6 +77,11 @@ uint64_t fingerprint_of(std::string_view command) {
 SharedBytes encode_lookup(std::string_view key, std::string_view token, Stamp stamp) {
   stamp.only_looks_up = true;
   return with_stamp(encode_delete(key, {.token = token}), stamp);
+}
+
+SharedBytes encode_sweep(std::string_view start) {
+  constexpr std::string_view kLowestKey("\0", 1);
+  return encode_lookup(std::max(start, kLowestKey), "sweep", {.first_attempt = {}, .sweeps = true});
 }
 
 }  // namespace multiraft::kv

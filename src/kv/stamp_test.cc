@@ -83,6 +83,7 @@ class StampedKeys : public ::testing::TestWithParam<testing::EngineKind> {
 
   const SmallLimits limits_{[](std::string_view name, size_t usual, size_t) -> size_t {
     if (name == "idempotency keys" || name == "merged idempotency keys") return 4;
+    if (name == "swept idempotency keys") return 2;
     if (name == "large answer") return 100;
     return name == "idempotency answers" ? 1'000 : usual;
   }};
@@ -133,6 +134,31 @@ TEST_P(StampedKeys, Merge_KeepsTheLaterHorizon) {
   fill("y", kRecentMs);
   ranges_.merge("m");
   EXPECT_EQ(run("z", paid).code, ResultCode::kForgotten);
+}
+
+TEST_P(StampedKeys, Sweep_ForgetsWhatMergesHaveAddedBeyondTheLimit_ButNothingRecent) {
+  const SharedBytes sweep = encode_sweep("");
+  EXPECT_EQ(sweep.view().back(), '\5');
+  EXPECT_EQ(version_needed(sweep), 5U);
+  const std::string lowest(1, '\0');
+  run(lowest, encode_put(lowest, "kept"));
+  ranges_.split("m");
+  std::vector<SharedBytes> puts;
+  for (const char* key : {"a", "w", "b", "x", "c", "y", "d", "z"}) {
+    now_ = now_ + 1'000;
+    run(key, puts.emplace_back(stamped(put_with_key(key, "v", key))));
+  }
+  ranges_.merge("m");
+  EXPECT_EQ(run("a", sweep).code, ResultCode::kEnded);
+  EXPECT_TRUE(run("a", puts[0]).replayed);
+
+  now_ = now_ + kRecentMs;
+  EXPECT_EQ(run("a", sweep).code, ResultCode::kApplied);
+  EXPECT_EQ(run("a", sweep).code, ResultCode::kEnded);
+  ranges_.move("a");
+  EXPECT_EQ(run("a", puts[3]).code, ResultCode::kForgotten);
+  EXPECT_TRUE(run("a", puts[4]).replayed);
+  EXPECT_EQ(value_of(lowest), "kept");
 }
 
 TEST_P(StampedKeys, ClockOfTheClient_CannotCauseASecondExecution) {

@@ -10,6 +10,7 @@ from harness import BIN, Cluster, Node, eventually
 from test_merges import borders, split
 from test_placement import DEADLINE_S, ctl, send
 from test_ranges import ranges_of
+from test_retries import KEYS_MAX, first_attempt, write_with_new_keys
 
 # The planner also waits for ten election timeouts after each change of the boundaries.
 FLAGS = ["-election_ms=300", "-workers=1", "-range_max_mb=1", "-merge_after_s=1"]
@@ -68,6 +69,25 @@ def test_Queue_LeavesNoEmptyRanges_AlsoAfterANodeWasDown(new_cluster: NewCluster
     wait_boundaries(node, pinned, "users/")
     assert ctl(node, "range", "release", "--all") == "released boundaries: 2\n"
     wait_boundaries(cluster[3])
+
+
+@pytest.mark.long
+def test_MergedRange_WithoutWrites_ForgetsIdempotencyKeysBeyondItsLimit(
+    new_cluster: NewCluster,
+) -> None:
+    # No key is forgotten in its first twelve seconds, so the merges wait for longer than that.
+    node = new_cluster(flags=["-election_ms=300", "-split_ops=0", "-merge_after_s=13"]).start(1)[1]
+    split(node, *"bcdefghijkl")
+    oldest = ("PUT", "/v1/kv/a", b"v", first_attempt(node, "oldest"))
+    assert node.ask(*oldest).status == 204
+    for key in "bcdefghijkl":
+        write_with_new_keys(node, f"/v1/kv/{key}", KEYS_MAX)
+    newest = ("PUT", "/v1/kv/a", b"v", first_attempt(node, "newest"))
+    assert node.ask(*newest).status == 204
+    ctl(node, "range", "release", "--all")
+    eventually(lambda: len(borders(node)) == 1, "all ranges are merged", 300)
+    eventually(lambda: node.request(*oldest).status == 504, "the oldest key is forgotten")
+    assert node.ask(*newest).headers["Idempotency-Replayed"] == "true"
 
 
 @pytest.mark.long

@@ -8,6 +8,7 @@
 #include "cluster/common/ask.h"
 #include "cluster/common/local_range.h"
 #include "cluster/common/roll_call.h"
+#include "kv/command.h"
 #include "kv/range_merge.h"
 
 namespace multiraft::cluster {
@@ -50,9 +51,15 @@ void RangeMerger::step(const MergeDuty& duty, const RangeFacts& facts, Again aga
     case MergeDuty::Kind::kDecide:
       return decide(merge, facts, std::move(again));
     case MergeDuty::Kind::kReportAbsorbed:
+      return report_decision(merge, /*absorbed=*/true,
+                             [this, range = merge.left, start = facts.descriptor.start,
+                              again = std::move(again)](int64_t pause_ns) mutable {
+                               // A pause means that the report has failed, and will be retried.
+                               if (pause_ns == 0) sweep(range, kv::encode_sweep(start));
+                               again(pause_ns);
+                             });
     case MergeDuty::Kind::kReportCancelled:
-      return report_decision(merge, duty.kind == MergeDuty::Kind::kReportAbsorbed,
-                             std::move(again));
+      return report_decision(merge, /*absorbed=*/false, std::move(again));
   }
 }
 
@@ -176,6 +183,17 @@ void RangeMerger::propose(GroupId range, Term term, kv::CommandKind kind, const 
             if (applied) measure(kind, step, proposed);
             again(applied ? 0 : context_.timing.heartbeat_ns);
           }));
+}
+
+// Otherwise only writes make a range forget idempotency keys, and the range that absorbs the empty
+// ranges of a queue gets none. If a sweep fails, the one after the next merge does its work.
+void RangeMerger::sweep(GroupId range, const SharedBytes& command) {
+  if (kv::version_needed(command) > context_.view()->cluster_version()) return;
+  auto swept = [this, range, command](const host::WriteResult& result) {
+    if (result.status && result.result.code == 0) sweep(range, command);
+  };
+  context_.host.write(range, command, context_.executor,
+                      context_.guard_posted<host::WriteResult>(std::move(swept)));
 }
 
 void RangeMerger::measure(kv::CommandKind applied, const kv::MergeStep& step,

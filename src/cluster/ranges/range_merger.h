@@ -58,6 +58,7 @@ class RangeMerger {
   void judge_states(const MergeReadyQuery& query, Callback<void(Status)> done);
   void propose(GroupId range, Term term, kv::CommandKind kind, const kv::MergeStep& step,
                Again again);
+  void sweep(GroupId range, const SharedBytes& command);
   void measure(kv::CommandKind applied, const kv::MergeStep& step, env::MonotonicTime proposed);
   void report(const registry::RegistryCommand& command, std::string event, Again again);
   void report_decision(const kv::MergeStep& step, bool absorbed, Again again);

@@ -129,6 +129,7 @@ class IndexHistory : public ::testing::TestWithParam<uint64_t> {
       return sent_[sent_.size() - 1 - random_.below(std::min<size_t>(sent_.size(), 60))];
     }
     if (random_.chance(0.1)) return encode_put(key, std::string(random_.below(300), 'v'));
+    if (step_ >= kUnstampedSteps && random_.chance(0.05)) return encode_sweep(key);
     const std::string token = std::to_string(random_.chance(0.3) ? random_.below(30) : ++tokens_);
     const std::string end = key + "z";
     Stamp stamp{now_, 0, false, random_.chance(0.05)};
