@@ -103,8 +103,10 @@ def test_EveryProblemOfHealth_HasAState() -> None:
     assert not set(problem_codes()) - set(STATES), "add them to degraded_states.py"
 
 
-@pytest.mark.long
-@pytest.mark.parametrize("code", problem_codes())
+@pytest.mark.parametrize("code", [
+    code if code == "disk_low" else pytest.param(code, marks=pytest.mark.long)
+    for code in problem_codes()
+])
 def test_WithdrawnCredentials_AreRefusedInEachDegradedState(site: Site, code: str) -> None:
     made: list[Credentials] = []
 

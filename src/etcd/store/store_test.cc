@@ -67,6 +67,14 @@ TEST_F(Spans, OfFewKeys_EnlargeTheNextBurst_AndThoseOfManyKeysShrinkIt) {
   EXPECT_LE(burst("c"), 2U);
 }
 
+TEST_F(Spans, ThousandMutexes_OverDistantLinks_AreAllTaken) {
+  hosts_.network().set_delay({10 * env::kMillisecond, 10 * env::kMillisecond});
+  std::vector<Client> clients;
+  for (int i = 0; i < 1'000; ++i) clients.push_back(start_mutex(std::to_string(i), i));
+  clients.push_back(start_put(0, "behind the burst"));
+  for (const Client& client : clients) ASSERT_EQ(outcome(client), "");
+}
+
 class Listings : public testing::SimStoreTest {};
 
 TEST_F(Listings, OfLeases_AreInTheOrderOfExpiry) {
