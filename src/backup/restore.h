@@ -86,8 +86,8 @@ class Restorer {
   Result<bool> start(const registry::RegistryView& former);
   /// Compares this run with the recorded restores. False if there is nothing left to do.
   Result<bool> check_history();
-  /// Waits a little for nodes and deletions that are in the way, and then refuses.
   Status skip_unused_default_group();
+  /// Waits a little for nodes and deletions that are in the way, and then refuses.
   Status check_obstacles(const registry::RegistryView& former);
   /// Ends the record if the cluster has refused the groups of a new restore. False if it stays.
   bool withdraw(const Status& failure);
