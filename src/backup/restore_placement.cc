@@ -124,7 +124,8 @@ void Restorer::release_boundaries(const registry::RegistryView& former) {
     if (released) continue;
     // An older cluster has no automatic boundaries, which is no reason to fail the restore.
     return options_.warn("the restored ranges will not be merged when they become empty (" +
-                         released.message() + "). To allow that, run `multiraftctl range release`");
+                         released.message() +
+                         "). To allow that, run `multiraftctl range release --all`");
   }
 }
 

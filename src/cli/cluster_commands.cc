@@ -99,7 +99,7 @@ void show_health(Session& session, const json::value& health) {
   if (has_zones) {
     session.write(
         "\n" +
-        to_table({{"ZONE", "name"}, {"NODES", "nodes"}, {"CRITICAL GROUPS", "critical_groups"}},
+        to_table({{"ZONE", "name"}, {"NODE IDS", "nodes"}, {"CRITICAL GROUPS", "critical_groups"}},
                  *zones));
   }
   for (const json::value& reason : list_in(health, "reasons")) {

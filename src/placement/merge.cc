@@ -53,7 +53,8 @@ class Pair {
     if (has_rule_border()) return "different rules apply to their keys";
     if (!options_.merge && !right_.has_automatic_start) {
       return "the boundary between them was set by an operator, or before the upgrade to 0.4.0; "
-             "to allow the merge, run `multiraftctl range release`";
+             "to allow the merge, run `multiraftctl range release KEY` with the key of that "
+             "boundary";
     }
     if (!options_.merge && !is_tiny(options_, right_)) {
       return "the next range exceeds a sixteenth of the size at which ranges are split";
