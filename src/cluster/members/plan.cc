@@ -115,7 +115,11 @@ class Planner {
       }
     }
     for (ReplicaId id : conf_.learners) {
-      if (wanted_voter(id) && caught_up(id)) next.push_back(id);
+      if (!wanted_voter(id) || !caught_up(id)) continue;
+      next.push_back(id);
+      // It takes the place of a dead voter, which would otherwise raise the quorum.
+      const auto dead = std::ranges::find_if(may_stay, [&](ReplicaId old) { return !live(old); });
+      if (dead != may_stay.end()) may_stay.erase(dead);
     }
     if (live_among(next) < next.size()) {
       next.insert(next.end(), may_stay.begin(), may_stay.end());

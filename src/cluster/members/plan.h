@@ -70,8 +70,9 @@ inline constexpr uint64_t kCaughtUpEntries = 1000;
 /// that cannot leave yet. Rules: a voter may leave only if a majority of the new voters is alive,
 /// so the last one never leaves. A live voter may leave only if its successors vote with the same
 /// change or are dead, and if two voters remain where two are wanted. A voter is demoted only while
-/// all new voters are alive, since that is never urgent. An odd number of voters does not become
-/// even while more are on their way. A leader that must leave first transfers leadership.
+/// all new voters are alive, or if it is dead and a learner takes its place. An odd number of
+/// voters does not become even while more are on their way. A leader that must leave first
+/// transfers leadership.
 Step next_step(std::span<const registry::MemberRecord> wanted, const GroupFacts& facts);
 
 /// True if the step changes the set of voters.

@@ -285,6 +285,16 @@ TEST(Plan, Demotion_WaitsWhileAnyOfThoseThatStayIsSilent) {
             StepKind::kWait);
 }
 
+TEST(Plan, TwoDeadVoters_TheOnlyLearnerTakesThePlaceOfOne) {
+  const Step step = View(1, {1, 2, 3, 4, 5}, {6})
+                        .dead(4)
+                        .dead(5)
+                        .next({voter(1), voter(2), voter(3), voter(4), learner(5), voter(6)});
+  const std::vector<raft::ConfChangeSingle> swap{{raft::ConfChangeOp::kAddVoter, r(6)},
+                                                 {raft::ConfChangeOp::kAddLearner, r(5)}};
+  EXPECT_EQ(step, (Step{StepKind::kChangeVoters, {}, swap}));
+}
+
 TEST(Plan, WhoDidNotAnswer_IsNotLive) {
   const std::vector<registry::MemberRecord> wanted{voter(1), leaving(2), voter(3)};
   EXPECT_EQ(View(1, {1, 2, 3}).answered({2}).next(wanted).kind, StepKind::kWait);
@@ -425,6 +435,7 @@ bool take_step(World& w) {
       break;
   }
   bool demotes = false;
+  int promoted = 0;  // Promotions come first in a change.
   for (const raft::ConfChangeSingle& single : change_for(step).changes) {
     const auto record =
         std::find_if(w.wanted.begin(), w.wanted.end(),
@@ -434,8 +445,12 @@ bool take_step(World& w) {
     if (single.op == raft::ConfChangeOp::kAddVoter) {
       RC_ASSERT(record->voter && !w.dead.contains(single.replica) &&
                 !w.behind.contains(single.replica));
+      ++promoted;
     }
-    demotes |= step.kind != StepKind::kAddLearner && single.op == raft::ConfChangeOp::kAddLearner;
+    if (step.kind != StepKind::kAddLearner && single.op == raft::ConfChangeOp::kAddLearner) {
+      const bool is_replaced = w.dead.contains(single.replica) && promoted-- > 0;
+      demotes |= !is_replaced;
+    }
   }
   auto next = raft::next_conf_state(w.conf, change_for(step));
   RC_ASSERT(next.is_ok());
