@@ -100,11 +100,9 @@ Result<bool> Restorer::start(const registry::RegistryView& former) {
   Result<bool> has_work = check_history();
   if (!has_work || !*has_work) return has_work;
   MR_RETURN_IF_ERROR(find_stores(former));
+  MR_RETURN_IF_ERROR(skip_unused_default_group());
   // A restore that is already recorded has nothing to gain from a refusal.
-  if (journal_.unfinished() == nullptr) {
-    MR_RETURN_IF_ERROR(skip_unused_default_group());
-    MR_RETURN_IF_ERROR(check_obstacles(former));
-  }
+  if (journal_.unfinished() == nullptr) MR_RETURN_IF_ERROR(check_obstacles(former));
   if (!options_.goes_on) MR_RETURN_IF_ERROR(check_all_empty(former));
 
   const Result<kv::Revision> floor = journal_.start(source_, scope_, file_numbers_.size(), floor_);
@@ -113,7 +111,7 @@ Result<bool> Restorer::start(const registry::RegistryView& former) {
   return true;
 }
 
-/// A resumed restore must not do this, because its first run may have closed the group.
+/// If an earlier run has closed the group, the first request after the restore opens it again.
 Status Restorer::skip_unused_default_group() {
   const auto file = std::ranges::find(archive_.files, registry::kDefaultGroup, &ArchiveFile::group);
   if (is_part() || file == archive_.files.end() || stores_.contains(file->group) ||

@@ -9,6 +9,7 @@ import pytest
 from contents import get_json
 from harness import PORTS, Cluster, Node, eventually
 from test_placement import DEADLINE_S, FAST, ctl, send
+from test_restore_state import LAST_PIECE, interrupt
 
 NewCluster = Callable[..., Cluster]
 STORE = 7
@@ -137,7 +138,7 @@ def test_HalfOfGroupOneIsDead_OnlyItsDataBlocksAProcedure(
     if is_used:
         one.write(1, "key", "value")
     source = new_cluster(flags=FAST).start(1)[1]
-    assert source.ask("PUT", "/v1/kv/restored", b"value").status == 204
+    assert source.ask("PUT", "/v1/kv/restored", LAST_PIECE).status == 204
     ctl(source, "backup", "save", str(tmp_path / "source"))
     for node_id in (3, 4):
         cluster[node_id].kill()
@@ -150,8 +151,9 @@ def test_HalfOfGroupOneIsDead_OnlyItsDataBlocksAProcedure(
         assert not unused_without_quorum()
         return
     eventually(unused_without_quorum, "health knows that group 1 is unused")
-    ctl(one, "backup", "restore", str(tmp_path / "source"))
-    assert one.ask("GET", "/v1/kv/restored").body == b"value"
+    interrupt([one], tmp_path / "source")
+    ctl(one, "backup", "restore", str(tmp_path / "source"), "--continue")
+    assert one.ask("GET", "/v1/kv/restored").body == LAST_PIECE
     ctl(one, "backup", "save", str(tmp_path / "backup"))
     ctl(one, "backup", "verify", str(tmp_path / "backup"))
     for node_id in (4, 3):
