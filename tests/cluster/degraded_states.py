@@ -389,6 +389,13 @@ def zone_majority(site: Site) -> None:
 
 
 @state()
+def zones_drained(site: Site) -> None:
+    start_in_zones(site, "-labels=zone=c")
+    for node in (1, 2):
+        site.change("POST", f"/v1/nodes/{node}/drain?wait=0s")
+
+
+@state()
 def zone_unknown(site: Site) -> None:
     start_in_zones(site)
 

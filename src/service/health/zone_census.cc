@@ -175,7 +175,31 @@ void ZoneCensus::report(Health& health) const {
                "If that is not intended, add voters or change the rule. To see the members",
                "multiraftctl group show " + confined_.first(), /*is_outage=*/false,
                /*is_notice=*/true});
+  report_drained_zones(health);
   report_unknown_zones(health.problems);
+}
+
+/// Drained nodes still vote, but they are not ready, so a load balancer cannot use them.
+void ZoneCensus::report_drained_zones(Health& health) const {
+  NameList drained;
+  std::set<std::string> serving;
+  for (const auto& [zone, members] : zones_.nodes()) {
+    for (const NodeId node : members) {
+      if (replication_.registry().node(node)->draining) {
+        drained.add(node);
+      } else {
+        serving.insert(zone);
+      }
+    }
+  }
+  if (zones_.staying() < kZonesNeeded || serving.size() != 1) return;
+  health.zone_failure_tolerance = 0;
+  add_problem(
+      health.problems, drained,
+      {"zones_drained",
+       "only zone " + *serving.begin() + " has ready nodes, because these nodes are drained",
+       "If that zone fails, a load balancer has no node left, so end a drain",
+       "multiraftctl node undrain " + drained.first()});
 }
 
 Problem ZoneCensus::describe(std::string_view zone, Remedy remedy, const Exposed& exposed) const {
@@ -188,7 +212,8 @@ Problem ZoneCensus::describe(std::string_view zone, Remedy remedy, const Exposed
   const std::string members = remedy == Remedy::kSetMembers ? better_members(*exposed.first) : "";
   if (!members.empty()) {
     problem.advice =
-        "The cluster moves members that an operator has chosen only with -repair_groups. Otherwise "
+        "The cluster moves the members of explicit groups and stores only with -repair_groups. "
+        "Otherwise "
         "change one group at a time, starting with";
     problem.command = "multiraftctl -g " + exposed.groups.first() + " member set " + members;
   } else if (remedy == Remedy::kChangeRule) {

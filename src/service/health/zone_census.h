@@ -47,6 +47,7 @@ class ZoneCensus {
   Problem describe(std::string_view zone, Remedy remedy, const Exposed& exposed) const;
   bool advise_on_missing_zone(Problem& problem) const;
   std::string better_members(const registry::GroupRecord& group) const;
+  void report_drained_zones(Health& health) const;
   void report_unknown_zones(std::vector<Problem>& problems) const;
 
   cluster::ReplicationView& replication_;

@@ -273,5 +273,17 @@ TEST_F(ZonesTest, UnusedGroupOneWithoutQuorum_IsNoOutage_AndBlocksNoStop) {
   EXPECT_TRUE(stop({NodeId(), false, "d"}).is_down);
 }
 
+TEST_F(ZonesTest, AllZonesButOneAreDrained_IsDegraded) {
+  start("abc");
+  apply_(registry::DrainNode{NodeId(2)});
+  EXPECT_EQ(assess().status(), "ok");
+  apply_(registry::DrainNode{NodeId(3)});
+  const Health health = assess();
+  EXPECT_EQ(health.status(), "degraded");
+  EXPECT_EQ(health.zone_failure_tolerance, 0u);
+  EXPECT_EQ(health.problems.at(0).code.name(), "zones_drained");
+  EXPECT_EQ(health.problems.at(0).command, "multiraftctl node undrain 2");
+}
+
 }  // namespace
 }  // namespace multiraft::service
