@@ -38,6 +38,9 @@ struct SecurityHooks {
   std::function<void(std::vector<std::string>, Task enforced)> on_revoked_keys;
   /// The registry here has become too old for decisions about access, or has caught up. Any thread.
   std::function<void(bool is_behind)> on_behind;
+  /// From this time on the node counts as behind, unless a later call extends it. A process that
+  /// was frozen thus refuses its first request, whichever of its threads wakes first. Any thread.
+  std::function<void(env::MonotonicTime)> on_watched_until = [](env::MonotonicTime) {};
   /// The key to report in registry::SetNodeKey.
   std::function<std::string()> certificate_key;
 };

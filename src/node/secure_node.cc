@@ -30,6 +30,9 @@ void connect_security(security::NodeSecurity& node_security, NodeOptions& option
     node_security.add_revoked_keys(std::move(keys), std::move(enforced));
   };
   hooks.on_behind = [&node_security](bool is_behind) { node_security.set_behind(is_behind); };
+  hooks.on_watched_until = [&node_security](env::MonotonicTime time) {
+    node_security.set_watched_until(time);
+  };
   hooks.certificate_key = [&node_security] { return node_security.certificate_key(); };
   options.cluster.security = std::move(hooks);
 }

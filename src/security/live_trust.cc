@@ -14,8 +14,11 @@ constexpr int64_t kOutgoingGraceNs = 5 * env::kSecond;
 }  // namespace
 
 Trust LiveTrust::get() const {
+  const bool is_late = is_unwatched();
   MutexLock lock(mutex_);
-  return trust_;
+  Trust trust = trust_;
+  trust.is_behind |= is_late;
+  return trust;
 }
 
 void LiveTrust::set(Trust trust) {
@@ -55,9 +58,10 @@ PeerCheck::PeerCheck(PeerJudge judge, Identification peer)
     : judge_(std::move(judge)), peer_(std::move(peer)) {}
 
 void PeerCheck::refresh() {
+  const bool is_in_doubt = peer_.kind == PeerKind::kStoreClient && judge_.trust->is_unwatched();
   // The generation is read first, so a change in between only causes one more check.
   const uint64_t generation = judge_.trust->generation();
-  if (std::exchange(generation_, generation) == generation) return;
+  if (std::exchange(generation_, generation) == generation && !is_in_doubt) return;
   const Trust trust = judge_.trust->get();
   const bool is_outgoing = !judge_.outgoing_key.empty();
   is_outdated_ |= is_outgoing && judge_.outgoing_key != trust.issuers->own_key;

@@ -24,6 +24,10 @@ class LiveTrust {
   /// Keeps Trust::is_behind, which another thread decides.
   void set(Trust trust);
   void set_behind(bool is_behind);
+  void set_watched_until(env::MonotonicTime time) { watched_until_ns_ = time.ns; }
+  /// True if that thread has not run in time. Ask this first, because the thread calls set_behind()
+  /// before it extends the time.
+  bool is_unwatched() const { return clock_.now().ns >= watched_until_ns_; }
   /// Grows with every change.
   uint64_t generation() const { return generation_.load(std::memory_order_acquire); }
   const env::Clock& clock() const { return clock_; }
@@ -32,6 +36,7 @@ class LiveTrust {
  private:
   const env::Clock& clock_;
   std::atomic<uint64_t> generation_{1};
+  std::atomic<int64_t> watched_until_ns_{INT64_MAX};
   mutable ClientExpiries client_expiries_;
   mutable Mutex mutex_;
   Trust trust_ MR_GUARDED_BY(mutex_);
@@ -47,7 +52,7 @@ struct PeerJudge {
   Judgement operator()(X509* leaf, STACK_OF(X509) * others) const;
 };
 
-/// Belongs to one connection. While the trust does not change, a call costs one atomic load.
+/// Belongs to one connection. While the trust does not change, a call takes no lock.
 class PeerCheck {
  public:
   PeerCheck(PeerJudge judge, Identification peer);

@@ -66,7 +66,9 @@ class WatchedDirectory final : public NodeSecurity {
   uint64_t generation() const override { return generation_.load(std::memory_order_acquire); }
   bool is_admin_token(std::string_view token) const override;
   Freshness freshness() const override {
-    if (is_behind_.load(std::memory_order_acquire)) return Freshness::kBehind;
+    if (trust_->is_unwatched() || is_behind_.load(std::memory_order_acquire)) {
+      return Freshness::kBehind;
+    }
     if (is_confirmed_.load(std::memory_order_acquire)) return Freshness::kConfirmed;
     return env_.clock().now().ns < isolated_at_ns_.load() ? Freshness::kStarting
                                                           : Freshness::kIsolated;
@@ -84,6 +86,7 @@ class WatchedDirectory final : public NodeSecurity {
   void follow_registry(RegistryTrust records, Task enforced) override;
   void add_revoked_keys(std::vector<std::string> keys, Task enforced) override;
   void set_behind(bool is_behind) override;
+  void set_watched_until(env::MonotonicTime time) override { trust_->set_watched_until(time); }
   std::string certificate_key() const override {
     const auto credentials = current();
     return credentials->issued_at || !credentials->issuers ? "" : credentials->issuers->own_key;

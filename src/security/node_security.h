@@ -58,6 +58,8 @@ class NodeSecurity : public Policy {
   virtual void add_revoked_keys(std::vector<std::string> keys, Task enforced) = 0;
   /// Begins or ends Freshness::kBehind. It takes effect at once, even if the disk hangs.
   virtual void set_behind(bool is_behind) = 0;
+  /// Freshness::kBehind also begins at this time, unless it is extended.
+  virtual void set_watched_until(env::MonotonicTime time) = 0;
 
   /// `env` with a network that listens as `port` does, and connects to that port of other nodes.
   /// With Mode::kOff the network is that of `env`.

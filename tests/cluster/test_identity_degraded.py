@@ -2,6 +2,7 @@
 
 import contextlib
 import http.client
+import signal
 import time
 from collections.abc import Iterator
 from typing import Any
@@ -133,6 +134,26 @@ def test_WithdrawnCredentials_AreRefusedInEachDegradedState(site: Site, code: st
     refusal, others = (503, 503) if code in BEHIND else (401, 200)
     eventually(lambda: credentials.clients["a token"].status() == refusal, "the refusal")
     eventually(lambda: credentials.bystander.status() == others, "the response to other users")
+    assert not credentials.served()
+
+
+def test_FrozenNode_RefusesWhatWasWithdrawn_FromItsFirstRequestOn(site: Site) -> None:
+    site.start()
+    credentials = Credentials(site)
+    site.tested.signal(signal.SIGSTOP)
+    assert 3 in credentials.withdraw()
+    due = time.monotonic() + 2
+    eventually(lambda: time.monotonic() > due, "the promised two seconds have passed")
+    waiting = {client: WHOAMI for client in credentials.clients.values()}
+    waiting[credentials.store_client] = "/version"
+    for client, path in waiting.items():
+        client.connection.request("GET", path, headers=client.headers)
+    site.tested.signal(signal.SIGCONT)
+    for client in waiting:
+        with contextlib.suppress(OSError, http.client.HTTPException):
+            assert client.connection.getresponse().status in (401, 503)
+        client.connection.close()
+    eventually(lambda: credentials.bystander.status() == 200, "node 3 serves other users again")
     assert not credentials.served()
 
 

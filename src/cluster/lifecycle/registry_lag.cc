@@ -36,10 +36,19 @@ void RegistryLag::enforce(RegistryMark mark) {
   decide();
 }
 
+void RegistryLag::note_pause() {
+  const MutexLock lock(mutex_);
+  after_pause_ = Awaited{{UINT32_MAX, UINT64_MAX}, clock_.now()};
+  decide();
+}
+
 void RegistryLag::limit(RegistryMark mark, env::MonotonicTime time) {
   const MutexLock lock(mutex_);
   for (Awaited& each : awaited_) {
     if (each.since < time) each.mark = std::min(each.mark, mark);
+  }
+  if (after_pause_ && after_pause_->since <= time) {
+    after_pause_->mark = std::min(after_pause_->mark, mark);
   }
   decide();
 }
@@ -64,7 +73,7 @@ bool RegistryLag::is_behind() const {
 
 bool RegistryLag::is_catching_up() const {
   const MutexLock lock(mutex_);
-  return !awaited_.empty();
+  return !awaited_.empty() || after_pause_;
 }
 
 bool RegistryLag::has_reached(RegistryMark mark) const {
@@ -82,8 +91,9 @@ void RegistryLag::await(RegistryMark mark) {
 
 void RegistryLag::decide() {
   while (!awaited_.empty() && awaited_.front().mark <= reached_) awaited_.pop_front();
+  if (after_pause_ && after_pause_->mark <= reached_) after_pause_.reset();
   const bool is_late = !awaited_.empty() && clock_.now() - awaited_.front().since >= kGraceNs;
-  const bool is_behind = is_late || unresponsive_ticks_ * kTickNs > stall_ns_;
+  const bool is_behind = is_late || after_pause_ || unresponsive_ticks_ * kTickNs > stall_ns_;
   // The lock is still held, so that the changes of two threads arrive in order.
   if (std::exchange(is_behind_, is_behind) != is_behind) on_change_(is_behind);
 }

@@ -14,8 +14,8 @@
 
 namespace multiraft::cluster {
 
-/// Thread-safe. The node is behind if it has known of a state for kGraceNs without enforcing it, or
-/// if the worker of group 0, through which it would learn of one, does not respond.
+/// Thread-safe. The node is behind if it has known of a state for kGraceNs without enforcing it, if
+/// the worker of group 0, through which it would learn of one, does not respond, or after a pause.
 class RegistryLag {
  public:
   static constexpr int64_t kTickNs = 200 * env::kMillisecond;
@@ -33,6 +33,9 @@ class RegistryLag {
   /// The copy here has this state. With `awaits_enforcement`, it counts only after enforce().
   void apply(RegistryMark mark, bool awaits_enforcement);
   void enforce(RegistryMark mark);
+  /// The whole process was frozen, and may have missed any change. The node is behind until it has
+  /// the state of a read that begins from now on.
+  void note_pause();
   /// A linearizable read that began at `time` has found this state. Whatever was heard before that
   /// and is newer comes from another group 0, and this copy will never reach it.
   void limit(RegistryMark mark, env::MonotonicTime time);
@@ -42,8 +45,9 @@ class RegistryLag {
   bool tick();
   void worker_responded();
 
+  int64_t stall_ns() const { return stall_ns_; }
   bool is_behind() const;
-  /// True if there is a known state that is not enforced yet.
+  /// True if there is a known state that is not enforced yet, or may be one after a pause.
   bool is_catching_up() const;
   bool has_reached(RegistryMark mark) const;
 
@@ -65,7 +69,7 @@ class RegistryLag {
   RegistryMark reached_ MR_GUARDED_BY(mutex_);
   std::optional<RegistryMark> unenforced_ MR_GUARDED_BY(mutex_);  ///< The latest one.
   std::deque<Awaited> awaited_ MR_GUARDED_BY(mutex_);             ///< Oldest first.
-  /// Ticks instead of a time, so that a pause of the whole process is not taken for a stall.
+  std::optional<Awaited> after_pause_ MR_GUARDED_BY(mutex_);
   int64_t unresponsive_ticks_ MR_GUARDED_BY(mutex_) = 0;
   bool is_behind_ MR_GUARDED_BY(mutex_) = false;
 };

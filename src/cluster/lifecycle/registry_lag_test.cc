@@ -69,11 +69,19 @@ TEST_F(RegistryLagTest, StalledWorker_MakesItBehindWithoutAnyNews) {
   EXPECT_FALSE(lag_.is_behind());
 }
 
-TEST_F(RegistryLagTest, PauseOfTheProcess_IsNoStall) {
-  run_for(RegistryLag::kTickNs, /*worker_responds=*/false);
+TEST_F(RegistryLagTest, PauseOfTheProcess_MakesItBehindUntilItHasTheStateOfALaterRead) {
+  lag_.apply({0, 5}, false);
+  const env::MonotonicTime before = now_;
   now_ = now_ + 60 * env::kSecond;
-  run_for(RegistryLag::kTickNs, /*worker_responds=*/false);
-  EXPECT_TRUE(changes_.empty());
+  lag_.note_pause();
+  lag_.hear({0, 5});
+  lag_.limit({0, 5}, before);
+  EXPECT_TRUE(lag_.is_behind());
+  lag_.apply({0, 6}, true);
+  lag_.limit({0, 6}, now_);
+  EXPECT_TRUE(lag_.is_behind());
+  lag_.enforce({0, 6});
+  EXPECT_EQ(changes_, std::vector<bool>({true, false}));
 }
 
 TEST_F(RegistryLagTest, RecreatedRegistry_OvertakesEveryStateOfTheLostOne) {

@@ -49,13 +49,21 @@ void TrustLink::close() {
 
 /// On the watchdog's thread.
 void TrustLink::watch() {
-  if (context_.view()->nodes().size() == 1) {
+  const env::MonotonicTime now = context_.now();
+  const bool is_alone = context_.view()->nodes().size() == 1;
+  if (now >= watched_until_) lag_->note_pause();
+  watched_until_ = is_alone ? env::MonotonicTime{INT64_MAX} : now + lag_->stall_ns();
+  options_.security->on_watched_until(watched_until_);
+  if (is_alone) {
     // The only node of a cluster cannot miss a change, because its own worker would commit it.
     lag_->worker_responded();
   } else if (lag_->tick()) {
-    context_.post([this] { lag_->worker_responded(); });
+    context_.post([this] {
+      lag_->worker_responded();
+      if (is_confirmed_ && lag_->is_behind()) verify_notices();
+    });
   }
-  watchdog_->run_at(context_.now() + RegistryLag::kTickNs, [this] { watch(); });
+  watchdog_->run_at(now + RegistryLag::kTickNs, [this] { watch(); });
 }
 
 /// The certificate can be replaced at any time and notices can be lost, so this runs regularly.
@@ -162,8 +170,8 @@ void TrustLink::on_notice(RegistryMark mark) {
   if (is_secure()) lag_->hear(mark);
 }
 
-/// Without this, one notice from a group 0 that was wrongly created twice would close the node
-/// until its next start.
+/// Ends the doubt after a pause. Also, one notice from a group 0 that was wrongly created twice
+/// would otherwise close the node until its next start.
 void TrustLink::verify_notices() {
   if (!lag_->is_catching_up() || std::exchange(is_verifying_, true)) return;
   context_.read_barrier([this, began = context_.now()](const Status& status) {

@@ -49,6 +49,7 @@ class TrustLink {
   /// Shared with the security of the node, which may outlive this object.
   std::shared_ptr<RegistryLag> lag_;
   std::unique_ptr<env::Executor> watchdog_;
+  env::MonotonicTime watched_until_{INT64_MAX};  ///< Belongs to the watchdog's thread.
   bool is_confirming_ = false;
   bool is_confirmed_ = false;
   bool is_reporting_ = false;
