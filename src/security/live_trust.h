@@ -24,10 +24,11 @@ class LiveTrust {
   /// Keeps Trust::is_behind, which another thread decides.
   void set(Trust trust);
   void set_behind(bool is_behind);
+  /// The time is one of Clock::now_since_boot(), which includes a suspension of the machine.
   void set_watched_until(env::MonotonicTime time) { watched_until_ns_ = time.ns; }
   /// True if that thread has not run in time. Ask this first, because the thread calls set_behind()
   /// before it extends the time.
-  bool is_unwatched() const { return clock_.now().ns >= watched_until_ns_; }
+  bool is_unwatched() const { return clock_.now_since_boot().ns >= watched_until_ns_; }
   /// Grows with every change.
   uint64_t generation() const { return generation_.load(std::memory_order_acquire); }
   const env::Clock& clock() const { return clock_; }

@@ -7,12 +7,18 @@ namespace multiraft::cluster {
 namespace {
 
 constexpr size_t kAwaitedMax = 1'024;
+/// Notices that arrive so soon after a pause may have waited in a socket since its start.
+constexpr int64_t kOldNoticesNs = 5 * env::kSecond;
 
 }  // namespace
 
 void RegistryLag::hear(RegistryMark mark) {
   const MutexLock lock(mutex_);
   await(mark);
+  // No read succeeds while the registry has no leader, and clients must work again all the same.
+  if (after_pause_ && clock_.now() - after_pause_->since >= kOldNoticesNs) {
+    after_pause_->mark = std::min(after_pause_->mark, mark);
+  }
 }
 
 void RegistryLag::apply(RegistryMark mark, bool awaits_enforcement) {

@@ -34,7 +34,7 @@ class RegistryLag {
   void apply(RegistryMark mark, bool awaits_enforcement);
   void enforce(RegistryMark mark);
   /// The whole process was frozen, and may have missed any change. The node is behind until it has
-  /// the state of a read that begins from now on.
+  /// the state of a read that begins from now on, or of a notice that comes some seconds later.
   void note_pause();
   /// A linearizable read that began at `time` has found this state. Whatever was heard before that
   /// and is newer comes from another group 0, and this copy will never reach it.

@@ -84,6 +84,17 @@ TEST_F(RegistryLagTest, PauseOfTheProcess_MakesItBehindUntilItHasTheStateOfALate
   EXPECT_EQ(changes_, std::vector<bool>({true, false}));
 }
 
+TEST_F(RegistryLagTest, PauseWithoutALeader_EndsWithTheStateOfALateNotice) {
+  lag_.apply({0, 5}, false);
+  lag_.note_pause();
+  lag_.hear({0, 5});
+  run_for(10 * env::kSecond);
+  EXPECT_TRUE(lag_.is_behind());
+  lag_.hear({0, 5});
+  run_for(RegistryLag::kTickNs);
+  EXPECT_FALSE(lag_.is_behind());
+}
+
 TEST_F(RegistryLagTest, RecreatedRegistry_OvertakesEveryStateOfTheLostOne) {
   lag_.hear({0, 900});
   run_for(RegistryLag::kGraceNs);

@@ -49,7 +49,7 @@ void TrustLink::close() {
 
 /// On the watchdog's thread.
 void TrustLink::watch() {
-  const env::MonotonicTime now = context_.now();
+  const env::MonotonicTime now = context_.env.clock().now_since_boot();
   const bool is_alone = context_.view()->nodes().size() == 1;
   if (now >= watched_until_) lag_->note_pause();
   watched_until_ = is_alone ? env::MonotonicTime{INT64_MAX} : now + lag_->stall_ns();
@@ -63,7 +63,7 @@ void TrustLink::watch() {
       if (is_confirmed_ && lag_->is_behind()) verify_notices();
     });
   }
-  watchdog_->run_at(now + RegistryLag::kTickNs, [this] { watch(); });
+  watchdog_->run_at(context_.now() + RegistryLag::kTickNs, [this] { watch(); });
 }
 
 /// The certificate can be replaced at any time and notices can be lost, so this runs regularly.
@@ -73,7 +73,8 @@ void TrustLink::look() {
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   if (!is_confirmed_ || view->empty()) return;
   require_old_changes(*view);
-  announce(*view, kNoticesPerLook);
+  // Nodes that were frozen together must not confirm each other's copies.
+  if (!lag_->is_behind()) announce(*view, kNoticesPerLook);
   verify_notices();
 }
 
