@@ -152,7 +152,7 @@ def test_HalfOfGroupOneIsDead_OnlyItsDataBlocksAProcedure(
         return
     eventually(unused_without_quorum, "health knows that group 1 is unused")
     interrupt([one], tmp_path / "source")
-    ctl(one, "backup", "restore", str(tmp_path / "source"), "--continue")
+    ctl(one, "backup", "restore", str(tmp_path / "source"), "--continue", "--yes")
     assert one.ask("GET", "/v1/kv/restored").body == LAST_PIECE
     ctl(one, "backup", "save", str(tmp_path / "backup"))
     ctl(one, "backup", "verify", str(tmp_path / "backup"))
