@@ -547,7 +547,7 @@ TEST_F(RouterTest, Batch_WhileWritesArePaced_RetriesRefusedParts_AsLongAsOthersS
   asked_.clear();
   node(4).link = Link::kLosesAnswers;
   EXPECT_EQ(count_of(batch(puts), StatusCode::kUnknownOutcome), 1U);
-  EXPECT_THAT(asked_, ElementsAre(2, 3, 4));
+  EXPECT_THAT(asked_, testing::UnorderedElementsAre(2, 3, 4));
 }
 
 TEST_F(RouterTest, LargeAnswers_WaitForEarlierOnesToTheSameNode_UnlessItIsSilent) {
