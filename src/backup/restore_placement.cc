@@ -123,9 +123,9 @@ void Restorer::release_boundaries(const registry::RegistryView& former) {
         call("/v1/ranges/release", json::serialize(json::object{{"keys_base64", std::move(keys)}}));
     if (released) continue;
     // An older cluster has no automatic boundaries, which is no reason to fail the restore.
-    return options_.warn("the restored ranges will not be merged when they become empty (" +
-                         released.message() +
-                         "). To allow that, run `multiraftctl range release --all`");
+    return options_.warn(
+        "the restored ranges will not be merged when they become empty (" + released.message() +
+        "). To allow that, run `multiraftctl range release KEY` for each boundary that may go");
   }
 }
 
