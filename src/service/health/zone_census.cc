@@ -213,8 +213,7 @@ Problem ZoneCensus::describe(std::string_view zone, Remedy remedy, const Exposed
   if (!members.empty()) {
     problem.advice =
         "The cluster moves the members of explicit groups and stores only with -repair_groups. "
-        "Otherwise "
-        "change one group at a time, starting with";
+        "Otherwise change one group at a time, starting with";
     problem.command = "multiraftctl -g " + exposed.groups.first() + " member set " + members;
   } else if (remedy == Remedy::kChangeRule) {
     problem.advice = "Rule " + rule_of(view, *exposed.first)->id +
