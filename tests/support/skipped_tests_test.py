@@ -16,6 +16,8 @@ def listing(results, expected, *options):
 
 
 def run_pytest(folder):
+    # Without this file, the names of the tests depend on where the checkout is.
+    (folder / "pytest.ini").touch()
     source = folder / "test_sample.py"
     source.write_text("import pytest\ndef test_Skips(): pytest.skip('needs a camel')\n"
                       "def test_Passes(): pass\n")
