@@ -7,10 +7,14 @@ sweeper suspects a coordinator that still runs.
 
 `truth` is a store without ranges, in which a transaction happens at its commit entry. Whatever a
 client sees must have been the truth at one moment of its request. Where nothing can move any more,
-no client waits, no lock or record is left, and the data equal the truth.
+no client waits, no lock or record is left, and the data equal the truth. Such an end can be
+reached from every state without further faults.
+
+A count is modeled as a read of each key of its span, where a key with its initial value does not
+exist. test_short_commit.py adds the first attempt that has no begin.
 """
 
-from collections import deque, namedtuple
+from collections import defaultdict, namedtuple
 from itertools import groupby
 
 import pytest
@@ -20,19 +24,25 @@ NOTHING = (None,) * len(KEYS)
 INITIAL = "-"
 
 State = namedtuple(
-    "State", "data truth locks records tokens done ranges revs fences actors copy spare without"
+    "State",
+    "data truth locks spans records tokens done ranges revs floors fences actors copy spare "
+    "without",
 )
-# An id is the home key and the revision of the begin entry. `effects` has one per branch.
-Lock = namedtuple("Lock", "id rev value effects")
+# An id is a TicketId, or the home key and the revision of the begin entry.
+TicketId = namedtuple("TicketId", "home ticket nonce")
+Lock = namedtuple("Lock", "id rev value effects")  # `effects` has one per branch.
+SpanLock = namedtuple("SpanLock", "id rev keys")  # It is a row under its first key.
 Decision = namedtuple("Decision", "branch parts")  # A part is a key and the revision of its lock.
 # keys[0] is the home. The first branch is taken if the key `compared` has its initial value.
-# `writes` has the keys that each branch writes; None stands for all.
+# `writes` has the keys that each branch writes; None stands for all. `span` has those of `keys`
+# that are counted, and the first branch also requires that none of them exists.
 Txn = namedtuple(
     "Txn",
-    "name keys token compared writes step ordered id parts reads todo decision seen",
-    defaults=(False, None, None, "begin", False, None, (), (), (), None, frozenset()),
+    "name keys token compared writes span step ordered id parts reads todo decision seen",
+    defaults=(False, None, None, (), "begin", False, None, (), (), (), None, frozenset()),
 )
-Put = namedtuple("Put", "name keys step", defaults=("send",))  # Or any other write of one range.
+# Any write of one range. With a `span`, it is a transaction that also counts.
+Put = namedtuple("Put", "name keys span step", defaults=((), "send"))
 # One key or a page. If `whole`, a transaction of one range that only reads.
 Read = namedtuple("Read", "keys whole step index seen", defaults=(False, "ask", 0, frozenset()))
 Sweeper = namedtuple("Sweeper", "step id decision todo", defaults=("idle", None, None, ()))
@@ -89,6 +99,39 @@ def set_record(s, id_, record):
     return s._replace(records=rest if record is None else rest | {(id_, record)})
 
 
+def require_current(s, name, reads):
+    if any(s.truth[key] != value for key, value in reads):
+        raise Fault(f"{name} commits, but what it has read has changed")
+
+
+def branch_of(txn, reads):
+    return int(any(value != INITIAL for key, value in reads if key in (txn.compared, *txn.span)))
+
+
+def named_keys(txn, keys):
+    """Leaves out the keys that are only counted."""
+    return [k for k in keys if k not in txn.span or any(k in each for each in txn.writes)]
+
+
+def key_locks(s, keys):
+    return [s.locks[key] for key in keys if s.locks[key]]
+
+
+def span_locks(s, keys):
+    """A range sees only the rows under its own keys."""
+    return [
+        span for span in sorted(s.spans)
+        if any(k in span.keys and s.ranges[k] == s.ranges[span.keys[0]] for k in keys)
+    ]
+
+
+def raise_floor(s, id_):
+    if not isinstance(id_, TicketId):
+        return s
+    floor = id_.ticket if s.without == "floor_only_rises" else max(id_.ticket, s.floors[id_.home])
+    return s._replace(floors=put(s.floors, around(s, id_.home), floor))
+
+
 # -- The steps. Each returns a state and an answer.
 
 
@@ -103,14 +146,19 @@ def lock(s, id_, keys, txn):
     if id_ is None and s.without == "id_is_a_revision":
         id_ = (home, txn.name, txn.ordered)
         s = s if id_ in dict(s.records) else set_record(s, id_, "pending")
-    if any(s.locks[k] and s.locks[k].id != id_ for k in keys):
+    met = key_locks(s, named_keys(txn, keys) if s.without == "lock_refuses_span" else keys)
+    met += [] if s.without == "span_refuses_locks" else span_locks(s, keys)
+    if any(held.id != id_ for held in met):
         return s, "locked"
-    own = [s.locks[k].rev for k in keys if s.locks[k]]
+    own = [held.rev for held in met]
     s, rev = (s, own[0]) if own else next_revision(s, named[0])
     if id_ is None:
         id_ = (home, rev)
         s = set_record(s, id_, "pending")
-    for key in () if own else keys:
+    counted = tuple(key for key in keys if key in txn.span)
+    if counted and not own:
+        s = s._replace(spans=s.spans | {SpanLock(id_, rev, counted)})
+    for key in () if own else named_keys(txn, keys):
         effects = tuple(key in written for written in txn.writes or (keys, keys))
         if any(effects) or s.without != "compared_keys_are_locked":
             s = s._replace(locks=put(s.locks, [key], Lock(id_, rev, txn.name, effects)))
@@ -122,6 +170,10 @@ def finish(s, id_, keys, decision):
         if s.without != "finish_owns_all":
             return s, "moved"
         keys = by_range(s, keys)[0]
+    for span in s.spans:
+        is_own = span.id == id_ or s.without == "finish_keeps_foreign_spans"
+        if is_own and span.keys[0] in keys and s.without != "finish_drops_spans":
+            s = s._replace(spans=s.spans - {span})
     for key in keys:
         if not (held := s.locks[key]) or held.id != id_:
             continue
@@ -140,8 +192,7 @@ def commit(s, id_, decision, txn):
         return s, "gone"
     if txn.token and txn.name in s.tokens and s.without != "token_at_commit":
         return abort(s, id_)[0], "replayed"
-    if any(s.truth[key] != value for key, value in txn.reads):
-        raise Fault(f"{txn.name} commits, but what it has read has changed")
+    require_current(s, txn.name, txn.reads)
     s = happen(s, txn.name, txn.writes[decision.branch] if txn.writes else txn.keys)
     s = set_record(s, id_, decision)
     if txn.token:
@@ -154,10 +205,14 @@ def abort(s, id_):
     record = dict(s.records).get(id_)
     if isinstance(record, Decision):
         return s, record
+    if s.without != "abort_raises_floor":
+        s = raise_floor(s, id_)
     return finish(set_record(s, id_, None), id_, around(s, id_[0]), None)[0], record
 
 
 def forget(s, id_):
+    if s.without != "forget_raises_floor":
+        s = raise_floor(s, id_)
     return set_record(s, id_, None), "ok"
 
 
@@ -207,7 +262,7 @@ def take_locks(s, me, over):
         choices = [at_home if at_home in choices else ()]
     if me.writes == READS_ONLY and not me.seen:
         me = me._replace(seen=frozenset([s.truth]))
-    request = Txn(me.name, me.keys, writes=me.writes, ordered=me.ordered)
+    request = Txn(me.name, me.keys, writes=me.writes, span=me.span, ordered=me.ordered)
     for keys in choices:
         for t, answer in send(s, lock, me.id, keys, request):
             text = f"{me.step} {keys}"
@@ -225,8 +280,8 @@ def ending(s, me, step, decision=None):
     return me._replace(step=step, decision=decision, parts=(), reads=(), todo=by_range(s, me.keys))
 
 
-def decide(s, me):
-    decision = Decision(int(dict(me.reads).get(me.compared, INITIAL) != INITIAL), me.parts)
+def send_commit(s, me):
+    decision = Decision(branch_of(me, me.reads), me.parts)
     request = Txn(me.name, me.keys, me.token, writes=me.writes, reads=me.reads)
     for t, answer in send(s, commit, me.id, decision, request):
         if "lose" in t.spare:
@@ -254,20 +309,23 @@ def coordinate(s, me):
             after = ending(s, me._replace(seen=frozenset()), "finish" if counts else "retry")
             yield f"abort finds {found}", t, after
     elif me.step in ("commit", "unsure"):
-        yield from decide(s, me)
+        yield from send_commit(s, me)
     else:
         if me.step == "retry" and me.name in s.done and not me.token:
             raise Fault(f"{me.name} counts as not applied, but it was")
-        again = Txn(me.name, me.keys, me.token, me.compared, me.writes, ordered=True)
+        again = Txn(me.name, me.keys, me.token, me.compared, me.writes, me.span, ordered=True)
         yield from finishing(s, me, again if me.step == "retry" and not me.ordered else over)
 
 
 def write(s, me):
     if me.step == "over":
         return
-    if len(by_range(s, me.keys)) > 1:
+    met = key_locks(s, me.keys if s.without == "counts_wait" else me.keys + me.span)
+    met += [] if s.without == "span_refuses_writes" else span_locks(s, me.keys + me.span)
+    if len(by_range(s, me.keys + me.span)) > 1:
         yield "is refused", s, me._replace(step="over")
-    elif s.without == "writes_wait" or not any(s.locks[key] for key in me.keys):
+    elif s.without == "writes_wait" or not met:
+        require_current(s, me.name, [(key, s.data[key]) for key in me.span])
         t = happen(s, me.name, me.keys)._replace(data=put(s.data, me.keys, me.name))
         yield "writes", t, me._replace(step="over")
 
@@ -303,6 +361,8 @@ def sweep(s, me):
         return
     running = {actor.id for actor in s.actors if isinstance(actor, Txn)}
     found = {(held.id, (key,)) for key, held in enumerate(s.locks) if held}
+    if s.without != "sweeper_sees_spans":
+        found |= {(span.id, span.keys[:1]) for span in s.spans}
     for id_, keys in sorted(found | {(id_, ()) for id_, _ in s.records}):
         if id_ in running and "suspect" not in s.spare:
             continue
@@ -345,7 +405,15 @@ def save(s, me):
 ROLES = {Txn: coordinate, Put: write, Read: read, Sweeper: sweep, Backup: save}
 
 
+def divide_spans(s):
+    return frozenset(
+        span._replace(keys=part) for span in s.spans for part in by_range(s, span.keys)
+    )
+
+
 def surroundings(s):
+    if s.tokens and "amnesia" in s.spare:
+        yield "?the idempotency keys are lost", spend(s, "amnesia")._replace(tokens=frozenset())
     if s.copy:
         late = s.copy[0](s._replace(copy=None), *s.copy[1:])[0]
         yield f"a copy of {s.copy[0].__name__}{s.copy[1:3]} arrives", late
@@ -363,16 +431,21 @@ def surroundings(s):
                 t = t._replace(revs=put(s.revs, upper, 0))
             if s.without == "locks_go_with_keys":
                 t = t._replace(locks=put(s.locks, upper, None))
+            if s.without != "split_divides_spans":
+                t = t._replace(spans=divide_spans(t))
+            if s.without == "split_copies_floor":
+                t = t._replace(floors=put(s.floors, upper, 0))
             yield f"?split at {key}", t
         elif s.ranges[key] != s.ranges[key - 1] and "merge" in s.spare:
             t = spend(t, "merge")._replace(ranges=put(s.ranges, both, s.ranges[key - 1]))
             revs = put(s.revs, both, max(s.revs[key - 1], s.revs[key]))
-            yield f"?merge at {key}", t._replace(revs=revs)
+            floor = max(s.floors[key - 1], 0 if s.without == "merge_keeps_floor" else s.floors[key])
+            yield f"?merge at {key}", t._replace(revs=revs, floors=put(s.floors, both, floor))
 
 
-def moves(s):
+def moves(s, roles):
     for i, me in enumerate(s.actors):
-        for text, t, after in ROLES[type(me)](s, me):
+        for text, t, after in roles[type(me)](s, me):
             who = getattr(me, "name", type(me).__name__)
             yield f"{text} ({who})", t._replace(actors=put(t.actors, [i], after))
     yield from surroundings(s)
@@ -381,41 +454,56 @@ def moves(s):
 def check_end(s):
     if any(actor.step not in ("over", "idle") for actor in s.actors):
         raise Fault("a client waits for ever")
-    if any(s.locks) or s.records:
+    if any(s.locks) or s.spans or s.records:
         raise Fault("a lock or a record stays for ever")
     if s.data != s.truth:
         raise Fault(f"the data end as {s.data} instead of {s.truth}")
 
 
-def explore(ranges, actors, spare, without=None):
+def trace_to(number, came, fault):
+    trace = [str(fault)]
+    while number:
+        number, text = came[number]
+        trace.append(text)
+    return "\n".join(reversed(trace))
+
+
+def explore(ranges, actors, spare, without=None, roles=ROLES):
     """Breadth first. Returns the shortest trace to a fault, or None."""
-    data, none = (INITIAL,) * len(KEYS), frozenset()
+    data, none, zeros = (INITIAL,) * len(KEYS), frozenset(), (0,) * len(KEYS)
     start = State(
-        data, data, NOTHING, none, none, none, ranges, (0,) * len(KEYS), NOTHING,
+        data, data, NOTHING, none, none, none, none, ranges, zeros, zeros, NOTHING,
         (*actors, Sweeper()), None, tuple(spare.split()), without,
     )
-    came, queue = {start: None}, deque([start])
-    while queue:
-        s, is_end = queue.popleft(), True
+    states, numbers, came = [start], {start: 0}, [None]
+    sources, can_end = defaultdict(list), []
+    for number, s in enumerate(states):
+        is_end = True
         try:
-            for text, t in moves(s):
-                is_end = is_end and text[0] == "?"
-                if t not in came:
-                    came[t] = (s, text)
-                    queue.append(t)
+            for text, t in moves(s, roles):
+                target = numbers.setdefault(t, len(states))
+                if target == len(states):
+                    states.append(t)
+                    came.append((number, text))
+                if text[0] != "?":
+                    is_end = False
+                    sources[target].append(number)
             if is_end:
                 check_end(s)
+                can_end.append(number)
         except Fault as fault:
-            trace = [str(fault)]
-            while came[s]:
-                s, text = came[s]
-                trace.append(text)
-            return "\n".join(reversed(trace))
-    return None
+            return trace_to(number, came, fault)
+    for number in can_end:
+        can_end += sources.pop(number, ())
+    endless = set(range(len(states))).difference(can_end)
+    return trace_to(min(endless), came, "the work never ends") if endless else None
 
 
 APART, LEFT, RIGHT = (0, 1, 2), (0, 0, 2), (0, 1, 1)  # The range of each key.
 BRANCHES = Txn("T", KEYS, compared=C, writes=((A,), (B,)))
+COUNTS = Txn("T", KEYS, writes=((A,), ()), span=(B, C))
+# Each creates its key only if no key exists.
+GUESTS = [Txn(name, KEYS, writes=((key,), ()), span=KEYS) for name, key in (("T", A), ("U", C))]
 SCENARIOS = {
     "write": (RIGHT, [Txn("T", KEYS), Put("W", (C,))], "crash copy suspect split"),
     "prefix delete": (LEFT, [Txn("T", (B, C)), Put("W", (A, B))], "crash suspect split merge"),
@@ -430,6 +518,13 @@ SCENARIOS = {
     "branches": (RIGHT, [BRANCHES, Put("W", (C,)), Read((B, C))], "crash suspect split"),
     "only reads": (LEFT, [Txn("R", (A, C), writes=READS_ONLY), Txn("T", (A, C))], "crash suspect"),
     "reads of one range": (RIGHT, [Txn("T", (A, C)), Put("W", (B,)), Read((B, C), True)], "crash"),
+    "count": (RIGHT, [COUNTS, Put("W", (C,))], "crash suspect split"),
+    "count and late copy": (RIGHT, [COUNTS, Put("W", (C,))], "copy split merge"),
+    "count and insert": (APART, [COUNTS, Txn("U", (C, B))], "crash"),
+    "count of one range": (RIGHT, [Txn("T", (A, C)), Put("W", (B,), span=(B, C))], "crash"),
+    "only counts": (LEFT, [COUNTS._replace(writes=READS_ONLY), Txn("U", (C, B))], "suspect"),
+    "count and backup": (RIGHT, [COUNTS, Backup()], "crash expire"),
+    "last seat": (LEFT, [*GUESTS, Read((C,))], "crash merge"),
 }
 # Each rule with a scenario that needs it.
 RULES = {
@@ -455,6 +550,14 @@ RULES = {
     "backup_fence": "backup",
     "backup_waits_for_locks": "backup",
     "backup_checks_fence": "backup",
+    "span_refuses_writes": "count",
+    "span_refuses_locks": "count and insert",
+    "lock_refuses_span": "count and insert",
+    "counts_wait": "count of one range",
+    "split_divides_spans": "count",
+    "finish_drops_spans": "count",
+    "finish_keeps_foreign_spans": "count and insert",
+    "sweeper_sees_spans": "count",
 }
 
 

@@ -74,12 +74,12 @@ def faults(s, without):
     yield s._replace(at=tuple(at - at % 2 for at in s.at), lines=NOBODY)  # A new leader.
 
 
-def starves(client, steps):
+def starves(client, steps, clients=CLIENTS):
     """True if there is an endless run in which all clients take steps, while this one waits."""
     states = {s for s in steps if s.at[client] % 2}
     while True:
         before = len(states)
-        for other in CLIENTS:
+        for other in clients:
             kept = {s for s in states if steps[s][other] in states}
             while more := {s for s in states - kept if not kept.isdisjoint(steps[s])}:
                 kept |= more
