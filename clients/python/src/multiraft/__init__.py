@@ -8,6 +8,7 @@ AsyncClient has the same methods for asyncio.
 
 from ._async_client import AsyncClient, AsyncKeyspace, AsyncLock, AsyncTransaction, AsyncWatch
 from ._client import Client, Keyspace, Lock, Transaction, Watch
+from ._operations import Compare, Op, TxnResult
 from ._values import Event, Item
 from .errors import (
     Compacted,
@@ -15,6 +16,7 @@ from .errors import (
     Error,
     Forbidden,
     InvalidRequest,
+    LockLost,
     LockTaken,
     OutcomeUnknown,
     Unauthenticated,
@@ -24,7 +26,7 @@ from .errors import (
 __all__ = [
     "AsyncClient", "AsyncKeyspace", "AsyncLock", "AsyncTransaction", "AsyncWatch",
     "Client", "Keyspace", "Lock", "Transaction", "Watch",
-    "Event", "Item",
-    "Compacted", "ConditionFailed", "Error", "Forbidden", "InvalidRequest", "LockTaken",
+    "Compare", "Event", "Item", "Op", "TxnResult",
+    "Compacted", "ConditionFailed", "Error", "Forbidden", "InvalidRequest", "LockLost", "LockTaken",
     "OutcomeUnknown", "Unauthenticated", "Unavailable",
 ]

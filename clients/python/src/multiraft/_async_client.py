@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from ._async_io import AsyncRuntime
 from ._caller import Caller
 from ._credentials import FilePath
 from ._expiry import AsyncLostEvent
-from ._keys import Keys, Pages
+from ._keys import Keys
 from ._lock import Lease
+from ._operations import Compare, Op, TxnResult
 from ._settings import Settings
-from ._transaction import BaseTransaction, Run, transact
-from ._values import Data, Event, Item, checked_int, span_parameters, watch_parameters
+from ._span import checked_span
+from ._transaction import BaseTransaction, Run, Scan, transact
+from ._values import Data, Event, Item, checked_int, watch_parameters
 from ._watch import Watcher
 from .errors import InvalidRequest
 
@@ -30,6 +32,10 @@ class AsyncKeyspace:
         """Returns None if there is no such key."""
         return await self._keys.get(key)
 
+    async def get_many(self, keys: Iterable[Data]) -> list[Item | None]:
+        """Reads up to 1,024 keys from one consistent state, and returns them in the same order."""
+        return await self._keys.get_many(keys)
+
     async def put(
         self,
         key: Data,
@@ -38,17 +44,54 @@ class AsyncKeyspace:
         ttl: int | None = None,
         if_match: int | None = None,
         if_absent: bool = False,
+        keep_ttl: bool = False,
     ) -> int:
-        """Returns the new etag. With `ttl`, the key is deleted after that many seconds."""
-        return await self._keys.put(key, value, ttl, if_match, if_absent)
+        """Returns the new etag. With `ttl`, the key is deleted after that many seconds.
+
+        With `keep_ttl`, an existing key keeps its expiry time, and `ttl` applies only to a new key.
+        """
+        return await self._keys.put(key, value, ttl, if_match, if_absent, keep_ttl)
 
     async def delete(self, key: Data, *, if_match: int | None = None) -> bool:
         """Returns whether the key existed."""
         return await self._keys.delete(key, if_match)
 
+    async def delete_prefix(self, prefix: Data) -> None:
+        """Deletes the keys with this prefix, one range at a time. It must not be empty."""
+        await self._keys.delete_prefix(prefix)
+
     async def add(self, key: Data, by: int = 1, *, ttl: int | None = None) -> int:
         """Adds to a counter atomically, and returns the sum. `ttl` applies only to a new key."""
         return await self._keys.add(key, by, ttl)
+
+    async def txn(
+        self,
+        *,
+        compare: Iterable[Compare] = (),
+        then: Iterable[Op] = (),
+        otherwise: Iterable[Op] = (),
+    ) -> TxnResult:
+        """Atomically runs `then` if all comparisons are true, and `otherwise` if not."""
+        return await self._keys.txn("txn", compare, then, otherwise)
+
+    async def batch(self, operations: Iterable[Op]) -> list[Any]:
+        """Runs up to 1,024 operations atomically and in order, and returns their results."""
+        return (await self._keys.txn("batch", (), operations)).results
+
+    async def retry(self, text: str, *, same_user: bool = False) -> Any:
+        """Completes the write in the `retry_text` of an OutcomeUnknown, which is applied only once.
+
+        It returns or raises what the first call would have. For transact() it returns None, or
+        raises ConditionFailed if that has not committed. The client needs the credentials of the
+        first call, unless you promise with `same_user` that its own belong to the same user.
+        """
+        return await self._keys.retry(text, same_user)
+
+    async def count(
+        self, prefix: Data | None = None, *, start: Data | None = None, end: Data | None = None
+    ) -> int:
+        """Returns the number of keys that scan() would yield. It counts one range at a time."""
+        return await self._keys.count(checked_span(prefix, start, end))
 
     def scan(
         self,
@@ -58,9 +101,14 @@ class AsyncKeyspace:
         end: Data | None = None,
         limit: int | None = None,
         reverse: bool = False,
+        keys_only: bool = False,
     ) -> AsyncIterator[Item]:
-        """Yields the keys in byte order, without `end`. The timeout applies to each page."""
-        pages = Pages(self._keys, span_parameters(prefix, start, end), limit, reverse)
+        """Yields the keys in byte order, without `end`. The timeout applies to each page.
+
+        `start` and `end` can narrow a prefix. With `keys_only`, the values are empty.
+        Inside transact(), use the scan of the transaction, because this one is not protected.
+        """
+        pages = self._keys.pages(checked_span(prefix, start, end), limit, reverse, keys_only)
 
         async def items() -> AsyncIterator[Item]:
             while pages.has_more():
@@ -152,6 +200,33 @@ class AsyncTransaction(BaseTransaction):
     async def get(self, key: Data) -> Item | None:
         """Also sees the writes of this transaction, whose etag is 0."""
         return await self._run.get(key)
+
+    async def get_many(self, keys: Iterable[Data]) -> list[Item | None]:
+        """Like get() for each key, but with one request."""
+        return await self._run.get_many(keys)
+
+    def scan(
+        self,
+        prefix: Data | None = None,
+        *,
+        start: Data | None = None,
+        end: Data | None = None,
+        limit: int | None = None,
+        reverse: bool = False,
+        keys_only: bool = False,
+    ) -> AsyncIterator[Item]:
+        """Also sees the writes that this transaction has made before the call.
+
+        The function runs again if a key appears, changes or disappears in the part that it has
+        iterated over.
+        """
+        scan = Scan(self._run, checked_span(prefix, start, end), limit, reverse, keys_only)
+
+        async def items() -> AsyncIterator[Item]:
+            while item := await scan.next():
+                yield item
+
+        return items()
 
 
 class AsyncWatch:

@@ -9,7 +9,7 @@ from ._addresses import NEVER, Address
 from ._cluster import WrongCluster
 from ._connection import Interrupted
 from ._gate import Gate
-from ._messages import Request, Response
+from ._messages import Request, Response, Stamp
 from ._pool import Exchange
 from ._prober import TICK_SECONDS
 from ._scope import Scope
@@ -50,7 +50,9 @@ class Call:
     _retry_at = NEVER
     _retries = 0
     _hedges = 0
-    _time_line = ""
+    _idempotency_key = ""
+    _time_ms = 0
+    _cluster_id: str | None = None  # Of the attempts that may have been applied.
     _refusal: Error | None = None
     _lane: Gate | None = None
 
@@ -68,8 +70,11 @@ class Call:
         self._lines = "Multiraft-Leader-Wait: 250\r\n"
         for name, text in request.headers.items():
             self._lines += f"{name}: {text}\r\n"
+        if stamp := request.stamp:
+            self._is_lost, self._time_ms, self._cluster_id = True, stamp.time_ms, stamp.cluster
         if request.writes:
-            self._lines += f"Idempotency-Key: {os.urandom(16).hex()}\r\n"
+            self._idempotency_key = stamp.key if stamp else os.urandom(16).hex()
+            self._lines += f"Idempotency-Key: {self._idempotency_key}\r\n"
         if request.failed_address:
             self._tried[request.failed_address] = time
             self._needs_new_connection = True
@@ -142,7 +147,7 @@ class Call:
         if not (self._retries or self._open or self._was_queued and self._request.writes):
             return self._may_retry
         # Without the time of its first attempt, a late retry could be applied again.
-        if not self._time_line and self._request.writes and self._is_in_doubt():
+        if not self._time_ms and self._request.writes and self._is_in_doubt():
             return False
         return self._may_retry and max(time, self._retry_at) + RETRY_SECONDS_MIN <= self._deadline
 
@@ -276,6 +281,9 @@ class Call:
         cluster_id = scope.cluster.id
         if scope.cluster.replacements != self._replacements:
             return  # It has just changed, so _check_end() has to decide first.
+        if request.stamp and request.stamp.cluster != cluster_id:
+            detail = f"the write was sent to the cluster {self._cluster_id}: use a client for it"
+            raise OutcomeUnknown(detail, "other_cluster")
         may_reuse = True
         if self._open:
             if not (request.is_urgent or self._are_addresses_down()):
@@ -290,12 +298,14 @@ class Call:
         # request older than what its group remembers.
         if request.writes and not (self._open or self._is_lost):
             if (offset := scope.cluster.time_offset(address)) is not None:
-                self._time_line = f"Idempotency-Time: {int((time + offset) * 1000)}\r\n"
+                self._time_ms, self._cluster_id = int((time + offset) * 1000), cluster_id
         scope.credentials.check(time)
         # The margin lets a rejection arrive while the call still listens.
         left = self._deadline - time
         timeout_ms = int(max(left - min(max(left / 10, 0.05), 0.5), left / 2) * 1000) or 1
-        lines = f"{self._lines}{self._time_line}{scope.credentials.header_line}"
+        lines = f"{self._lines}{scope.credentials.header_line}"
+        if self._time_ms:
+            lines += f"Idempotency-Time: {self._time_ms}\r\n"
         lines += f"Multiraft-Timeout: {timeout_ms}\r\n"
         if cluster_id is not None:
             lines += f"Multiraft-Cluster: {cluster_id}\r\n"
@@ -312,7 +322,7 @@ class Call:
     def _make_room_for_hedge(self) -> None:
         self._hedges += 1
         self._leave(self.scope.uploads)
-        if self._request.writes and not self._time_line:
+        if self._request.writes and not self._time_ms:
             self._close_attempts()  # None has been sent, and only one may be.
         elif len(self._open) >= OPEN_PER_CALL_MAX:
             # A proxy may have passed all to a frozen node. The oldest stays, as it may be slow.
@@ -433,9 +443,11 @@ class Call:
         error = self._refusal or self._unreachable()
         if not self._is_in_doubt():
             return error
+        if self._time_ms and self._cluster_id:
+            self._request.stamp = Stamp(self._idempotency_key, self._time_ms, self._cluster_id)
         detail = (
-            f"{error.detail}; the write may have been applied, or may still be, so retry it only "
-            "if applying it twice is harmless or a condition prevents that"
+            f"{error.detail}; the write may have been applied, or may still be, so calling again "
+            "could apply it twice: if this error has a retry_text, pass that to retry()"
         )
         return OutcomeUnknown(detail, error.code, error.request_id)
 

@@ -20,7 +20,7 @@ class Caller:
         self.cluster = Cluster(settings.endpoints, settings.cluster)
         self.before_close: set[Stop] = set()
         self.is_closed = False
-        self._credentials = settings.credentials
+        self.credentials = settings.credentials
         self._runtime_type = runtime_type
         self._pid = os.getpid()
         self._scopes: dict[tuple[int, object], Scope] = {}
@@ -43,7 +43,7 @@ class Caller:
             else:
                 continue
             self._scopes.pop(other, None)
-        scope = Scope(self._runtime_type(), self.cluster, self._credentials)
+        scope = Scope(self._runtime_type(), self.cluster, self.credentials)
         scope = self._scopes.setdefault(key, scope)
         if self.is_closed:
             scope.pool.close()

@@ -4,17 +4,19 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Iterable, Iterator
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from ._blocking_io import BlockingRuntime, run
 from ._caller import Caller
 from ._credentials import FilePath
 from ._expiry import LostEvent
-from ._keys import Keys, Pages
+from ._keys import Keys
 from ._lock import Lease
+from ._operations import Compare, Op, TxnResult
 from ._settings import Settings
-from ._transaction import BaseTransaction, Run, transact
-from ._values import Data, Event, Item, checked_int, span_parameters, watch_parameters
+from ._span import checked_span
+from ._transaction import BaseTransaction, Run, Scan, transact
+from ._values import Data, Event, Item, checked_int, watch_parameters
 from ._watch import Watcher
 from .errors import InvalidRequest
 
@@ -31,6 +33,10 @@ class Keyspace:
         """Returns None if there is no such key."""
         return run(self._keys.get(key))
 
+    def get_many(self, keys: Iterable[Data]) -> list[Item | None]:
+        """Reads up to 1,024 keys from one consistent state, and returns them in the same order."""
+        return run(self._keys.get_many(keys))
+
     def put(
         self,
         key: Data,
@@ -39,17 +45,54 @@ class Keyspace:
         ttl: int | None = None,
         if_match: int | None = None,
         if_absent: bool = False,
+        keep_ttl: bool = False,
     ) -> int:
-        """Returns the new etag. With `ttl`, the key is deleted after that many seconds."""
-        return run(self._keys.put(key, value, ttl, if_match, if_absent))
+        """Returns the new etag. With `ttl`, the key is deleted after that many seconds.
+
+        With `keep_ttl`, an existing key keeps its expiry time, and `ttl` applies only to a new key.
+        """
+        return run(self._keys.put(key, value, ttl, if_match, if_absent, keep_ttl))
 
     def delete(self, key: Data, *, if_match: int | None = None) -> bool:
         """Returns whether the key existed."""
         return run(self._keys.delete(key, if_match))
 
+    def delete_prefix(self, prefix: Data) -> None:
+        """Deletes the keys with this prefix, one range at a time. It must not be empty."""
+        run(self._keys.delete_prefix(prefix))
+
     def add(self, key: Data, by: int = 1, *, ttl: int | None = None) -> int:
         """Adds to a counter atomically, and returns the sum. `ttl` applies only to a new key."""
         return run(self._keys.add(key, by, ttl))
+
+    def txn(
+        self,
+        *,
+        compare: Iterable[Compare] = (),
+        then: Iterable[Op] = (),
+        otherwise: Iterable[Op] = (),
+    ) -> TxnResult:
+        """Atomically runs `then` if all comparisons are true, and `otherwise` if not."""
+        return run(self._keys.txn("txn", compare, then, otherwise))
+
+    def batch(self, operations: Iterable[Op]) -> list[Any]:
+        """Runs up to 1,024 operations atomically and in order, and returns their results."""
+        return run(self._keys.txn("batch", (), operations)).results
+
+    def retry(self, text: str, *, same_user: bool = False) -> Any:
+        """Completes the write in the `retry_text` of an OutcomeUnknown, which is applied only once.
+
+        It returns or raises what the first call would have. For transact() it returns None, or
+        raises ConditionFailed if that has not committed. The client needs the credentials of the
+        first call, unless you promise with `same_user` that its own belong to the same user.
+        """
+        return run(self._keys.retry(text, same_user))
+
+    def count(
+        self, prefix: Data | None = None, *, start: Data | None = None, end: Data | None = None
+    ) -> int:
+        """Returns the number of keys that scan() would yield. It counts one range at a time."""
+        return run(self._keys.count(checked_span(prefix, start, end)))
 
     def scan(
         self,
@@ -59,9 +102,14 @@ class Keyspace:
         end: Data | None = None,
         limit: int | None = None,
         reverse: bool = False,
+        keys_only: bool = False,
     ) -> Iterator[Item]:
-        """Yields the keys in byte order, without `end`. The timeout applies to each page."""
-        pages = Pages(self._keys, span_parameters(prefix, start, end), limit, reverse)
+        """Yields the keys in byte order, without `end`. The timeout applies to each page.
+
+        `start` and `end` can narrow a prefix. With `keys_only`, the values are empty.
+        Inside transact(), use the scan of the transaction, because this one is not protected.
+        """
+        pages = self._keys.pages(checked_span(prefix, start, end), limit, reverse, keys_only)
 
         def items() -> Iterator[Item]:
             while pages.has_more():
@@ -151,6 +199,33 @@ class Transaction(BaseTransaction):
     def get(self, key: Data) -> Item | None:
         """Also sees the writes of this transaction, whose etag is 0."""
         return run(self._run.get(key))
+
+    def get_many(self, keys: Iterable[Data]) -> list[Item | None]:
+        """Like get() for each key, but with one request."""
+        return run(self._run.get_many(keys))
+
+    def scan(
+        self,
+        prefix: Data | None = None,
+        *,
+        start: Data | None = None,
+        end: Data | None = None,
+        limit: int | None = None,
+        reverse: bool = False,
+        keys_only: bool = False,
+    ) -> Iterator[Item]:
+        """Also sees the writes that this transaction has made before the call.
+
+        The function runs again if a key appears, changes or disappears in the part that it has
+        iterated over.
+        """
+        scan = Scan(self._run, checked_span(prefix, start, end), limit, reverse, keys_only)
+
+        def items() -> Iterator[Item]:
+            while item := run(scan.next()):
+                yield item
+
+        return items()
 
 
 class Watch:

@@ -1,5 +1,7 @@
 """The token and the TLS context, which follow the changes of their files."""
 
+import base64
+import hashlib
 import math
 import os
 import re
@@ -41,7 +43,13 @@ class Credentials:
             token = _read_token(self._token_file)
         self.header_line = "" if token is None else _header_line(token)
         self.tls = _tls_context(*self._tls_files) if uses_tls else None
+        self._certificate = _read_certificate(self._tls_files[1])
         self.changed_at = -math.inf  # When the token has last changed.
+
+    def id(self) -> str:
+        """Names the token, or else the certificate, as `multiraftctl token list` names a token."""
+        shown = self.header_line.split()[-1].encode() if self.header_line else self._certificate
+        return hashlib.sha256(shown).hexdigest()[:16] if shown else ""
 
     def check(self, time: float) -> None:
         if time >= self._check_at:
@@ -70,6 +78,7 @@ class Credentials:
         try:
             if (version := _versions(self._tls_files)) != self._tls_version:
                 self.tls, self._tls_version = _tls_context(*self._tls_files), version
+                self._certificate = _read_certificate(self._tls_files[1])
         except InvalidRequest as error:
             log.debug("the last certificates stay in use: %s", error)
 
@@ -125,6 +134,20 @@ def _read_token(path: str) -> str:
         reraise_if_foreign(error)
         # The path is left out, because it may be the token itself.
         raise InvalidRequest(f"cannot read the token file: {error.strerror}") from None
+
+
+def _read_certificate(path: str | None) -> bytes:
+    """Returns the first certificate as DER, which the ssl module does not reveal."""
+    if path is None:
+        return b""
+    try:
+        if os.path.isfile(path):
+            with open(path, "rb") as file:
+                if match := re.search(rb"BEGIN CERTIFICATE-----([^-]+)", file.read()):
+                    return base64.b64decode(match[1])
+    except (OSError, ValueError) as error:
+        reraise_if_foreign(error)
+    return os.urandom(16)  # An unknown certificate must not pass for that of another client.
 
 
 def _tls_context(ca: str | None, cert: str | None, key: str | None) -> ssl.SSLContext:

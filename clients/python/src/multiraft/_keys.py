@@ -3,30 +3,46 @@
 import copy
 import json
 import math
+import time
+from collections.abc import Iterable
+from datetime import datetime
+from typing import Any
 
 from ._call import Call
 from ._caller import Caller
-from ._messages import Request, Response
+from ._messages import Request, Response, Stamp
+from ._operations import Compare, Op, TxnResult, checked_list, has_writes, transaction_body
+from ._retry_text import PLAIN_CALLS, Retry, Write, format_retry, parse_retry
+from ._span import Span
+from ._system import now
 from ._values import (
+    KEY_BYTES_MAX,
     Data,
     Item,
     Json,
+    checked_bytes,
     checked_int,
     checked_key,
     checked_ttl,
     checked_value,
     decode,
+    decode_base64,
     encode,
-    key_fields,
+    valid_ttl,
 )
-from .errors import InvalidRequest
+from .errors import ConditionFailed, InvalidRequest, OutcomeUnknown, Unavailable
 
+# The flag -read of a node may choose a weaker default, which this parameter overrides.
+LINEARIZABLE = {"consistency": "linearizable"}
+# After these, a further retry by the same client would end in the same way.
+HOPELESS_CODES = ("idempotency_key_expired", "response_expired", "other_cluster")
 PAGE_ITEMS = 1000
 
 
 class Keys:
     def __init__(self, caller: Caller, group: int | None) -> None:
         self.caller = caller
+        self.group = group
         self._root = "/v1" if group is None else f"/v1/groups/{group}"
         self._forward = [] if group is None else ["forward=1"]
         self.replacements: int | None = None
@@ -46,10 +62,12 @@ class Keys:
         query = "&".join([*map("=".join, parameters.items()), *self._forward])
         return f"{self._root}/{route}?{query}" if query else f"{self._root}/{route}"
 
-    async def get(self, key: Data, deadline: float | None = None) -> Item | None:
+    async def get(
+        self, key: Data, deadline: float | None = None, parameters: dict[str, str] = {}
+    ) -> Item | None:
         key = checked_key(key)
         # The key is not in the path, which proxies normalize.
-        request = Request("GET", self.target("kv", {"key_base64": encode(key)}))
+        request = Request("GET", self.target("kv", {"key_base64": encode(key), **parameters}))
         request.replacements, request.is_urgent = self.replacements, self._is_urgent
         try:
             response = await self.caller.call(request, deadline)
@@ -59,48 +77,208 @@ class Keys:
             raise
         return Item(key, response.body, response.etag, response.ttl)
 
+    async def get_many(
+        self, keys: Iterable[Data], deadline: float | None = None
+    ) -> list[Item | None]:
+        wanted = [checked_key(key) for key in checked_list("keys", keys)]
+        distinct = dict.fromkeys(wanted)
+        outcome = await self.txn("txn", (), map(Op.get, distinct), (), deadline)
+        found = dict(zip(distinct, outcome.results))
+        return [found[key] for key in wanted]
+
+    async def count(self, span: Span) -> int:
+        if span.is_empty():
+            return 0
+        target = self.target("kv", {**span.fields(), "count_only": "true"})
+        response = await self.caller.call(Request("GET", target, returns_json=True))
+        return int(response.document["count"])
+
+    def pages(
+        self,
+        span: Span,
+        limit: int | None,
+        reverse: bool,
+        keys_only: bool,
+        parameters: dict[str, str] = {},
+    ) -> "Pages":
+        parameters = span.fields() | parameters | ({"keys_only": "true"} if keys_only else {})
+        return Pages(self, parameters, 0 if span.is_empty() else limit, reverse)
+
     async def put(
-        self, key: Data, value: Data, ttl: int | None, if_match: int | None, if_absent: bool
+        self,
+        key: Data,
+        value: Data,
+        ttl: int | None,
+        if_match: int | None,
+        if_absent: bool,
+        keep_ttl: bool,
     ) -> int:
-        parameters = {"key_base64": encode(checked_key(key))}
-        if ttl is not None:
-            parameters["ttl"] = str(checked_ttl(ttl))
-        target, headers = self.target("kv", parameters), _condition(if_match, if_absent)
-        request = Request("PUT", target, checked_value(value), headers, writes=True)
-        return (await self.caller.call(request)).etag
+        condition = _condition(if_match, if_absent)
+        if keep_ttl and not if_absent:  # Only a transaction can do this.
+            compare = [] if if_match is None else [Compare.etag(key, if_match)]
+            put = Op.put(key, value, ttl=ttl, keep_ttl=True)
+            return _only_result(await self.txn("put_keep_ttl", compare, [put]))
+        seconds = "" if ttl is None else str(checked_ttl(ttl))
+        write = Write("put", checked_key(key), seconds, condition, checked_value(value))
+        return (await self._write(write)).etag
 
     async def delete(self, key: Data, if_match: int | None) -> bool:
-        target = self.target("kv", {"key_base64": encode(checked_key(key))})
-        request = Request("DELETE", target, None, _condition(if_match, False), writes=True)
-        return (await self.caller.call(request)).headers.get("multiraft-deleted") == "1"
+        write = Write("delete", checked_key(key), condition=_condition(if_match, False))
+        return _has_deleted(await self._write(write))
+
+    async def delete_prefix(self, prefix: Data) -> None:
+        if not (checked := checked_bytes("prefix", prefix, 0, KEY_BYTES_MAX)):
+            raise InvalidRequest("the prefix must not be empty, because that would delete all keys")
+        await self._write(Write("delete_prefix", checked))
 
     async def add(self, key: Data, by: int, ttl: int | None) -> int:
-        fields = key_fields(checked_key(key), ttl=ttl)
-        fields["by"] = str(checked_int("the number to add", by, -(2**63), 2**63 - 1))
-        return int((await self.commit([], [{"add": fields}]))["results"][0]["add"]["value"])
+        return _only_result(await self.txn("add", (), [Op.add(key, by, ttl=ttl)]))
+
+    async def txn(
+        self,
+        call: str,
+        compare: Iterable[Compare],
+        then: Iterable[Op],
+        otherwise: Iterable[Op] = (),
+        deadline: float | None = None,
+    ) -> TxnResult:
+        """`call` names the application's call, whose result a retry has to return."""
+        body = transaction_body(compare, then, otherwise)
+        if not any(body.values()):
+            return TxnResult(True, [])
+        encoded = json.dumps(body).encode()
+        try:
+            if has_writes(body):
+                response = await self._write(Write(call, body=encoded), deadline)
+            else:
+                response = await self.caller.call(self._txn_request(encoded, False), deadline)
+        except InvalidRequest as error:
+            if "unknown field" not in error.detail:
+                raise
+            detail = (
+                "scans and counts in transactions, and keep_ttl, need cluster version 5: "
+                f"upgrade all nodes ({error.detail})"
+            )
+            raise Unavailable(detail, "upgrade_needed", error.request_id) from None
+        return self._outcome(body, response)
 
     async def commit(
         self, compare: list[Json], writes: list[Json], deadline: float | None = None
     ) -> Json:
-        request = Request(
+        """A write of a lock. It has no retry text, because nobody would renew such a lock."""
+        body = json.dumps({"compare": compare, "then": writes}).encode()
+        return (await self.caller.call(self._txn_request(body, True), deadline)).document
+
+    async def retry(self, text: str, same_user: bool) -> Any:
+        write, group, stamp, credentials_id = parse_retry(text)
+        self.caller.credentials.reload()
+        if not same_user and credentials_id != self.caller.credentials.id():
+            raise OutcomeUnknown(
+                "the write was sent with other credentials, and another user would apply it again: "
+                "use the same ones, or pass same_user=True if both belong to one user",
+                "other_credentials",
+            )
+        response = await Keys(self.caller, group)._write(write, stamp=stamp)
+        match write.call:
+            case "put":
+                return response.etag
+            case "delete":
+                return _has_deleted(response)
+            case "delete_prefix":
+                return None
+        outcome = self._outcome(json.loads(write.body), response)
+        match write.call:
+            case "txn":
+                return outcome
+            case "batch":
+                return outcome.results
+            case "transact" if outcome.succeeded:
+                return None
+            case "transact":
+                detail = "the transaction has not committed, and never will: run it again"
+                raise ConditionFailed(detail, "conflict")
+        return _only_result(outcome)
+
+    async def _write(
+        self, write: Write, deadline: float | None = None, stamp: Stamp | None = None
+    ) -> Response:
+        is_plain = write.call in PLAIN_CALLS
+        request = self._plain_request(write) if is_plain else self._txn_request(write.body, True)
+        request.stamp = stamp
+        try:
+            return await self.caller.call(request, deadline)
+        except OutcomeUnknown as error:
+            if request.stamp and error.code not in HOPELESS_CODES:
+                retry = Retry(write, self.group, request.stamp, self.caller.credentials.id())
+                error.retry_text = format_retry(retry)
+            raise
+
+    def _plain_request(self, write: Write) -> Request:
+        name = "prefix_base64" if write.call == "delete_prefix" else "key_base64"
+        parameters, headers = {name: encode(write.key)}, {}
+        if write.ttl:
+            parameters["ttl"] = write.ttl
+        if write.condition == "absent":
+            headers["If-None-Match"] = "*"
+        elif write.condition:
+            headers["If-Match"] = f'"{write.condition}"'
+        method, body = ("PUT", write.body) if write.call == "put" else ("DELETE", None)
+        return Request(method, self.target("kv", parameters), body, headers, writes=True)
+
+    def _txn_request(self, body: bytes, writes: bool) -> Request:
+        return Request(
             "POST",
             self.target("txn", {}),
-            json.dumps({"compare": compare, "then": writes}).encode(),
+            body,
             {"Content-Type": "application/json"},
-            writes=bool(writes),
+            writes=writes,
             returns_json=True,
             is_urgent=self._is_urgent,
             replacements=self.replacements,
         )
-        return (await self.caller.call(request, deadline)).document
+
+    def _outcome(self, body: Json, response: Response) -> TxnResult:
+        def result(operation: Json, reply: Json) -> Item | int | None:
+            if "put" in reply:
+                return int(reply["put"]["etag"])
+            if "add" in reply:
+                return int(reply["add"]["value"])
+            if "delete" in reply:
+                return bool(reply["delete"]["deleted"])
+            if not reply["get"]["found"]:
+                return None
+            return self.item(decode_base64(operation["get"]["key_base64"]), reply["get"], response)
+
+        succeeded = response.document["succeeded"]
+        operations = body.get("then" if succeeded else "else", ())
+        return TxnResult(succeeded, list(map(result, operations, response.document["results"])))
+
+    def item(self, key: bytes, fields: Json, response: Response) -> Item:
+        ttl = None
+        if "expires_at" in fields:
+            offset = self.caller.cluster.time_offset(response.address)
+            cluster_time = time.time() if offset is None else now() + offset
+            ttl = valid_ttl(datetime.fromisoformat(fields["expires_at"]).timestamp() - cluster_time)
+        has_value = "value" in fields or "value_base64" in fields
+        return Item(key, decode(fields, "value") if has_value else b"", int(fields["etag"]), ttl)
 
 
-def _condition(if_match: int | None, if_absent: bool) -> dict[str, str]:
+def _condition(if_match: int | None, if_absent: bool) -> str:
     if if_match is None:
-        return {"If-None-Match": "*"} if if_absent else {}
+        return "absent" if if_absent else ""
     if if_absent:
         raise InvalidRequest("if_match and if_absent exclude each other")
-    return {"If-Match": f'"{checked_int("if_match", if_match, 1)}"'}
+    return str(checked_int("if_match", if_match, 1))
+
+
+def _has_deleted(response: Response) -> bool:
+    return response.headers.get("multiraft-deleted") == "1"
+
+
+def _only_result(outcome: TxnResult) -> int:
+    if not outcome.succeeded:
+        raise ConditionFailed("the key does not have the etag in if_match", "precondition_failed")
+    return int(outcome.results[0])
 
 
 class Pages:
@@ -117,8 +295,8 @@ class Pages:
     def has_more(self) -> bool:
         return self._left > 0
 
-    async def next(self) -> list[Item]:
-        return self.take(await self._keys.caller.call(self._request()))
+    async def next(self, deadline: float | None = None) -> list[Item]:
+        return self.take(await self._keys.caller.call(self._request(), deadline))
 
     def begin(self) -> Call:
         """Starts the call for the next page, whose response goes to take()."""
@@ -139,4 +317,4 @@ class Pages:
             self._parameters.pop(self._first_bound, None)
         else:
             self._left = 0
-        return [Item(decode(i, "key"), decode(i, "value"), int(i["etag"])) for i in page["items"]]
+        return [self._keys.item(decode(each, "key"), each, response) for each in page["items"]]

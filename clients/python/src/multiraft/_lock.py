@@ -28,6 +28,8 @@ class Flag(Protocol):
 
     def set(self) -> None: ...
 
+    def is_set(self) -> bool: ...
+
 
 class Lease:
     """One acquisition of a lock."""
@@ -36,23 +38,29 @@ class Lease:
         self.token = 0
         self._keys = keys
         self._caller = keys.caller
-        self._key = checked_key(key)
+        self.key = checked_key(key)
         self._ttl = checked_int("the ttl of a lock (in seconds)", ttl, 3, 86_400)
         self._wait = checked_wait(wait)
         self._lost = lost
         self._unused = threading.Lock()
         self._pid = 0
-        self._value = b""
+        self.value = b""
         self._may_hold = False
         self._renewed_at = -math.inf  # When the last successful write was sent.
         self._stop_renewing: Stop | None = None
+
+    def belongs_to(self, keys: Keys) -> bool:
+        return self._caller is keys.caller and self._keys.group == keys.group
+
+    def is_held(self) -> bool:
+        return bool(self.token) and self._may_hold and not self._lost.is_set()
 
     async def acquire(self) -> None:
         if not self._unused.acquire(blocking=False):
             raise InvalidRequest("a lock object can be acquired only once: call lock() again")
         self._pid = os.getpid()
         holder = {"host": socket.gethostname(), "pid": self._pid, "id": os.urandom(16).hex()}
-        self._value = json.dumps({"value": "", **holder}).encode()
+        self.value = json.dumps({"value": "", **holder}).encode()
         try:
             await self._wait_for_turn(now() + self._wait)
         except BaseException:
@@ -76,17 +84,17 @@ class Lease:
             except (Unavailable, OutcomeUnknown) as error:
                 if now() >= end:
                     raise
-                log.warning("the lock %r is waiting for the cluster: %s", self._key, error)
+                log.warning("the lock %r is waiting for the cluster: %s", self.key, error)
                 await self._caller.sleep(backoff(0, first=0.5))
-        detail = f"another client holds the lock {self._key!r}: try again later, or wait longer"
+        detail = f"another client holds the lock {self.key!r}: try again later, or wait longer"
         raise LockTaken(detail, "locked")
 
     async def _await_deletion(self, deadline: float) -> None:
-        watcher = Watcher(self._keys, {"key_base64": encode(self._key)})
+        watcher = Watcher(self._keys, {"key_base64": encode(self.key)})
         try:
             await watcher.open(deadline)
-            holder = await self._keys.get(self._key, deadline)
-            if holder and holder.value != self._value:
+            holder = await self._keys.get(self.key, deadline)
+            if holder and holder.value != self.value:
                 while (event := await watcher.next(deadline)) and event.type != "delete":
                     pass
         except (Compacted, Unavailable):
@@ -95,15 +103,15 @@ class Lease:
             watcher.close()
 
     async def _try_claim(self, deadline: float | None) -> bool:
-        holder = await self._keys.get(self._key, deadline)
+        holder = await self._keys.get(self.key, deadline)
         token = None
         if holder is None:
             self._may_hold = True
-            absent = {**key_fields(self._key), "exists": False}
+            absent = {**key_fields(self.key), "exists": False}
             token = await self._put_if(absent, min(self._ttl, CLAIM_TTL_MAX), deadline)
             if token is None:
                 return False
-        elif holder.value != self._value:
+        elif holder.value != self.value:
             return False
         # The key is ours, perhaps from a claim whose response was late or lost. In that case it may
         # be about to expire.
@@ -117,7 +125,7 @@ class Lease:
 
     async def _put_if(self, comparison: Json, ttl: int, deadline: float | None) -> int | None:
         sent_at = now()
-        put = {"put": key_fields(self._key, self._value, ttl)}
+        put = {"put": key_fields(self.key, self.value, ttl)}
         result = await self._keys.commit([comparison], [put], deadline)
         if not result["succeeded"]:
             return None
@@ -125,7 +133,7 @@ class Lease:
         return int(result["index"])
 
     async def _renew(self, deadline: float | None) -> int | None:
-        return await self._put_if(key_fields(self._key, self._value), self._ttl, deadline)
+        return await self._put_if(key_fields(self.key, self.value), self._ttl, deadline)
 
     def _is_renewal_due(self) -> bool:
         return self._next_delay() == 0
@@ -149,13 +157,13 @@ class Lease:
             else:
                 # A node that is short of memory refuses this read, but accepts the renewal.
                 deadline = min(deadline, self._renewed_at + self._ttl / 4)
-                holder = await self._keys.get(self._key, deadline)
-                is_ours = holder is not None and holder.value == self._value
+                holder = await self._keys.get(self.key, deadline)
+                is_ours = holder is not None and holder.value == self.value
             delay = self._next_delay() if is_ours else None
         except (Unavailable, OutcomeUnknown):
             delay = None if expiry.has_passed() else backoff(0, first=0.1)
         except Exception as error:
-            log.warning("cannot renew the lock %r: %s", self._key, error)
+            log.warning("cannot renew the lock %r: %s", self.key, error)
         if delay is None:
             self._lost.set()
         return delay
@@ -176,9 +184,9 @@ class Lease:
         if self._keys.is_outdated():
             return
         deadline = now() + min(self._caller.timeout, self._ttl)
-        is_ours, delete = key_fields(self._key, self._value), {"delete": key_fields(self._key)}
+        is_ours, delete = key_fields(self.key, self.value), {"delete": key_fields(self.key)}
         try:
             if not (await self._keys.commit([is_ours], [delete], deadline))["succeeded"]:
                 self._lost.set()
         except Error as error:
-            log.warning("the lock %r may stay for up to %d s: %s", self._key, self._ttl, error)
+            log.warning("the lock %r may stay for up to %d s: %s", self.key, self._ttl, error)

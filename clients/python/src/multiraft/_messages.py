@@ -7,7 +7,7 @@ from . import errors
 from ._addresses import Address
 from ._connection import Connection
 from ._system import reraise_if_foreign
-from ._values import TTL_SECONDS_MAX, Json
+from ._values import Json, valid_ttl
 
 ERROR_TYPES: dict[int, type[errors.Error]] = {
     401: errors.Unauthenticated,
@@ -15,6 +15,15 @@ ERROR_TYPES: dict[int, type[errors.Error]] = {
     410: errors.Compacted,
     412: errors.ConditionFailed,
 }
+
+
+@dataclass(slots=True)
+class Stamp:
+    """What makes a cluster recognize the attempts of one write."""
+
+    key: str
+    time_ms: int
+    cluster: str
 
 
 @dataclass(slots=True)
@@ -29,6 +38,7 @@ class Request:
     is_urgent: bool = False  # It waits for neither a slot nor a token.
     replacements: int | None = None  # If set, it fails once Cluster.replacements differs.
     failed_address: Address | None = None  # It prefers any other one.
+    stamp: Stamp | None = None  # A call that ends in doubt sets it, and a later one continues it.
 
 
 @dataclass(slots=True)
@@ -53,8 +63,7 @@ class Response:
     @property
     def ttl(self) -> int | None:
         text = self.headers.get("multiraft-expires-in", "")
-        # A put must accept it, also if the key has just expired.
-        return min(max(int(text), 1), TTL_SECONDS_MAX) if text.isdecimal() else None
+        return valid_ttl(int(text)) if text.isdecimal() else None
 
     @property
     def lane(self) -> str:

@@ -1,14 +1,20 @@
-"""Optimistic transactions: the commit compares every key that the function has read."""
+"""Optimistic transactions: the commit compares every key and span that the function has read."""
 
-from collections.abc import Awaitable, Callable
-from typing import NoReturn, TypeVar
+import math
+from collections import deque
+from collections.abc import Awaitable, Callable, Iterable
+from typing import NoReturn, Protocol, TypeVar
 
-from ._keys import Keys
+from ._keys import LINEARIZABLE, Keys
+from ._lock import Lease
+from ._operations import ITEMS_MAX, Compare, Op, checked_list, too_many_items
+from ._own_writes import combined, is_relative, item_after
+from ._read_set import ReadSet, Scanned
+from ._span import Span
 from ._system import backoff, now
-from ._values import Data, Item, Json, checked_key, checked_ttl, checked_value, key_fields
-from .errors import Error, InvalidRequest, Unavailable
+from ._values import Data, Item, checked_int, checked_key
+from .errors import Error, InvalidRequest, LockLost, Unavailable
 
-ITEMS_MAX = 1024
 BYTES_MAX = 4 << 20
 COMMIT_SECONDS_MIN = 0.25
 
@@ -19,62 +25,163 @@ class Run:
     """The reads and the buffered writes of one run of the function."""
 
     def __init__(self, keys: Keys, deadline: float) -> None:
-        self._keys = keys
-        self._deadline = deadline
-        self._reads: dict[bytes, Item | None] = {}
-        self._writes: dict[bytes, tuple[bytes | None, int | None]] = {}
+        self.keys = keys
+        self.deadline = deadline
+        self.reads = ReadSet()
+        self.writes: dict[bytes, Op] = {}
+        self.interruption: Exception | None = None  # What a signal handler has raised in a read.
+        self._leases: list[Lease] = []
+        self._requests = 0
+        self._has_read_many = False
         self._has_ended = False
-        self.interruption: Exception | None = None  # What a signal handler has raised in get().
+        self._refusal: Error | None = None
 
-    def _check_room(self, is_new_item: bool) -> None:
+    def _refuse(self, error: Error) -> NoReturn:
+        """Ends the transaction, even if its function catches the error."""
+        self._refusal = self._refusal or error
+        raise error
+
+    def check_room(self, new_items: int = 0) -> None:
         if self._has_ended:
             raise InvalidRequest("a transaction cannot be used after its function has returned")
-        if len(self._reads) + len(self._writes) + is_new_item > ITEMS_MAX:
-            raise InvalidRequest(f"a transaction may have at most {ITEMS_MAX} reads and writes")
+        if len(self.reads.etags) + len(self.writes) + new_items > ITEMS_MAX:
+            self._refuse(too_many_items())
+
+    async def fetch(self, read: Awaitable[T]) -> T:
+        self._requests += 1
+        try:
+            result = await read
+        except Exception as error:
+            self.interruption = None if isinstance(error, Error) else error
+            raise
+        self.check_room()
+        return result
+
+    def _unread(self, keys: list[bytes]) -> list[bytes]:
+        """The keys whose stored items have to be fetched."""
+        unread = [
+            key
+            for key in dict.fromkeys(keys)
+            if key not in self.reads.items
+            and (key not in self.writes or is_relative(self.writes[key]))
+        ]
+        self.check_room(sum(key not in self.reads.etags for key in unread))
+        return unread
 
     async def get(self, key: Data) -> Item | None:
         key = checked_key(key)
-        self._check_room(key not in self._reads and key not in self._writes)
-        if key in self._writes:
-            value, ttl = self._writes[key]
-            return None if value is None else Item(key, value, 0, ttl)
-        if key not in self._reads:
-            try:
-                item = await self._keys.get(key, self._deadline)
-            except Exception as error:
-                self.interruption = None if isinstance(error, Error) else error
-                raise
-            # Concurrent reads of one key must all return the item that the commit compares.
-            self._check_room(key not in self._reads)
-            self._reads.setdefault(key, item)
-        return self._reads[key]
+        write = self.writes.get(key)
+        if self._unread([key]):
+            self.reads.note(key, await self.fetch(self.keys.get(key, self.deadline, LINEARIZABLE)))
+        return item_after(write, self.reads.items.get(key))
 
-    def write(self, key: bytes, value: bytes | None, ttl: int | None) -> None:
-        self._check_room(key not in self._writes)
-        self._writes[key] = value, ttl
+    async def get_many(self, keys: Iterable[Data]) -> list[Item | None]:
+        wanted = [checked_key(key) for key in checked_list("keys", keys)]
+        writes = [self.writes.get(key) for key in wanted]
+        if unread := self._unread(wanted):
+            items = await self.fetch(self.keys.get_many(unread, self.deadline))
+            self._has_read_many = True
+            for key, item in zip(unread, items):
+                self.reads.note(key, item)
+        return [item_after(write, self.reads.items.get(key)) for key, write in zip(wanted, writes)]
 
-    def operations(self) -> list[Json]:
-        sizes = [len(value or b"") for value, _ in self._writes.values()]
-        key_bytes = sum(map(len, [*self._reads, *self._writes]))
+    def write(self, write: Op) -> None:
+        self.check_room(write.key not in self.writes)
+        self.writes[write.key] = combined(self.writes.get(write.key), write)
+
+    def require(self, lease: Lease | None) -> None:
+        self.check_room()
+        if lease is None or not lease.belongs_to(self.keys):
+            self._refuse(InvalidRequest("require needs a lock of the same client and keyspace"))
+        if not lease.is_held():
+            self._refuse(_lock_lost(lease))
+        if lease not in self._leases:
+            self._leases.append(lease)
+
+    def operations(self) -> list[Op]:
+        sizes = [len(write.value or b"") for write in self.writes.values()]
+        key_bytes = sum(map(len, [*self.reads.etags, *self.writes]))
         if key_bytes + sum(sizes) - max(sizes, default=0) > BYTES_MAX:
-            raise InvalidRequest("a transaction may have at most 4 MiB besides its largest value")
-        return [
-            {"delete" if value is None else "put": key_fields(key, value, ttl)}
-            for key, (value, ttl) in self._writes.items()
-        ]
+            detail = "a transaction may have at most 4 MiB besides its largest value"
+            raise InvalidRequest(detail, "too_large")
+        return list(self.writes.values())
 
-    async def commit(self, operations: list[Json]) -> bool:
-        """Returns False, and writes nothing, if a key has changed since it was read."""
+    async def commit(self, operations: list[Op]) -> bool:
+        """Returns False, and writes nothing, if something has changed since it was read."""
         self._has_ended = True
-        compare: list[Json] = [
-            {**key_fields(key), "etag": str(item.etag)}
-            if item
-            else {**key_fields(key), "exists": False}
-            for key, item in self._reads.items()
-        ]
-        if not compare and not operations:
-            return True
-        return bool((await self._keys.commit(compare, operations, self._deadline))["succeeded"])
+        if self._refusal:
+            raise self._refusal
+        for lease in self._leases:
+            if not lease.is_held():
+                raise _lock_lost(lease)
+        if self._has_read_many and self._requests == 1 and not (operations or self._leases):
+            return True  # That request was a transaction itself.
+        if (compare := self.reads.comparisons()) is None:
+            return False
+        # A renewal changes the etag of a lock, but not its value.
+        compare += [Compare.value(lease.key, lease.value) for lease in self._leases]
+        holders = [Op.get(lease.key) for lease in self._leases]
+        outcome = await self.keys.txn("transact", compare, operations, holders, self.deadline)
+        if not outcome.succeeded:
+            for lease, holder in zip(self._leases, outcome.results):
+                if holder is None or holder.value != lease.value:
+                    raise _lock_lost(lease)
+        return outcome.succeeded
+
+
+def _lock_lost(lease: Lease) -> LockLost:
+    detail = f"the lock {lease.key!r} is not held, so nothing was written: acquire it again"
+    return LockLost(detail, "lock_lost")
+
+
+class Scan:
+    """Merges the stored keys with earlier writes of the run, and notes how far it has come."""
+
+    def __init__(
+        self, run: Run, span: Span, limit: int | None, reverse: bool, keys_only: bool
+    ) -> None:
+        run.check_room()
+        self._run, self._span, self._reverse, self._keys_only = run, span, reverse, keys_only
+        self._left = math.inf if limit is None else checked_int("limit", limit, 0)
+        written = sorted(filter(span.has, run.writes), reverse=reverse)
+        self._own = deque(run.writes[key] for key in written)
+        self._stored: deque[Item] = deque()
+        # Each deletion may hide a stored key. With this limit, the pages therefore run out only at
+        # the end of the span, or after the limit of the scan or of the transaction is reached.
+        wanted = min(self._left + sum(each.kind == "delete" for each in self._own), ITEMS_MAX + 1)
+        self._pages = run.keys.pages(span, int(wanted), reverse, keys_only, LINEARIZABLE)
+        self._passed = Scanned()
+        run.reads.scans.append(self._passed)
+
+    async def next(self) -> Item | None:
+        run, span = self._run, self._span
+        while self._left:
+            run.check_room()
+            while not self._stored and self._pages.has_more():
+                self._stored.extend(await run.fetch(self._pages.next(run.deadline)))
+            stored = self._stored[0] if self._stored else None
+            write = self._own[0] if self._own else None
+            heads = [each.key for each in (stored, write) if each]
+            if not heads:
+                self._passed.span = span
+                break
+            key = max(heads) if self._reverse else min(heads)
+            stored = self._stored.popleft() if stored and stored.key == key else None
+            write = self._own.popleft() if write and write.key == key else None
+            if stored:
+                run.check_room(key not in run.reads.etags)
+                run.reads.note(key, stored, has_value=not self._keys_only)
+                self._passed.count += 1
+            passed = (key, span.end) if self._reverse else (span.start, key + b"\0")
+            self._passed.span = Span(*passed)
+            if item := item_after(write, stored, self._keys_only):
+                self._left -= 1
+                return item
+        return None
+
+
+class AnyLock(Protocol):
+    _lease: Lease
 
 
 class BaseTransaction:
@@ -83,21 +190,23 @@ class BaseTransaction:
     def __init__(self, run: Run) -> None:
         self._run = run
 
-    def put(self, key: Data, value: Data, *, ttl: int | None = None) -> None:
+    def put(
+        self, key: Data, value: Data, *, ttl: int | None = None, keep_ttl: bool = False
+    ) -> None:
         """Writes the key when the transaction commits."""
-        seconds = None if ttl is None else checked_ttl(ttl)
-        self._run.write(checked_key(key), checked_value(value), seconds)
+        self._run.write(Op.put(key, value, ttl=ttl, keep_ttl=keep_ttl))
 
     def delete(self, key: Data) -> None:
         """Deletes the key when the transaction commits."""
-        self._run.write(checked_key(key), None, None)
+        self._run.write(Op.delete(key))
 
-    def scan(self, *arguments: object, **options: object) -> NoReturn:
-        """Always raises InvalidRequest."""
-        raise InvalidRequest(
-            "a transaction cannot scan, because its commit could not detect new keys: get a key "
-            "that every insert into that span also writes, and scan with the client after that"
-        )
+    def add(self, key: Data, by: int = 1, *, ttl: int | None = None) -> None:
+        """Adds to a counter at the commit. This causes no conflict unless you also read the key."""
+        self._run.write(Op.add(key, by, ttl=ttl))
+
+    def require(self, lock: AnyLock) -> None:
+        """Commits only while the lock is held. Otherwise transact() raises LockLost."""
+        self._run.require(getattr(lock, "_lease", None))
 
 
 async def transact(keys: Keys, function: Callable[[Run], Awaitable[T]]) -> T:

@@ -19,7 +19,7 @@ Json = dict[str, Any]
 class Item:
     """A key and its value. The `etag` grows with every write of the key.
 
-    If the key expires, get() reports its remaining seconds in `ttl`. A scan does not.
+    If the key expires, `ttl` has its remaining seconds.
     """
 
     key: bytes
@@ -78,6 +78,11 @@ def checked_ttl(ttl: int) -> int:
     return checked_int("ttl (in seconds)", ttl, 1, TTL_SECONDS_MAX)
 
 
+def valid_ttl(seconds: float) -> int:
+    """A put must accept the ttl of an item, also if the key has just expired."""
+    return min(max(math.ceil(seconds), 1), TTL_SECONDS_MAX)
+
+
 def checked_wait(wait: float | None) -> float:
     if wait is not None and not (isinstance(wait, (int, float)) and wait >= 0):
         raise InvalidRequest("wait must be None, or a number of seconds from 0 up")
@@ -86,6 +91,11 @@ def checked_wait(wait: float | None) -> float:
 
 def encode(data: bytes) -> str:
     return base64.urlsafe_b64encode(data).decode().rstrip("=")
+
+
+def decode_base64(text: str) -> bytes:
+    """Accepts both alphabets, with or without padding."""
+    return base64.b64decode(text.replace("-", "+").replace("_", "/") + "==")
 
 
 def decode(document: Json, name: str) -> bytes:
@@ -104,7 +114,7 @@ def key_fields(key: bytes, value: bytes | None = None, ttl: int | None = None) -
 
 
 def span_parameters(prefix: Data | None, start: Data | None, end: Data | None) -> dict[str, str]:
-    """The query parameters that select the keys of a scan or a watch."""
+    """The query parameters that select the keys of a watch."""
     if prefix is not None and (start is not None or end is not None):
         raise InvalidRequest("give either a prefix, or start and end")
     bounds = {

@@ -10,7 +10,7 @@ from ._addresses import Address
 from ._call import CLOSE_CHECK_SECONDS, Call
 from ._connection import Connection
 from ._event_stream import EventStream
-from ._keys import Keys, Pages
+from ._keys import LINEARIZABLE, Keys, Pages
 from ._messages import Request, Response
 from ._scope import Scope
 from ._system import backoff, log, now, reraise_if_foreign
@@ -42,7 +42,7 @@ class Mirror:
         span, limit = self._span, None
         if "key_base64" in span:  # If the key exists, it is the first one with itself as a prefix.
             span, limit = {"prefix_base64": span["key_base64"]}, 1
-        self.pages = Pages(keys, span | {"consistency": "linearizable"}, limit)
+        self.pages = Pages(keys, span | LINEARIZABLE, limit)
         self._scanned = {}
 
     def differences(self, page: list[Item]) -> list[Event]:

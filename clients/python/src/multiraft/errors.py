@@ -23,12 +23,22 @@ class LockTaken(ConditionFailed):
     """Another client still held the lock at the end of the wait."""
 
 
+class LockLost(ConditionFailed):
+    """A lock that a transaction requires has been lost or released."""
+
+
 class Unavailable(Error):
     """The cluster did not serve the call in time. It is safe to call again."""
 
 
 class OutcomeUnknown(Error):
-    """The write may have been applied, or may still be. A read that misses it proves nothing."""
+    """The write may have been applied, or may still be. A read that misses it proves nothing.
+
+    Pass `retry_text` to retry(), in any process, to get the result. It contains the keys and values
+    of the write, but no credentials. It is None if a retry cannot find out more.
+    """
+
+    retry_text: str | None = None
 
 
 class Unauthenticated(Error):
