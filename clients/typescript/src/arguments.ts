@@ -42,6 +42,17 @@ export function toInt64(name: string, value: number | bigint): bigint {
   throw invalid(`${name} must be a safe integer, or a bigint from -2^63 to 2^63 - 1`);
 }
 
+export function checkEtag(name: string, etag: string): string {
+  if (!/^[1-9]\d{0,19}$/.test(etag)) throw invalid(`${name} must be the etag of an item`);
+  return String(etag);
+}
+
+/** A string is iterable too, and each of its characters would pass for a key. */
+export function toList<T>(name: string, list: readonly T[]): T[] {
+  if (!Array.isArray(list)) throw invalid(`${name} must be an array`);
+  return Array.from<T>(list);
+}
+
 /** Without this check, a misspelled condition would make a write unconditional. */
 export function checkOptions<T extends object>(options: T, ...names: (keyof T & string)[]) {
   if (typeof options !== "object" || options === null) throw invalid("options must be an object");

@@ -52,7 +52,9 @@ export class Call {
   #hedges = 0;
   #wasQueued = false;
   /** An attempt of the write has ended, and may have been applied. */
-  #isInDoubt = false;
+  #isInDoubt: boolean;
+  /** The cluster of the attempts that may have been applied. */
+  #clusterId?: string;
   /** The best explanation of the failures so far. */
   #reason?: Problem;
   /** The call sends nothing more, and fails with its reason unless an open attempt succeeds. */
@@ -74,6 +76,7 @@ export class Call {
     this.#bodyBytes = request.body?.length ?? 0;
     this.#era = limits.era ?? cluster.identity.era;
     this.#sendAt = began;
+    this.#isInDoubt = !!request.stamp;
     if (!limits.isRenewal) this.#ticket = new Ticket(admission, this.#bodyBytes, this.#wake);
   }
 
@@ -89,7 +92,11 @@ export class Call {
   /** Ends the call. The silence of its attempts still counts against their addresses. */
   fail(problem: Problem) {
     for (const { address, activeAt } of this.#open) this.#cluster.noteSilence(address, activeAt);
-    this.#end(undefined, this.#mayBeApplied ? { ...problem, kind: OutcomeUnknown } : problem);
+    if (!this.#mayBeApplied) return this.#end(undefined, problem);
+    const { "Idempotency-Key": key, "Idempotency-Time": time } = this.request.headers;
+    const cluster = this.#clusterId;
+    if (key && time && cluster) this.request.stamp = { key, time, cluster };
+    this.#end(undefined, { ...problem, kind: OutcomeUnknown });
   }
 
   get #mayBeApplied(): boolean {
@@ -143,6 +150,12 @@ export class Call {
     }
     if (!(isHedge ? this.#takeToken() : this.#takeSlot())) return Infinity;
     const route = isHedge ? this.#routeHedge(now) : this.#route(now);
+    const { stamp } = this.request;
+    if (route && stamp && stamp.cluster !== cluster.identity.id) {
+      const detail = `the write was sent to the cluster ${stamp.cluster}; use a client for it`;
+      this.fail(unavailable("other_cluster", detail));
+      return Infinity;
+    }
     if (route) {
       if (isHedge) this.#hedges++;
       this.#send(route, now);
@@ -248,6 +261,7 @@ export class Call {
     for (const attempt of this.#open.splice(0)) this.#abandon(attempt);
     const time = this.#cluster.clock.timeAt(now);
     if (time) headers["Idempotency-Time"] = String(time);
+    this.#clusterId = this.#cluster.identity.id;
   }
 
   #abandon(attempt: Attempt) {

@@ -2,7 +2,7 @@ import { randomUUID } from "node:crypto";
 import { Admission } from "./admission";
 import { Call } from "./call";
 import { Cluster } from "./cluster";
-import { InvalidRequest, type Problem, toError, unavailable } from "./errors";
+import { InvalidRequest, OutcomeUnknown, type Problem, toError, unavailable } from "./errors";
 import type { Limits, Reply, Request } from "./request";
 import type { Settings } from "./settings";
 import { onAbort } from "./waiting";
@@ -53,8 +53,9 @@ export class Caller {
     const timeoutMs = Math.max(this.timeoutMs, limits.timeoutMsMin ?? 0);
     const deadline = Math.min(limits.deadline ?? Infinity, began + timeoutMs);
     let problem = this.interruption(signal) ?? (deadline <= began ? LATE : undefined);
-    if (problem) throw toError(problem);
-    if (request.isWrite) request.headers["Idempotency-Key"] = randomUUID();
+    if (problem) throw toError(request.stamp ? { ...problem, kind: OutcomeUnknown } : problem);
+    if (request.isWrite) request.headers["Idempotency-Key"] = request.stamp?.key ?? randomUUID();
+    if (request.stamp) request.headers["Idempotency-Time"] = request.stamp.time;
     const reply = await new Promise<Reply | undefined>((resolve) => {
       let unsubscribe: (() => void) | undefined;
       const call = new Call(this, request, limits, began, deadline, (result, failure) => {

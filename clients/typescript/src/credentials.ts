@@ -4,6 +4,7 @@ import { resolve } from "node:path";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { checkToken, parseTokenFile } from "./environment";
 import { invalid, type Problem, Unauthenticated } from "./errors";
+import { shortHash } from "./retry_text";
 import type { ClientOptions } from "./settings";
 
 const FILE_BYTES_MAX = 1 << 20;
@@ -101,6 +102,14 @@ export class Credentials {
   current(now: number): Secrets {
     if (now - this.#checkedAt >= CHECK_MS) this.#reload();
     return this.#secrets;
+  }
+
+  /** Names the token, or else the certificate, as `multiraftctl token list` names a token. */
+  id(): string {
+    const token = this.current(performance.now()).authorization?.slice("Bearer ".length);
+    const certificate = this.#loadedPems?.[1];
+    if (token) return shortHash(token);
+    return certificate ? shortHash(new X509Certificate(certificate).raw) : "";
   }
 
   /** Whether an attempt that has used these secrets may succeed with the present files. */

@@ -21,12 +21,20 @@ export class ConditionFailed extends MultiraftError {}
 /** Another client still held the lock when the wait ended. */
 export class LockTaken extends ConditionFailed {}
 
+/** A lock has been lost or released, so a transaction that requires it has written nothing. */
+export class LockLost extends ConditionFailed {}
+
 /** The request was not served in time, or was aborted. A write was not applied. */
 export class Unavailable extends MultiraftError {}
 
 /** A write may have been applied, or may still be, at most once. */
 export class OutcomeUnknown extends MultiraftError {
   protected static override readonly prefix = "the write may or may not have been applied: ";
+  /**
+   * Pass it to `retry`, in any process, to get the result. It is undefined if a retry cannot find
+   * out more. It is not enumerable, so that the keys and values in it stay out of logs.
+   */
+  declare readonly retryText?: string;
 }
 
 /** The token or certificate is missing or not valid. */

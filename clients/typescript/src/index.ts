@@ -1,12 +1,14 @@
 export type { Bytes, CallOptions } from "./arguments";
+export type { SpanOptions } from "./bounds";
 export { Client } from "./client";
 export {
-  Compacted, ConditionFailed, Forbidden, InvalidRequest, LockTaken, MultiraftError,
+  Compacted, ConditionFailed, Forbidden, InvalidRequest, LockLost, LockTaken, MultiraftError,
   MultiraftError as Error, OutcomeUnknown, Unauthenticated, Unavailable,
 } from "./errors";
 export type { Item, WatchEvent } from "./item";
-export type { DeleteOptions, Keyspace, PutOptions } from "./keyspace";
+export type { DeleteOptions, Keyspace, PutOptions, RetryOptions } from "./keyspace";
 export type { Lock, LockOptions } from "./lock";
+export type { Compare, Op, OpResult, TtlOptions, TxnRequest, TxnResult } from "./operations";
 export type { ScanOptions } from "./scan";
 export type { ClientOptions } from "./settings";
 export type { Transaction } from "./transaction";

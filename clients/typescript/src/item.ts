@@ -1,8 +1,10 @@
+import { validTtl } from "./arguments";
+
 /** A key with its value. */
 export class Item {
   /**
-   * The seconds until the key expires, if it does. Only `get` sets this. It is not enumerable, so
-   * that two reads of the same revision are equal.
+   * The seconds until the key expires, if it does. It is not enumerable, so that two reads of the
+   * same revision are equal.
    */
   declare readonly ttl?: number;
 
@@ -33,14 +35,19 @@ export class WatchEvent extends Item {
 }
 
 /** An item of a page, a change of a watch, or the result of a read in a transaction. */
-export type JsonItem =
-  Partial<Record<"key" | "key_base64" | "value" | "value_base64" | "etag" | "index", string>>;
+export type JsonItem = Partial<
+  Record<"key" | "key_base64" | "value" | "value_base64" | "etag" | "index" | "expires_at", string>
+>;
 
 function decode(text?: string, base64 = ""): Buffer {
   return text === undefined ? Buffer.from(base64, "base64") : Buffer.from(text);
 }
 
-export function toItem(json: JsonItem, ttl?: number): Item {
+/** The item gets a `ttl` only with `nowMs`, which is the cluster's time. */
+export function toItem(json: JsonItem, nowMs?: number): Item {
+  const ttl = json.expires_at && nowMs
+    ? validTtl(Math.ceil((Date.parse(json.expires_at) - nowMs) / 1000))
+    : undefined;
   const value = decode(json.value, json.value_base64);
   return new Item(decode(json.key, json.key_base64), value, json.etag ?? "0", ttl);
 }

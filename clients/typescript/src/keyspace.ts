@@ -1,11 +1,19 @@
 import {
-  type Bytes, type CallOptions, checkInteger, checkOptions, checkTtl, toInt64, toKey, toValue,
+  type Bytes, type CallOptions, checkEtag, checkInteger, checkOptions, checkTtl, toBound, toKey,
+  toList, toValue,
 } from "./arguments";
-import { invalid } from "./errors";
+import { isEmpty, nameOf, type SpanOptions, toBounds } from "./bounds";
+import { ConditionFailed, invalid, OutcomeUnknown } from "./errors";
 import type { Item } from "./item";
 import { type HeldLocks, Lock, type LockOptions } from "./lock";
-import { etagOf, parameter, type Routes } from "./routes";
-import { Pages, type ScanOptions, toSpan } from "./scan";
+import {
+  type Op, type OpResult, toComparison, toOperation, type TtlOptions, type TxnRequest,
+  type TxnResult,
+} from "./operations";
+import type { Reply } from "./request";
+import { bodyOf, parseRetry } from "./retry_text";
+import { etagOf, Routes } from "./routes";
+import { Pages, type ScanOptions, spanOf } from "./scan";
 import { Transaction } from "./transaction";
 import { Watch, type WatchOptions } from "./watch";
 
@@ -14,11 +22,14 @@ export interface DeleteOptions extends CallOptions {
   ifMatch?: string;
 }
 
-export interface PutOptions extends DeleteOptions {
+export interface PutOptions extends DeleteOptions, TtlOptions {
   /** Fails with `ConditionFailed` if the key exists. */
   ifAbsent?: boolean;
-  /** The cluster deletes the key after this many seconds. */
-  ttl?: number;
+}
+
+export interface RetryOptions extends CallOptions {
+  /** Promises that the client's credentials belong to the user who has sent the write. */
+  sameUser?: boolean;
 }
 
 /** The sharded keyspace, or an explicit group. */
@@ -38,16 +49,45 @@ export class Keyspace {
     return await this.#routes.get(toKey(key), "", options);
   }
 
+  /** Reads up to 1,024 keys from one consistent state, and returns them in the same order. */
+  async getMany(keys: readonly Bytes[], options: CallOptions = {}): Promise<(Item | null)[]> {
+    checkOptions(options, "signal");
+    const names = toList("keys", keys).map((key) => nameOf(toKey(key)));
+    const found = await this.#routes.getMany(names, options);
+    return names.map((name) => found.get(name) ?? null);
+  }
+
   /** Writes a key and returns its new etag. */
   async put(key: Bytes, value: Bytes, options: PutOptions = {}): Promise<string> {
-    checkOptions(options, "ttl", "ifMatch", "ifAbsent", "signal");
-    return etagOf(await this.#write("PUT", key, options, toValue(value)));
+    checkOptions(options, "ttl", "keepTtl", "ifMatch", "ifAbsent", "signal");
+    const { ttl, keepTtl } = options;
+    checkTtl(ttl);
+    const condition = conditionOf(options);
+    if (!keepTtl || options.ifAbsent) {
+      const write = { call: "put", key: toKey(key), ttl, condition, body: toValue(value) } as const;
+      return etagOf(await this.#routes.write(write, options));
+    }
+    // Only a transaction can keep the expiry time.
+    const compare = condition ? [toComparison({ key, etag: condition })] : [];
+    const then = [toOperation({ put: { key, value, ttl, keepTtl } })];
+    return onlyResult(await this.#routes.txn("put_keep_ttl", { compare, then }, options)) as string;
   }
 
   /** Removes a key and returns whether it existed. */
   async delete(key: Bytes, options: DeleteOptions = {}): Promise<boolean> {
     checkOptions(options, "ifMatch", "signal");
-    return (await this.#write("DELETE", key, options)).headers["multiraft-deleted"] === "1";
+    const write = { call: "delete", key: toKey(key), condition: conditionOf(options) } as const;
+    return hasDeleted(await this.#routes.write(write, options));
+  }
+
+  /** Removes the keys with this prefix, one range at a time. It must not be empty. */
+  async deletePrefix(prefix: Bytes, options: CallOptions = {}): Promise<void> {
+    checkOptions(options, "signal");
+    const key = toBound("prefix", prefix);
+    if (key.length === 0) {
+      throw invalid("the prefix must not be empty, because that would delete all keys");
+    }
+    await this.#routes.write({ call: "delete_prefix", key }, options);
   }
 
   /**
@@ -61,21 +101,81 @@ export class Keyspace {
     options: CallOptions & { ttl?: number } = {},
   ): Promise<bigint> {
     checkOptions(options, "ttl", "signal");
-    checkTtl(options.ttl);
-    const key_base64 = toKey(key).toString("base64");
-    const add = { key_base64, by: String(toInt64("the amount", by)), ttl: options.ttl };
-    const { results } = await this.#routes.execute({ then: [{ add }] }, options);
-    return BigInt(results[0]!.add!.value);
+    const then = [toOperation({ add: { key, by, ttl: options.ttl } })];
+    return onlyResult(await this.#routes.txn("add", { then }, options)) as bigint;
+  }
+
+  /** Atomically runs `then` if all comparisons are true, and `otherwise` if not. */
+  async txn(request: TxnRequest, options: CallOptions = {}): Promise<TxnResult> {
+    checkOptions(request, "compare", "then", "otherwise");
+    checkOptions(options, "signal");
+    const { compare = [], then = [], otherwise = [] } = request;
+    return await this.#routes.txn("txn", {
+      compare: toList("compare", compare).map(toComparison),
+      then: toList("then", then).map(toOperation),
+      else: toList("otherwise", otherwise).map(toOperation),
+    }, options);
+  }
+
+  /** Runs up to 1,024 operations atomically and in order, and returns their results. */
+  async batch<T extends Op[]>(operations: readonly [...T], options: CallOptions = {}) {
+    checkOptions(options, "signal");
+    const then = toList<Op>("the operations", operations).map(toOperation);
+    const { results } = await this.#routes.txn("batch", { then }, options);
+    return results as { [I in keyof T]: OpResult<T[I]> };
+  }
+
+  /**
+   * Completes the write in the `retryText` of an `OutcomeUnknown`, which is applied only once. It
+   * returns or throws what the first call would have. For `transact` it returns undefined, or
+   * throws `ConditionFailed` if that has not committed. It needs the credentials of the first call.
+   */
+  async retry(
+    text: string,
+    options: RetryOptions = {},
+  ): Promise<OpResult | OpResult[] | TxnResult | undefined> {
+    checkOptions(options, "sameUser", "signal");
+    const { write, group, stamp, credentialsId } = parseRetry(text);
+    const { caller } = this.#routes;
+    if (!options.sameUser && credentialsId !== caller.cluster.sender.credentials.id()) {
+      const detail = "it was sent with other credentials, and another user would apply it again; " +
+        "use the same ones, or pass sameUser if both belong to one user";
+      throw new OutcomeUnknown("other_credentials", detail);
+    }
+    const reply = await new Routes(caller, group).write(write, options, stamp);
+    if (write.call === "put") return etagOf(reply);
+    if (write.call === "delete") return hasDeleted(reply);
+    if (write.call === "delete_prefix") return undefined;
+    const result = this.#routes.resultOf(bodyOf(write), reply);
+    if (write.call === "txn") return result;
+    if (write.call === "batch") return result.results;
+    if (write.call !== "transact") return onlyResult(result);
+    if (result.succeeded) return undefined;
+    const detail = "the transaction has not committed, and never will; run it again";
+    throw new ConditionFailed("conflict", detail);
+  }
+
+  /** Returns the number of keys that `scan` would list. It counts one range at a time. */
+  async count(options: SpanOptions & CallOptions = {}): Promise<number> {
+    checkOptions(options, "prefix", "start", "end", "signal");
+    const bounds = toBounds(options);
+    if (isEmpty(bounds)) return 0;
+    const { start, end } = spanOf(bounds);
+    const request = this.#routes.request("GET", "kv", `${start}${end}&count_only=true`, "json");
+    return ((await this.#routes.caller.call(request, options)).json as { count: number }).count;
   }
 
   /**
    * Lists items in key order, and holds one page at a time. Each page is a consistent state, but
    * different pages may show different states. The client's timeout applies to each page.
+   * Inside `transact`, use the scan of the transaction, because this one is not protected.
    */
   async *scan(options: ScanOptions = {}): AsyncGenerator<Item, void, undefined> {
-    checkOptions(options, "prefix", "start", "end", "limit", "reverse", "signal");
+    checkOptions(options, "prefix", "start", "end", "limit", "reverse", "keysOnly", "signal");
     checkInteger("limit", options.limit, 0, Number.MAX_SAFE_INTEGER);
-    const pages = new Pages(this.#routes, toSpan(options), options, { signal: options.signal });
+    const bounds = toBounds(options);
+    if (isEmpty(bounds)) return;
+    const pages = new Pages(this.#routes, spanOf(bounds), options, { signal: options.signal });
     while (pages.hasMore) yield* await pages.next();
   }
 
@@ -100,20 +200,17 @@ export class Keyspace {
   lock(key: Bytes, options: LockOptions = {}): Promise<Lock> {
     return Lock.acquire(this.#routes, this.#locks, key, options);
   }
+}
 
-  #write(method: string, key: Bytes, options: PutOptions, body?: Buffer) {
-    const { ttl, ifMatch, ifAbsent } = options;
-    checkTtl(ttl);
-    const query = parameter("key", toKey(key)) + (ttl ? `&ttl=${ttl}` : "");
-    const request = this.#routes.request(method, "kv", query);
-    request.body = body;
-    request.isWrite = true;
-    if (ifMatch !== undefined) {
-      if (ifAbsent) throw invalid("ifMatch and ifAbsent cannot be combined");
-      if (!/^[1-9]\d{0,19}$/.test(ifMatch)) throw invalid("ifMatch must be the etag of an item");
-      request.headers["If-Match"] = `"${ifMatch}"`;
-    }
-    if (ifAbsent) request.headers["If-None-Match"] = "*";
-    return this.#routes.caller.call(request, options);
-  }
+function conditionOf({ ifMatch, ifAbsent }: PutOptions): string | undefined {
+  if (ifMatch === undefined) return ifAbsent ? "absent" : undefined;
+  if (ifAbsent) throw invalid("ifMatch and ifAbsent cannot be combined");
+  return checkEtag("ifMatch", ifMatch);
+}
+
+const hasDeleted = ({ headers }: Reply) => headers["multiraft-deleted"] === "1";
+
+function onlyResult({ succeeded, results }: TxnResult): OpResult | undefined {
+  if (succeeded) return results[0];
+  throw new ConditionFailed("precondition_failed", "the key does not have the etag in ifMatch");
 }

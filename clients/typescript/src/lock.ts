@@ -4,8 +4,9 @@ import { type Bytes, type CallOptions, checkInteger, checkOptions, toKey } from 
 import { CLOSED } from "./caller";
 import { invalid, LockTaken, OutcomeUnknown, toError, Unavailable } from "./errors";
 import { toItem } from "./item";
+import type { Operand } from "./operations";
 import type { Limits } from "./request";
-import { LINEARIZABLE, type Operand, type Routes } from "./routes";
+import { LINEARIZABLE, type Routes } from "./routes";
 import { type Moment, moment, msSince, Tenure } from "./tenure";
 import { onAbort, sleep } from "./waiting";
 import { Watch } from "./watch";
@@ -97,6 +98,15 @@ export class Lock {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.release();
+  }
+
+  /**
+   * Returns the comparison that holds while the lock does, or undefined in another keyspace.
+   * A renewal changes the etag of a lock, but not its value.
+   * @internal
+   */
+  conditionIn({ caller, group }: Routes): Operand | undefined {
+    return caller === this.routes.caller && group === this.routes.group ? this.#isOurs : undefined;
   }
 
   /** @internal */

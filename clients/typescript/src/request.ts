@@ -2,6 +2,13 @@ import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { Address } from "./address";
 import type { Problem } from "./errors";
 
+/** What makes a cluster recognize the attempts of one write. */
+export interface Stamp {
+  key: string;
+  time: string;
+  cluster: string;
+}
+
 export interface Request {
   method: string;
   path: string;
@@ -11,6 +18,8 @@ export interface Request {
   expects?: "json" | "stream";
   /** The request gets an idempotency key. */
   isWrite?: boolean;
+  /** A call that ends in doubt sets it, and a later one continues it. */
+  stamp?: Stamp;
   /** The token is not sent. */
   isAnonymous?: boolean;
   /** The request finds out who is at an address, so a response of any cluster is accepted. */

@@ -1,27 +1,26 @@
 import { validTtl } from "./arguments";
+import { keyOf, type Name } from "./bounds";
 import type { Caller } from "./caller";
-import { Item, type JsonItem } from "./item";
-import { headerOf, type Limits, type Reply, type Request } from "./request";
+import { InvalidRequest, OutcomeUnknown, Unavailable } from "./errors";
+import { Item, type JsonItem, toItem } from "./item";
+import {
+  hasWrites, ITEMS_MAX, operationsOf, tooManyItems, type TxnBody, type TxnResult,
+} from "./operations";
+import { headerOf, type Limits, type Reply, type Request, type Stamp } from "./request";
+import { formatRetry, isPlain, type TxnCall, type Write } from "./retry_text";
 
 /** The flag -read of a node may choose a weaker default, which this parameter overrides. */
 export const LINEARIZABLE = "&consistency=linearizable";
 
-/** A comparison, or the arguments of an operation. */
-export interface Operand {
-  key_base64: string;
-  value_base64?: string;
-  etag?: string;
-  exists?: boolean;
-  ttl?: number;
-  by?: string;
-}
-
-export type Operation = Partial<Record<"put" | "delete" | "add" | "get", Operand>>;
+/** After these, a further retry by the same client would end in the same way. */
+const HOPELESS = ["idempotency_key_expired", "response_expired", "other_cluster"];
 
 export interface Outcome {
   succeeded: boolean;
   index: string;
-  results: { get?: JsonItem; add?: { value: string } }[];
+  results: {
+    get?: JsonItem; put?: { etag: string }; delete?: { deleted: boolean }; add?: { value: string };
+  }[];
 }
 
 /** Encodes a key for the query, because proxies rewrite "..", "//" and "%2F" in a path. */
@@ -37,6 +36,10 @@ export function etagOf({ headers: { etag = "" } }: Reply): string {
 /** The requests for the sharded keyspace, or for one explicit group. */
 export class Routes {
   constructor(readonly caller: Caller, readonly group?: bigint) {}
+
+  get clusterTimeMs(): number {
+    return this.caller.cluster.clock.timeAt(performance.now()) ?? Date.now();
+  }
 
   /** Each parameter of `query` begins with "&". */
   request(method: string, route: string, query: string, expects?: Request["expects"]): Request {
@@ -56,14 +59,79 @@ export class Routes {
     return new Item(key, reply.body, etagOf(reply), ttl);
   }
 
-  async execute(
-    transaction: { compare?: Operand[]; then: Operation[]; else?: Operation[] },
-    limits: Limits,
-  ): Promise<Outcome> {
+  async getMany(names: Name[], limits: Limits): Promise<Map<Name, Item | null>> {
+    const distinct = [...new Set(names)];
+    const then = distinct.map((name) => ({ get: { key_base64: keyOf(name).toString("base64") } }));
+    const { results } = await this.txn("txn", { then }, limits);
+    return new Map(distinct.map((name, i) => [name, results[i] as Item | null]));
+  }
+
+  /** A write of a lock. It has no retry text, because nobody would renew such a lock. */
+  async execute(transaction: TxnBody, limits: Limits): Promise<Outcome> {
+    const request = this.#txnRequest(Buffer.from(JSON.stringify(transaction)));
+    request.isWrite = true;
+    return (await this.caller.call(request, limits)).json as Outcome;
+  }
+
+  /** `call` names the application's call, whose result a retry has to return. */
+  async txn(call: TxnCall, transaction: TxnBody, limits: Limits): Promise<TxnResult> {
+    const items = (transaction.compare?.length ?? 0) + operationsOf(transaction).length;
+    if (items > ITEMS_MAX) throw tooManyItems();
+    if (items === 0) return { succeeded: true, results: [] };
+    const body = Buffer.from(JSON.stringify(transaction));
+    try {
+      const reply = hasWrites(transaction)
+        ? await this.write({ call, body }, limits)
+        : await this.caller.call(this.#txnRequest(body), limits);
+      return this.resultOf(transaction, reply);
+    } catch (error) {
+      if (!(error instanceof InvalidRequest && error.detail.includes("unknown field"))) throw error;
+      const detail = "scans and counts in transactions, and keepTtl, need cluster version 5; " +
+        `upgrade all nodes (${error.detail})`;
+      throw new Unavailable("upgrade_needed", detail, error.requestId);
+    }
+  }
+
+  resultOf(transaction: TxnBody, reply: Reply): TxnResult {
+    const outcome = reply.json as Outcome;
+    const operations = outcome.succeeded ? transaction.then : transaction.else;
+    const results = outcome.results.map(({ get, put, add, delete: deletion }, i) => {
+      if (!get) return add ? BigInt(add.value) : put?.etag ?? deletion!.deleted;
+      return get.etag ? toItem({ ...operations![i]!.get, ...get }, this.clusterTimeMs) : null;
+    });
+    return { succeeded: outcome.succeeded, results };
+  }
+
+  async write(write: Write, limits: Limits, stamp?: Stamp): Promise<Reply> {
+    const request = isPlain(write) ? this.#plainRequest(write) : this.#txnRequest(write.body);
+    request.isWrite = true;
+    request.stamp = stamp;
+    try {
+      return await this.caller.call(request, limits);
+    } catch (error) {
+      if (error instanceof OutcomeUnknown && request.stamp && !HOPELESS.includes(error.code)) {
+        const credentialsId = this.caller.cluster.sender.credentials.id();
+        const retry = { write, group: this.group, stamp: request.stamp, credentialsId };
+        Object.defineProperty(error, "retryText", { value: formatRetry(retry) });
+      }
+      throw error;
+    }
+  }
+
+  #plainRequest({ call, key, ttl, condition, body }: Write): Request {
+    const keys = parameter(call === "delete_prefix" ? "prefix" : "key", key!);
+    const query = ttl ? `${keys}&ttl=${ttl}` : keys;
+    const request = this.request(call === "put" ? "PUT" : "DELETE", "kv", query);
+    if (call === "put") request.body = body;
+    if (condition === "absent") request.headers["If-None-Match"] = "*";
+    else if (condition) request.headers["If-Match"] = `"${condition}"`;
+    return request;
+  }
+
+  #txnRequest(body?: Buffer): Request {
     const request = this.request("POST", "txn", "", "json");
     request.headers["Content-Type"] = "application/json";
-    request.body = Buffer.from(JSON.stringify(transaction));
-    request.isWrite = transaction.then.length > 0;
-    return (await this.caller.call(request, limits)).json as Outcome;
+    request.body = body;
+    return request;
   }
 }

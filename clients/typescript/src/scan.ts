@@ -1,4 +1,5 @@
-import { type Bytes, type CallOptions, toBound } from "./arguments";
+import { type CallOptions, toBound } from "./arguments";
+import { type Bounds, endKeyOf, keyOf, type SpanOptions, toBounds } from "./bounds";
 import { invalid } from "./errors";
 import { type Item, type JsonItem, toItem } from "./item";
 import type { Limits } from "./request";
@@ -6,38 +7,30 @@ import { parameter, type Routes } from "./routes";
 
 const PAGE_ITEMS_MAX = 1000;
 
-/** Selects keys by `prefix`, or by `start` and `end`. The default is all keys. */
-export interface SpanOptions {
-  prefix?: Bytes;
-  start?: Bytes;
-  /** This key is not included. */
-  end?: Bytes;
-}
-
 /** The query parameters of a span. Those that were not given are empty. */
 export type Span = Record<keyof SpanOptions, string>;
 
+export function spanOf(bounds: Bounds): Span {
+  const start = parameter("start", keyOf(bounds.start));
+  return { prefix: "", start, end: parameter("end", endKeyOf(bounds)) };
+}
+
+/** For a watch, which keeps its prefix because that of an explicit group takes no bounds. */
 export function toSpan(options: SpanOptions): Span {
-  const prefix = toBound("prefix", options.prefix);
-  const start = toBound("start", options.start);
-  const end = toBound("end", options.end);
-  if (prefix.length > 0 && start.length + end.length > 0) {
-    throw invalid("a prefix cannot be combined with start or end");
-  }
-  if (options.end !== undefined && end.compare(start) <= 0) {
-    throw invalid("end must be greater than start, also in a reverse scan");
-  }
-  return {
-    prefix: parameter("prefix", prefix),
-    start: parameter("start", start),
-    end: parameter("end", end),
-  };
+  const prefix = parameter("prefix", toBound("prefix", options.prefix));
+  const start = parameter("start", toBound("start", options.start));
+  const end = parameter("end", toBound("end", options.end));
+  if (prefix && start + end) throw invalid("a watch cannot combine a prefix with start or end");
+  toBounds(options); // This checks their order.
+  return { prefix, start, end };
 }
 
 export interface ScanOptions extends SpanOptions, CallOptions {
   /** The largest number of items. */
   limit?: number;
   reverse?: boolean;
+  /** The values of the items are empty. */
+  keysOnly?: boolean;
 }
 
 export class Pages {
@@ -49,10 +42,11 @@ export class Pages {
   constructor(
     private readonly routes: Routes,
     { prefix, start, end }: Span,
-    { limit = Infinity, reverse }: Pick<ScanOptions, "limit" | "reverse">,
+    { limit = Infinity, reverse, keysOnly }: Pick<ScanOptions, "limit" | "reverse" | "keysOnly">,
     private limits: Limits,
     query = "",
   ) {
+    if (keysOnly) query += "&keys_only=true";
     this.#query = query + (reverse ? `&order=desc${start}` : end) + prefix;
     this.#from = reverse ? end : start;
     this.#itemsLeft = limit;
@@ -71,11 +65,11 @@ export class Pages {
     const page = json as { items: JsonItem[]; next_page_token?: string };
     this.#from = `&page_token=${page.next_page_token}`;
     this.#itemsLeft = page.next_page_token ? this.#itemsLeft - page.items.length : 0;
-    return decode(page.items);
+    return decode(page.items, this.routes.clusterTimeMs);
   }
 }
 
 /** Decodes one item at a time, so that its buffers are short-lived and cheap to collect. */
-function* decode(items: JsonItem[]): Iterable<Item> {
-  for (const item of items) yield toItem(item);
+function* decode(items: JsonItem[], nowMs: number): Iterable<Item> {
+  for (const item of items) yield toItem(item, nowMs);
 }

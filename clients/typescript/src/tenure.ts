@@ -1,4 +1,4 @@
-import { ConditionFailed } from "./errors";
+import { LockLost } from "./errors";
 
 /** Timers stop while the machine is suspended, so the wall clock is read at this interval. */
 const CHECK_MS = 1000;
@@ -49,7 +49,7 @@ export class Tenure {
     this.#hasEnded = true;
     clearTimeout(this.#timer);
     const detail = `the lock is not held, because ${reason}`;
-    this.#controller.abort(new ConditionFailed("lock_lost", detail));
+    this.#controller.abort(new LockLost("lock_lost", detail));
   }
 
   #check() {

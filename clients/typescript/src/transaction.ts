@@ -1,20 +1,37 @@
-import { type Bytes, type CallOptions, checkOptions, checkTtl, toKey, toValue } from "./arguments";
-import { invalid, toError, Unavailable, unavailable } from "./errors";
-import { Item, toItem } from "./item";
+import {
+  type Bytes, type CallOptions, checkInteger, checkOptions, toKey, toList,
+} from "./arguments";
+import { type Bounds, contains, isEmpty, keyOf, type Name, nameOf, toBounds } from "./bounds";
+import { invalid, LockLost, toError, Unavailable, unavailable } from "./errors";
+import type { Item } from "./item";
+import { Lock } from "./lock";
+import {
+  ITEMS_MAX, type Op, type Operand, type Operation, tooManyItems, toOperation, type TtlOptions,
+} from "./operations";
+import { combined, isRelative, itemAfter } from "./own_writes";
+import { ReadSet } from "./read_set";
 import type { Limits } from "./request";
-import { LINEARIZABLE, type Operand, type Operation, type Routes } from "./routes";
+import { LINEARIZABLE, type Routes } from "./routes";
+import { Pages, type ScanOptions, spanOf } from "./scan";
 import { backoffMs, sleep } from "./waiting";
 
-const STEPS_MAX = 1024;
 const RESERVE_MS_MAX = 2000;
 const CONFLICT = unavailable(
   "conflict", "other clients kept changing the keys of the transaction; try it again later");
 
+const lockLost = () =>
+  new LockLost("lock_lost", "the lock is not held, so nothing was written; acquire it again");
+
 /** One run of the function of `transact`. It keeps the writes until the commit. */
 export class Transaction {
-  // The keys of both maps are in base64.
-  readonly #reads = new Map<string, Promise<Item | null>>();
-  readonly #writes = new Map<string, Operation>();
+  readonly #reads = new ReadSet();
+  /** The keys that count as read, with the request for each value that a get has asked for. */
+  readonly #readKeys = new Map<Name, Promise<void> | undefined>();
+  readonly #requests: Promise<unknown>[] = [];
+  readonly #writes = new Map<Name, Operation>();
+  readonly #locks = new Map<Lock, Operand>();
+  #hasReadMany = false;
+  #refusal?: Error;
   #hasEnded = false;
 
   private constructor(private readonly routes: Routes, private readonly limits: Limits) {}
@@ -41,10 +58,12 @@ export class Transaction {
       const hasReturned = await result.then(() => true, () => false);
       txn.#hasEnded = true;
       try {
-        const compare = await txn.#comparisons();
+        // A failed read prevents the commit, even if the function has caught its error.
+        await Promise.all(txn.#requests);
+        if (txn.#refusal) throw txn.#refusal;
         if (isLate()) break;
         const sentAt = performance.now();
-        if (await txn.#commit(compare, hasReturned)) return result;
+        if (await txn.#commit(hasReturned)) return result;
         const neededMs = Math.max(reserveMs, 100 + 3 * (performance.now() - sentAt), limitMs / 2);
         reserveMs = Math.min(neededMs, limitMs);
       } catch (error) {
@@ -61,63 +80,159 @@ export class Transaction {
 
   /** Returns the item, or null. It sees the transaction's own writes, whose etag is "0". */
   async get(key: Bytes): Promise<Item | null> {
-    const bytes = toKey(key);
-    const name = this.#admit(bytes, this.#reads, this.#writes);
-    const write = this.#writes.get(name);
-    if (write) return write.put ? toItem(write.put, write.put.ttl) : null;
-    const read = this.#reads.get(name) ?? this.routes.get(bytes, LINEARIZABLE, this.limits);
-    this.#reads.set(name, read);
-    const item = await read;
-    return item && new Item(bytes, Buffer.from(item.value), item.etag, item.ttl);
+    const name = nameOf(toKey(key));
+    const [item] = await this.#read([name], async () => {
+      this.#reads.note(name, await this.routes.get(keyOf(name), LINEARIZABLE, this.limits));
+    });
+    return item ?? null;
   }
 
-  /** Writes a key at the commit. `ttl` is in seconds. */
-  put(key: Bytes, value: Bytes, options: { ttl?: number } = {}): void {
-    checkOptions(options, "ttl");
-    checkTtl(options.ttl);
-    const key_base64 = this.#admit(toKey(key), this.#writes);
-    const value_base64 = toValue(value).toString("base64");
-    this.#writes.set(key_base64, { put: { key_base64, value_base64, ttl: options.ttl } });
+  /** Like `get` for each key, but with one request. */
+  async getMany(keys: readonly Bytes[]): Promise<(Item | null)[]> {
+    const names = toList("keys", keys).map((key) => nameOf(toKey(key)));
+    return await this.#read(names, async (unread) => {
+      const found = await this.routes.getMany(unread, this.limits);
+      for (const [name, item] of found) this.#reads.note(name, item);
+      this.#hasReadMany = true;
+    });
+  }
+
+  /**
+   * Also sees the writes that the transaction has made before the call. The function runs again if
+   * a key appears, changes or disappears in the part that it has iterated over.
+   */
+  scan(options: Omit<ScanOptions, "signal"> = {}): AsyncGenerator<Item, void, undefined> {
+    checkOptions(options, "prefix", "start", "end", "limit", "reverse", "keysOnly");
+    checkInteger("limit", options.limit, 0, Number.MAX_SAFE_INTEGER);
+    const bounds = toBounds(options);
+    const own = [...this.#writes].filter(([name]) => contains(bounds, name));
+    return this.#merge(bounds, new Map(own), options);
+  }
+
+  /** Writes a key at the commit. */
+  put(key: Bytes, value: Bytes, options: TtlOptions = {}): void {
+    checkOptions(options, "ttl", "keepTtl");
+    this.#write(key, { put: { key, value, ...options } });
   }
 
   /** Removes a key at the commit. */
   delete(key: Bytes): void {
-    const key_base64 = this.#admit(toKey(key), this.#writes);
-    this.#writes.set(key_base64, { delete: { key_base64 } });
+    this.#write(key, { delete: { key } });
   }
 
-  /** Always throws, because a commit cannot detect keys that were inserted. */
-  scan(): never {
-    throw invalid(
-      "a transaction cannot scan, because its commit would miss new keys; " +
-        "read a key that every insert also writes",
-    );
+  /** Adds to a counter at the commit. This causes no conflict unless you also read the key. */
+  add(key: Bytes, by: number | bigint = 1, options: { ttl?: number } = {}): void {
+    checkOptions(options, "ttl");
+    this.#write(key, { add: { key, by, ...options } });
   }
 
-  /** Returns the key in base64. It counts against the limit unless one of `known` has it. */
-  #admit(key: Buffer, ...known: Map<string, unknown>[]): string {
+  /** Commits only while the lock is held. Otherwise `transact` throws `LockLost`. */
+  require(lock: Lock): void {
+    this.#checkRoom();
+    const condition = lock instanceof Lock && lock.conditionIn(this.routes);
+    if (!condition) this.#refuse(invalid("require needs a lock of the same client and keyspace"));
+    if (lock.lost.aborted) this.#refuse(lockLost());
+    this.#locks.set(lock, condition);
+  }
+
+  /** Ends the transaction, even if its function catches the error. */
+  #refuse(error: Error): never {
+    this.#refusal ??= error;
+    throw error;
+  }
+
+  #checkRoom(added = 0) {
     if (this.#hasEnded) throw invalid("the transaction has ended; await it inside its function");
-    const name = key.toString("base64");
-    if (this.#reads.size + this.#writes.size >= STEPS_MAX && !known.some((map) => map.has(name))) {
-      throw invalid(`a transaction may have at most ${STEPS_MAX} reads and writes`);
-    }
-    return name;
+    if (this.#readKeys.size + this.#writes.size + added > ITEMS_MAX) this.#refuse(tooManyItems());
   }
 
-  /** A failed read prevents the commit, even if the function has caught its error. */
-  async #comparisons(): Promise<Operand[]> {
-    const compare = [];
-    for (const [key_base64, read] of this.#reads) {
-      const item = await read;
-      compare.push(item ? { key_base64, etag: item.etag } : { key_base64, exists: false });
+  #write(key: Bytes, op: Op) {
+    const name = nameOf(toKey(key));
+    this.#checkRoom(this.#writes.has(name) ? 0 : 1);
+    this.#writes.set(name, combined(this.#writes.get(name), toOperation(op)));
+  }
+
+  async #read(names: Name[], fetch: (unread: Name[]) => Promise<void>): Promise<(Item | null)[]> {
+    const { items } = this.#reads;
+    const writes = names.map((name) => this.#writes.get(name));
+    const needed = names.filter((name, i) => {
+      const write = writes[i];
+      return !items.has(name) && (!write || isRelative(write));
+    });
+    const unread = [...new Set(needed)].filter((name) => !this.#readKeys.get(name));
+    this.#checkRoom(unread.filter((name) => !this.#readKeys.has(name)).length);
+    if (unread.length > 0) {
+      const request = fetch(unread);
+      this.#requests.push(request);
+      for (const name of unread) this.#readKeys.set(name, request);
     }
-    return compare;
+    await Promise.all(needed.map((name) => this.#readKeys.get(name)!));
+    return names.map((name, i) => itemAfter(writes[i], items.get(name)));
+  }
+
+  /** Merges the stored keys with the writes in `own`, and notes how far it has come. */
+  async *#merge(
+    bounds: Bounds,
+    own: Map<Name, Operation>,
+    { limit: left = Infinity, reverse, keysOnly }: ScanOptions,
+  ): AsyncGenerator<Item, void, undefined> {
+    if (isEmpty(bounds)) return;
+    // Each deletion may hide a stored key. With this limit, the pages therefore run out only at the
+    // end of the span, or after the limit of the scan or of the transaction is reached.
+    const deletions = [...own.values()].filter((write) => write.delete).length;
+    const paging = { limit: Math.min(left + deletions, ITEMS_MAX + 1), reverse, keysOnly };
+    const pages = new Pages(this.routes, spanOf(bounds), paging, this.limits, LINEARIZABLE);
+    const written = [...own.keys()].sort();
+    if (reverse) written.reverse();
+    const page: Item[] = [];
+    const passed = { start: "", end: "", count: 0 };
+    this.#reads.scans.push(passed);
+    while (left > 0) {
+      this.#checkRoom();
+      if (page.length === 0 && pages.hasMore) {
+        const request = pages.next();
+        this.#requests.push(request);
+        page.push(...await request);
+        continue;
+      }
+      const storedName = page[0] && nameOf(page[0].key);
+      const name = [storedName, written[0]].filter(Boolean).sort().at(reverse ? -1 : 0);
+      if (!name) {
+        Object.assign(passed, bounds);
+        return;
+      }
+      if (name === written[0]) written.shift();
+      const stored = name === storedName ? page.shift() : undefined;
+      if (stored) {
+        this.#readKeys.set(name, this.#readKeys.get(name));
+        this.#checkRoom();
+        this.#reads.note(name, stored, !keysOnly);
+        passed.count++;
+      }
+      Object.assign(passed, bounds, reverse ? { start: name } : { end: `${name}\0` });
+      const item = itemAfter(own.get(name), stored, keysOnly);
+      if (!item) continue;
+      left--;
+      yield item;
+    }
   }
 
   /** Returns false at a conflict. */
-  async #commit(compare: Operand[], appliesWrites: boolean): Promise<boolean> {
+  async #commit(appliesWrites: boolean): Promise<boolean> {
+    if ([...this.#locks.keys()].some(({ lost }) => lost.aborted)) throw lockLost();
     const then = appliesWrites ? [...this.#writes.values()] : [];
-    if (compare.length + then.length === 0) return true;
-    return (await this.routes.execute({ compare, then }, this.limits)).succeeded;
+    const held = [...this.#locks.values()];
+    // The request of a getMany is a transaction itself.
+    const isConsistent = this.#hasReadMany && this.#requests.length === 1;
+    if (isConsistent && then.length + held.length === 0) return true;
+    const unchanged = this.#reads.comparisons();
+    if (!unchanged) return false;
+    const holders = held.map(({ key_base64 }) => ({ get: { key_base64 } }));
+    const body = { compare: [...unchanged, ...held], then, else: holders };
+    const { succeeded, results } = await this.routes.txn("transact", body, this.limits);
+    const isOurs = ({ value_base64 }: Operand, i: number) =>
+      (results[i] as Item | null)?.value.toString("base64") === value_base64;
+    if (!succeeded && !held.every(isOurs)) throw lockLost();
+    return succeeded;
   }
 }

@@ -1,11 +1,12 @@
 import { type Bytes, type CallOptions, checkOptions, toKey } from "./arguments";
+import type { SpanOptions } from "./bounds";
 import { Compacted, invalid, InvalidRequest, toError, Unavailable } from "./errors";
 import { EventParser } from "./events";
 import type { Item, WatchEvent } from "./item";
 import { Mirror } from "./mirror";
 import { headerOf, type Limits, type Reply } from "./request";
 import { LINEARIZABLE, parameter, type Routes } from "./routes";
-import { Pages, type Span, type SpanOptions, toSpan } from "./scan";
+import { Pages, type Span, toSpan } from "./scan";
 import { afterIo, backoffMs, onAbort, sleep } from "./waiting";
 
 /** A node sends an event at least every 10 seconds. */

@@ -1,0 +1,124 @@
+// The comparisons, operations and results of `txn` and `batch`, and their form in a request.
+import {
+  type Bytes, checkEtag, checkInteger, checkOptions, checkTtl, toInt64, toKey, toValue,
+} from "./arguments";
+import { type Bounds, endKeyOf, keyOf, type SpanOptions, toBounds } from "./bounds";
+import { invalid, InvalidRequest } from "./errors";
+import type { Item } from "./item";
+
+export const ITEMS_MAX = 1024;
+
+export interface TtlOptions {
+  /** The cluster deletes the key after this many seconds. */
+  ttl?: number;
+  /** An existing key keeps its expiry time, and `ttl` applies only to a new key. */
+  keepTtl?: boolean;
+}
+
+/** A `count` is true if a scan of the span would find exactly that many keys. */
+export type Compare =
+  | { key: Bytes; exists: boolean }
+  | { key: Bytes; value: Bytes }
+  | { key: Bytes; etag: string }
+  | (SpanOptions & { count: number });
+
+export type Op =
+  | { get: { key: Bytes } }
+  | { put: { key: Bytes; value: Bytes } & TtlOptions }
+  | { delete: { key: Bytes } }
+  | { add: { key: Bytes; by?: number | bigint; ttl?: number } };
+
+/** What the client's method with the name of the operation returns. */
+export type OpResult<T extends Op = Op> =
+  T extends { get: object } ? Item | null
+    : T extends { put: object } ? string
+      : T extends { delete: object } ? boolean : bigint;
+
+export interface TxnRequest {
+  compare?: readonly Compare[];
+  then?: readonly Op[];
+  otherwise?: readonly Op[];
+}
+
+/** Whether all comparisons were true, and the result of each operation that ran. */
+export interface TxnResult {
+  succeeded: boolean;
+  results: OpResult[];
+}
+
+/** A comparison of a key, or the arguments of an operation. */
+export interface Operand {
+  key_base64: string;
+  value_base64?: string;
+  etag?: string;
+  exists?: boolean;
+  ttl?: number;
+  keep_ttl?: true;
+  by?: string;
+}
+
+export type Comparison = Operand | { start_base64: string; end_base64?: string; count: number };
+export type Operation = Partial<Record<"put" | "delete" | "add" | "get", Operand>>;
+
+export interface TxnBody {
+  compare?: Comparison[];
+  then?: Operation[];
+  else?: Operation[];
+}
+
+export const operationsOf = (body: TxnBody) => [...body.then ?? [], ...body.else ?? []];
+export const hasWrites = (body: TxnBody) => operationsOf(body).some(({ get }) => !get);
+
+export const tooManyItems = () => new InvalidRequest(
+  "too_large",
+  `a transaction, a batch or a getMany may have at most ${ITEMS_MAX} reads and writes, including ` +
+    "each scan and each key that it finds; use fewer keys, or give the scan a limit",
+);
+
+export function countOf(bounds: Bounds, count: number): Comparison {
+  const end_base64 = endKeyOf(bounds).toString("base64") || undefined;
+  return { start_base64: keyOf(bounds.start).toString("base64"), end_base64, count };
+}
+
+const encodeKey = (key: Bytes) => toKey(key).toString("base64");
+
+export function toComparison(compare: Compare): Comparison {
+  if (typeof compare !== "object" || !compare) throw invalid("a comparison must be an object");
+  if ("count" in compare) {
+    checkOptions(compare, "prefix", "start", "end", "count");
+    checkInteger("count", compare.count ?? NaN, 0, ITEMS_MAX);
+    return countOf(toBounds(compare), compare.count);
+  }
+  const key_base64 = encodeKey(compare.key);
+  if (Object.keys(compare).length === 2) {
+    if ("etag" in compare) return { key_base64, etag: checkEtag("etag", compare.etag) };
+    if ("value" in compare) {
+      return { key_base64, value_base64: toValue(compare.value).toString("base64") };
+    }
+    if (typeof compare.exists === "boolean") return { key_base64, exists: compare.exists };
+  }
+  throw invalid("a comparison of a key must have exactly one of exists, value and etag");
+}
+
+export function toOperation(op: Op): Operation {
+  checkOptions(op as Record<string, unknown>, "get", "put", "delete", "add");
+  if (Object.keys(op).length !== 1) {
+    throw invalid("an operation must have exactly one of get, put, delete and add");
+  }
+  if ("put" in op) {
+    checkOptions(op.put, "key", "value", "ttl", "keepTtl");
+    const { key, value, ttl, keepTtl } = op.put;
+    checkTtl(ttl);
+    const [key_base64, value_base64] = [encodeKey(key), toValue(value).toString("base64")];
+    return { put: { key_base64, value_base64, ttl, keep_ttl: keepTtl ? true : undefined } };
+  }
+  if ("add" in op) {
+    checkOptions(op.add, "key", "by", "ttl");
+    const { key, by = 1, ttl } = op.add;
+    checkTtl(ttl);
+    return { add: { key_base64: encodeKey(key), by: String(toInt64("the amount", by)), ttl } };
+  }
+  const [kind, fields] = "get" in op ? ["get", op.get] : ["delete", op.delete];
+  checkOptions(fields, "key");
+  return { [kind]: { key_base64: encodeKey(fields.key) } };
+}
