@@ -25,6 +25,7 @@ type request struct {
 	epoch          epoch    // If not 0, the call fails once the client has left this epoch.
 	avoid          *address // The call prefers any other address.
 	isWrite        bool     // The request gets an idempotency key.
+	stamp          *stamp   // A call that ends in doubt sets it, and a later one continues it.
 	isStream       bool     // The body of a successful response is left open.
 	isProbe        bool     // The token is not sent, and the response may have any request id.
 	isRenewal      bool     // Its hedges need neither a token nor an overdue attempt.

@@ -39,8 +39,9 @@ type call struct {
 	pausedUntil      instant
 
 	idempotencyKey  string
-	idempotencyTime int64 // 0 below cluster version 4.
-	isInDoubt       bool  // An attempt of the write has ended, and may have been applied.
+	idempotencyTime int64  // 0 below cluster version 4.
+	clusterID       string // Of the attempts that may have been applied.
+	isInDoubt       bool   // An attempt of the write has ended, and may have been applied.
 
 	reason   *Error // The best explanation so far for a failure of the call.
 	isFailed bool   // The call sends nothing more, and only waits for its open attempts.
@@ -49,6 +50,9 @@ type call struct {
 // call returns the attempt that has decided the call. It is nil only together with an error.
 func (c *caller) call(ctx context.Context, r *request) (*attempt, error) {
 	if err := c.interruption(ctx); err != nil {
+		if r.stamp != nil {
+			err.Kind = ErrOutcomeUnknown
+		}
 		return nil, err
 	}
 	timeout := longer(c.timeout, r.timeoutMin)
@@ -58,7 +62,9 @@ func (c *caller) call(ctx context.Context, r *request) (*attempt, error) {
 	now := clock()
 	state := call{caller: c, request: r, began: now, deadline: now + timeout, ticket: ticket{admission: c.admission},
 		done: make(chan *attempt, attemptsPerCallMax)}
-	if r.isWrite {
+	if r.stamp != nil {
+		state.idempotencyKey, state.idempotencyTime, state.isInDoubt = r.stamp.key, r.stamp.timeMillis, true
+	} else if r.isWrite {
 		state.idempotencyKey = randomID()
 	}
 	a := state.run(ctx)
@@ -68,6 +74,9 @@ func (c *caller) call(ctx context.Context, r *request) (*attempt, error) {
 		err := *state.reason // Other calls may have the same reason.
 		if state.isInDoubt {
 			err.Kind = ErrOutcomeUnknown
+			if state.idempotencyTime != 0 && state.clusterID != "" {
+				r.stamp = &stamp{state.idempotencyKey, state.clusterID, state.idempotencyTime}
+			}
 		}
 		return nil, &err
 	case a.err != nil:
@@ -167,6 +176,9 @@ func (c *call) advance(ctx context.Context) (wakeAt instant, changed <-chan stru
 		c.explain(wait.reason)
 		c.isFailed = wait.isHopeless
 		return shorter(wakeAt, wait.until), wait.changed
+	case c.request.stamp != nil && c.request.stamp.cluster != way.clusterID:
+		detail := "the write was sent to the cluster " + c.request.stamp.cluster + "; use a client for it"
+		c.reason, c.isFailed = unavailable("other_cluster", detail), true
 	case needsToken && !c.cluster.tokens.take(now):
 		// Another call has taken the token meanwhile.
 	case c.makeRoom():
@@ -189,7 +201,7 @@ func (c *call) mayBeApplied() bool { return c.request.isWrite && (c.isInDoubt ||
 
 // isObsolete reports whether the call belongs to a cluster that has been replaced.
 func (c *call) isObsolete() bool {
-	if c.mayBeApplied() && c.cluster.hasLeft(c.first.epoch) {
+	if c.mayBeApplied() && c.first != nil && c.cluster.hasLeft(c.first.epoch) {
 		return true
 	}
 	return c.cluster.hasLeft(c.request.epoch)
@@ -215,7 +227,7 @@ func (c *call) send(way route, now instant) {
 		// The time stays the same from the first attempt that may have been applied. Until then it is
 		// renewed, so that a long outage does not make the request too old for its group.
 		if !c.mayBeApplied() {
-			c.idempotencyTime = way.clusterTime
+			c.idempotencyTime, c.clusterID = way.clusterTime, way.clusterID
 		}
 		extra = appendAll(extra, "Idempotency-Key: ", c.idempotencyKey, "\r\n")
 		if c.idempotencyTime != 0 {
@@ -238,7 +250,7 @@ func (c *call) send(way route, now instant) {
 		c.hedges++
 	}
 	a := c.pool.start(c.request, way, extra, c.done)
-	if !c.mayBeApplied() && (c.first == nil || c.first.epoch != a.epoch) {
+	if c.first == nil || (!c.mayBeApplied() && c.first.epoch != a.epoch) {
 		c.first = a
 	}
 	c.open = append(c.open, a)

@@ -44,7 +44,7 @@ func New(endpoints []string, options ...Option) (*Client, error) {
 	c.pool = newPool(c.lifetime, files)
 	c.cluster = newCluster(c.pool, given, s.cluster)
 	c.cluster.discover = c.discover
-	client := &Client{Keyspace{caller: c, locks: &closerSet{}, path: "/v1"}}
+	client := &Client{Keyspace{caller: c, locks: &closerSet{}}}
 	if s.group != 0 {
 		client.Keyspace = *client.Group(s.group)
 	}
@@ -52,12 +52,7 @@ func New(endpoints []string, options ...Option) (*Client, error) {
 }
 
 // Group returns the keys of an explicit group. They are reached over the client's connections.
-func (c *Client) Group(id uint64) *Keyspace {
-	group := c.Keyspace
-	// Nodes forward the requests, because a redirect could lead past a proxy.
-	group.path, group.query = "/v1/groups/"+strconv.FormatUint(id, 10), "&forward=1"
-	return &group
-}
+func (c *Client) Group(id uint64) *Keyspace { return c.inGroup(strconv.FormatUint(id, 10)) }
 
 // Close releases the client's locks, ends its calls and watches, and closes its connections.
 // It returns an error if a lock could not be released; that lock expires with its time to live.

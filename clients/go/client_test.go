@@ -62,7 +62,9 @@ func TestIgnoredErrorInTransactionPreventsTheCommit(t *testing.T) {
 	db := connect(t, func(http.ResponseWriter, *http.Request) { t.Error("a request was sent") })
 	for _, misuse := range []func(*Txn){
 		func(txn *Txn) { txn.Put("", nil) },
-		func(txn *Txn) { txn.Scan(ScanOptions{}) },
+		func(txn *Txn) { txn.Scan(ScanOptions{Limit: -1}) },
+		func(txn *Txn) { txn.Require(nil) },
+		func(txn *Txn) { txn.Add("a", 1, KeepTTL()) },
 	} {
 		err := db.Transact(background, func(txn *Txn) error {
 			txn.Put("a", nil)

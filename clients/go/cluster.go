@@ -201,6 +201,16 @@ func (c *cluster) wakeCalls() {
 	}
 }
 
+// now returns the time of the cluster, or that of this machine below cluster version 4.
+func (c *cluster) now() time.Time {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	if millis := c.time.nowMillis(); millis != 0 {
+		return time.UnixMilli(millis)
+	}
+	return time.Now()
+}
+
 // clusterTime follows the time of the cluster between two responses that name it.
 type clusterTime struct {
 	millis    int64 // 0 below cluster version 4.

@@ -29,8 +29,17 @@ var (
 
 // credentials never change. A changed file leads to a new value.
 type credentials struct {
-	authorization string      // A whole header line, or empty.
-	tls           *tls.Config // Nil without TLS. It stays the same if only the token changes.
+	authorization          string      // A whole header line, or empty.
+	tls                    *tls.Config // Nil without TLS. It stays the same if only the token changes.
+	tokenID, certificateID string
+}
+
+// id names the token, or else the certificate, as "multiraftctl token list" names a token.
+func (c *credentials) id() string {
+	if c.tokenID != "" {
+		return c.tokenID
+	}
+	return c.certificateID
 }
 
 // credentialFiles keeps the credentials up to date with their files.
@@ -168,6 +177,7 @@ func readCredentials(what, path string) ([]byte, error) {
 func (c *credentials) setToken(token string) {
 	if token != "" {
 		c.authorization = "Authorization: Bearer " + token + "\r\n"
+		c.tokenID = shortHash([]byte(token))
 	}
 }
 
@@ -214,7 +224,7 @@ func applyCertificate(c *credentials, contents [][]byte) error {
 	if err != nil {
 		return invalid("cannot load the client certificate: %v", err)
 	}
-	c.tls = c.tls.Clone()
+	c.tls, c.certificateID = c.tls.Clone(), shortHash(pair.Certificate[0])
 	// With the field Certificates, Go would withhold a certificate whose CA the server does not list.
 	// A node lists only the CAs of users, although it accepts the certificates of nodes too.
 	c.tls.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }

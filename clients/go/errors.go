@@ -11,9 +11,13 @@ var (
 	ErrConditionFailed = errors.New("condition failed")
 	// ErrLockTaken means that another client holds a lock. Such an error is also an ErrConditionFailed.
 	ErrLockTaken = errors.New("the lock is taken")
+	// ErrLockLost means that a lock which a transaction requires has been lost or released. Such an
+	// error is also an ErrConditionFailed.
+	ErrLockLost = errors.New("the lock is lost")
 	// ErrUnavailable means that the request was not served in time. A write was not applied.
 	ErrUnavailable = errors.New("unavailable")
 	// ErrOutcomeUnknown means that a write may have been applied, or may still be, at most once.
+	// [RetryText] leads to its result.
 	ErrOutcomeUnknown = errors.New("the write may or may not have been applied")
 	// ErrUnauthenticated means that the token or certificate is missing or not valid.
 	ErrUnauthenticated = errors.New("the token or client certificate was not accepted")
@@ -34,6 +38,7 @@ type Error struct {
 	RequestID string // Identifies the request in the node's log. Empty if no node has responded.
 
 	cause error
+	retry *retry
 }
 
 func (e *Error) Error() string {
@@ -42,7 +47,8 @@ func (e *Error) Error() string {
 
 // Is reports whether target is the kind of the error.
 func (e *Error) Is(target error) bool {
-	return target == e.Kind || (target == ErrLockTaken && e.Code == "lock_taken")
+	return target == e.Kind || (target == ErrLockTaken && e.Code == "lock_taken") ||
+		(target == ErrLockLost && e.Code == "lock_lost")
 }
 
 // Unwrap returns the error of the context or the network, if that is the cause.

@@ -21,10 +21,14 @@ const (
 // Keyspace is the sharded keyspace or an explicit group. A key is a string of 1 to 4,096 arbitrary
 // bytes. A Keyspace is safe for concurrent use.
 type Keyspace struct {
-	caller      *caller
-	locks       *closerSet
-	path, query string
-	epoch       epoch // If not 0, calls fail once the cluster has been replaced.
+	caller *caller
+	locks  *closerSet
+	group  string // Its number, or empty for the sharded keyspace.
+	epoch  epoch  // If not 0, calls fail once the cluster has been replaced.
+}
+
+func (k *Keyspace) inGroup(group string) *Keyspace {
+	return &Keyspace{caller: k.caller, locks: k.locks, group: group}
 }
 
 // pinned returns a copy whose calls all go to the cluster that the client uses now.
@@ -44,8 +48,8 @@ type Item struct {
 	Key   string
 	Value []byte
 	ETag  ETag
-	// TTL is the time until the key expires, in whole seconds, or 0 if it does not. Only Get sets it.
-	// A put removes the time to live unless it has the option [TTL].
+	// TTL is the time until the key expires, in whole seconds, or 0 if it does not. A watch does not set it.
+	// A put removes the time to live unless it has the option [TTL] or [KeepTTL].
 	TTL time.Duration
 }
 
@@ -59,6 +63,21 @@ type writeOptions struct {
 	ttlSeconds int64
 	ifMatch    ETag
 	ifAbsent   bool
+	keepsTTL   bool
+}
+
+func (o writeOptions) condition() string {
+	if o.ifAbsent {
+		return "absent"
+	}
+	return decimalOrEmpty(uint64(o.ifMatch))
+}
+
+func decimalOrEmpty(number uint64) string {
+	if number == 0 {
+		return ""
+	}
+	return strconv.FormatUint(number, 10)
 }
 
 // TTL makes the cluster delete the key after this time, which is rounded up to whole seconds.
@@ -68,6 +87,14 @@ func TTL(ttl time.Duration) WriteOption {
 			return invalid("a ttl must be 1 to 31536000 seconds, not %v", ttl)
 		}
 		o.ttlSeconds = wholeSeconds(ttl)
+		return nil
+	}
+}
+
+// KeepTTL makes a put keep the expiry time of an existing key. [TTL] then applies only to a new key.
+func KeepTTL() WriteOption {
+	return func(o *writeOptions) error {
+		o.keepsTTL = true
 		return nil
 	}
 }
@@ -114,11 +141,19 @@ func (k *Keyspace) Put(ctx context.Context, key string, value []byte, options ..
 	if err != nil {
 		return 0, err
 	}
-	a, err := k.write(ctx, http.MethodPut, key, value, o)
-	if err != nil {
-		return 0, err
+	// The value is copied, because an aborted attempt may still read it after the call has returned.
+	value = clone(value)
+	if o.keepsTTL && !o.ifAbsent { // Only a transaction can do this.
+		r := TxnRequest{Then: []Op{{kind: opPut, key: key, value: value, writeOptions: o}}}
+		if o.ifMatch != 0 {
+			r.Compare = []Compare{CompareETag(key, o.ifMatch)}
+		}
+		result, err := k.txn(ctx, callPutKeepTTL, r)
+		return result.only().ETag, err
 	}
-	return a.etag(), nil
+	ttl := decimalOrEmpty(uint64(o.ttlSeconds))
+	result, err := k.write(ctx, write{call: callPut, key: key, ttl: ttl, condition: o.condition(), body: value}, nil)
+	return result.only().ETag, err
 }
 
 // Delete removes a key and reports whether it existed. It accepts the option [IfMatch].
@@ -127,49 +162,40 @@ func (k *Keyspace) Delete(ctx context.Context, key string, options ...WriteOptio
 	if err != nil {
 		return false, err
 	}
-	if o.ifAbsent || o.ttlSeconds != 0 {
+	if o.ifAbsent || o.ttlSeconds != 0 || o.keepsTTL {
 		return false, invalid("Delete accepts only the option IfMatch")
 	}
-	a, err := k.write(ctx, http.MethodDelete, key, nil, o)
-	return err == nil && a.field("Multiraft-Deleted") == "1", err
+	result, err := k.write(ctx, write{call: callDelete, key: key, condition: o.condition()}, nil)
+	return result.only().Deleted, err
+}
+
+// DeletePrefix removes the keys with this prefix, one range at a time. It must not be empty.
+func (k *Keyspace) DeletePrefix(ctx context.Context, prefix string) error {
+	if prefix == "" {
+		return invalid("the prefix must not be empty, because that would delete all keys")
+	}
+	if err := checkKey(prefix); err != nil {
+		return err
+	}
+	_, err := k.write(ctx, write{call: callDeletePrefix, key: prefix}, nil)
+	return err
 }
 
 // Add atomically adds to the decimal number in a key, and returns the sum. A missing key counts
 // as 0. If the value is not a number or the sum overflows, it returns [ErrInvalidRequest].
 // It accepts the option [TTL], which applies only if the call creates the key.
 func (k *Keyspace) Add(ctx context.Context, key string, by int64, options ...WriteOption) (int64, error) {
-	o, err := checkWrite(key, nil, options)
-	if err != nil {
-		return 0, err
-	}
-	if o.ifAbsent || o.ifMatch != 0 {
-		return 0, invalid("Add accepts only the option TTL")
-	}
-	add := operation{Add: &operand{Key: []byte(key), By: strconv.FormatInt(by, 10), TTL: o.ttlSeconds}}
-	outcome, err := k.execute(ctx, transaction{Then: []operation{add}})
-	return outcome.Results[0].Add.Value, err
-}
-
-func (k *Keyspace) write(ctx context.Context, method, key string, value []byte, o writeOptions) (*attempt, error) {
-	query := parameter("key", key)
-	if o.ttlSeconds != 0 {
-		query += "&ttl=" + strconv.FormatInt(o.ttlSeconds, 10)
-	}
-	r := k.request(method, "/kv", query)
-	// The value is copied, because an aborted attempt may still read it after the call has returned.
-	r.isWrite, r.body = true, clone(value)
-	if o.ifMatch != 0 {
-		r.header = `If-Match: "` + strconv.FormatUint(uint64(o.ifMatch), 10) + "\"\r\n"
-	}
-	if o.ifAbsent {
-		r.header = "If-None-Match: *\r\n"
-	}
-	return k.caller.call(ctx, r)
+	result, err := k.txn(ctx, callAdd, TxnRequest{Then: []Op{OpAdd(key, by, options...)}})
+	return result.only().Sum, err
 }
 
 // request takes a query in which each parameter begins with "&".
 func (k *Keyspace) request(method, route, query string) *request {
-	target := k.path + route + strings.Replace(query+k.query, "&", "?", 1)
+	if k.group != "" {
+		// Nodes forward the requests, because a redirect could lead past a proxy.
+		route, query = "/groups/"+k.group+route, query+"&forward=1"
+	}
+	target := "/v1" + route + strings.Replace(query, "&", "?", 1)
 	return &request{method: method, target: target, epoch: k.epoch}
 }
 
@@ -187,12 +213,16 @@ func (a *attempt) etag() ETag {
 	return ETag(number)
 }
 
-// timeToLive returns 0, or a time that the option TTL accepts.
 func (a *attempt) timeToLive() time.Duration {
 	if a.field("Multiraft-Expires-In") == "" {
 		return 0
 	}
-	return longer(time.Second, shorter(ttlMax, time.Duration(a.number("Multiraft-Expires-In"))*time.Second))
+	return validTTL(a.number("Multiraft-Expires-In"))
+}
+
+// validTTL returns the nearest time that the option TTL accepts.
+func validTTL(seconds int64) time.Duration {
+	return longer(time.Second, shorter(ttlMax, time.Duration(seconds)*time.Second))
 }
 
 func checkKey(key string) error {

@@ -134,7 +134,7 @@ func (l *Lock) acquire(ctx, waitCtx context.Context) (sentAt time.Time, mayHold 
 			l.token = outcome.Index
 			return sentAt, true, nil
 		}
-		holder := outcome.Results[0].Get.item()
+		holder := outcome.result(0).Get.item()
 		isClaimed = outcome.Succeeded || bytes.Equal(holder.Value, l.value)
 		if mayHold = isClaimed; isClaimed || holder.ETag == 0 {
 			continue

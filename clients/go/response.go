@@ -93,7 +93,7 @@ func (a *attempt) decode() bool {
 		json.Unmarshal(a.body, &problem) != nil || problem.Code == "" {
 		return false
 	}
-	a.err = &Error{kindOf(a.status), problem.Code, problem.Detail, a.field("X-Request-Id"), nil}
+	a.err = &Error{Kind: kindOf(a.status), Code: problem.Code, Detail: problem.Detail, RequestID: a.field("X-Request-Id")}
 	// A request that is refused before it is routed has no outcome.
 	isRefusal := problem.Outcome == "" && (a.status < 500 || a.status == http.StatusServiceUnavailable)
 	a.isInDoubt = problem.Outcome != "not_applied" && !isRefusal

@@ -12,9 +12,10 @@ const pageItemsMax = 1000
 // ScanOptions selects the keys of a scan. The zero value selects all keys.
 type ScanOptions struct {
 	Prefix     string
-	Start, End string // End is exclusive. Neither can be combined with Prefix.
+	Start, End string // End is exclusive. Both must begin with Prefix.
 	Limit      int    // The largest number of items, or 0 for all.
 	Reverse    bool
+	KeysOnly   bool // The values of the items are empty.
 }
 
 // Scanner iterates over items in key order. It holds one page at a time, and needs no closing.
@@ -23,6 +24,8 @@ type Scanner struct {
 	ctx        context.Context
 	keyspace   *Keyspace
 	options    ScanOptions
+	bounds     bounds
+	merged     *txnScan // In a transaction, the items come from here.
 	query      string
 	page       []jsonItem
 	pageToken  string
@@ -35,35 +38,46 @@ type Scanner struct {
 
 // Scan lists keys. Each page is a consistent state, but different pages may show different states.
 // The client's timeout applies to each page, and ctx to the whole scan.
+// Inside [Keyspace.Transact], use [Txn.Scan], because this scan is not protected.
 func (k *Keyspace) Scan(ctx context.Context, options ScanOptions) *Scanner {
-	s := &Scanner{ctx: ctx, keyspace: k, options: options, err: checkSpan(options.Prefix, options.Start, options.End)}
+	s := &Scanner{ctx: ctx, keyspace: k, options: options}
+	s.bounds, s.err = Span{options.Prefix, options.Start, options.End}.bounds()
+	s.isLastPage = s.bounds.isEmpty()
 	if options.Limit < 0 {
 		s.err = invalid("the limit must be at least 0")
 	}
 	return s
 }
 
-func checkSpan(prefix, start, end string) error {
-	switch {
-	case prefix != "" && start+end != "":
-		return invalid("a prefix cannot be combined with start or end")
-	case len(prefix+start) > keyBytesMax || len(end) > keyBytesMax:
-		return invalid("prefix, start and end may have at most %d bytes", keyBytesMax)
-	case end != "" && end <= start:
-		return invalid("end must be greater than start, also in a reverse scan")
+// Count returns the number of keys in a span. It counts one range at a time.
+func (k *Keyspace) Count(ctx context.Context, span Span) (int64, error) {
+	b, err := span.bounds()
+	if err != nil || b.isEmpty() {
+		return 0, err
 	}
-	return nil
+	var result struct{ Count int64 }
+	r := k.request(http.MethodGet, "/kv", "&count_only=true"+parameter("start", b.start)+parameter("end", b.endKey()))
+	r.result = &result
+	_, err = k.caller.call(ctx, r)
+	return result.Count, err
 }
 
 // Next advances to the next item. After it has returned false, check [Scanner.Err].
 func (s *Scanner) Next() bool {
+	if s.merged != nil {
+		item, err := s.merged.next()
+		if s.err = err; item != nil {
+			s.item = *item
+		}
+		return item != nil
+	}
 	for len(s.page) == 0 {
 		if s.err != nil || s.isLastPage {
 			return false
 		}
 		s.err = s.fetch()
 	}
-	s.item, s.page = s.page[0].item(), s.page[1:]
+	s.item, s.page = s.keyspace.itemWithTTL(&s.page[0]), s.page[1:]
 	return true
 }
 
@@ -78,8 +92,11 @@ func (s *Scanner) fetch() error {
 	if o.Limit != 0 && o.Limit-s.count < limit {
 		limit = o.Limit - s.count
 	}
-	query := s.query + "&limit=" + strconv.Itoa(limit) + parameter("prefix", o.Prefix)
-	from, to := parameter("start", o.Start), parameter("end", o.End)
+	query := s.query + "&limit=" + strconv.Itoa(limit)
+	if o.KeysOnly {
+		query += "&keys_only=true"
+	}
+	from, to := parameter("start", s.bounds.start), parameter("end", s.bounds.endKey())
 	if o.Reverse {
 		query, from, to = query+"&order=desc", to, from
 	}

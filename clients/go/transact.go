@@ -1,6 +1,7 @@
 package multiraft
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"time"
@@ -16,12 +17,17 @@ const (
 // Txn is one run of the function of [Keyspace.Transact]. It keeps the writes until the commit.
 // It is not safe for concurrent use.
 type Txn struct {
-	ctx      context.Context
-	keyspace *Keyspace
-	items    map[string]*Item // What Get returns. A nil item is a key that does not exist.
-	writes   map[string]int   // The position of each written key in body.Then.
-	body     transaction
-	err      error // The first failure of a method, which prevents the commit.
+	ctx       context.Context
+	keyspace  *Keyspace
+	reads     readSet
+	writes    []Op
+	positions map[string]int // Of each written key in writes.
+	locks     []*Lock
+	err       error // The first failure of a method, which prevents the commit.
+	refusal   error // A failure that ends the transaction without a check of its reads.
+
+	fetches     int // The gets and scans that have gone to the cluster.
+	hasReadMany bool
 
 	lastCommitAt instant // The commit is not sent after this instant.
 	commitTime   time.Duration
@@ -40,7 +46,7 @@ func (k *Keyspace) Transact(ctx context.Context, fn func(txn *Txn) error) error 
 	timeout := time.Until(deadline)
 	endsAt, reserve := clock()+timeout, time.Duration(0)
 	for conflicts := 0; ; conflicts++ {
-		txn := &Txn{ctx: ctx, keyspace: k.pinned(), items: map[string]*Item{}, writes: map[string]int{}}
+		txn := &Txn{ctx: ctx, keyspace: k.pinned(), reads: newReadSet(), positions: map[string]int{}}
 		if conflicts > 0 {
 			txn.lastCommitAt = endsAt - reserve
 		}
@@ -72,7 +78,7 @@ func (t *Txn) run(fn func(*Txn) error) (hasConflict bool, err error) {
 			err = t.err
 		}
 		if err != nil || !hasReturned {
-			t.body.Then = nil
+			t.writes, t.positions = nil, nil
 		}
 		// The reads of a cluster that has been replaced count as changed.
 		hasConflict = errors.Is(t.err, errReplaced)
@@ -92,84 +98,170 @@ func (t *Txn) run(fn func(*Txn) error) (hasConflict bool, err error) {
 }
 
 func (t *Txn) commit() (hasConflict bool, err error) {
-	if len(t.body.Compare)+len(t.body.Then) == 0 {
-		return false, nil
+	if t.refusal != nil {
+		return false, t.refusal
+	}
+	if t.hasReadMany && t.fetches == 1 && len(t.writes)+len(t.locks) == 0 {
+		return false, nil // That request was a transaction itself.
+	}
+	compare, areConsistent := t.reads.comparisons()
+	var holders []Op
+	for _, lock := range t.locks {
+		if lock.lease.Err() != nil {
+			return false, lockLost()
+		}
+		// A renewal changes the ETag of a lock, but not its value.
+		compare, holders = append(compare, CompareValue(lock.key, lock.value)), append(holders, OpGet(lock.key))
 	}
 	began := clock()
-	if t.lastCommitAt != 0 && began > t.lastCommitAt && len(t.body.Then) > 0 {
+	if !areConsistent || (t.lastCommitAt != 0 && began > t.lastCommitAt && len(t.writes) > 0) {
 		return true, nil
 	}
-	outcome, err := t.keyspace.execute(t.ctx, t.body)
+	outcome, err := t.keyspace.txn(t.ctx, callTransact, TxnRequest{compare, t.writes, holders})
 	t.commitTime = clock() - began
 	if errors.Is(err, errReplaced) && !errors.Is(err, ErrOutcomeUnknown) {
 		return true, nil
 	}
-	return err == nil && !outcome.Succeeded, err
+	if err != nil || outcome.Succeeded {
+		return false, err
+	}
+	for i, lock := range t.locks {
+		if holder := outcome.Results[i].Item; holder == nil || !bytes.Equal(holder.Value, lock.value) {
+			return false, lockLost()
+		}
+	}
+	return true, nil
+}
+
+func lockLost() error {
+	return &Error{Kind: ErrConditionFailed, Code: "lock_lost",
+		Detail: "the lock is not held, so nothing was written; acquire it again"}
 }
 
 // Get returns the item with this key, or nil if there is none. It sees the transaction's own
 // writes, whose ETag is 0.
 func (t *Txn) Get(key string) (*Item, error) {
-	item, isKnown := t.items[key]
-	if !isKnown && t.hasRoom() {
-		if item, t.err = t.keyspace.get(t.ctx, key, linearizable); t.err == nil {
-			unchanged := absent(key)
-			if item != nil {
-				unchanged = operand{Key: []byte(key), ETag: item.ETag}
-			}
-			t.items[key], t.body.Compare = item, append(t.body.Compare, unchanged)
+	if len(t.unread(key)) > 0 {
+		t.fetches++
+		if item, err := t.keyspace.get(t.ctx, key, linearizable); t.fail(err) == nil {
+			t.reads.note(key, item, true)
 		}
 	}
-	if t.err != nil || item == nil {
-		return nil, t.err
-	}
-	return &Item{key, clone(item.Value), item.ETag, item.TTL}, nil
+	item := t.visible(key)
+	return item, t.err
 }
 
-// Put writes a key at the commit. It accepts the option [TTL]. If it returns an error, the
-// transaction fails too, so the caller need not check it.
+// GetMany is like [Txn.Get] for each key, but needs only one request.
+func (t *Txn) GetMany(keys ...string) ([]*Item, error) {
+	if unread := t.unread(keys...); len(unread) > 0 {
+		t.fetches, t.hasReadMany = t.fetches+1, true
+		stored, err := t.keyspace.GetMany(t.ctx, unread...)
+		t.fail(err)
+		for i, item := range stored {
+			t.reads.note(unread[i], item, true)
+		}
+	}
+	items := make([]*Item, len(keys))
+	for i, key := range keys {
+		items[i] = t.visible(key)
+	}
+	if t.err != nil {
+		return nil, t.err
+	}
+	return items, nil
+}
+
+// unread returns the keys whose stored items have to be fetched, or none after a failure.
+func (t *Txn) unread(keys ...string) (unread []string) {
+	added := map[string]bool{}
+	for _, key := range keys {
+		_, hasValue := t.reads.items[key]
+		if write := t.ownWrite(key); hasValue || (write != nil && !write.isRelative()) {
+			continue
+		}
+		unread = append(unread, key)
+		if _, isRead := t.reads.etags[key]; !isRead {
+			added[key] = true
+		}
+	}
+	if !t.hasRoom(len(added)) {
+		return nil
+	}
+	return unread
+}
+
+func (t *Txn) ownWrite(key string) *Op {
+	if position, isWritten := t.positions[key]; isWritten {
+		return &t.writes[position]
+	}
+	return nil
+}
+
+func (t *Txn) visible(key string) (item *Item) {
+	if t.err == nil {
+		item, t.err = itemAfter(t.ownWrite(key), t.reads.items[key], false)
+	}
+	return item
+}
+
+// Put writes a key at the commit. It accepts the options [TTL] and [KeepTTL]. If it returns an
+// error, the transaction fails too, so the caller need not check it.
 func (t *Txn) Put(key string, value []byte, options ...WriteOption) error {
-	o, err := checkWrite(key, value, options)
-	if o.ifAbsent || o.ifMatch != 0 {
-		err = invalid("a put in a transaction accepts no condition; read the key instead")
-	}
-	if t.fail(err) != nil {
-		return t.err
-	}
-	value = clone(value)
-	put := &operand{Key: []byte(key), Value: &value, TTL: o.ttlSeconds}
-	return t.write(key, &Item{Key: key, Value: value, TTL: time.Duration(o.ttlSeconds) * time.Second}, operation{Put: put})
+	return t.write(OpPut(key, value, options...))
 }
 
 // Delete removes a key at the commit. If it returns an error, the transaction fails too.
-func (t *Txn) Delete(key string) error {
-	if t.fail(checkKey(key)) != nil {
+func (t *Txn) Delete(key string) error { return t.write(OpDelete(key)) }
+
+// Add adds to a counter at the commit, which causes no conflict unless the transaction also reads
+// the key. It accepts the option [TTL]. If it returns an error, the transaction fails too.
+func (t *Txn) Add(key string, by int64, options ...WriteOption) error {
+	return t.write(OpAdd(key, by, options...))
+}
+
+// Require makes the transaction commit only while the lock is held, and otherwise fail with
+// [ErrLockLost]. If it returns an error, the transaction fails too.
+func (t *Txn) Require(lock *Lock) error {
+	if lock == nil || lock.keyspace.caller != t.keyspace.caller || lock.keyspace.group != t.keyspace.group {
+		return t.refuse(invalid("Require needs a lock of the same client and keyspace"))
+	}
+	if lock.lease.Err() != nil {
+		return t.refuse(lockLost())
+	}
+	for _, required := range t.locks {
+		if required == lock {
+			return t.err
+		}
+	}
+	t.locks = append(t.locks, lock)
+	return t.err
+}
+
+func (t *Txn) write(op Op) error {
+	if t.fail(op.err) != nil {
 		return t.err
 	}
-	return t.write(key, nil, operation{Delete: &operand{Key: []byte(key)}})
-}
-
-// Scan always fails the transaction, because a commit cannot detect keys that were inserted.
-func (t *Txn) Scan(ScanOptions) *Scanner {
-	return &Scanner{err: t.fail(invalid("a transaction cannot scan, because its commit would miss inserted keys; " +
-		"let every insert also write one guard key, and get that key in the transaction"))}
-}
-
-func (t *Txn) write(key string, item *Item, op operation) error {
-	t.items[key] = item
-	if position, isWritten := t.writes[key]; isWritten {
-		t.body.Then[position] = op
-	} else if t.hasRoom() {
-		t.writes[key], t.body.Then = len(t.body.Then), append(t.body.Then, op)
+	if earlier := t.ownWrite(op.key); earlier != nil {
+		*earlier, t.err = combined(*earlier, op)
+	} else if t.hasRoom(1) {
+		t.positions[op.key] = len(t.writes)
+		t.writes = append(t.writes, op)
 	}
 	return t.err
 }
 
-func (t *Txn) hasRoom() bool {
-	if len(t.body.Compare)+len(t.body.Then) >= transactionStepsMax {
-		t.fail(invalid("a transaction may have at most %d reads and writes", transactionStepsMax))
+func (t *Txn) hasRoom(added int) bool {
+	if len(t.reads.keys)+len(t.writes)+added > transactionStepsMax {
+		t.refuse(tooManySteps())
 	}
 	return t.err == nil
+}
+
+func (t *Txn) refuse(err error) error {
+	if t.err == nil {
+		t.refusal = err
+	}
+	return t.fail(err)
 }
 
 func (t *Txn) fail(err error) error {

@@ -83,7 +83,7 @@ func (k *Keyspace) Watch(ctx context.Context, options WatchOptions) (*Watcher, e
 	if len(options.Key) > keyBytesMax {
 		return nil, checkKey(options.Key)
 	}
-	if err := checkSpan(options.Prefix, options.Start, options.End); err != nil {
+	if err := checkWatchSpan(options.Prefix, options.Start, options.End); err != nil {
 		return nil, err
 	}
 	w := &Watcher{keyspace: k, options: options}

@@ -4,30 +4,44 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"time"
 )
 
 // jsonItem is an item of a page, a change of a watch, or the result of a read in a transaction.
 type jsonItem struct {
-	Key         string `json:"key"`
-	BinaryKey   []byte `json:"key_base64"`
-	Value       string `json:"value"`
-	BinaryValue []byte `json:"value_base64"`
-	ETag        ETag   `json:"etag,string"`
-	Index       uint64 `json:"index,string"`
+	Key         string     `json:"key"`
+	BinaryKey   []byte     `json:"key_base64"`
+	Value       string     `json:"value"`
+	BinaryValue []byte     `json:"value_base64"`
+	ETag        ETag       `json:"etag,string"`
+	Index       uint64     `json:"index,string"`
+	ExpiresAt   *time.Time `json:"expires_at"`
 }
 
 func (j *jsonItem) item() Item {
 	return Item{Key: j.Key + string(j.BinaryKey), Value: append(j.BinaryValue, j.Value...), ETag: j.ETag}
 }
 
+func (k *Keyspace) itemWithTTL(j *jsonItem) Item {
+	item := j.item()
+	if j.ExpiresAt != nil {
+		item.TTL = validTTL(wholeSeconds(j.ExpiresAt.Sub(k.caller.cluster.now())))
+	}
+	return item
+}
+
 // operand is a comparison, or the arguments of an operation.
 type operand struct {
-	Key    []byte  `json:"key_base64"`
-	Value  *[]byte `json:"value_base64,omitempty"`
-	ETag   ETag    `json:"etag,omitempty,string"`
-	Exists *bool   `json:"exists,omitempty"`
-	TTL    int64   `json:"ttl,omitempty"`
-	By     string  `json:"by,omitempty"`
+	Key     []byte  `json:"key_base64,omitempty"`
+	Value   *[]byte `json:"value_base64,omitempty"`
+	ETag    ETag    `json:"etag,omitempty,string"`
+	Exists  *bool   `json:"exists,omitempty"`
+	TTL     int64   `json:"ttl,omitempty"`
+	By      string  `json:"by,omitempty"`
+	KeepTTL bool    `json:"keep_ttl,omitempty"`
+	Start   []byte  `json:"start_base64,omitempty"`
+	End     []byte  `json:"end_base64,omitempty"`
+	Count   *int    `json:"count,omitempty"`
 }
 
 func absent(key string) operand { return operand{Key: []byte(key), Exists: new(bool)} }
@@ -50,20 +64,36 @@ type transaction struct {
 type outcome struct {
 	Succeeded bool
 	Index     uint64 `json:"index,string"`
-	// No caller needs more than the first result.
-	Results [1]struct {
-		Get jsonItem
-		Add struct {
-			Value int64 `json:"value,string"`
-		}
+	Results   []jsonResult
+}
+
+type jsonResult struct {
+	Get, Put jsonItem
+	Delete   struct{ Deleted bool }
+	Add      struct {
+		Value int64 `json:"value,string"`
 	}
 }
 
-func (k *Keyspace) execute(ctx context.Context, t transaction) (result outcome, err error) {
+func (o *outcome) result(position int) *jsonResult {
+	if position >= len(o.Results) {
+		return &jsonResult{}
+	}
+	return &o.Results[position]
+}
+
+func (k *Keyspace) txnRequest(body []byte, result *outcome) *request {
 	r := k.request(http.MethodPost, "/txn", "")
-	r.isWrite, r.needsNoSlot, r.isRenewal, r.result = len(t.Then) > 0, t.isRenewal, t.isRenewal, &result
-	r.header = "Content-Type: application/json\r\n"
-	if r.body, err = json.Marshal(t); err == nil {
+	r.header, r.body, r.result = "Content-Type: application/json\r\n", body, result
+	return r
+}
+
+// execute sends a write of a lock. It has no retry text, because nobody would renew such a lock.
+func (k *Keyspace) execute(ctx context.Context, t transaction) (result outcome, err error) {
+	body, err := json.Marshal(t)
+	if err == nil {
+		r := k.txnRequest(body, &result)
+		r.isWrite, r.needsNoSlot, r.isRenewal = true, t.isRenewal, t.isRenewal
 		_, err = k.caller.call(ctx, r)
 	}
 	return result, err

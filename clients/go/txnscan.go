@@ -1,0 +1,88 @@
+package multiraft
+
+import "sort"
+
+// txnScan merges the stored keys with earlier writes of a transaction, and notes how far it has come.
+type txnScan struct {
+	txn     *Txn
+	options ScanOptions
+	stored  *Scanner
+	ahead   *Item // The next stored item, if it has been fetched.
+	own     []Op  // In the order of the scan.
+	passed  scanned
+	count   int
+}
+
+// Scan also sees the writes that the transaction has made before the call. The function runs again
+// if a key appears, changes or disappears in the part that it has iterated over. If the scan fails,
+// the transaction fails too.
+func (t *Txn) Scan(options ScanOptions) *Scanner {
+	s := &txnScan{txn: t, options: options, stored: t.keyspace.Scan(t.ctx, options)}
+	if t.fail(s.stored.err) != nil {
+		return &Scanner{err: t.err}
+	}
+	// Each deletion may hide a stored key. With this limit, the pages therefore run out only at the
+	// end of the span, or after the limit of the scan or of the transaction is reached.
+	limit := options.Limit
+	if limit == 0 || limit > transactionStepsMax {
+		limit = transactionStepsMax + 1
+	}
+	for _, write := range t.writes {
+		if s.stored.bounds.has(write.key) {
+			if s.own = append(s.own, write); write.kind == opDelete {
+				limit++
+			}
+		}
+	}
+	sort.Slice(s.own, func(i, j int) bool { return s.isBefore(s.own[i].key, s.own[j].key) })
+	s.stored.options.Limit, s.stored.query = limit, linearizable
+	t.reads.scans = append(t.reads.scans, &s.passed)
+	t.fetches++
+	return &Scanner{merged: s}
+}
+
+func (s *txnScan) isBefore(a, b string) bool { return a != b && (a < b) != s.options.Reverse }
+
+// next returns nil at the end.
+func (s *txnScan) next() (*Item, error) {
+	t := s.txn
+	for t.err == nil && (s.options.Limit == 0 || s.count < s.options.Limit) {
+		if s.ahead == nil && s.stored.Next() {
+			item := s.stored.Item()
+			s.ahead = &item
+		}
+		if t.fail(s.stored.err) != nil {
+			break
+		}
+		if s.ahead == nil && len(s.own) == 0 {
+			s.passed.bounds = s.stored.bounds
+			break
+		}
+		write, stored := s.passKey()
+		item, err := itemAfter(write, stored, s.options.KeysOnly)
+		if t.hasRoom(0) && t.fail(err) == nil && item != nil {
+			s.count++
+			return item, nil
+		}
+	}
+	return nil, t.err
+}
+
+// passKey takes the next key, which has a write, a stored item, or both.
+func (s *txnScan) passKey() (write *Op, stored *Item) {
+	var key string
+	if len(s.own) > 0 && (s.ahead == nil || !s.isBefore(s.ahead.Key, s.own[0].key)) {
+		key, write, s.own = s.own[0].key, &s.own[0], s.own[1:]
+	}
+	if s.ahead != nil && (write == nil || s.ahead.Key == key) {
+		key, stored, s.ahead = s.ahead.Key, s.ahead, nil
+		s.txn.reads.note(key, stored, !s.options.KeysOnly)
+		s.passed.count++
+	}
+	if s.passed.bounds = s.stored.bounds; s.options.Reverse {
+		s.passed.start = key
+	} else {
+		s.passed.end = key + "\x00"
+	}
+	return write, stored
+}

@@ -1,0 +1,163 @@
+package multiraft
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"strings"
+)
+
+// callName names the application's call, whose result a retry has to return.
+type callName string
+
+const (
+	callPut          callName = "put"
+	callDelete       callName = "delete"
+	callDeletePrefix callName = "delete_prefix"
+	callPutKeepTTL   callName = "put_keep_ttl"
+	callAdd          callName = "add"
+	callTxn          callName = "txn"
+	callBatch        callName = "batch"
+	callTransact     callName = "transact"
+)
+
+// write is everything from which the request of a write or a transaction is built, except for its group.
+type write struct {
+	call            callName
+	key, ttl        string
+	condition       string // An ETag, or "absent".
+	body            []byte
+	then, otherwise []Op // The operations in the body, because a response does not repeat their keys.
+}
+
+// isPlain is false for the calls that are sent as a transaction.
+func (w *write) isPlain() bool {
+	return w.call == callPut || w.call == callDelete || w.call == callDeletePrefix
+}
+
+func hasWrites(ops []Op) bool {
+	for i := range ops {
+		if ops[i].kind != opGet {
+			return true
+		}
+	}
+	return false
+}
+
+func (k *Keyspace) txn(ctx context.Context, call callName, r TxnRequest) (result TxnResult, err error) {
+	if steps := len(r.Compare) + len(r.Then) + len(r.Else); steps == 0 {
+		return TxnResult{Succeeded: true}, nil
+	} else if steps > transactionStepsMax {
+		return result, tooManySteps()
+	}
+	body, err := r.encode()
+	if err != nil {
+		return result, err
+	}
+	result, err = k.write(ctx, write{call: call, body: body, then: r.Then, otherwise: r.Else}, nil)
+	var failure *Error
+	if errors.As(err, &failure) && failure.Kind == ErrInvalidRequest && strings.Contains(failure.Detail, "unknown field") {
+		err = &Error{Kind: ErrUnavailable, Code: "upgrade_needed", RequestID: failure.RequestID, Detail: "scans and counts " +
+			"in transactions, and KeepTTL, need cluster version 5; upgrade all nodes (" + failure.Detail + ")"}
+	}
+	return result, err
+}
+
+func (r *TxnRequest) encode() (body []byte, err error) {
+	var t transaction
+	for _, compare := range r.Compare {
+		if compare.err != nil {
+			return nil, compare.err
+		}
+		t.Compare = append(t.Compare, compare.operand)
+	}
+	if t.Then, err = encodeOps(r.Then); err != nil {
+		return nil, err
+	}
+	if t.Else, err = encodeOps(r.Else); err != nil {
+		return nil, err
+	}
+	return json.Marshal(t)
+}
+
+// write continues the attempts of an earlier call if it has their stamp.
+func (k *Keyspace) write(ctx context.Context, w write, earlier *stamp) (TxnResult, error) {
+	r := k.requestFor(&w)
+	r.stamp = earlier
+	a, err := k.caller.call(ctx, r)
+	if err != nil {
+		var failure *Error
+		if errors.As(err, &failure) && failure.Kind == ErrOutcomeUnknown && r.stamp != nil && !isHopeless(failure) {
+			failure.retry = &retry{w, *r.stamp, k.group, k.caller.pool.files.current.Load().id()}
+		}
+		return TxnResult{}, err
+	}
+	switch w.call {
+	case callPut:
+		return TxnResult{true, []OpResult{{Kind: opPut, ETag: a.etag()}}}, nil
+	case callDelete:
+		return TxnResult{true, []OpResult{{Kind: opDelete, Deleted: a.field("Multiraft-Deleted") == "1"}}}, nil
+	case callDeletePrefix:
+		return TxnResult{Succeeded: true}, nil
+	}
+	return k.resultOf(&w, r.result.(*outcome))
+}
+
+// isHopeless reports whether a further retry by the same client would end in the same way.
+func isHopeless(err *Error) bool {
+	return err.Code == "idempotency_key_expired" || err.Code == "response_expired" || err.Code == "other_cluster"
+}
+
+func (k *Keyspace) requestFor(w *write) *request {
+	if !w.isPlain() {
+		r := k.txnRequest(w.body, &outcome{})
+		r.isWrite = hasWrites(w.then) || hasWrites(w.otherwise)
+		return r
+	}
+	query := parameter("key", w.key)
+	if w.call == callDeletePrefix {
+		query = parameter("prefix", w.key)
+	}
+	if w.ttl != "" {
+		query += "&ttl=" + w.ttl
+	}
+	r := k.request(http.MethodDelete, "/kv", query)
+	if r.isWrite = true; w.call == callPut {
+		r.method, r.body = http.MethodPut, w.body
+	}
+	if w.condition == "absent" {
+		r.header = "If-None-Match: *\r\n"
+	} else if w.condition != "" {
+		r.header = `If-Match: "` + w.condition + "\"\r\n"
+	}
+	return r
+}
+
+func (k *Keyspace) resultOf(w *write, o *outcome) (TxnResult, error) {
+	ops := w.then
+	if !o.Succeeded {
+		if ops = w.otherwise; w.call == callPutKeepTTL {
+			return TxnResult{}, &Error{Kind: ErrConditionFailed, Code: "precondition_failed",
+				Detail: "the key does not have the ETag of IfMatch"}
+		}
+	}
+	results := make([]OpResult, len(ops))
+	for i, op := range ops {
+		r := o.result(i)
+		results[i] = OpResult{Kind: op.kind, ETag: r.Put.ETag, Deleted: r.Delete.Deleted, Sum: r.Add.Value}
+		if r.Get.ETag != 0 {
+			item := k.itemWithTTL(&r.Get)
+			item.Key, results[i].Item = op.key, &item
+		}
+	}
+	return TxnResult{o.Succeeded, results}, nil
+}
+
+// only returns the result of a call with one operation, or the zero value after an error.
+func (r TxnResult) only() OpResult {
+	if len(r.Results) == 0 {
+		return OpResult{}
+	}
+	return r.Results[0]
+}
