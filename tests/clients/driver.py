@@ -38,7 +38,7 @@ def at_once(function: Callable[[Item], Any], items: Iterable[Item]) -> list[Any]
 
 
 def step(op: str, *key_and_value: bytes, **arguments: Any) -> dict[str, Any]:
-    """One of the steps of `transact`."""
+    """One of the steps of `transact`, or an operation of `txn` or `batch`."""
     return {"op": op, **dict(zip(("key", "value"), key_and_value)), **arguments}
 
 
@@ -64,11 +64,12 @@ class ClientError(Exception):
         self.message = error["message"]
         self.code = error.get("code")
         self.request_id = error.get("request_id")
+        self.retry_text = error.get("retry_text") or None
 
 
 def decode_fields(fields: dict[str, Any]) -> dict[str, Any]:
-    def decode(text: str | None) -> bytes | None:
-        return None if text is None else base64.b64decode(text)
+    def decode(text: Any) -> Any:
+        return base64.b64decode(text) if isinstance(text, str) else text
 
     if "key" in fields:
         fields.update(key=decode(fields["key"]), value=decode(fields.get("value")))

@@ -20,9 +20,19 @@ TABLE = [
     ("put", dict(key="b", value="1", if_absent=True, ttl=TTL), ANYTHING),
     ("get", dict(key="b"), ("b=1", EXPIRES)),
     ("add", dict(key="c", by="-5"), "-5"),
-    ("scan", dict(prefix=""), ["a=2", "b=1", "c=-5"]),
-    ("scan", dict(prefix="", limit=2, reverse=True), ["c=-5", "b=1"]),
-    ("scan", dict(start="b", end="c"), ["b=1"]),
+    ("scan", dict(prefix=""), ["a=2", ("b=1", EXPIRES), "c=-5"]),
+    ("scan", dict(prefix="", limit=2, reverse=True), ["c=-5", ("b=1", EXPIRES)]),
+    ("scan", dict(start="b", end="c"), [("b=1", EXPIRES)]),
+    ("scan", dict(prefix="", start="b", keys_only=True), [("b=", EXPIRES), "c="]),
+    ("scan", dict(prefix="", end="b", reverse=True), ["a=2"]),
+    ("scan", dict(prefix="a", end="a"), []),
+    ("scan", dict(prefix="b", start="a"), "InvalidRequest"),  # denoland/deno#19798
+    ("count", dict(prefix=""), 3),
+    ("count", dict(start="b", end="c"), 1),
+    ("count", dict(prefix="a", end="a"), 0),
+    # boto/boto3#4131
+    ("get_many", dict(keys=["c", "x", "b", "c"]), ["c=-5", None, ("b=1", EXPIRES), "c=-5"]),
+    ("get_many", dict(keys=[]), []),
     ("delete", dict(key="a", if_match=FIRST_ETAG), "ConditionFailed"),
     ("delete", dict(key="a"), True),
     ("delete", dict(key="a"), False),
@@ -32,6 +42,28 @@ TABLE = [
     ("transact", dict(steps=[step("get", "b"), step("get", "d"), step("put", "d", "2")]),
      {"runs": 1, "reads": [None, b"1"]}),
     ("get", dict(key="d"), "d=2"),
+
+    ("put", dict(key="t", value="1", keep_ttl=True, ttl=TTL), ANYTHING),
+    ("put", dict(key="t", value="2", keep_ttl=True), ANYTHING),
+    ("put", dict(key="t", value="3", keep_ttl=True, if_match=FIRST_ETAG), "ConditionFailed"),
+    ("put", dict(key="t", value="3", keep_ttl=True, if_absent=True), "ConditionFailed"),
+    ("put", dict(key="d", value="3", keep_ttl=True, ttl=TTL), ANYTHING),
+    ("get_many", dict(keys=["t", "d"]), [("t=2", EXPIRES), "d=3"]),
+
+    ("batch", dict(steps=[step("put", "e1", "", ttl=TTL), step("put", "f", "")]), ANYTHING),
+    ("batch", dict(steps=[step("add", "e2", by="2"), step("get", "e1"), step("delete", "x")]),
+     ["2", ("e1=", EXPIRES), False]),
+    ("batch", dict(steps=[step("delete", "e2"), step("add", "f", by="1")]), "InvalidRequest"),
+    ("batch", dict(steps=[]), []),
+    ("txn", dict(compare=[dict(key="e1", exists=True), dict(key="x", exists=False),
+                          dict(key="f", value=""), dict(prefix="e", count=2)],
+                 then=[step("get", "e2")]), (True, ["e2=2"])),
+    ("txn", dict(compare=[dict(key="e1", etag=FIRST_ETAG)], then=[step("delete", "e2")],
+                 otherwise=[step("get", "f"), step("add", "e2", by="1")]), (False, ["f=", "3"])),
+    ("txn", dict(compare=[dict(start="e", end="e2", count=0)]), (False, [])),
+    ("txn", dict(), (True, [])),
+    ("delete_prefix", dict(prefix="e"), None),
+    ("scan", dict(start="d", end="g"), ["d=3", "f="]),
 
     ("watch", dict(name="key", key="w"), None),
     ("watch", dict(name="prefix", prefix="w"), None),
@@ -70,7 +102,9 @@ def expand(arguments, prefix, first_etag):
     def expanded(name, given):
         if name in ("key", "prefix", "start", "end"):
             return prefix + given.encode()
-        if name == "steps":
+        if name == "keys":
+            return [expanded("key", each) for each in given]
+        if name in ("steps", "compare", "then", "otherwise"):
             return [expand(each, prefix, first_etag) for each in given]
         return given.encode() if name == "value" else first_etag if given == FIRST_ETAG else given
 
@@ -79,7 +113,9 @@ def expand(arguments, prefix, first_etag):
 
 def show(result, prefix):
     if isinstance(result, list):
-        return [show({**item, "ttl": None}, prefix) for item in result]
+        return [show(item, prefix) for item in result]
+    if isinstance(result, dict) and "succeeded" in result:
+        return result["succeeded"], show(result["results"], prefix)
     if not isinstance(result, dict) or "key" not in result:
         return result
     text = result["key"].removeprefix(prefix).decode()

@@ -248,3 +248,24 @@ def test_JobQueue_WhenAWorkerDies_AnotherOneFinishesItsJob(db, cluster):
     assert [item.text for item in db.scan("queue/done/")] == ["a\n", "b\n", "c\n"]
     assert [item.text for item in db.scan("queue/failed/")] == ["bad"]
     assert list(db.scan("queue/pending/")) == []
+
+
+def test_OutcomeUnknown_KeepsItsRetryTextWhenPickled_ButDoesNotPrintIt(db, cluster, prefix):
+    cluster.plan.script(Fault.DROP_RESPONSE, then=problem(507, "no_space"))
+    with pytest.raises(multiraft.OutcomeUnknown) as raised:
+        db.add(prefix)
+    cluster.heal()
+    copy = pickle.loads(pickle.dumps(raised.value))
+    assert copy.retry_text not in f"{copy} {copy!r}"
+    assert db.retry(copy.retry_text) == 1
+
+
+def test_ScanInATransaction_IgnoresTheWritesOfItsOwnLoop(db, prefix):
+    def rename(txn):
+        for item in txn.scan(prefix):
+            txn.delete(item.key)
+            txn.put(item.key + b"+", item.value)
+
+    db.put(prefix, "")
+    db.transact(rename)
+    assert [item.key for item in db.scan(prefix)] == [prefix + b"+"]

@@ -70,6 +70,10 @@ def test_Arguments_BeyondTheLimits_FailBeforeAnythingIsSent(db, cluster):
         (db.failure("put", b"k", bytes((8 << 20) + 1)), ["8388608", "8 MiB"]),
         (db.failure("put", b"k", b"", ttl=31_536_001), ["31536000"]),
         (db.failure("scan", prefix=b"a", start=b"b"), ["prefix"]),
+        (db.failure("delete_prefix", prefix=b""), ["all keys"]),
+        (db.failure("get_many", keys=[b"%d" % n for n in range(1025)]), ["1024"]),
+        (db.failure("batch", steps=[step("delete", b"k")] * 1025), ["1024"]),
+        (db.failure("txn", compare=[{"prefix": b"k", "count": 1025}]), ["1024"]),
         (db.failure("transact", steps=[step("delete", b"%d" % n) for n in range(1025)]), ["1024"]),
     ):
         assert error.kind == "InvalidRequest"

@@ -10,7 +10,6 @@ import (
 	"log"
 	"math"
 	"os"
-	"strconv"
 	"sync"
 	"time"
 
@@ -20,7 +19,7 @@ import (
 type object = map[string]any
 
 type request struct {
-	ID, Limit, Amount, Workers                 int
+	ID, Limit, Amount, Workers, Take           int
 	Op, Client, Name, Token, CA, Cert, Cluster string
 	TokenFile                                  string `json:"token_file"`
 	KeyFile                                    string `json:"key_file"`
@@ -32,8 +31,16 @@ type request struct {
 	By                                         int64           `json:"by,string"`
 	IfMatch                                    *multiraft.ETag `json:"if_match,string"`
 	IfAbsent                                   bool            `json:"if_absent"`
-	Reverse, Initial, Write                    bool
-	Steps                                      []request
+	Reverse, Initial, Write, Catch             bool
+	KeepTTL                                    bool            `json:"keep_ttl"`
+	KeysOnly                                   bool            `json:"keys_only"`
+	SameUser                                   bool            `json:"same_user"`
+	ETag                                       *multiraft.ETag `json:"etag,string"`
+	Exists                                     bool
+	Count                                      *int
+	Keys                                       [][]byte
+	Text                                       string
+	Steps, Compare, Then, Otherwise            []request
 }
 
 var (
@@ -85,11 +92,15 @@ func describe(err error) object {
 	if errors.Is(err, multiraft.ErrLockTaken) {
 		kind = "LockTaken"
 	}
+	if errors.Is(err, multiraft.ErrLockLost) {
+		kind = "LockLost"
+	}
 	if errors.Is(err, context.Canceled) {
 		kind = "Cancelled"
 	}
 	errors.As(err, &details)
-	return object{"kind": kind, "code": details.Code, "message": err.Error(), "request_id": details.RequestID}
+	return object{"kind": kind, "code": details.Code, "message": err.Error(), "request_id": details.RequestID,
+		"retry_text": multiraft.RetryText(err)}
 }
 
 func load[T any](named *sync.Map, name string) *T {
@@ -131,6 +142,9 @@ func (r *request) writeOptions() (options []multiraft.WriteOption) {
 	if r.IfMatch != nil {
 		options = append(options, multiraft.IfMatch(*r.IfMatch))
 	}
+	if r.KeepTTL {
+		options = append(options, multiraft.KeepTTL())
+	}
 	if r.IfAbsent {
 		options = append(options, multiraft.IfAbsent())
 	}
@@ -165,7 +179,22 @@ func (r *request) serve(ctx context.Context) (any, error) {
 		sum, err := r.db().Add(ctx, key, r.By)
 		return fmt.Sprint(sum), err
 	case "scan":
-		return r.scan(ctx)
+		return r.collect(r.db().Scan(ctx, r.scanOptions()))
+	case "get_many":
+		return encodeAll(r.db().GetMany(ctx, r.keys()...))
+	case "count":
+		return r.db().Count(ctx, r.span())
+	case "delete_prefix":
+		return nil, r.db().DeletePrefix(ctx, string(r.Prefix))
+	case "txn":
+		return r.txn(ctx)
+	case "batch":
+		results, err := r.db().Batch(ctx, operations(r.Steps)...)
+		return encodeResults(results), err
+	case "retry":
+		return r.retry(ctx)
+	case "book":
+		return r.book(ctx)
 	case "transact":
 		return r.transact(ctx)
 	case "transfer":
@@ -262,59 +291,19 @@ func (r *request) next(ctx context.Context, watcher *multiraft.Watcher) (any, er
 	return event, nil
 }
 
-func (r *request) scan(ctx context.Context) (any, error) {
+func (r *request) span() multiraft.Span {
+	return multiraft.Span{Prefix: string(r.Prefix), Start: string(r.Start), End: string(r.End)}
+}
+
+func (r *request) scanOptions() multiraft.ScanOptions {
+	return multiraft.ScanOptions{Prefix: string(r.Prefix), Start: string(r.Start), End: string(r.End),
+		Limit: r.Limit, Reverse: r.Reverse, KeysOnly: r.KeysOnly}
+}
+
+func (r *request) collect(scanner *multiraft.Scanner) ([]object, error) {
 	items := []object{}
-	scanner := r.db().Scan(ctx, multiraft.ScanOptions{
-		Prefix: string(r.Prefix), Start: string(r.Start), End: string(r.End), Limit: r.Limit, Reverse: r.Reverse,
-	})
-	for scanner.Next() {
+	for (r.Take == 0 || len(items) < r.Take) && scanner.Next() {
 		items = append(items, encode(scanner.Item()))
 	}
 	return items, scanner.Err()
-}
-
-func (r *request) transact(ctx context.Context) (any, error) {
-	var runs int
-	var reads [][]byte
-	err := r.db().Transact(ctx, func(txn *multiraft.Txn) (err error) {
-		runs, reads = runs+1, [][]byte{}
-		for _, step := range r.Steps {
-			switch key := string(step.Key); {
-			case step.Op == "get":
-				var item *multiraft.Item
-				if item, err = txn.Get(key); item == nil {
-					item = &multiraft.Item{}
-				}
-				reads = append(reads, item.Value)
-			case step.Op == "put":
-				err = txn.Put(key, step.Value, step.writeOptions()...)
-			case step.Op == "delete":
-				err = txn.Delete(key)
-			case step.Op == "interfere" && runs == 1:
-				_, err = r.db().Put(ctx, key, step.Value)
-			case step.Op == "abort" && runs == 1:
-				err = errAborted
-			}
-			if err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-	return object{"runs": runs, "reads": reads}, err
-}
-
-func (r *request) transfer(txn *multiraft.Txn) error {
-	for key, change := range map[string]int{string(r.From): -r.Amount, string(r.To): r.Amount} {
-		item, err := txn.Get(key)
-		if err != nil {
-			return err
-		}
-		balance, err := strconv.Atoi(item.Text())
-		if err != nil {
-			return err
-		}
-		txn.Put(key, []byte(strconv.Itoa(balance+change)))
-	}
-	return nil
 }

@@ -3,6 +3,7 @@
 import asyncio
 import base64
 import dataclasses
+import itertools
 import json
 import math
 import sys
@@ -38,26 +39,68 @@ async def transact(db: Any, function: Callable[[Any], Any]) -> Any:
     return await result_of(db.transact(function if IS_ASYNC else lambda txn: run(function(txn))))
 
 
+async def scan(source: Any, take: int | None = None, **given: Any) -> list[Any]:
+    if not IS_ASYNC:
+        return list(itertools.islice(source.scan(**given), take))
+    items = []
+    async for item in source.scan(**given):
+        items.append(item)
+        if len(items) == take:
+            break
+    return items
+
+
+def operations(steps: list[Json]) -> list[multiraft.Op]:
+    return [getattr(multiraft.Op, step.pop("op"))(**step) for step in steps]
+
+
+def comparison(fields: Json) -> Any:
+    (kind,) = fields.keys() & {"exists", "value", "etag", "count"}
+    if kind == "exists" and not fields.pop("exists"):
+        kind = "absent"
+    return getattr(multiraft.Compare, kind)(**fields)
+
+
+def shown(result: Any) -> Any:
+    """Etags and sums are strings in the protocol."""
+    if isinstance(result, multiraft.TxnResult):
+        return {"succeeded": result.succeeded, "results": shown(result.results)}
+    if isinstance(result, list):
+        return [shown(each) for each in result]
+    return str(result) if type(result) is int else result
+
+
 async def run_steps(db: Any, steps: list[Json]) -> Json:
     runs = 0
+
+    async def take(txn: Any, reads: list[Any], op: str, catch: bool = False, **given: Any) -> None:
+        try:
+            match op:
+                case "get":
+                    item = await result_of(txn.get(**given))
+                    reads.append(item and item.value)
+                case "get_many":
+                    reads.append(await result_of(txn.get_many(**given)))
+                case "scan":
+                    reads.append(await scan(txn, **given))
+                case "put" | "delete" | "add":
+                    getattr(txn, op)(**given)
+                case "require":
+                    txn.require(named[given["name"]])
+                case "interfere" if runs == 1:
+                    await result_of((db.put if "value" in given else db.delete)(**given))
+                case "abort" if runs == 1:
+                    raise Aborted
+        except multiraft.Error:
+            if not catch:
+                raise
 
     async def function(txn: Any) -> Json:
         nonlocal runs
         runs += 1
-        reads = []
+        reads: list[Any] = []
         for step in steps:
-            match step["op"]:
-                case "get":
-                    item = await result_of(txn.get(step["key"]))
-                    reads.append(item and item.value)
-                case "put":
-                    txn.put(step["key"], step["value"], ttl=step.get("ttl"))
-                case "delete":
-                    txn.delete(step["key"])
-                case "interfere" if runs == 1:
-                    await result_of(db.put(step["key"], step["value"]))
-                case "abort" if runs == 1:
-                    raise Aborted
+            await take(txn, reads, **step)
         return {"runs": runs, "reads": reads}
 
     return dict(await transact(db, function))
@@ -97,18 +140,31 @@ async def execute(op: str, client: str, group: Any = None, name: str = "", **giv
         for key, by in (given["from"], -given["amount"]), (given["to"], given["amount"]):
             txn.put(key, str(int((await result_of(txn.get(key))).value) + by))
 
+    async def book(txn: Any) -> bool:
+        if has_room := len(await scan(txn, prefix=given["prefix"])) < int(given["limit"]):
+            txn.put(given["key"], b"")
+        return has_room
+
     if op == "open":
         given["key"] = given.pop("key_file", None)
         named[client] = (multiraft.AsyncClient if IS_ASYNC else multiraft.Client)(**given)
         return None
     db = named[client] if group is None else named[client].group(group)
     match op:
-        case "close" | "get" | "delete":
+        case "close" | "get" | "get_many" | "count" | "delete" | "delete_prefix":
             return await result_of(getattr(db, op)(**given))
-        case "put" | "add":
-            return str(await result_of(getattr(db, op)(**given)))
+        case "put" | "add" | "retry":
+            return shown(await result_of(getattr(db, op)(**given)))
         case "scan":
-            return [item async for item in db.scan(**given)] if IS_ASYNC else [*db.scan(**given)]
+            return await scan(db, **given)
+        case "txn":
+            compare = [comparison(each) for each in given.pop("compare", [])]
+            branches = {branch: operations(steps) for branch, steps in given.items()}
+            return shown(await result_of(db.txn(compare=compare, **branches)))
+        case "batch":
+            return shown(await result_of(db.batch(operations(given["steps"]))))
+        case "book":
+            return await transact(db, book)
         case "transact":
             return await run_steps(db, given["steps"])
         case "transfer":
@@ -129,7 +185,7 @@ async def execute(op: str, client: str, group: Any = None, name: str = "", **giv
         case "lost":
             return named[name].lost.is_set()
         case "unlock":
-            await result_of(named.pop(name).release())
+            await result_of(named[name].release())
         case _:
             raise ValueError(f"unknown operation {op}")
 
@@ -137,8 +193,10 @@ async def execute(op: str, client: str, group: Any = None, name: str = "", **giv
 def from_json(fields: Json) -> Json:
     for name in fields.keys() & {"key", "value", "prefix", "start", "end", "from", "to"}:
         fields[name] = base64.b64decode(fields[name])
-    for name in fields.keys() & {"if_match", "by"}:
+    for name in fields.keys() & {"if_match", "by", "etag"}:
         fields[name] = int(fields[name])
+    if "keys" in fields:
+        fields["keys"] = [base64.b64decode(key) for key in fields["keys"]]
     return fields
 
 

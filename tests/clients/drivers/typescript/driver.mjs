@@ -13,11 +13,13 @@ const locks = new Map();
 
 function decode(name, value) {
   if (value === null) return undefined;
+  if (name === "keys") return value.map((key) => Buffer.from(key, "base64"));
   return BYTE_FIELDS.includes(name) ? Buffer.from(value, "base64") : value;
 }
 
 function encode(name, value) {
   if (Buffer.isBuffer(this[name])) return this[name].toString("base64");
+  if (value?.ttl) return { ...value, ttl: value.ttl };
   return typeof value === "bigint" ? String(value) : value;
 }
 
@@ -40,38 +42,67 @@ async function load(db, { key, seconds, workers, pause, write }) {
   return result;
 }
 
+async function scan(source, { prefix, start, end, limit, reverse, keys_only, take }, more) {
+  const items = [];
+  const options = { prefix, start, end, limit, reverse, keysOnly: keys_only, ...more };
+  for await (const item of source.scan(options)) {
+    if (items.push(item) === take) break;
+  }
+  return items;
+}
+
+function toOp({ op, key, value, ttl, keep_ttl, by }) {
+  if (op === "put") return { put: { key, value, ttl, keepTtl: keep_ttl } };
+  return { [op]: op === "add" ? { key, by: BigInt(by), ttl } : { key } };
+}
+
+async function takeStep(db, txn, step, { runs, reads }) {
+  const { op, key, value, ttl } = step;
+  if (op === "get") reads.push((await txn.get(key))?.value ?? null);
+  if (op === "get_many") reads.push(await txn.getMany(step.keys));
+  if (op === "scan") reads.push(await scan(txn, step));
+  if (op === "put") txn.put(key, value, { ttl, keepTtl: step.keep_ttl });
+  if (op === "delete") txn.delete(key);
+  if (op === "add") txn.add(key, BigInt(step.by), { ttl });
+  if (op === "require") txn.require(locks.get(step.name));
+  if (op === "interfere" && runs === 1) await (value ? db.put(key, value) : db.delete(key));
+  if (op === "abort" && runs === 1) throw ABORTED;
+}
+
 const operations = {
   open(_, { client, endpoints, token, token_file, ca, cert, key_file, timeout, cluster }) {
     const options = { token, tokenFile: token_file, ca, cert, key: key_file, timeout, cluster };
     clients.set(client, new Client(endpoints, options));
   },
   close: (db) => db.close(),
-  async get(db, { key, signal }) {
-    const item = await db.get(key, { signal });
-    return item && { ...item, ttl: item.ttl };
-  },
-  put: (db, { key, value, ttl, if_match, if_absent, signal }) =>
-    db.put(key, value, { ttl, ifMatch: if_match, ifAbsent: if_absent, signal }),
+  get: (db, { key, signal }) => db.get(key, { signal }),
+  get_many: (db, { keys, signal }) => db.getMany(keys, { signal }),
+  put: (db, { key, value, ttl, keep_ttl, if_match, if_absent, signal }) =>
+    db.put(key, value, { ttl, keepTtl: keep_ttl, ifMatch: if_match, ifAbsent: if_absent, signal }),
   delete: (db, { key, if_match, signal }) => db.delete(key, { ifMatch: if_match, signal }),
   add: (db, { key, by, signal }) => db.add(key, BigInt(by), { signal }),
   load,
-  async scan(db, { prefix, start, end, limit, reverse, signal }) {
-    const items = [];
-    const options = { prefix, start, end, limit, reverse, signal };
-    for await (const item of db.scan(options)) items.push(item);
-    return items;
-  },
+  scan: (db, request) => scan(db, request, { signal: request.signal }),
+  count: (db, { prefix, start, end, signal }) => db.count({ prefix, start, end, signal }),
+  delete_prefix: (db, { prefix, signal }) => db.deletePrefix(prefix, { signal }),
+  txn: (db, { compare, then, otherwise, signal }) =>
+    db.txn({ compare, then: then?.map(toOp), otherwise: otherwise?.map(toOp) }, { signal }),
+  batch: (db, { steps, signal }) => db.batch(steps.map(toOp), { signal }),
+  retry: (db, { text, same_user, signal }) => db.retry(text, { sameUser: same_user, signal }),
+  book: (db, { prefix, key, limit, signal }) => db.transact(async (txn) => {
+    const hasRoom = (await scan(txn, { prefix })).length < limit;
+    if (hasRoom) txn.put(key, "");
+    return hasRoom;
+  }, { signal }),
   transact(db, { steps, signal }) {
     let runs = 0;
     return db.transact(async (txn) => {
       const reads = [];
       runs++;
-      for (const { op, key, value, ttl } of steps) {
-        if (op === "get") reads.push((await txn.get(key))?.value ?? null);
-        if (op === "put") txn.put(key, value, { ttl });
-        if (op === "delete") txn.delete(key);
-        if (op === "interfere" && runs === 1) await db.put(key, value);
-        if (op === "abort" && runs === 1) throw ABORTED;
+      for (const step of steps) {
+        await takeStep(db, txn, step, { runs, reads }).catch((error) => {
+          if (!step.catch) throw error;
+        });
       }
       return { runs, reads };
     }, { signal });
@@ -120,8 +151,8 @@ async function serve(request) {
     const db = request.group === undefined ? client : client.group(request.group);
     return { result: (await operations[request.op](db, request)) ?? null };
   } catch (error) {
-    const { code = "", message, requestId = "" } = error;
-    return { error: { kind: kindOf(error), code, message, request_id: requestId } };
+    const { code = "", message, requestId = "", retryText: retry_text } = error;
+    return { error: { kind: kindOf(error), code, message, request_id: requestId, retry_text } };
   } finally {
     clearTimeout(timer);
   }
