@@ -1,0 +1,19 @@
+"""The code of docs/use/recipes.md, for its tests, the deployment drill and the benchmark."""
+
+import pathlib
+import re
+import types
+from typing import Any
+
+PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/use/recipes.md"
+BLOCKS: list[str] = re.findall(r"^```python\n(.*?)^```$", PAGE.read_text(), re.M | re.S)
+# A module starts with a comment that names its file.
+MODULES = {name[1]: block for block in BLOCKS if (name := re.match(r"# (\w+)\.py\n", block))}
+EXAMPLES = [block for block in BLOCKS if block not in MODULES.values()]
+
+
+def load(name: str) -> Any:
+    """Returns a new copy of the module."""
+    module = types.ModuleType(name)
+    exec(compile(MODULES[name], f"{PAGE.name}: {name}.py", "exec"), vars(module))
+    return module

@@ -1,0 +1,128 @@
+"""The code of docs/use/recipes.md, with each recipe's keys in several ranges."""
+
+import contextlib
+import random
+import re
+import subprocess
+import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
+
+import multiraft
+import pytest
+import recipes
+from harness import ROOT, STEADY, eventually
+
+BOUNDARIES = ["jobs/input/", "users/city/Oslo/3", "users/email/", "users/id/"]
+users, jobs = recipes.load("users"), recipes.load("jobs")
+
+
+@pytest.fixture(scope="module")
+def node(new_shared_cluster):
+    made = new_shared_cluster(flags=STEADY).start(1)[1]
+    assert made.ask("POST", "/v1/ranges/split", {"keys": BOUNDARIES}).status == 200
+    yield made
+    made.kill()
+
+
+@pytest.fixture
+def db(node):
+    with multiraft.Client([node.url], timeout=120) as client:
+        yield client
+        for prefix in "jobs/", "users/":
+            client.delete_prefix(prefix)
+
+
+@pytest.fixture
+def run_program(node, db, tmp_path):
+    for name, code in recipes.MODULES.items():
+        (tmp_path / f"{name}.py").write_text(code)
+    env = {"MULTIRAFTCTL_ENDPOINTS": node.url, "PYTHONPATH": str(ROOT / "clients/python/src")}
+    return lambda code: subprocess.run(
+        [sys.executable, "-c", code], cwd=tmp_path, env=env, stdout=subprocess.PIPE, text=True)
+
+
+def save(db, user_id, email, city="Oslo"):
+    with contextlib.suppress(users.EmailTaken):
+        db.transact(lambda txn: users.save(txn, {"id": str(user_id), "email": email, "city": city}))
+        return True
+    return False
+
+
+def ids_in(txn, *cities, **page):
+    return [user["id"] for city in cities for user in users.in_city(txn, city, **page)]
+
+
+@pytest.mark.smoke
+def test_Examples_PrintWhatThePageSays(run_program):
+    assert len(recipes.EXAMPLES) == len(recipes.MODULES)
+    for code in recipes.EXAMPLES:
+        done = run_program(code)
+        assert (done.returncode, done.stdout.splitlines()) == (0, re.findall("# prints (.*)", code))
+
+
+def test_Email_HasOneOwner_UntilThatOneGivesItUp(db):
+    with ThreadPoolExecutor(8) as pool:
+        saved = list(pool.map(lambda number: save(db, number, "wanted"), range(8)))
+    assert (saved.count(True), db.count(prefix="users/")) == (1, 3)
+    assert save(db, saved.index(True), "other", "Rome") and save(db, "next", "wanted")
+    db.transact(lambda txn: [users.remove(txn, each) for each in (saved.index(True), "next")])
+    assert db.count(prefix="users/") == 0
+
+
+def test_Listing_HasEachUserOnce_WhileTheyMove(db):
+    ids, cities = list("012345"), ["Oslo", "Oslo/East"]
+    for each in ids:
+        save(db, each, each)
+    assert db.transact(lambda txn: ids_in(txn, "Oslo", after="1", limit=3)) == ids[2:5]
+    chance = random.Random(1)
+    with ThreadPoolExecutor(2) as pool:
+        for _ in range(15):
+            moves = [pool.submit(save, db, each, each, chance.choice(cities))
+                     for each in chance.sample(ids, 3)]
+            assert sorted(db.transact(lambda txn: ids_in(txn, *cities))) == ids
+            assert all(move.result() for move in moves)
+
+
+def test_SixteenWorkers_RarelyClaimTheSameJob(db, monkeypatch):
+    inputs = [b"%03d" % number for number in range(320)]
+    for data in inputs:
+        jobs.submit(db, data.decode(), data)
+    monkeypatch.setattr(jobs, "claim", mock.Mock(wraps=jobs.claim))
+    monkeypatch.setattr(jobs, "random", random.Random(1))
+    handle, stop = mock.Mock(wraps=bytes), threading.Event()
+    with ThreadPoolExecutor(16) as pool:
+        workers = [pool.submit(jobs.work, db, handle, stop, lease=3600) for _ in range(16)]
+        try:
+            eventually(lambda: not db.count(prefix="jobs/due/"), "an empty queue", 120, 0.2)
+        finally:
+            stop.set()
+    for worker in workers:
+        worker.result()
+    assert sorted(call.args[0] for call in handle.call_args_list) == inputs
+    assert [item.value for item in db.scan("jobs/")] == inputs
+    # On average a claim races with at most 15 others, however slow the machine is.
+    assert len(jobs.claim.call_args_list) <= 1.5 * len(inputs)
+
+
+def test_JobOfAKilledWorker_IsTakenOver(db, run_program):
+    jobs.submit(db, "a/b", "input")
+    killed = run_program(
+        "import jobs, multiraft, signal, threading\n"
+        "die = lambda data: signal.raise_signal(signal.SIGKILL)\n"
+        "jobs.work(multiraft.Client(), die, threading.Event(), lease=0.5)")
+    assert killed.returncode == -9
+    job = eventually(lambda: jobs.take(db), "the lease ends")
+    assert (job.id, job.input) == ("a/b", b"input")
+
+
+def test_Job_GetsOneResult_DespiteALateWorkerAndRepeatedSubmissions(db):
+    jobs.submit(db, "job", "input")
+    late = jobs.take(db, lease=0.01)
+    job = eventually(lambda: jobs.take(db), "the lease ends")
+    jobs.submit(db, "job", "again")
+    assert not jobs.claim(db, late.key, 60) and not jobs.finish(db, late, "late")
+    assert jobs.finish(db, jobs.claim(db, job.key, 60), "result")
+    jobs.submit(db, "job", "again")
+    assert [item.text for item in db.scan("jobs/")] == ["result"]
