@@ -361,9 +361,16 @@ class Cluster:
 
     def start_added(self):
         """Like start(), for nodes that were added with the ids from 1 on."""
-        count = len(self.nodes)
         for node in self:
             node.start()
+        return self.wait_formed()
+
+    def wait_formed(self):
+        """Until groups 0 and 1 and the only range of a new cluster have their voters.
+
+        They grow independently. Until then, the loss of one node or disk can stop any of them.
+        """
+        count = len(self.nodes)
         self.wait_ready()
         if any("zone=" in str(flag) for node in self for flag in node.flags):
             # Uneven zones leave some nodes as learners.
@@ -399,7 +406,7 @@ class Cluster:
             node.wait_ready()
 
     def wait_placed(self, replicas):
-        """Until placement has made that many replicas of ranges, and none is on its way."""
+        """Until ranges have confirmed that many replicas to the registry, each in its role."""
 
         def placed():
             answer = self[1].request("GET", "/v1/placement")

@@ -34,17 +34,11 @@ def add_node(cluster: Any, node_id: int, join: Any = None) -> Any:
 
 
 def start_with_stores(cluster: Any, count: int = 3) -> Any:
-    """Like Cluster.start(), until every node knows the hosts of all."""
+    """Like Cluster.start(), with ports for stores."""
     first = add_node(cluster, 1)
     for node_id in range(2, count + 1):
         add_node(cluster, node_id, first)
-    for node in cluster:
-        node.start()
-    cluster.wait_ready()
-    cluster.wait_voters(1, range(1, count + 1))
-    if count >= 3:
-        cluster.wait_registry(3)
-    return cluster
+    return cluster.start_added()
 
 
 class Tenant:

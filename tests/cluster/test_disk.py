@@ -92,6 +92,7 @@ def test_Node_WithASmallDiskFilledUp_RefusesAndRecoversAfterDeletes(new_cluster)
             node.start()
         cluster.wait_ready()
         cluster.wait_voters(1, [1, 2, 3])
+        cluster.wait_registry(3)
         # 11.5 MiB of log and hardly any state: the next segment begins while the disk fills up.
         for _ in range(46):
             eventually(lambda: full.put(1, "same", "x" * 256 * 1024).status == 204, "a write")
@@ -114,6 +115,7 @@ def test_Cluster_WithSmallDisksOnly_RefusesAndRecoversAfterDeletes(new_cluster):
             node.start()
         cluster.wait_ready()
         cluster.wait_voters(1, [1, 2, 3])
+        cluster.wait_registry(3)
         check_full_and_healing(cluster, cluster.leader())
         # And everything is there after a restart of all.
         cluster.kill_all()
@@ -138,6 +140,7 @@ def test_Leader_WhoseDiskRunsOutOfInodes_HandsOverAndHealsByItself(new_cluster):
             node.start()
         cluster.wait_ready()
         cluster.wait_voters(1, [1, 2, 3])
+        cluster.wait_registry(3)
         fillers = []
         with contextlib.suppress(OSError):
             while True:

@@ -59,20 +59,12 @@ def lead(cluster, group, node):
     eventually(leads, f"node {node.id} leads group {group}")
 
 
-def start(cluster, count):
-    for node in cluster:
-        node.start()
-    cluster.wait_ready()
-    cluster.wait_voters(1, range(1, count + 1))
-    cluster.wait_registry(3)
-
-
 def test_NodeWithoutGossip_LeadsAndJudgesLikeAnyOther(new_cluster):
     cluster = new_cluster(flags=QUICK)
     first = cluster.add(1)
     cluster.add(2, join=first, flags=["-gossip=off"])
     cluster.add(3, join=first)
-    start(cluster, 3)
+    cluster.start_added()
     create(first, [2], [2])
     create(first, [3], [1, 3])
     create(first, range(4, 10), [1, 2, 3])
@@ -115,7 +107,7 @@ def test_WrongClock_IsReported_AndNothingExpiresEarlyOrLate(new_cluster, tmp_pat
     cluster.add(2, join=right)
     wrong = cluster.add(3, join=right)
     wrong.env = {**preload(tmp_path / "skew.so", SKEW_LIBRARY), "SKEW_FILE": str(skew_file)}
-    start(cluster, 3)
+    cluster.start_added()
     keys = "/v1/groups/1/kv"
     lead(cluster, 1, right)
     assert right.ask("PUT", f"{keys}/lock?ttl=3600", b"mine").status == 204

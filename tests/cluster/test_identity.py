@@ -251,7 +251,7 @@ def test_NodeRemove_RevokesOnlyTheNodesOwnCertificates(company):
     shared, former, renewed, absent = (company.node_pair() for _ in range(4))
     pairs = [shared, shared, former, absent]
     first, twin, third, fourth = (company.start_node(*each) for each in enumerate(pairs, 1))
-    company.cluster.wait_voters(1, range(1, 5))
+    company.cluster.wait_formed()
     wait_reported(first, pairs)
     company.reload(third, {"tls.crt": renewed.chain, "tls.key": renewed.key_pem})
     wait_reported(first, [shared, shared, renewed, absent])

@@ -235,7 +235,7 @@ def test_NodeThatFallsBehind_EndsWatches_AndClientsFailOver(site: Site) -> None:
 def test_CommandsThatRevoke_NameTheNodesThatHaveNotConfirmed(new_cluster: Any) -> None:
     company = Company(new_cluster(flags=[*STEADY, "-workers=1"], security="strict"))
     first, _, third = (company.start_node(node_id) for node_id in (1, 2, 3))
-    company.cluster.wait_registry(3)
+    company.cluster.wait_formed()
     tenant, user = company.ca("tenant"), Pair("ann", company.users)
     store, token = company.create_store(tenant), new_token(first, "ann")
     cert, key = user.write(company.cluster.folder)

@@ -16,8 +16,7 @@ def company(new_cluster):
 def test_RestartedSurvivor_IsRecoveredWithItsOwnCertificate(company, tmp_path):
     own, lost, tenant = company.node_pair(), company.node_pair(), company.ca("tenant")
     node, *others = (company.start_node(*each) for each in enumerate((own, lost, lost), 1))
-    company.cluster.wait_voters(1, range(1, 4))
-    company.cluster.wait_registry(3)
+    company.cluster.wait_formed()
     store = company.create_store(tenant)
     leaked = Pair("admin", company.users)
     company.ctl("user", "set", "ann", "admin")

@@ -70,6 +70,7 @@ def test_NodeWithAFullDisk_GetsNoLeaders_UntilThereIsRoom(new_cluster):
             node.start()
         cluster.wait_ready()
         cluster.wait_voters(1, [1, 2, 3])
+        cluster.wait_registry(3)
         create_groups(cluster)
         wait_for_shares(cluster, [4, 4, 4])
         filler = full.state_dir / "filler"

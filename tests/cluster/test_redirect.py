@@ -14,7 +14,7 @@ def four_nodes_with_a_group_on_three(new_cluster):
     assert first.ask("PUT", "/mgmt/groups", body).status == 200
     first.write(2, "key", "value")
     cluster.wait_serving(2, [1, 2, 3])
-    cluster.wait_registry(3)
+    cluster.wait_formed()
     eventually(lambda: len(cluster[4].members(2)) == 3, "node 4 knows the members")
     return cluster
 

@@ -67,11 +67,7 @@ def three_disks(cluster):
                 node.kill()
 
         stack.callback(end)
-        for node in cluster:
-            node.start()
-        cluster.wait_ready()
-        cluster.wait_voters(1, [1, 2, 3])
-        cluster.wait_registry(3)
+        cluster.start_added()
         yield disks
 
 
@@ -163,10 +159,7 @@ def test_HungEngine_MakesEveryNodeReportDegraded(new_cluster):
     disk.mount()
     try:
         (disk.path / "lost+found").rmdir()
-        for node in cluster:
-            node.start()
-        cluster.wait_ready()
-        cluster.wait_voters(1, [1, 2, 3])
+        cluster.start_added()
         disk.freeze()
         keys = iter(range(300))
 

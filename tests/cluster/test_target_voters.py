@@ -15,7 +15,6 @@ def target(node, group):
 @pytest.mark.parametrize("procedure", ["recover", "restore"])
 def test_GroupAndStore_WithOneCopyLeft_GetThreeAgain(new_cluster, tmp_path, procedure):
     cluster = start_with_stores(new_cluster())
-    cluster.wait_placed(3)
     ctl(cluster[1], "group", "create", "7", "1,2,3")
     store = Store.create(cluster)
     cluster[1].write(7, "k", "v")
@@ -40,6 +39,7 @@ def test_GroupAndStore_WithOneCopyLeft_GetThreeAgain(new_cluster, tmp_path, proc
         add_node(cluster, node_id, cluster[1]).start().wait_ready()
     for group in (7, store.group):
         cluster.wait_voters(group, [1, 4, 5])
+    cluster.wait_registry(3)
     cluster[1].kill()
     assert cluster[4].ask("GET", "/v1/groups/7/kv/k").text() == "v"
     assert store.wait([5]).get("k", 5) == b"v"

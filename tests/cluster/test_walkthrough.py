@@ -41,9 +41,7 @@ def test_Walkthrough_FromOneNodeToTwoGroups_WorksAsWritten(new_cluster):
     # Two more join group 1; any node takes reads and writes.
     two = cluster.add(2, join=one).start()
     three = cluster.add(3, join=one).start()
-    cluster.wait_ready()
-    cluster.wait_voters(1, [1, 2, 3])
-    cluster.wait_registry(3)
+    cluster.wait_formed()
     for node in (one, two, three):
         put(node.url, 1, f"from-{node.id}", "any")
         for reader in (one, two, three):
