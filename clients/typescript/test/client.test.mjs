@@ -64,7 +64,8 @@ test("the ttl of an item does not take part in equality", async (t) => {
 });
 
 test("a transaction that keeps conflicting sends no commit just before its deadline", async (t) => {
-  const db = await serve(t, (response) => response.end('{"succeeded":false,"results":[]}'), { timeout: 4 });
+  const failed = JSON.stringify({ succeeded: false, results: [] });
+  const db = await serve(t, (response) => response.end(failed), { timeout: 4 });
   const deadline = performance.now() + 4000;
   let runs = 0;
   const conflict = db.transact(async (txn) => {
