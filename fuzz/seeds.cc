@@ -214,6 +214,19 @@ void kv_command_seeds() {
   command("step_add", kv::encode_step({.kind = Step::kLock, .id = id, .part = adding}));
   adding.token = "t";
   command("add", kv::encode_transaction(adding));
+  const kv::TxnId ticket{"a", kv::Revision(kv::TxnId::kTicketBit | 7), 9};
+  const kv::Transaction counting{
+      {kv::count_compare("a", "c", 1)}, {{kv::Operation::Kind::kPut, "a", "v", 0, 0, true}}, {}};
+  command("count", kv::encode_transaction(counting));
+  command("step_count", kv::encode_step({.kind = Step::kLock, .id = ticket, .part = counting}));
+  command("step_decide", kv::encode_step({.kind = Step::kDecide,
+                                          .id = ticket,
+                                          .part = counting,
+                                          .decision = decision,
+                                          .token = "t",
+                                          .stamp = kv::Stamp{now},
+                                          .places = "T"}));
+  command("step_forget", kv::encode_step({.kind = Step::kForget, .id = id, .more_ids = {ticket}}));
   command("store", mvcc::encode_sweep({1, 2, 3}));
   command("expire", kv::encode_expire({{now, "key"}}));
   command("checkpoint", kv::encode_checkpoint());

@@ -71,6 +71,8 @@ enum class Feature : uint32_t {
   kZones = 5,             ///< The registry records the labels of nodes, and spreads voters by them.
   kSafeReplacements = 5,  ///< The replacement of a disk waits if a group would lose its majority.
   kTinyMerges = 5,        ///< The registry marks the boundaries that the cluster has chosen.
+  kCounts = 5,            ///< The comparison `count`, span locks, and puts that keep their TTL.
+  kShortCommits = 5,      ///< Transactions with a ticket, and forget steps for several records.
 };
 
 constexpr uint32_t version_of(Feature feature) { return static_cast<uint32_t>(feature); }

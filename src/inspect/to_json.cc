@@ -154,8 +154,8 @@ object key_value_command(std::string_view data) {
       out["thaw"] = true;
       break;
     case kv::CommandKind::kStep: {
-      static constexpr std::string_view kSteps[] = {"begin",  "lock",   "commit", "abort",
-                                                    "finish", "forget", "cut",    "uncut"};
+      static constexpr std::string_view kSteps[] = {"begin",  "lock", "commit", "abort", "finish",
+                                                    "forget", "cut",  "uncut",  "decide"};
       const kv::Step step = *kv::decode_step(command.value);
       out["step"] = kSteps[static_cast<size_t>(step.kind) - 1];
       out["begun"] = step.id.begun.value;

@@ -45,6 +45,7 @@ class AnswerBudget {
       put_bytes_max_ = limits::kValueBytesMax;
     }
     if (command.kind != CommandKind::kTransaction && !is_step) return;
+    rows_ += command.transaction.counted_keys();
     for (const auto* branch : {&command.transaction.then, &command.transaction.otherwise}) {
       for (const Operation& operation : *branch) {
         if (operation.kind == Operation::Kind::kPut) note_put(operation.value);

@@ -22,25 +22,8 @@ namespace multiraft::kv {
 namespace {
 
 constexpr uint64_t kMsPerSecond = 1'000;
-/// Limit for the size of all rows that one transaction looks up before it writes. To compare,
-/// replace or delete a value it must be read, and the worker does nothing else meanwhile.
-constexpr size_t kLookedBytesMax = 64 * limits::kMiB;
-
-Status damaged_row() {
-  return {StatusCode::kCorruption, "a stored value of the key-value store does not decode"};
-}
 
 using Present = std::optional<StoredValue>;
-
-/// Decodes a row that was looked up.
-Result<Present> present_of(const Result<std::string_view>& stored,
-                           Status (*damaged)() = damaged_row) {
-  if (!stored) return stored.status();
-  if (stored->empty()) return Present();
-  Present present = decode_stored(*stored);
-  if (!present) return damaged();
-  return present;
-}
 
 /// True if the condition holds for this contents of the key's row.
 bool holds(const Condition& condition, const Present& present) {
@@ -55,20 +38,6 @@ bool holds(const Condition& condition, const Present& present) {
       return present && present->revision == condition.revision;
   }
   MR_UNREACHABLE("condition kind");
-}
-
-bool holds(const Compare& compare, const Present& present) {
-  switch (compare.kind) {
-    case Compare::Kind::kExists:
-      return present.has_value();
-    case Compare::Kind::kAbsent:
-      return !present;
-    case Compare::Kind::kRevision:
-      return present && present->revision == compare.revision;
-    case Compare::Kind::kValue:
-      return present && present->value == compare.value;
-  }
-  MR_UNREACHABLE("compare kind");
 }
 
 /// The key in the row that remembers the request.
@@ -267,11 +236,10 @@ Status count_reads(const std::vector<Operation>& operations, TransactionReads& r
   for (const Operation& operation : operations) {
     if (reads.is_too_large()) break;
     const bool is_get = operation.kind == Operation::Kind::kGet;
-    const bool replaces_unseen = operation.kind == Operation::Kind::kPut && !operation.ttl_seconds;
     size_t bytes = 0;
     if (const auto it = written.find(operation.key); it != written.end()) {
       bytes = it->second;
-    } else if (!replaces_unseen) {
+    } else if (!operation.is_blind()) {
       const Result<Present> present = reads.look(operation.key);
       if (!present) return present.status();
       if (*present) bytes = (*present)->value.size();
@@ -307,8 +275,7 @@ Status compute_adds(const std::vector<Operation>& operations, TransactionReads& 
 
 Status Runner::run_transaction(Outcome& outcome) {
   const Transaction& transaction = command_.transaction;
-  const auto find_row = [this](std::string_view key) { return rows_.find(Space::kData, key); };
-  TransactionReads reads(find_row, damaged_row);
+  TransactionReads reads(rows_);
   const Result<bool> succeeded = reads.all_hold(transaction.compares);
   if (!succeeded) return succeeded.status();
   const std::vector<Operation>& branch = *succeeded ? transaction.then : transaction.otherwise;
@@ -330,7 +297,7 @@ Status Runner::run_transaction(Outcome& outcome) {
 Status Runner::run_operation(const Operation& operation, TransactionReads& reads,
                              OperationResult& result) {
   result.kind = operation.kind;
-  if (operation.kind == Operation::Kind::kPut && operation.ttl_seconds == 0) {
+  if (operation.is_blind()) {
     put(operation.key, operation.value, 0, nullptr);
     reads.forget(operation.key);
     result.revision = revision_;
@@ -340,7 +307,11 @@ Status Runner::run_operation(const Operation& operation, TransactionReads& reads
   if (!present) return present.status();
   switch (operation.kind) {
     case Operation::Kind::kPut:
-      put(operation.key, operation.value, operation.ttl_seconds, &*present);
+      if (operation.keeps_ttl && *present) {
+        put_until(operation.key, operation.value, (*present)->expires_at);
+      } else {
+        put(operation.key, operation.value, operation.ttl_seconds, &*present);
+      }
       reads.forget(operation.key);
       result.revision = revision_;
       break;
@@ -420,70 +391,16 @@ bool fits(const SplitRange& split, const RangeDescriptor& descriptor) {
 }
 
 bool owns_all(const RangeDescriptor& descriptor, const Transaction& transaction) {
-  return owns_each(descriptor, transaction.compares) && owns_each(descriptor, transaction.then) &&
-         owns_each(descriptor, transaction.otherwise);
+  const auto owns_compare = [&](const Compare& compare) {
+    return compare.is_count() ? descriptor.owns(compare.key, compare.end)
+                              : descriptor.owns(compare.key);
+  };
+  return std::ranges::all_of(transaction.compares, owns_compare) &&
+         owns_each(descriptor, transaction.then) && owns_each(descriptor, transaction.otherwise);
 }
 
 WallTime expiry_after(WallTime now, uint32_t ttl_seconds) {
   return ttl_seconds > 0 ? now + ttl_seconds * kMsPerSecond : WallTime();
-}
-
-OperationResult result_of_get(const std::optional<StoredValue>& present) {
-  OperationResult result;
-  result.kind = Operation::Kind::kGet;
-  if (!present) return result;
-  result.found = true;
-  result.revision = present->revision;
-  result.expires_at = present->expires_at;
-  result.value = SharedBytes::copy_of(present->value);
-  return result;
-}
-
-Result<std::optional<StoredValue>> TransactionReads::look(std::string_view key) {
-  auto it = looked_.find(key);
-  if (it == looked_.end()) {
-    const Result<std::string_view> stored = find_(key);
-    if (!stored) return stored.status();
-    looked_bytes_ += stored->size();
-    it = looked_.emplace(key, *stored).first;
-  }
-  return present_of(std::string_view(it->second), damaged_);
-}
-
-Result<bool> TransactionReads::all_hold(const std::vector<Compare>& compares) {
-  for (const Compare& compare : compares) {
-    const Result<Present> present = look(compare.key);
-    if (!present) return present.status();
-    if (!holds(compare, *present) || is_too_large()) return false;
-  }
-  return true;
-}
-
-void TransactionReads::count_answered(size_t value_bytes) {
-  answered_bytes_ += value_bytes;
-  largest_answered_ = std::max(largest_answered_, value_bytes);
-}
-
-bool TransactionReads::is_too_large() const {
-  return looked_bytes_ > kLookedBytesMax ||
-         answered_bytes_ - largest_answered_ > limits::kTransactionBytesMax;
-}
-
-Result<Outcome> run_reads(const Transaction& transaction, Revision revision, FindKey find) {
-  MR_ASSERT(!transaction.writes());
-  // The same limit as for a transaction that writes: this may run on a worker too.
-  TransactionReads reads(std::move(find), damaged_row);
-  const Result<bool> succeeded = reads.all_hold(transaction.compares);
-  if (!succeeded) return succeeded.status();
-  Outcome outcome{.revision = revision, .succeeded = *succeeded};
-  for (const Operation& get : *succeeded ? transaction.then : transaction.otherwise) {
-    if (reads.is_too_large()) break;
-    const Result<Present> present = reads.look(get.key);
-    if (!present) return present.status();
-    reads.count_answered(outcome.results.emplace_back(result_of_get(*present)).value.size());
-  }
-  if (reads.is_too_large()) return Outcome{.code = ResultCode::kTooLarge, .revision = revision};
-  return outcome;
 }
 
 /// Executes a command with an idempotency key, unless that may have been done before.
@@ -513,9 +430,8 @@ Result<ApplyResult> Applier::refuse(ResultCode why, const Command& entry,
   return former->value_or(refusal);
 }
 
-Result<ApplyResult> Applier::apply_step(const CommandView& command,
-                                        const RangeDescriptor& descriptor, LogIndex index,
-                                        RowStore& rows) {
+Result<ApplyResult> Applier::apply_step(const CommandView& command, RangeDescriptor& descriptor,
+                                        LogIndex index, RowStore& rows) {
   if (descriptor.kind != RangeDescriptor::Kind::kRange) {
     return ApplyResult{static_cast<uint64_t>(ResultCode::kBadCommand), {}};
   }
@@ -528,7 +444,9 @@ Result<ApplyResult> Applier::apply_step(const CommandView& command,
   }
   const Revision revision = descriptor.revision_at(index);
   StepRunner runner(rows, descriptor, step, revision);
-  const Result<bool> is_once = step.token.empty() ? Result<bool>(false) : runner.is_pending();
+  const bool decides = step.kind == Step::Kind::kDecide;
+  const Result<bool> is_once =
+      decides || step.token.empty() ? Result<bool>(decides) : runner.is_pending(step.id);
   if (!is_once) return is_once.status();
   if (*is_once) {
     // The same row as for a transaction of one range, so that it does not matter where borders are.
@@ -539,6 +457,15 @@ Result<ApplyResult> Applier::apply_step(const CommandView& command,
       const Result<Outcome> aborted = runner.abort();
       if (!aborted) return aborted.status();
       return std::move(**former);
+    }
+    if (decides) {
+      Result<Outcome> decided = runner.run();
+      if (!decided) return decided.status();
+      ApplyResult result = encode_outcome(*decided, index);
+      if (decided->code == ResultCode::kApplied || decided->code == ResultCode::kAddFailed) {
+        MR_RETURN_IF_ERROR(idempotency_.remember(request, std::move(*decided), rows));
+      }
+      return result;
     }
     Outcome answer = *decode_outcome({0, SharedBytes::copy_of(step.answer)}, index);
     answer.revision = revision;

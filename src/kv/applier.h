@@ -1,8 +1,6 @@
 #pragma once
 // The effects of commands, implemented once for both engines, which only store rows.
 
-#include <absl/container/node_hash_map.h>
-
 #include <functional>
 #include <memory>
 #include <optional>
@@ -19,6 +17,7 @@
 #include "kv/store.h"
 #include "kv/store/store_runner.h"
 #include "kv/stored_value.h"
+#include "kv/transaction_reads.h"
 #include "multiraft/state_machine.h"
 
 namespace multiraft::kv {
@@ -32,6 +31,8 @@ class RowStore {
   virtual ~RowStore() = default;
   /// The contents of a row, valid until the next call; empty if there is no such row.
   virtual Result<std::string_view> find(Space space, std::string_view key) = 0;
+  /// See WalkSpan.
+  virtual Status walk(std::string_view start, std::string_view end, VisitRow visit) = 0;
   virtual void put(Space space, std::string_view key, const ValueHead& head,
                    std::string_view value) = 0;
   /// Watchers get the value that was just put as a change at this revision, not at its own.
@@ -89,7 +90,7 @@ class Applier {
                              const RangeDescriptor& descriptor, RowStore& rows);
   Result<ApplyResult> apply_load(const CommandView& command, RangeDescriptor& descriptor,
                                  LogIndex index, RowStore& rows);
-  Result<ApplyResult> apply_step(const CommandView& command, const RangeDescriptor& descriptor,
+  Result<ApplyResult> apply_step(const CommandView& command, RangeDescriptor& descriptor,
                                  LogIndex index, RowStore& rows);
 
   IdempotencyKeeper idempotency_;
@@ -107,41 +108,7 @@ Status neighbour_missing(const MergeStep& step);
 bool fits(const SplitRange& split, const RangeDescriptor& descriptor);
 /// True if all keys of the transaction belong to the group.
 bool owns_all(const RangeDescriptor& descriptor, const Transaction& transaction);
-OperationResult result_of_get(const std::optional<StoredValue>& present);
 /// When a key that is written at `now` expires; 0 without a time to live.
 WallTime expiry_after(WallTime now, uint32_t ttl_seconds);
-
-/// Returns the contents of a key's row; empty if there is no such key.
-using FindKey = std::function<Result<std::string_view>(std::string_view key)>;
-
-/// Looks up the keys of one transaction, and limits how much it reads. A transaction may use a key
-/// a thousand times, so each row is read only once.
-class TransactionReads {
- public:
-  /// `damaged` makes the error for a row that does not decode.
-  TransactionReads(FindKey find, Status (*damaged)()) : find_(std::move(find)), damaged_(damaged) {}
-
-  /// The value is valid until the key is forgotten. The bytes of `key` must outlive this object.
-  Result<std::optional<StoredValue>> look(std::string_view key);
-  /// Call this when the key was written.
-  void forget(std::string_view key) { looked_.erase(key); }
-  /// The result has no meaning if is_too_large() afterwards.
-  Result<bool> all_hold(const std::vector<Compare>& compares);
-  /// A value of this size is part of the answer.
-  void count_answered(size_t value_bytes);
-  bool is_too_large() const;
-
- private:
-  const FindKey find_;
-  Status (*const damaged_)();
-  /// A node map, because views into its elements are handed out.
-  absl::node_hash_map<std::string_view, std::string> looked_;
-  size_t looked_bytes_ = 0;
-  size_t answered_bytes_ = 0;
-  size_t largest_answered_ = 0;
-};
-
-/// Executes a transaction without writes on the state at this revision.
-Result<Outcome> run_reads(const Transaction& transaction, Revision revision, FindKey find);
 
 }  // namespace multiraft::kv

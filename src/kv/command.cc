@@ -113,10 +113,19 @@ void encode(const Compare& compare, Writer& out) {
     out.u32(compare.value.size());
     out.bytes(compare.value);
   }
+  if (compare.is_count()) {
+    out.u16(compare.end.size());
+    out.bytes(compare.end);
+    out.u32(compare.count);
+  }
+}
+
+bool is_put_keeping_ttl(const Operation& operation) {
+  return operation.kind == Operation::Kind::kPut && operation.keeps_ttl;
 }
 
 void encode(const Operation& operation, Writer& out) {
-  out.u8(static_cast<uint8_t>(operation.kind));
+  out.u8(is_put_keeping_ttl(operation) ? kPutKeepingTtl : static_cast<uint8_t>(operation.kind));
   out.u16(operation.key.size());
   out.bytes(operation.key);
   if (operation.kind == Operation::Kind::kAdd) {
@@ -140,6 +149,34 @@ bool puts_something(const Transaction& transaction) {
   });
 }
 
+/// Each count steps over the deleted keys of its span, and has a part in each of its ranges. A
+/// small request must not multiply that work.
+bool has_too_many_overlaps(const std::vector<Compare>& compares) {
+  constexpr int kOverlapsMax = 8;
+  std::vector<std::pair<std::string_view, int>> bounds;
+  for (const Compare& compare : compares) {
+    if (compare.is_count()) bounds.insert(bounds.end(), {{compare.key, 1}, {compare.end, -1}});
+  }
+  std::ranges::sort(bounds);
+  int open = 0;
+  for (const auto& bound : bounds) {
+    open += bound.second;
+    if (open > kOverlapsMax) return true;
+  }
+  return false;
+}
+
+/// Calls `ask(const Transaction&)` for a transaction to which the leader has not appended the time
+/// yet. A malformed one counts as empty.
+template <class Ask>
+auto ask_transaction(std::string_view payload, const Ask& ask) {
+  CommandView command;
+  const SharedBytes timed = takes_time(payload) ? with_time(payload, WallTime(1)) : SharedBytes();
+  const ResultCode code = decode_command(timed.empty() ? payload : timed.view(), command);
+  if (code != ResultCode::kApplied) command.transaction.clear();
+  return std::invoke(ask, command.transaction);
+}
+
 }  // namespace
 
 std::string_view result_code_name(uint64_t code) {
@@ -155,9 +192,28 @@ bool has_ttl(const Transaction& transaction) {
   return any_operation(transaction, [](const Operation& o) { return o.ttl_seconds > 0; });
 }
 
-bool has_add(const Transaction& transaction) {
-  return any_operation(transaction,
-                       [](const Operation& o) { return o.kind == Operation::Kind::kAdd; });
+CommandKind variant_of(const Transaction& transaction) {
+  if (transaction.counted_keys() > 0 || any_operation(transaction, is_put_keeping_ttl)) {
+    return kExtendedTransaction;
+  }
+  const auto is_add = [](const Operation& o) { return o.kind == Operation::Kind::kAdd; };
+  return any_operation(transaction, is_add) ? kAddingTransaction : CommandKind::kTransaction;
+}
+
+std::string_view keyspace_end() {
+  static constexpr auto kBytes = [] {
+    std::array<char, limits::kKeyBytesMax + 1> bytes{};
+    bytes.fill('\xff');
+    return bytes;
+  }();
+  return {kBytes.data(), kBytes.size()};
+}
+
+Compare count_compare(std::string_view start, std::string_view end, uint64_t count) {
+  return {.kind = Compare::Kind::kCount,
+          .key = std::max(start, kLowestKey),
+          .end = end.empty() ? keyspace_end() : end,
+          .count = static_cast<uint32_t>(std::min<uint64_t>(count, UINT32_MAX))};
 }
 
 bool are_members(const Offspring& child) {
@@ -178,6 +234,13 @@ std::string_view remembering_key(const Transaction& transaction) {
 
 bool Transaction::writes() const {
   return any_operation(*this, [](const Operation& o) { return o.kind != Operation::Kind::kGet; });
+}
+
+size_t Transaction::counted_keys() const {
+  size_t keys = 0;
+  for (const Compare& compare : compares)
+    keys += compare.is_count() ? size_t{compare.count} + 1 : 0;
+  return keys;
 }
 
 void Transaction::clear() {
@@ -204,8 +267,25 @@ Status check_limits(const Transaction& transaction) {
   if (items > limits::kTransactionItemsMax) {
     return refuse("more than 1024 compares and operations");
   }
+  size_t counted = 0;
   for (const Compare& compare : transaction.compares) {
-    MR_RETURN_IF_ERROR(add(compare.key, compare.value));
+    if (!compare.is_count()) {
+      MR_RETURN_IF_ERROR(add(compare.key, compare.value));
+      continue;
+    }
+    if (!valid_key(compare.key) || compare.end.size() > limits::kKeyBytesMax + 1) {
+      return refuse("the start of a count has more than 4096 bytes, or its end more than 4097");
+    }
+    if (compare.key >= compare.end) return refuse("the start of a count must be below its end");
+    // The boundaries of ranges may replace its bounds, and each part must be within the limits too.
+    bytes += 2 * limits::kKeyBytesMax;
+    counted += compare.count;
+  }
+  if (has_too_many_overlaps(transaction.compares)) {
+    return refuse("more than 8 counts cover the same key: join their spans");
+  }
+  if (counted > limits::kTransactionItemsMax) {
+    return refuse("the counts of a transaction may total at most 1024 keys: use narrower spans");
   }
   for (const auto* branch : {&transaction.then, &transaction.otherwise}) {
     for (const Operation& operation : *branch) {
@@ -214,7 +294,8 @@ Status check_limits(const Transaction& transaction) {
     }
   }
   if (bytes - largest > limits::kTransactionBytesMax) {
-    return refuse("more than 4 MiB of keys and values besides the largest value");
+    return refuse(std::string("more than 4 MiB of keys and values besides the largest value") +
+                  (transaction.counted_keys() > 0 ? ", of which each count takes 8 KiB" : ""));
   }
   return Status::ok();
 }
@@ -241,8 +322,7 @@ SharedBytes encode_delete_range(std::string_view start, std::string_view end,
 SharedBytes encode_transaction(const Transaction& transaction) {
   MR_ASSERT(check_limits(transaction) && valid_token(transaction.token));
   const bool timed = !transaction.token.empty() || has_ttl(transaction);
-  const CommandKind kind = has_add(transaction) ? kAddingTransaction : CommandKind::kTransaction;
-  return make_command(kind, [&](Writer& out) {
+  return make_command(variant_of(transaction), [&](Writer& out) {
     out.flags(timed, transaction.token);
     out.u16(transaction.compares.size());
     out.u16(transaction.then.size());
@@ -360,6 +440,10 @@ bool is_checkpoint(std::string_view payload) {
   return kind_of(payload) == CommandKind::kCheckpoint;
 }
 
+bool is_extended(std::string_view payload) {
+  return encoded_kind(payload) == kExtendedTransaction || encoded_kind(payload) == kExtendedStep;
+}
+
 bool has_add(std::string_view payload) {
   return encoded_kind(payload) == kAddingTransaction || encoded_kind(payload) == kAddingStep;
 }
@@ -383,7 +467,11 @@ std::optional<size_t> count_named_keys(std::string_view payload) {
   if (kind == CommandKind::kDeleteRange) return std::nullopt;
   ByteReader in(payload);
   in.u32();  // The version, the kind, the flags and the size of the token.
-  if (kind == CommandKind::kTransaction) return size_t{in.u16()} + in.u16() + in.u16();
+  if (kind == CommandKind::kTransaction) {
+    const size_t items = size_t{in.u16()} + in.u16() + in.u16();
+    return items +
+           (is_extended(payload) ? ask_transaction(payload, &Transaction::counted_keys) : 0);
+  }
   if (kind == CommandKind::kLoad) {
     in.u64();  // The floor of the revisions.
     return in.u16();
@@ -407,16 +495,10 @@ bool grows(std::string_view payload) {
     case CommandKind::kStep: {
       // Whatever releases locks must be accepted, or a full range would stay locked.
       const std::optional<Step> step = decode_step(payload);
-      return step && step->takes_locks() && puts_something(step->part);
+      return step && puts_something(step->part);
     }
-    case CommandKind::kTransaction: {
-      CommandView command;
-      // It is asked before the leader appends the time.
-      const SharedBytes timed =
-          takes_time(payload) ? with_time(payload, WallTime(1)) : SharedBytes();
-      const ResultCode code = decode_command(timed.empty() ? payload : timed.view(), command);
-      return code == ResultCode::kApplied && puts_something(command.transaction);
-    }
+    case CommandKind::kTransaction:
+      return ask_transaction(payload, puts_something);
     case CommandKind::kDelete:
     case CommandKind::kDeleteRange:
     case CommandKind::kExpire:
@@ -444,6 +526,7 @@ Status check_known(std::string_view payload) {
 uint32_t version_needed(std::string_view payload) {
   // A command that this program does not know must not be proposed.
   if (!check_known(payload)) return std::numeric_limits<uint32_t>::max();
+  if (is_extended(payload)) return version_of(Feature::kCounts);
   if (is_stamped(payload)) {
     const bool sweeps = stamp_of(payload).value_or(Stamp()).sweeps;
     return version_of(sweeps ? Feature::kTinyMerges : Feature::kStamps);

@@ -97,13 +97,24 @@ struct WriteOptions {
 
 /// One condition of a transaction. Its views must stay valid.
 struct Compare {
-  enum class Kind : uint8_t { kExists = 1, kAbsent = 2, kRevision = 3, kValue = 4 };
+  enum class Kind : uint8_t { kExists = 1, kAbsent = 2, kRevision = 3, kValue = 4, kCount = 5 };
   Kind kind = Kind::kExists;
   std::string_view key;
   Revision revision{};       ///< For kRevision.
   std::string_view value{};  ///< For kValue: the expected value.
+  // -- For kCount, which holds if [key, end) has exactly `count` keys. See count_compare().
+  std::string_view end{};
+  uint32_t count = 0;
+
+  bool is_count() const { return kind == Kind::kCount; }
   friend bool operator==(const Compare&, const Compare&) = default;
 };
+
+inline constexpr std::string_view kLowestKey("\0", 1);
+/// A bound above all keys.
+std::string_view keyspace_end();
+/// An empty `start` or `end` is replaced, so that the spans of transactions always have two bounds.
+Compare count_compare(std::string_view start, std::string_view end, uint64_t count);
 
 struct Operation {
   enum class Kind : uint8_t { kPut = 1, kDelete = 2, kGet = 3, kAdd = 4 };
@@ -112,6 +123,11 @@ struct Operation {
   std::string_view value{};  ///< For kPut.
   uint32_t ttl_seconds = 0;  ///< For kPut, and a kAdd that creates its key; see WriteOptions.
   int64_t by = 0;            ///< For kAdd.
+  /// For kPut: an existing key keeps its expiry time, and `ttl_seconds` applies only to a new one.
+  bool keeps_ttl = false;
+
+  /// True if the operation does not need the key's row.
+  bool is_blind() const { return kind == Kind::kPut && ttl_seconds == 0 && !keeps_ttl; }
   friend bool operator==(const Operation&, const Operation&) = default;
 };
 
@@ -125,6 +141,8 @@ struct Transaction {
 
   /// True if any branch writes. If not, no log entry is needed; see KvReader::read().
   bool writes() const;
+  /// The most keys that its counts visit.
+  size_t counted_keys() const;
   void clear();
   friend bool operator==(const Transaction&, const Transaction&) = default;
 };
@@ -233,7 +251,7 @@ constexpr bool valid_token(std::string_view token) {
   return token.size() <= limits::kIdempotencyKeyBytesMax;
 }
 constexpr bool valid_ttl(uint32_t seconds) { return seconds <= limits::kTtlSecondsMax; }
-/// Checks keys, values, times to live, kTransactionItemsMax and kTransactionBytesMax.
+/// Checks keys, values, times to live, counts, kTransactionItemsMax and kTransactionBytesMax.
 /// kInvalidArgument names the first limit that is exceeded.
 Status check_limits(const Transaction& transaction);
 
@@ -267,7 +285,9 @@ bool is_checkpoint(std::string_view payload);
 bool is_split(std::string_view payload);
 bool is_merge_step(std::string_view payload);
 bool is_load(std::string_view payload);
-/// True for a transaction or a step that contains an add.
+/// True for a transaction or a step that needs Feature::kCounts or Feature::kShortCommits.
+bool is_extended(std::string_view payload);
+/// True for one that is not extended, and contains an add.
 bool has_add(std::string_view payload);
 inline bool is_store_command(std::string_view payload) {
   return payload.size() > 1 && payload[0] == kCommandVersion &&
@@ -293,8 +313,7 @@ SharedBytes encode_lookup(std::string_view key, std::string_view token, Stamp st
 /// that merges have added beyond its limits. The result is kApplied if more of them remain.
 SharedBytes encode_sweep(std::string_view start);
 
-/// How many keys a command other than a step reads or writes, from its first bytes alone. nullopt
-/// if it names a span.
+/// How many keys a command other than a step reads or writes. nullopt if it deletes a span.
 std::optional<size_t> count_named_keys(std::string_view payload);
 
 /// True if the command may need additional disk space, because it puts something.

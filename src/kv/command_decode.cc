@@ -23,13 +23,19 @@ bool decode_compare(ByteReader& in, Compare& out) {
   out.key = in.bytes(in.u16());
   if (out.kind == Compare::Kind::kRevision) out.revision = Revision(in.u64());
   if (out.kind == Compare::Kind::kValue) out.value = in.bytes(in.u32());
+  if (out.is_count()) {
+    out.end = in.bytes(in.u16());
+    out.count = in.u32();
+    if (out.key >= out.end) return false;
+  }
   return !in.failed() && !out.key.empty() && kind >= static_cast<uint8_t>(Compare::Kind::kExists) &&
-         kind <= static_cast<uint8_t>(Compare::Kind::kValue);
+         kind <= static_cast<uint8_t>(Compare::Kind::kCount);
 }
 
 bool decode_operation(ByteReader& in, Operation& out) {
   const uint8_t kind = in.u8();
-  out.kind = static_cast<Operation::Kind>(kind);
+  out.keeps_ttl = kind == kPutKeepingTtl;
+  out.kind = out.keeps_ttl ? Operation::Kind::kPut : static_cast<Operation::Kind>(kind);
   out.key = in.bytes(in.u16());
   if (out.kind == Operation::Kind::kPut) {
     out.ttl_seconds = in.u32();
@@ -39,7 +45,7 @@ bool decode_operation(ByteReader& in, Operation& out) {
     out.by = static_cast<int64_t>(in.u64());
   }
   return !in.failed() && !out.key.empty() && kind >= static_cast<uint8_t>(Operation::Kind::kPut) &&
-         kind <= static_cast<uint8_t>(Operation::Kind::kAdd);
+         kind <= kPutKeepingTtl;
 }
 
 /// Decodes the fields of commands that begin with flags and the size of a token.
@@ -65,7 +71,7 @@ class Decoder {
 
   ResultCode write();
   ResultCode span();
-  ResultCode transaction(bool announces_add);
+  ResultCode transaction(CommandKind variant);
   ResultCode expire();
   ResultCode checkpoint() const { return verdict(complete(false)); }
   ResultCode report();
@@ -123,7 +129,7 @@ ResultCode Decoder::span() {
                  start_bytes <= limits::kKeyBytesMax && end_bytes <= limits::kKeyBytesMax);
 }
 
-ResultCode Decoder::transaction(bool announces_add) {
+ResultCode Decoder::transaction(CommandKind variant) {
   Transaction& transaction = out_.transaction;
   transaction.clear();
   const size_t compares = in_.u16();
@@ -143,7 +149,7 @@ ResultCode Decoder::transaction(bool announces_add) {
       if (!decode_operation(in_, operation)) return ResultCode::kBadCommand;
     }
   }
-  if (has_add(transaction) != announces_add) return ResultCode::kBadCommand;
+  if (variant_of(transaction) != variant) return ResultCode::kBadCommand;
   return verdict(complete(!transaction.token.empty() || has_ttl(transaction)),
                  check_limits(transaction).is_ok());
 }
@@ -274,7 +280,7 @@ ResultCode decode_command(std::string_view payload, CommandView& out) {
     case CommandKind::kClaim:
       return Decoder(payload, out).span();
     case CommandKind::kTransaction:
-      return Decoder(payload, out).transaction(has_add(payload));
+      return Decoder(payload, out).transaction(encoded_kind(payload));
     case CommandKind::kExpire:
       return Decoder(payload, out).expire();
     case CommandKind::kCheckpoint:

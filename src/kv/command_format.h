@@ -25,6 +25,11 @@ inline constexpr CommandKind kKeepingAbsorb{23};
 // A replica that does not know the add stops before these kinds, instead of calling them malformed.
 inline constexpr CommandKind kAddingTransaction{34};
 inline constexpr CommandKind kAddingStep{35};
+// The same for what came with cluster version 5. These may contain adds too.
+inline constexpr CommandKind kExtendedTransaction{36};
+inline constexpr CommandKind kExtendedStep{37};
+/// Takes the place of Operation::Kind::kPut if the put keeps its time to live.
+inline constexpr uint8_t kPutKeepingTtl = 5;
 
 // The kinds that came with Feature::kRanges.
 inline constexpr CommandKind kFirstRangeKind = CommandKind::kClaim;
@@ -43,8 +48,8 @@ inline CommandKind kind_of(std::string_view payload) {
   const CommandKind kind = encoded_kind(payload);
   if (kind == kPutWithOptions) return CommandKind::kPut;
   if (kind == kDeleteWithOptions) return CommandKind::kDelete;
-  if (kind == kAddingTransaction) return CommandKind::kTransaction;
-  if (kind == kAddingStep) return CommandKind::kStep;
+  if (kind == kAddingTransaction || kind == kExtendedTransaction) return CommandKind::kTransaction;
+  if (kind == kAddingStep || kind == kExtendedStep) return CommandKind::kStep;
   return kind == kKeepingAbsorb ? CommandKind::kAbsorb : kind;
 }
 
@@ -55,7 +60,7 @@ inline bool is_known(std::string_view payload) {
     const CommandKind encoded = encoded_kind(payload);
     return (encoded >= kPutWithOptions && encoded <= CommandKind::kTransaction) ||
            encoded == CommandKind::kLoad || encoded == CommandKind::kStep ||
-           encoded == kAddingTransaction;
+           encoded == kAddingTransaction || is_extended(payload);
   }
   return static_cast<uint8_t>(payload[0]) == kCommandVersion && kind >= CommandKind::kPut &&
          (kind <= kLastRangeKind || kind == CommandKind::kStep || kind == CommandKind::kStore);
@@ -65,7 +70,8 @@ inline bool is_known(std::string_view payload) {
 std::optional<Stamp> decode_stamp(std::string_view bytes);
 /// True if any operation of the transaction has a time to live.
 bool has_ttl(const Transaction& transaction);
-bool has_add(const Transaction& transaction);
+/// The oldest variant that can express the transaction. No other one is valid for it.
+CommandKind variant_of(const Transaction& transaction);
 /// True if the ids are sorted and unique, as in configurations.
 bool are_members(const Offspring& child);
 

@@ -245,6 +245,7 @@ TEST(ReadOnlyTransaction, ReadsEachKeyOnce_AndNotTooMuch) {
 /// A single row that counts how often it is read.
 class CountedRow final : public RowStore {
  public:
+  Status walk(std::string_view, std::string_view, VisitRow) override { return Status::ok(); }
   Result<std::string_view> find(Space, std::string_view) override {
     ++reads;
     return std::string_view(stored);

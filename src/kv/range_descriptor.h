@@ -43,6 +43,9 @@ struct RangeDescriptor {
   /// A frozen range keeps its rows as they are, and answers for none of them.
   std::optional<Freeze> frozen{};
   RestoreMark restore{};
+  /// No transaction with a ticket up to this one can commit here any more (txn/README.md). It
+  /// changes often, so KvReader::descriptor() may have an older value.
+  uint64_t ticket_floor = 0;
 
   /// The descriptor of a new group.
   static RangeDescriptor initial(GroupId group) {
@@ -74,9 +77,15 @@ struct RangeDescriptor {
 inline constexpr uint8_t kFrozenRangeTag = 2;
 /// Begins a RestoreMark, which precedes the descriptor unless it is empty.
 inline constexpr uint8_t kRestoreMarkTag = 0x80;
+/// Begins the ticket floor, which precedes both unless it is 0.
+inline constexpr uint8_t kTicketFloorTag = 0x81;
 
 inline void encode_descriptor(const RangeDescriptor& descriptor, std::string& bytes) {
   ByteWriter out(bytes);
+  if (descriptor.ticket_floor != 0) {
+    out.u8(kTicketFloorTag);
+    out.u64(descriptor.ticket_floor);
+  }
   if (const RestoreMark& mark = descriptor.restore; !mark.empty()) {
     out.u8(kRestoreMarkTag);
     out.u64(mark.run.value);
@@ -103,6 +112,12 @@ inline void encode_descriptor(const RangeDescriptor& descriptor, std::string& by
 /// Returns false if malformed.
 inline bool decode_descriptor(ByteReader& in, RangeDescriptor& out) {
   uint8_t tag = in.u8();
+  out.ticket_floor = 0;
+  if (tag == kTicketFloorTag) {
+    out.ticket_floor = in.u64();
+    if (out.ticket_floor == 0) return false;
+    tag = in.u8();
+  }
   out.restore = {};
   if (tag == kRestoreMarkTag) {
     out.restore.run = Revision(in.u64());

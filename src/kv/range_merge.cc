@@ -60,6 +60,7 @@ void absorb(const RangeDescriptor& right, LogIndex index, RangeDescriptor& left)
   left.version = merged_version(left.version, right.version - 1);
   left.end = right.end;
   left.restore.extend(right.restore);
+  left.ticket_floor = std::max(left.ticket_floor, right.ticket_floor);
   left.last_child = {};
   left.base = std::max(left.revision_at(index), right.frozen->at).value - index.value;
 }

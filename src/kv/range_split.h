@@ -22,6 +22,7 @@ inline RangeDescriptor offspring_descriptor(const RangeDescriptor& parent, const
   child.start = split.key;
   child.end = parent.end;
   child.restore = parent.restore.within(child.start, child.end);
+  child.ticket_floor = parent.ticket_floor;
   return child;
 }
 

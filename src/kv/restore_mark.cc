@@ -12,10 +12,13 @@ bool RestoreMark::closes(const CommandView& command) const {
     return closes_key(command.key);
   }
   if (command.kind == CommandKind::kDeleteRange) return closes_span(command.key, command.end);
-  // Only the steps that take locks name keys here, so locks can always be released.
+  // The steps that release locks name no keys here, so they always pass.
   if (command.kind != CommandKind::kTransaction && command.kind != CommandKind::kStep) return false;
   const auto is_closed = [this](const auto& item) { return closes_key(item.key); };
-  return std::ranges::any_of(command.transaction.compares, is_closed) ||
+  const auto compares_closed = [this](const Compare& compare) {
+    return compare.is_count() ? closes_span(compare.key, compare.end) : closes_key(compare.key);
+  };
+  return std::ranges::any_of(command.transaction.compares, compares_closed) ||
          std::ranges::any_of(command.transaction.then, is_closed) ||
          std::ranges::any_of(command.transaction.otherwise, is_closed);
 }

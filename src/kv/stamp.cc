@@ -80,7 +80,6 @@ SharedBytes encode_lookup(std::string_view key, std::string_view token, Stamp st
 }
 
 SharedBytes encode_sweep(std::string_view start) {
-  constexpr std::string_view kLowestKey("\0", 1);
   return encode_lookup(std::max(start, kLowestKey), "sweep", {.first_attempt = {}, .sweeps = true});
 }
 

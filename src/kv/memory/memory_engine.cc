@@ -20,6 +20,7 @@
 #include "kv/rocks/thread_tag.h"
 #include "kv/row_keys.h"
 #include "kv/snapshot_stream.h"
+#include "kv/txn/step_runner.h"
 
 namespace multiraft::kv {
 namespace {
@@ -45,6 +46,9 @@ class MemoryRows final : public RowStore {
 
   Result<std::string_view> find(Space space, std::string_view key) override {
     return rows_.find(space, key);
+  }
+  Status walk(std::string_view start, std::string_view end, VisitRow visit) override {
+    return rows_.walk(start, end, visit);
   }
   void put(Space space, std::string_view key, const ValueHead& head,
            std::string_view value) override {
@@ -402,6 +406,7 @@ Status MemoryStateMachine::apply_split(const Command& command, ReplicaId newborn
     const std::optional<FrozenRange> no_neighbour;
     MemoryRows rows(*state_, nullptr, no_neighbour, executed_);
     MR_RETURN_IF_ERROR(share_idempotency_marks(descriptor, split.key, rows));
+    divide_span_lock(split.key, rows);
     child->rows = state_->rows.split_off(split.key);
     state_->locks->drop_from(split.key);
     state_->locks->settle();

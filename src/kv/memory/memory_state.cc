@@ -97,6 +97,12 @@ void RowMaps::append(const RowMaps& frozen) {
   }
 }
 
+Status RowMaps::walk(std::string_view start, std::string_view end, VisitRow visit) const {
+  auto at = of(Space::kData).lower_bound(start);
+  while (!at.at_end() && at->key.view() < end && visit(at->value.size())) at.advance();
+  return Status::ok();
+}
+
 TxnRows RowMaps::transactions() const {
   TxnRows rows;
   for (auto at = of(Space::kTransactions).begin(); !at.at_end(); at.advance()) {
@@ -159,7 +165,8 @@ Result<Outcome> MemoryState::read(const Transaction& transaction, ReadTier) cons
   if (locks->changes_any(transaction, [] {}))
     return Outcome{.code = ResultCode::kLocked, .revision = revision()};
   return run_reads(transaction, revision(),
-                   [maps = &rows](std::string_view key) { return maps->find(Space::kData, key); });
+                   {std::bind_front(&RowMaps::find, &rows, Space::kData),
+                    std::bind_front(&RowMaps::walk, &rows)});
 }
 
 Result<std::vector<ExpiredKey>> MemoryState::expired(WallTime now, size_t keys_max) const {

@@ -15,6 +15,7 @@
 #include "kv/record.h"
 #include "kv/snapshot_format.h"
 #include "kv/store.h"
+#include "kv/transaction_reads.h"
 #include "kv/txn/txn_table.h"
 
 namespace multiraft::kv {
@@ -29,6 +30,8 @@ class RowMaps {
     const CowMap::Entry* entry = of(space).find(key);
     return entry == nullptr ? std::string_view() : entry->value.view();
   }
+  /// See WalkSpan.
+  Status walk(std::string_view start, std::string_view end, VisitRow visit) const;
   void put(Space space, std::string_view key, std::string_view head, std::string_view value);
   /// Removes the expiry row of the key's current value, if it has one.
   void drop_expiry(std::string_view key);

@@ -61,6 +61,7 @@ struct ListedSpan {
   uint64_t bytes = 0;     ///< Of their rows.
   bool complete = false;  ///< There are no more.
   uint64_t steps = 0;     ///< The rows that were visited to find them, including deleted ones.
+  std::vector<size_t> sizes{};  ///< Of each row, if the keys were listed for a count.
 };
 
 /// Shared by a state machine, its readers and its snapshot writers.

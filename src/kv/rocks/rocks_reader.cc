@@ -13,6 +13,7 @@
 #include "base/coverage.h"
 #include "kv/command.h"
 #include "kv/read_allowance.h"
+#include "kv/rocks/rocks_counts.h"
 #include "kv/rocks/rocks_engine.h"
 #include "kv/rocks/rocks_get.h"
 #include "kv/rocks/rocks_rows.h"
@@ -281,7 +282,12 @@ Result<Outcome> RocksState::read(const Transaction& transaction, ReadTier tier) 
     const TabletPrefix prefix(tablet_of_row(view.at(), Space::kData, key), Space::kData);
     return find_committed(*this, prefix.view(), key, view.options(tier), stored);
   };
-  Result<Outcome> outcome = run_reads(transaction, view.at().position.revision(), find_row);
+  ReadAllowance allowance(tier);
+  const auto walk = [&](std::string_view start, std::string_view end, VisitRow visit) {
+    return walk_view(*this, view, tier, allowance, {start, end}, visit);
+  };
+  Result<Outcome> outcome =
+      run_reads(transaction, view.at().position.revision(), {std::cref(find_row), std::cref(walk)});
   if (closed) return closed_status();
   return outcome;
 }

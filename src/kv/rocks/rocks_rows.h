@@ -22,6 +22,7 @@ class RocksRows final : public RowStore {
             RocksIdempotency& idempotency);
 
   Result<std::string_view> find(Space space, std::string_view key) override;
+  Status walk(std::string_view start, std::string_view end, VisitRow visit) override;
   void put(Space space, std::string_view key, const ValueHead& head,
            std::string_view value) override;
   void erase(Space space, std::string_view key, Revision at) override;
@@ -49,6 +50,8 @@ class RocksRows final : public RowStore {
   }
   /// Keys that exist in the span, with pending effects. Stops when it exceeds one of the limits.
   Result<ListedSpan> keys_in(const KeySpan& span, size_t keys_max, size_t key_bytes_max);
+  /// Returns false if `visit` has ended the walk.
+  Result<bool> walk_span(const KeySpan& span, VisitRow visit);
   /// Subtracts the size of the keys that it reports to watchers from `key_bytes_left`.
   Status erase_span(const KeySpan& span, Revision at, size_t& key_bytes_left);
 

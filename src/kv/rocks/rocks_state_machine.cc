@@ -13,6 +13,7 @@
 #include "kv/range_merge.h"
 #include "kv/range_split.h"
 #include "kv/rocks/expiry_cursor.h"
+#include "kv/rocks/rocks_counts.h"
 #include "kv/rocks/rocks_engine.h"
 #include "kv/rocks/rocks_idempotency.h"
 #include "kv/rocks/rocks_rows.h"
@@ -35,6 +36,8 @@ struct Wanted {
   RocksState::Rows known;
   std::vector<std::string> cold;                             ///< Keys of the database.
   std::optional<std::pair<std::string, std::string>> range;  ///< To be deleted.
+  std::vector<CountedSpan> counts;
+  std::vector<ListedSpan> listed;
   AnswerBudget answers;
   IndexReads index;  ///< For idempotency keys.
 
@@ -43,7 +46,7 @@ struct Wanted {
            answers.used_up() || index.tokens.size() >= kColdKeysAtOnce ||
            index.commands >= kKeysAtOnce;
   }
-  bool needs_disk() const { return !cold.empty() || range || !index.empty(); }
+  bool needs_disk() const { return !cold.empty() || range || !counts.empty() || !index.empty(); }
 };
 
 /// Calls `want` for each key whose row the command needs.
@@ -61,12 +64,12 @@ void for_each_key(const CommandView& command, const Want& want) {
       return;
     case CommandKind::kTransaction:
     case CommandKind::kStep:
-      for (const Compare& compare : command.transaction.compares) want(compare.key);
+      for (const Compare& compare : command.transaction.compares) {
+        if (!compare.is_count()) want(compare.key);
+      }
       for (const auto* branch : {&command.transaction.then, &command.transaction.otherwise}) {
         for (const Operation& operation : *branch) {
-          if (operation.kind != Operation::Kind::kPut || operation.ttl_seconds > 0) {
-            want(operation.key);
-          }
+          if (!operation.is_blind()) want(operation.key);
         }
       }
       return;
@@ -87,6 +90,14 @@ void for_each_key(const CommandView& command, const Want& want) {
     case CommandKind::kThaw:
     case CommandKind::kStore:
       return;
+  }
+}
+
+void want_counts(const CommandView& command, Wanted& wanted) {
+  if (command.kind != CommandKind::kTransaction && command.kind != CommandKind::kStep) return;
+  for (const Compare& compare : command.transaction.compares) {
+    if (!compare.is_count()) continue;
+    wanted.counts.push_back({std::string(compare.key), std::string(compare.end), compare.count});
   }
 }
 
@@ -268,6 +279,8 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
   const bool reshaped = descriptor_.version != before_it.version ||
                         descriptor_.base != before_it.base || descriptor_.kind != before_it.kind ||
                         descriptor_.restore != before_it.restore;
+  const bool has_new_floor = descriptor_.ticket_floor != before_it.ticket_floor;
+  state_->applied.position.descriptor.ticket_floor = descriptor_.ticket_floor;
   if (reshaped) {
     state_->applied.position.descriptor = descriptor_;
     state_->applied.further = layout_.further;
@@ -276,7 +289,7 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
     // Keys that expire may have come with a merge, or have been left alone during one.
     if (state_->applied.expires) state_->expires_first = WallTime(1);
   }
-  if (reshaped || (rows.expires_first() && !state_->applied.expires)) {
+  if (reshaped || has_new_floor || (rows.expires_first() && !state_->applied.expires)) {
     state_->applied.expires = state_->applied.expires || bool(rows.expires_first());
     state_->stored_position = encode_position(state_->applied);
   } else {
@@ -311,6 +324,7 @@ Status RocksStateMachine::apply_split(const Command& command, ReplicaId newborn,
     RocksRows rows(*state_, batch, prefetched_, layout_, no_neighbour, idempotency_);
     batch.failure = share_idempotency_marks(descriptor_, split.key, rows);
     MR_RETURN_IF_ERROR(batch.failure);
+    divide_span_lock(split.key, rows);
     child.position = {kOffspringIndex, kOffspringTerm,
                       offspring_descriptor(descriptor_, split, command.index)};
     const bool cuts = divide_extents(split.key, layout_, child);
@@ -405,6 +419,7 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     for_each_key(view, [&](std::string_view key) {
       if (const auto [it, is_new] = sizes.try_emplace(key); is_new) it->second = want(key, wanted);
     });
+    want_counts(view, wanted);
     if (!view.options.token.empty() && !descriptor_.frozen) {
       if (wanted.index.commands == 0) wanted.index.is_committed = !is_pending();
       idempotency_.want_token(view, wanted.index, wanted.answers);
@@ -423,9 +438,13 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     idempotency_.want_oldest(commands[covered - 1].index, wanted.index);
     want_horizon(wanted.index);
   }
+  if (!wanted.counts.empty() &&
+      list_counted(*state_, at, ReadTier::kCached, wanted.counts, wanted.listed)) {
+    wanted.counts.clear();
+  }
   if (!wanted.needs_disk()) {
     const MutexLock lock(state_->mutex);
-    state_->prefetched = {at, std::move(wanted.known), {}};
+    state_->prefetched = {at, std::move(wanted.known), {}, std::move(wanted.listed)};
     return {nullptr, covered};
   }
   Task reads = [state = state_, at, is_next = covered == 1, wanted = std::move(wanted)]() mutable {
@@ -438,6 +457,9 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     if (wanted.range) {
       spans = list_keys(*state, at, is_next, wanted.range->first, wanted.range->second);
     }
+    std::ranges::move(wanted.listed, std::back_inserter(spans));
+    if (!wanted.counts.empty())
+      (void)list_counted(*state, at, ReadTier::kAny, wanted.counts, spans);
     std::shared_ptr<FetchedIndex> index;
     if (!wanted.index.empty()) index = fetch_index(*state, std::move(wanted.index));
     const MutexLock lock(state->mutex);

@@ -29,8 +29,8 @@ class KeyspaceRanges {
     return (*this)[key].reader()->descriptor();
   }
   /// Applies and commits the command in the range of `key`.
-  Outcome run(std::string_view key, const SharedBytes& command) {
-    Outcome outcome = outcomes_of((*this)[key], {command}).front();
+  Outcome run(std::string_view key, const SharedBytes& command, WallTime now = WallTime(1'000)) {
+    Outcome outcome = outcomes_of((*this)[key], {command}, now).front();
     EXPECT_TRUE(commit(*engine).is_ok());
     return outcome;
   }

@@ -37,8 +37,9 @@ class BackupReader final : public SnapshotReader {
   SnapshotEncoder& encoder(std::string& chunk) {
     if (!encoder_) {
       Position position = decoder_.position();
-      // The mark means nothing in another cluster, and the client of 0.2.0 cannot decode it.
+      // These mean nothing in another cluster, and older clients cannot decode them.
       position.descriptor.restore = {};
+      position.descriptor.ticket_floor = 0;
       encoder_.emplace(std::move(position));
       encoder_->begin(chunk);
     }

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "kv/range_descriptor.h"
 #include "kv/txn/step.h"
 #include "kv/txn/txn_rows.h"
 
@@ -73,6 +74,37 @@ TEST(TxnFormats, CommitWithAToken_HasTheDocumentedBytes) {
   const std::optional<Step> decoded = decode_step(in_the_log);
   ASSERT_TRUE(decoded);
   EXPECT_EQ(decoded->time, WallTime(8));
+}
+
+TEST(TxnFormats, CountsAndTickets_HaveTheDocumentedBytes) {
+  Step step = step_of(Step::Kind::kDecide);
+  step.part = {{count_compare("r", "s", 3)}, {{Operation::Kind::kPut, "k", "v", 0, 0, true}}, {}};
+  const std::string part =
+      "\1\x24\0\0\1\0\1\0\0\0\5\1\0r\1\0s"s + le32(3) + "\5\1\0k"s + le32(0) + sized("v");
+  EXPECT_EQ(encode_transaction(step.part).view(), part);
+  EXPECT_EQ(version_needed(part), 5U);
+
+  step.id = {"h", Revision(TxnId::kTicketBit | 2), 9};
+  step.token = "t";
+  step.fingerprint = 7;
+  step.stamp = Stamp{WallTime(8)};
+  step.places = "T";
+  const std::string id = sized("h") + "\2\0\0\0\0\0\0\x80"s + le64(9);
+  expect_step_bytes(step, "\2\x25\1\1\x09t" + id + le64(3) + le64(4) + sized(part) + sized("T") +
+                              sized("\1" + sized("a") + sized("c") + le64(6)) + le64(7) +
+                              sized("") + le64(8) + le64(0) + '\0');
+  step.places = "Tt";
+  EXPECT_FALSE(decode_step(encode_step(step)));
+  expect_step_bytes({.kind = Step::Kind::kForget, .id = step.id, .more_ids = {{"i", Revision(1)}}},
+                    "\1\x25\0\0\6"s + id + sized("i") + le64(1));
+
+  EXPECT_EQ(record_row_key(step.id), "h\0\0R\x80\0\0\0\0\0\0\2\0\0\0\0\0\0\0\x09"s);
+  EXPECT_EQ(span_row_key("k"), "k\0\0S"s);
+  const auto holder = std::make_shared<Holder>(Holder{step.id, step.coordinator, WallTime(5)});
+  EXPECT_EQ(encode_span_row({holder, {}, "m"}), id + le64(3) + le64(4) + le64(5) + sized("m"));
+  std::string descriptor;
+  encode_descriptor({.ticket_floor = 2}, descriptor);
+  EXPECT_EQ(descriptor, "\x81" + le64(2) + std::string(21, '\0'));
 }
 
 TEST(TxnFormats, Rows_HaveTheDocumentedBytes) {

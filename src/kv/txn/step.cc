@@ -16,17 +16,24 @@ constexpr size_t kStepKindOffset = 4;
 bool step_takes_time(const Step& step) { return step.takes_locks() || !step.token.empty(); }
 
 bool has_decision(const Step& step) {
-  return step.kind == Step::Kind::kCommit || step.kind == Step::Kind::kFinish;
+  return step.kind == Step::Kind::kCommit || step.kind == Step::Kind::kFinish ||
+         step.kind == Step::Kind::kDecide;
+}
+
+CommandKind step_variant(const Step& step, std::string_view part) {
+  if (is_extended(part) || step.id.has_ticket() || !step.more_ids.empty()) return kExtendedStep;
+  return has_add(part) ? kAddingStep : CommandKind::kStep;
 }
 
 /// The fields after the token. `part` and `decision` are the encodings of these two members.
 template <class Io, MaybeConst<Step> T>
 void step_fields(Io& io, T& step, auto& part, auto& decision) {
-  io(step.id.home, step.id.begun);
-  if (step.takes_locks() || step.kind == Step::Kind::kCut) {
+  io(step.id);
+  if (step.has_part() || step.kind == Step::Kind::kCut) {
     io(step.coordinator.node, step.coordinator.attempt);
   }
   if (step.takes_locks()) io(step.waits, step.age_ms, part);
+  if (step.kind == Step::Kind::kDecide) io(part, step.places);
   if (has_decision(step)) io(decision);
   if (!step.token.empty()) io(step.fingerprint, step.answer);
 }
@@ -48,9 +55,25 @@ bool decode_step_part(std::string_view bytes, Transaction& part) {
   return part.token.empty() && view.time <= WallTime(1);
 }
 
+/// True if the operations of `part` and the results in `answer` fill the places exactly.
+bool fills_places(const Step& step) {
+  const Result<Outcome> others = decode_outcome({0, SharedBytes::copy_of(step.answer)}, {});
+  const auto count = [&](char place) {
+    return static_cast<size_t>(std::ranges::count(step.places, place));
+  };
+  const size_t elsewhere = count(Step::kElsewhere[0]) + count(Step::kElsewhere[1]);
+  return others && others->results.size() == elsewhere &&
+         count(Step::kAtHome[0]) == step.part.then.size() &&
+         count(Step::kAtHome[1]) == step.part.otherwise.size() &&
+         step.places.size() == elsewhere + step.part.then.size() + step.part.otherwise.size() &&
+         step.places.size() <= limits::kTransactionItemsMax;
+}
+
 bool is_well_formed(const Step& step) {
   if (!valid_token(step.token) || step.id.home.size() > limits::kKeyBytesMax) return false;
-  if (!step.token.empty() && step.kind != Step::Kind::kCommit) return false;
+  if (!step.token.empty() && step.kind != Step::Kind::kCommit && step.kind != Step::Kind::kDecide) {
+    return false;
+  }
   const bool has_home = !step.id.home.empty();
   switch (step.kind) {
     case Step::Kind::kLock:
@@ -59,9 +82,12 @@ bool is_well_formed(const Step& step) {
       return has_home && step.decision.parts.size() == 1;
     case Step::Kind::kCommit:
       return has_home && decode_outcome({0, SharedBytes::copy_of(step.answer)}, {}).is_ok();
+    case Step::Kind::kDecide:
+      return has_home && step.id.has_ticket() && step.stamp && fills_places(step);
+    case Step::Kind::kForget:
+      return has_home && std::ranges::all_of(step.more_ids, valid_key, &TxnId::home);
     case Step::Kind::kBegin:
     case Step::Kind::kAbort:
-    case Step::Kind::kForget:
       return has_home;
     case Step::Kind::kCut:
     case Step::Kind::kUncut:
@@ -84,17 +110,18 @@ std::string_view Step::key() const {
 }
 
 SharedBytes encode_step(const Step& step) {
-  const SharedBytes part = step.takes_locks() ? encode_step_part(step.part) : SharedBytes();
+  const SharedBytes part = step.has_part() ? encode_step_part(step.part) : SharedBytes();
   const std::string_view part_bytes = part;
   const std::string decision = has_decision(step) ? encode_decision(step.decision) : "";
   std::string bytes;
   ByteWriter out(bytes);
   FieldEncoder io(out);
   const uint8_t flags = step_takes_time(step) ? kTimed : 0;
-  const CommandKind kind = has_add(part_bytes) ? kAddingStep : CommandKind::kStep;
+  const CommandKind kind = step_variant(step, part_bytes);
   io(kCommandVersion, kind, flags, static_cast<uint8_t>(step.token.size()), step.kind);
   out.bytes(step.token);
   step_fields(io, step, part_bytes, decision);
+  for (const TxnId& id : step.more_ids) io(id);
   return step.stamp ? with_stamp(bytes, *step.stamp) : SharedBytes::copy_of(bytes);
 }
 
@@ -111,8 +138,12 @@ std::optional<Step> decode_step(std::string_view payload) {
   std::string_view decision;
   FieldDecoder io(in);
   step_fields(io, step, part, decision);
-  if (step.takes_locks() && !decode_step_part(part, step.part)) return std::nullopt;
-  if (has_add(part) != has_add(payload)) return std::nullopt;
+  while (step.kind == Step::Kind::kForget && in.remaining() > 0 &&
+         step.more_ids.size() < Step::kMoreIdsMax) {
+    io(step.more_ids.emplace_back());
+  }
+  if (step.has_part() && !decode_step_part(part, step.part)) return std::nullopt;
+  if (step_variant(step, part) != encoded_kind(payload)) return std::nullopt;
   if (has_decision(step)) {
     std::optional<Decision> decoded = decode_decision(decision);
     if (!decoded) return std::nullopt;
@@ -139,12 +170,47 @@ std::optional<Step::Kind> step_kind(std::string_view payload) {
 
 std::vector<std::string_view> keys_of(const Transaction& transaction) {
   std::vector<std::string_view> keys;
-  for (const Compare& compare : transaction.compares) keys.push_back(compare.key);
+  for (const Compare& compare : transaction.compares) {
+    if (!compare.is_count()) keys.push_back(compare.key);
+  }
   for (const Operation& operation : transaction.then) keys.push_back(operation.key);
   for (const Operation& operation : transaction.otherwise) keys.push_back(operation.key);
   std::sort(keys.begin(), keys.end());
   keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
   return keys;
+}
+
+std::string key_before(std::string_view end) {
+  MR_ASSERT(end > kLowestKey);
+  std::string key(end);
+  if (key.back() == '\0' || key.size() > limits::kKeyBytesMax) {
+    key.pop_back();
+    return key;
+  }
+  key.back() = static_cast<char>(static_cast<uint8_t>(key.back()) - 1);
+  key.resize(limits::kKeyBytesMax, '\xff');
+  return key;
+}
+
+std::vector<Claim> claims_of(const Transaction& transaction) {
+  std::vector<Claim> claims;
+  claims.reserve(transaction.compares.size() + transaction.then.size() +
+                 transaction.otherwise.size());
+  for (const Compare& compare : transaction.compares) claims.push_back({compare.key, compare.end});
+  for (const Operation& operation : transaction.then) claims.push_back({operation.key});
+  for (const Operation& operation : transaction.otherwise) claims.push_back({operation.key});
+  std::ranges::sort(claims, {}, &Claim::start);
+  size_t kept = 0;
+  for (const Claim claim : claims) {
+    Claim* const last = kept > 0 ? &claims[kept - 1] : nullptr;
+    if (last != nullptr && (claim.start == last->start || claim.start < last->end)) {
+      last->end = std::max(last->end, claim.end);
+    } else {
+      claims[kept++] = claim;
+    }
+  }
+  claims.resize(kept);
+  return claims;
 }
 
 std::string encode_decision(const Decision& decision) {

@@ -9,20 +9,36 @@
 #include <tuple>
 #include <vector>
 
+#include "base/field_codec.h"
 #include "kv/command.h"
 #include "kv/outcome.h"
 
 namespace multiraft::kv {
 
-/// Never occurs twice, because the revisions of a key continue across splits and merges.
+/// Never occurs twice, because the revisions of a key continue across splits and merges, and an id
+/// without a revision has a nonce.
 struct TxnId {
-  std::string home;  ///< The key under which the record lies.
-  Revision begun;    ///< Of the kBegin entry.
+  /// No revision has this bit.
+  static constexpr uint64_t kTicketBit = uint64_t{1} << 63;
+
+  std::string home;    ///< The key under which the record lies.
+  Revision begun;      ///< Of the kBegin entry; or, without such an entry, kTicketBit and a ticket.
+  uint64_t nonce = 0;  ///< With a ticket.
+
+  bool has_ticket() const { return (begun.value & kTicketBit) != 0; }
+  /// 0 if it has none.
+  uint64_t ticket() const { return has_ticket() ? begun.value & ~kTicketBit : 0; }
   friend bool operator==(const TxnId&, const TxnId&) = default;
   friend bool operator<(const TxnId& a, const TxnId& b) {
-    return std::tie(a.home, a.begun) < std::tie(b.home, b.begun);
+    return std::tie(a.home, a.begun, a.nonce) < std::tie(b.home, b.begun, b.nonce);
   }
 };
+
+template <class Io, MaybeConst<TxnId> T>
+void fields(Io& io, T& id) {
+  io(id.home, id.begun);
+  if (id.has_ticket()) io(id.nonce);
+}
 
 /// Whom to ask whether a transaction is still being worked on.
 struct Coordinator {
@@ -51,6 +67,7 @@ struct Step {
     kBegin = 1,
     /// Locks all keys of `part`, or none: kLocked, kFenced, kTooLarge. Answers with the revision of
     /// the locks, whether the comparisons hold, and the results of `then` and then of `otherwise`.
+    /// Counts are not evaluated. Each gets a further result, whose revision is the number of keys.
     kLock = 2,
     /// The transaction happens at this entry. kEnded unless the record is there. If `token` is
     /// known or may have been forgotten, aborts and responds as to any such retry.
@@ -62,28 +79,42 @@ struct Step {
     /// Drops the transaction's locks in the one part of `decision`, and writes the effects of those
     /// that have its revision.
     kFinish = 5,
-    kForget = 6,  ///< Removes a committed record.
+    kForget = 6,  ///< Removes a committed record, and those of `more_ids`.
     /// Sets a fence on the range of `id.home`: it takes no new locks until its borders change.
     /// kLocked while it has some. Otherwise answers with the fence's revision and cut_of().
     kCut = 7,
     /// Lifts the fence of the revision `id.begun` from the range that began at `id.home`. kEnded
     /// unless it has stood until now.
     kUncut = 8,
+    /// Executes the home's `part` without locks, and commits a transaction with a ticket whose
+    /// other parts are locked. Answers like the whole transaction. Unless it commits, it aborts:
+    /// kLocked, kFenced, kTooLarge, kAddFailed, or kEnded with the ticket floor as its revision.
+    /// It needs a `token` and a `stamp`, and treats them like kCommit.
+    kDecide = 9,
   };
+  static constexpr size_t kMoreIdsMax = 127;
+  // -- The letters of `places`: an operation of `then` or `otherwise`, in `part` or elsewhere.
+  static constexpr std::string_view kAtHome = "TO";
+  static constexpr std::string_view kElsewhere = "to";
+
   Kind kind = Kind::kAbort;
   TxnId id{};
-  Coordinator coordinator{};  ///< For kBegin, kLock and kCut.
+  Coordinator coordinator{};  ///< For kBegin, kLock, kDecide and kCut.
   bool waits = false;         ///< For kBegin and kLock: it may wait in the leader's queue.
   uint32_t age_ms = 0;        ///< The same: time since the client has asked. The oldest goes first.
   Transaction part{};
   Decision decision{};
-  // -- For a kCommit with an idempotency key.
+  // -- For a kCommit with an idempotency key, and for kDecide.
   std::string_view token{};
   uint64_t fingerprint = 0;
-  std::string_view answer{};  ///< The data of an encoded Outcome.
-  WallTime time{};            ///< The leader's, once it is in the log.
+  /// The data of an encoded Outcome. For kDecide it has the results from the other ranges.
+  std::string_view answer{};
+  WallTime time{};  ///< The leader's, once it is in the log.
   std::optional<Stamp> stamp{};
+  std::string_view places{};  ///< For kDecide: one letter for each operation of the transaction.
+  std::vector<TxnId> more_ids{};
 
+  bool has_part() const { return takes_locks() || kind == Kind::kDecide; }
   bool takes_locks() const { return kind == Kind::kBegin || kind == Kind::kLock; }
   /// The key by which the step finds its range.
   std::string_view key() const;
@@ -95,10 +126,22 @@ std::optional<Step> decode_step(std::string_view payload);
 /// nullopt for other commands. Cheap.
 std::optional<Step::Kind> step_kind(std::string_view payload);
 
-/// All keys of a transaction, ascending, each once.
+/// All keys of a transaction, ascending, each once. Counts name no key.
 std::vector<std::string_view> keys_of(const Transaction& transaction);
 /// The first key after this one.
 inline std::string key_after(std::string_view key) { return std::string(key) + '\0'; }
+/// The highest valid key below this end of a span.
+std::string key_before(std::string_view end);
+
+/// A key, or the span [start, end).
+struct Claim {
+  std::string_view start;
+  std::string_view end{};  ///< Empty for a key.
+
+  bool is_span() const { return !end.empty(); }
+};
+/// What a transaction locks, ascending and disjoint: the union of its spans, and the other keys.
+std::vector<Claim> claims_of(const Transaction& transaction);
 
 std::string encode_decision(const Decision& decision);
 std::optional<Decision> decode_decision(std::string_view bytes);

@@ -4,90 +4,27 @@
 #include "kv/txn/step_runner.h"
 
 #include <algorithm>
-#include <deque>
-#include <map>
 #include <memory>
 #include <utility>
 
 #include "base/assert.h"
+#include "base/coverage.h"
 #include "kv/counter.h"
 #include "kv/row_keys.h"
+#include "kv/txn/dry_run.h"
 
 namespace multiraft::kv {
 namespace {
 
-/// Computes the results and the effects of both branches of a part, without writing anything. Both
-/// are needed, because the comparisons in other ranges also decide which branch is taken.
-class DryRun {
- public:
-  DryRun(RowStore& rows, const Step& step, Revision revision)
-      : step_(step),
-        reads_([&rows](std::string_view key) { return rows.find(Space::kData, key); },
-               damaged_txn_row),
-        outcome_{.revision = revision} {}
+bool is_claim_locked(const TxnTable& table, const Claim& claim) {
+  return claim.is_span() ? table.first_lock(claim.start, claim.end).has_value()
+                         : table.lock_of(claim.start).has_value();
+}
 
-  Result<Outcome> run() {
-    const Result<bool> succeeded = reads_.all_hold(step_.part.compares);
-    if (!succeeded) return succeeded.status();
-    outcome_.succeeded = *succeeded;
-    MR_RETURN_IF_ERROR(run_branch(step_.part.then, 0));
-    MR_RETURN_IF_ERROR(run_branch(step_.part.otherwise, 1));
-    if (!reads_.is_too_large()) return std::move(outcome_);
-    return Outcome{.code = ResultCode::kTooLarge, .revision = outcome_.revision};
-  }
-
-  std::array<Effect, 2> effects_on(std::string_view key) { return effects_[key]; }
-
- private:
-  Status run_branch(const std::vector<Operation>& operations, size_t branch) {
-    for (const Operation& operation : operations) {
-      if (reads_.is_too_large()) break;
-      Effect& effect = effects_[operation.key][branch];
-      if (operation.kind == Operation::Kind::kPut) {
-        effect = {Effect::Kind::kPut, expiry_after(step_.time, operation.ttl_seconds),
-                  operation.value};
-        outcome_.results.push_back({.kind = operation.kind, .revision = outcome_.revision});
-        continue;
-      }
-      const Result<std::optional<StoredValue>> before = reads_.look(operation.key);
-      if (!before) return before.status();
-      std::optional<StoredValue> now = *before;
-      if (effect.kind == Effect::Kind::kDelete) now.reset();
-      if (effect.kind == Effect::Kind::kPut) {
-        now = StoredValue{outcome_.revision, effect.expires_at, effect.value};
-      }
-      if (operation.kind == Operation::Kind::kAdd) {
-        add(operation, now, effect);
-        continue;
-      }
-      if (operation.kind == Operation::Kind::kGet) {
-        if (now) reads_.count_answered(now->value.size());
-        outcome_.results.push_back(result_of_get(now));
-        continue;
-      }
-      outcome_.results.push_back({.kind = operation.kind, .found = now.has_value()});
-      // Deleting a key that is not stored only cancels an earlier put of the same branch.
-      effect = *before ? Effect{Effect::Kind::kDelete, (*before)->expires_at} : Effect();
-    }
-    return Status::ok();
-  }
-
-  /// A failure does not refuse the lock, because the transaction may take the other branch.
-  void add(const Operation& operation, const std::optional<StoredValue>& now, Effect& effect) {
-    const OperationResult& result = outcome_.results.emplace_back(
-        add_to(now ? now->value : kMissingCounter, operation.by, outcome_.revision));
-    if (is_failed_add(result)) return;
-    effect = {Effect::Kind::kPut,
-              now ? now->expires_at : expiry_after(step_.time, operation.ttl_seconds),
-              sums_.emplace_back(result.value).view()};
-  }
-
-  const Step& step_;
-  TransactionReads reads_;
-  Outcome outcome_;
-  std::map<std::string_view, std::array<Effect, 2>> effects_;
-  std::deque<SharedBytes> sums_;  ///< The effects of adds point into them.
-};
+bool names_locked(const TxnTable& table, const Transaction& transaction) {
+  return std::ranges::any_of(claims_of(transaction),
+                             [&](const Claim& claim) { return is_claim_locked(table, claim); });
+}
 
 }  // namespace
 
@@ -98,26 +35,36 @@ bool owns_step(const RangeDescriptor& descriptor, const Step& step) {
     const TxnPart& part = step.decision.parts.front();
     return descriptor.owns(part.start, part.end);
   }
-  return descriptor.owns(step.key()) && owns_all(descriptor, step.part);
+  const auto owns_home = [&](const TxnId& id) { return descriptor.owns(id.home); };
+  return descriptor.owns(step.key()) && owns_all(descriptor, step.part) &&
+         std::ranges::all_of(step.more_ids, owns_home);
+}
+
+void divide_span_lock(std::string_view key, RowStore& rows) {
+  std::optional<std::pair<std::string, SpanLock>> whole;
+  rows.transactions()->inspect([&](const TxnRows& all) {
+    if (const auto* span = all.span_at(key); span != nullptr && span->first != key) whole = *span;
+  });
+  if (!whole) return;
+  MR_COVERAGE("kv: a split divides a span lock");
+  SpanLock& span = whole->second;
+  const ValueHead head(span.revision);
+  rows.put(Space::kTransactions, span_row_key(key), head, encode_span_row(span));
+  span.end = key;
+  rows.put(Space::kTransactions, span_row_key(whole->first), head, encode_span_row(span));
 }
 
 bool meets_lock(const TxnTable& table, CommandView& command) {
   const auto is_locked = [&](const auto& item) { return table.lock_of(item.key).has_value(); };
-  const auto has_locked = [&](const auto& items) {
-    return std::any_of(items.begin(), items.end(), is_locked);
-  };
   if (command.kind == CommandKind::kPut || command.kind == CommandKind::kDelete) {
     return is_locked(command);
   }
   if (command.kind == CommandKind::kDeleteRange) {
     return table.first_lock(command.key, command.end).has_value();
   }
-  if (command.kind == CommandKind::kTransaction) {
-    const Transaction& all = command.transaction;
-    return has_locked(all.compares) || has_locked(all.then) || has_locked(all.otherwise);
-  }
+  if (command.kind == CommandKind::kTransaction) return names_locked(table, command.transaction);
   if (command.kind == CommandKind::kExpire) std::erase_if(command.expiring, is_locked);
-  return command.kind == CommandKind::kLoad && has_locked(command.load.rows);
+  return command.kind == CommandKind::kLoad && std::ranges::any_of(command.load.rows, is_locked);
 }
 
 size_t effect_bytes(const TxnTable& table, std::string_view command) {
@@ -147,7 +94,11 @@ Result<Outcome> StepRunner::run() {
       MR_RETURN_IF_ERROR(finish(step_.decision.parts.front(), step_.decision.succeeded));
       return answer(ResultCode::kApplied);
     case Step::Kind::kForget:
-      return forget();
+      MR_RETURN_IF_ERROR(forget(step_.id));
+      for (const TxnId& id : step_.more_ids) MR_RETURN_IF_ERROR(forget(id));
+      return answer(ResultCode::kApplied);
+    case Step::Kind::kDecide:
+      return decide();
     case Step::Kind::kCut:
       return cut();
     case Step::Kind::kUncut:
@@ -164,30 +115,40 @@ Result<Outcome> StepRunner::lock() {
   const bool begins = step_.kind == Step::Kind::kBegin;
   // The revision of the begin entry becomes part of the id. The revisions of the home key only
   // grow, so no id is used twice, and a record that was removed can never come back.
-  const Holder holder{
-      {step_.id.home, begins ? revision_ : step_.id.begun}, step_.coordinator, step_.time};
-  const std::vector<std::string_view> keys = keys_of(step_.part);
+  const Holder holder{begins ? TxnId{step_.id.home, revision_} : step_.id, step_.coordinator,
+                      step_.time};
+  const std::vector<Claim> claims = claims_of(step_.part);
   // A step locks all of its keys or none. A retry of a step that was applied therefore finds all
   // keys locked for this transaction by one earlier entry. Any other lock is a conflict.
-  const std::optional<Lock> first = keys.empty() ? std::nullopt : table_.lock_of(keys.front());
-  for (const std::string_view key : keys) {
-    const std::optional<Lock> held = table_.lock_of(key);
-    const bool is_own =
-        held && first && held->holder->id == holder.id && held->revision == first->revision;
-    if ((held || first) && !is_own) return answer(ResultCode::kLocked);
+  const std::optional<Lock> first =
+      claims.empty() ? std::nullopt : table_.lock_of(claims.front().start);
+  const auto is_own = [&](const Claim& claim) {
+    const std::optional<Lock> held = table_.lock_of(claim.start);
+    return held && held->holder->id == holder.id && held->revision == first->revision;
+  };
+  for (const Claim& claim : claims) {
+    if (first ? !is_own(claim) : is_claim_locked(table_, claim)) return answer(ResultCode::kLocked);
   }
   // A retry that no fence has stopped gets the same response as the original, including its
   // revision: nothing can have changed the keys while they were locked. It writes nothing.
   DryRun dry_run(rows_, step_, first ? first->revision : revision_);
-  Result<Outcome> outcome = dry_run.run();
+  Result<Outcome> outcome = dry_run.run_for_lock();
   if (!outcome || outcome->code != ResultCode::kApplied || first) return outcome;
   TxnRows added;
   const auto shared_holder = std::make_shared<const Holder>(holder);
-  for (const std::string_view key : keys) {
+  for (const Claim& claim : claims) {
+    if (!claim.is_span()) continue;
+    SpanLock span{shared_holder, revision_, std::string(claim.end)};
+    rows_.put(Space::kTransactions, span_row_key(claim.start), ValueHead(revision_),
+              encode_span_row(span));
+    added.spans.emplace(claim.start, std::move(span));
+  }
+  for (const std::string_view key : keys_of(step_.part)) {
     // The lock stores the effects of both branches, so any node can finish the transaction without
     // its coordinator. Keys that are only read are locked too, which keeps the comparisons and the
     // results true until the commit.
-    const LockRow row{holder, dry_run.effects_on(key)};
+    const LockRow row{holder, dry_run.effects()[key]};
+    if (!row.changes() && added.span_at(key) != nullptr) continue;
     rows_.put(Space::kTransactions, lock_row_key(key), ValueHead(revision_), encode_lock_row(row));
     added.locks.emplace(
         key, Lock{shared_holder, revision_, row.value_bytes(), row.changes(), added.locks.empty()});
@@ -210,6 +171,11 @@ Status StepRunner::finish(const TxnPart& part, bool succeeded) {
     rows_.erase(Space::kTransactions, lock_row_key(key), revision_);
     table_.remove_lock(key);
   }
+  // A span lock may reach beyond the part. The transaction is decided, so all of it can go.
+  for (const std::string& start : table_.spans_of(step_.id, part.start, part.end)) {
+    rows_.erase(Space::kTransactions, span_row_key(start), revision_);
+    table_.remove_span(start);
+  }
   return Status::ok();
 }
 
@@ -221,15 +187,18 @@ Status StepRunner::take_effect(const std::string& key, bool succeeded) {
   const std::optional<LockRow> row = stored ? decode_lock_row(stored->value) : std::nullopt;
   if (!row) return damaged_txn_row();
   rows_.count_erased(bytes.size());
-  const Effect& effect = row->effects[succeeded ? 0 : 1];
+  // The value gets the revision of its lock, because that is the revision that the client
+  // received. Watchers may be past that revision, so they get the change at this entry.
+  write_effect(key, row->effects[succeeded ? 0 : 1], stored->revision);
+  return Status::ok();
+}
+
+void StepRunner::write_effect(std::string_view key, const Effect& effect, Revision written) {
   if (effect.kind == Effect::Kind::kPut) {
-    // The value gets the revision of its lock, because that is the revision that the client
-    // received. Watchers may be past that revision, so they get the change at this entry.
-    rows_.put(Space::kData, key, ValueHead(stored->revision, effect.expires_at), effect.value);
+    rows_.put(Space::kData, key, ValueHead(written, effect.expires_at), effect.value);
     rows_.report_at(revision_);
     if (effect.expires_at) {
-      rows_.put(Space::kExpiry, expiry_row(effect.expires_at, key), ValueHead(stored->revision),
-                {});
+      rows_.put(Space::kExpiry, expiry_row(effect.expires_at, key), ValueHead(written), {});
     }
   } else if (effect.kind == Effect::Kind::kDelete) {
     if (effect.expires_at) {
@@ -237,14 +206,13 @@ Status StepRunner::take_effect(const std::string& key, bool succeeded) {
     }
     rows_.erase(Space::kData, key, revision_);
   }
-  return Status::ok();
 }
 
 // -- Records.
 
-Result<std::optional<RecordRow>> StepRunner::find_record(Revision& revision) {
-  if (!table_.has_record(step_.id)) return std::optional<RecordRow>();
-  const Result<std::string_view> found = rows_.find(Space::kTransactions, record_row_key(step_.id));
+Result<std::optional<RecordRow>> StepRunner::find_record(const TxnId& id, Revision& revision) {
+  if (!table_.has_record(id)) return std::optional<RecordRow>();
+  const Result<std::string_view> found = rows_.find(Space::kTransactions, record_row_key(id));
   if (!found) return found.status();
   const std::optional<StoredValue> stored = decode_stored(*found);
   std::optional<RecordRow> record = stored ? decode_record_row(stored->value) : std::nullopt;
@@ -253,16 +221,22 @@ Result<std::optional<RecordRow>> StepRunner::find_record(Revision& revision) {
   return record;
 }
 
-void StepRunner::remove_record() {
-  rows_.erase(Space::kTransactions, record_row_key(step_.id), revision_);
-  table_.remove_record(step_.id);
+void StepRunner::remove_record(const TxnId& id) {
+  rows_.erase(Space::kTransactions, record_row_key(id), revision_);
+  table_.remove_record(id);
 }
 
-Result<bool> StepRunner::is_pending() {
+Result<bool> StepRunner::is_pending(const TxnId& id) {
   Revision written;
-  const Result<std::optional<RecordRow>> record = find_record(written);
+  const Result<std::optional<RecordRow>> record = find_record(id, written);
   if (!record) return record.status();
   return *record && !(*record)->decision;
+}
+
+/// A transaction with a ticket has no record before it commits, so the absence of one does not keep
+/// a late kDecide from committing. The floor does.
+void StepRunner::void_ticket(const TxnId& id) {
+  descriptor_.ticket_floor = std::max(descriptor_.ticket_floor, id.ticket());
 }
 
 /// The transaction takes effect at the entry that turns its record from pending to committed.
@@ -272,7 +246,7 @@ Result<bool> StepRunner::is_pending() {
 /// held. A commit and an abort are ordered by the log of the home range, and the first one wins.
 Result<Outcome> StepRunner::commit() {
   Outcome outcome = answer(ResultCode::kApplied);
-  Result<std::optional<RecordRow>> found = find_record(outcome.revision);
+  Result<std::optional<RecordRow>> found = find_record(step_.id, outcome.revision);
   if (!found) return found.status();
   // The transaction was aborted, or it was committed, finished and forgotten. In the first case its
   // locks may be gone, and in the second it would be applied twice, so it must not commit.
@@ -298,10 +272,42 @@ Result<Outcome> StepRunner::commit() {
   return outcome;
 }
 
+/// The coordinator sends this step only after all other parts were locked. Those locks are dropped
+/// without their effects only after the ticket is void, so a valid ticket proves that they are
+/// held.
+Result<Outcome> StepRunner::decide() {
+  if (step_.id.ticket() <= descriptor_.ticket_floor || table_.has_record(step_.id)) {
+    return Outcome{.code = ResultCode::kEnded, .revision = Revision(descriptor_.ticket_floor)};
+  }
+  DryRun dry_run(rows_, step_, revision_);
+  // A backup may have its view of this range already, and not yet those of the other ranges.
+  Result<Outcome> outcome = answer(ResultCode::kFenced);
+  if (!standing_fence()) {
+    outcome = names_locked(table_, step_.part) ? Result<Outcome>(answer(ResultCode::kLocked))
+                                               : dry_run.run_for_decision();
+  }
+  if (!outcome) return outcome;
+  if (outcome->code != ResultCode::kApplied) {
+    void_ticket(step_.id);
+    return outcome;
+  }
+  for (const auto& [key, effects] : dry_run.effects()) {
+    write_effect(key, effects[outcome->succeeded ? 0 : 1], revision_);
+  }
+  const RecordRow record{{step_.id, step_.coordinator, step_.time},
+                         Decision{outcome->succeeded, step_.decision.parts}};
+  rows_.put(Space::kTransactions, record_row_key(step_.id), ValueHead(revision_),
+            encode_record_row(record));
+  TxnRows added;
+  added.records.emplace(step_.id, record.holder);
+  table_.add(std::move(added));
+  return outcome;
+}
+
 Result<Outcome> StepRunner::abort() {
   Outcome outcome = answer(ResultCode::kApplied);
   Revision written;
-  const Result<std::optional<RecordRow>> record = find_record(written);
+  const Result<std::optional<RecordRow>> record = find_record(step_.id, written);
   if (!record) return record.status();
   // A commit is final. The sender gets the decision, and completes the transaction instead.
   if (*record && (*record)->decision) {
@@ -312,17 +318,19 @@ Result<Outcome> StepRunner::abort() {
   // follow, and a committed transaction is forgotten only after all of its parts are finished. So
   // no lock that is left has an effect to write.
   MR_RETURN_IF_ERROR(finish({descriptor_.start, descriptor_.end}, false));
+  void_ticket(step_.id);
   if (!*record) return answer(ResultCode::kEnded);
-  remove_record();
+  remove_record(step_.id);
   return outcome;
 }
 
-Result<Outcome> StepRunner::forget() {
-  const Result<bool> pending = is_pending();
+Status StepRunner::forget(const TxnId& id) {
+  const Result<bool> pending = id.has_ticket() ? Result<bool>(false) : is_pending(id);
   if (!pending) return pending.status();
   // The sender has seen every part confirm its finish. Only an abort may remove a pending record.
-  if (!*pending && table_.has_record(step_.id)) remove_record();
-  return answer(ResultCode::kApplied);
+  if (!*pending && table_.has_record(id)) remove_record(id);
+  void_ticket(id);
+  return Status::ok();
 }
 
 // -- Fences.

@@ -10,6 +10,8 @@ namespace multiraft::kv {
 
 /// True if the range owns all that the step names.
 bool owns_step(const RangeDescriptor& descriptor, const Step& step);
+/// Before a split at `key`: gives each half a row for its part of a span lock.
+void divide_span_lock(std::string_view key, RowStore& rows);
 
 /// True if a command that is no step must be refused, because it names a locked key. A kExpire is
 /// never refused: its locked keys are taken out, and are found again later.
@@ -21,7 +23,7 @@ size_t effect_bytes(const TxnTable& table, std::string_view step);
 /// idempotency key.
 class StepRunner {
  public:
-  StepRunner(RowStore& rows, const RangeDescriptor& descriptor, const Step& step, Revision revision)
+  StepRunner(RowStore& rows, RangeDescriptor& descriptor, const Step& step, Revision revision)
       : rows_(rows),
         table_(*rows.transactions()),
         descriptor_(descriptor),
@@ -29,8 +31,8 @@ class StepRunner {
         revision_(revision) {}
 
   Result<Outcome> run();
-  /// True if the step's record exists and has not committed.
-  Result<bool> is_pending();
+  /// True if the record exists and has not committed.
+  Result<bool> is_pending(const TxnId& id);
   Result<Outcome> abort();
 
  private:
@@ -39,19 +41,22 @@ class StepRunner {
   Result<Outcome> commit();
   Status finish(const TxnPart& part, bool succeeded);
   Status take_effect(const std::string& key, bool succeeded);
-  Result<Outcome> forget();
+  void write_effect(std::string_view key, const Effect& effect, Revision written);
+  Result<Outcome> decide();
+  Status forget(const TxnId& id);
   Outcome cut();
   Outcome uncut();
 
   /// Sets `revision` to that of the row.
-  Result<std::optional<RecordRow>> find_record(Revision& revision);
-  void remove_record();
+  Result<std::optional<RecordRow>> find_record(const TxnId& id, Revision& revision);
+  void remove_record(const TxnId& id);
+  void void_ticket(const TxnId& id);
   /// The fence of the range, if it holds.
   std::optional<Fence> standing_fence() const;
 
   RowStore& rows_;
   TxnTable& table_;
-  const RangeDescriptor& descriptor_;
+  RangeDescriptor& descriptor_;
   const Step& step_;
   const Revision revision_;
 };

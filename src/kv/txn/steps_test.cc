@@ -4,10 +4,13 @@
 #include <gtest/gtest.h>
 
 #include <functional>
+#include <map>
+#include <set>
 #include <string>
 #include <vector>
 
 #include "base/cluster_version.h"
+#include "base/prng.h"
 #include "kv/testing/keyspace_ranges.h"
 #include "kv/txn/backup_reader.h"
 #include "kv/txn/step.h"
@@ -49,6 +52,20 @@ class StepsTest : public ::testing::TestWithParam<EngineKind> {
   Outcome finish(const TxnPart& part, bool succeeded = true) {
     return run({.kind = Kind::kFinish, .id = id_, .decision = {succeeded, {part}}});
   }
+  /// Commits the transaction `id_`, which has a ticket and one put in another range.
+  Outcome decide(std::string_view token, const Transaction& part = puts("a", "new")) {
+    const SharedBytes others =
+        encode_outcome({.revision = {}, .results = {{Op::kPut}}}, LogIndex()).data;
+    return run({.kind = Kind::kDecide,
+                .id = id_,
+                .part = part,
+                .decision = {true, {parts_[1]}},
+                .token = token,
+                .answer = others,
+                .stamp = Stamp{WallTime(1'000)},
+                .places = "tT"});
+  }
+  void take_ticket(uint64_t ticket) { id_ = {"a", Revision(TxnId::kTicketBit | ticket), 9}; }
   Outcome at_home(Kind kind) { return run({.kind = kind, .id = id_}); }
   Outcome cut(const std::string& key) { return run({.kind = Kind::kCut, .id = {key, {}}}); }
   ResultCode uncut(const std::string& start, Revision fence) {
@@ -125,6 +142,119 @@ TEST_P(StepsTest, Transaction_SurvivesEveryChangeAfterEveryStep) {
     EXPECT_EQ((*ranges_["x"].get("x"))->revision, locked.revision);
     EXPECT_FALSE(ranges_.has_transactions());
   }
+}
+
+TEST_P(StepsTest, SpanLock_KeepsWritesOut_ThroughSplitsMergesAndRestarts) {
+  take_ticket(1);
+  const Step step{
+      .kind = Kind::kLock,
+      .id = id_,
+      .part = {
+          {count_compare("p", "y", 5), count_compare("q", "r", 5)}, {{Op::kPut, "w", "new"}}, {}}};
+  const Outcome locked = run(step);
+  EXPECT_EQ(locked.results.at(1).revision, Revision(1));
+  EXPECT_EQ(locked.results.at(2).revision, Revision(0));
+  const std::vector<std::function<void()>> changes = {
+      [] {}, [&] { ranges_.split("s"); }, [&] { ranges_.restart(); },
+      [&] { ranges_.move("p"), ranges_.move("s"); }, [&] { ranges_.merge("s"); }};
+  for (const auto& change : changes) {
+    change();
+    for (const char* key : {"p", "r9", "s", "x"}) {
+      EXPECT_EQ(put(key, "v"), ResultCode::kLocked) << key;
+      EXPECT_EQ(ranges_.run(key, encode_delete_range(key, key_after(key))).code,
+                ResultCode::kLocked);
+    }
+    EXPECT_EQ(
+        run({.kind = Kind::kBegin, .id = {"n", {}}, .part = {{count_compare("n", "q", 0)}, {}, {}}})
+            .code,
+        ResultCode::kLocked);
+    for (const char* key : {"o", "y"}) EXPECT_EQ(put(key, "v"), ResultCode::kApplied);
+  }
+  EXPECT_EQ(run(step), locked);
+  const auto read = [&](std::string_view end) {
+    return ranges_["p"]
+        .reader()
+        ->read({{count_compare("p", end, 0)}, {}, {}}, ReadTier::kAny)
+        ->code;
+  };
+  EXPECT_EQ(read("w"), ResultCode::kApplied);
+  EXPECT_EQ(read("x"), ResultCode::kLocked);
+  finish({"p", "y", locked.revision});
+  ranges_.restart();
+  EXPECT_EQ(value_of("w"), "new");
+  EXPECT_FALSE(ranges_.has_transactions());
+}
+
+TEST_P(StepsTest, Count_SeesTheUncommittedWritesOfItsBatch) {
+  ranges_.move("x");  // The merged range then has two extents.
+  ranges_.merge("m");
+  std::set<std::string> keys = {"a", "x"};
+  Prng random(1);
+  const auto any_key = [&] { return std::string(1, static_cast<char>('a' + random.below(26))); };
+  for (int round = 0; round < 200; ++round) {
+    std::vector<SharedBytes> batch;
+    std::map<size_t, bool> holds;
+    while (batch.size() < 8) {
+      const auto [start, last] = std::minmax({any_key(), any_key()});
+      const auto count =
+          static_cast<uint64_t>(std::distance(keys.lower_bound(start), keys.upper_bound(last)));
+      if (random.chance(0.5)) {
+        const uint64_t expected = random.chance(0.5) ? count : random.below(count + 2);
+        holds[batch.size()] = expected == count;
+        batch.push_back(
+            encode_transaction({{count_compare(start, key_after(last), expected)}, {}, {}}));
+      } else if (random.chance(0.85)) {
+        batch.push_back(encode_put(*keys.insert(any_key()).first, "v"));
+      } else {
+        batch.push_back(encode_delete_range(start, last));
+        keys.erase(keys.lower_bound(start), keys.lower_bound(last));
+      }
+    }
+    std::vector<Command> commands;
+    LogIndex index = ranges_["a"].applied_index();
+    for (const SharedBytes& each : batch) commands.push_back({++index, Term(1), each.view()});
+    if (auto prefetch = ranges_["a"].prefetch(commands); prefetch.reads) prefetch.reads();
+    const std::vector<Outcome> outcomes = testing::outcomes_of(ranges_["a"], batch);
+    for (const auto& [at, expected] : holds) ASSERT_EQ(outcomes[at].succeeded, expected) << round;
+    if (round % 3 == 0) {
+      ASSERT_TRUE(testing::commit(*ranges_.engine).is_ok());
+    }
+    if (round % 90 == 0) ranges_.restart();
+  }
+  ASSERT_TRUE(testing::commit(*ranges_.engine).is_ok());
+}
+
+TEST_P(StepsTest, Decide_CommitsOnce) {
+  take_ticket(5);
+  lock();
+  EXPECT_EQ(decide("t").results.size(), 2U);
+  ranges_.restart();
+  EXPECT_TRUE(decide("t").replayed);
+  EXPECT_EQ(value_of("a") + value_of("x"), "newold");
+  finish(decision_of(at_home(Kind::kAbort))->parts.at(0));
+  run({.kind = Kind::kForget, .id = {"b", Revision(1)}, .more_ids = {id_}});
+  EXPECT_EQ(decide("another").code, ResultCode::kEnded);
+  EXPECT_EQ(value_of("x"), "new");
+  EXPECT_FALSE(ranges_.has_transactions());
+}
+
+TEST_P(StepsTest, VoidTicket_StaysVoid_ThroughSplitsMergesAndRestarts) {
+  parts_.assign(2, {"x", "y"});
+  const std::vector<std::function<void()>> changes = {
+      [&] { ranges_.restart(); }, [&] { ranges_.move("a"); }, [&] { ranges_.split("a"); },
+      [&] { ranges_.merge("a"); }};
+  for (size_t i = 0; i < changes.size(); ++i) {
+    take_ticket(i + 1);
+    at_home(Kind::kAbort);
+    changes[i]();
+    EXPECT_EQ(decide("t").code, ResultCode::kEnded) << i;
+  }
+  take_ticket(10);
+  const Revision fence = cut("a").revision;
+  EXPECT_EQ(decide("t").code, ResultCode::kFenced);
+  uncut("", fence);
+  EXPECT_EQ(decide("t").code, ResultCode::kEnded);
+  EXPECT_EQ(value_of("a"), "old");
 }
 
 TEST_P(StepsTest, Lock_AnswersForBothBranches_AndFinishWritesOne) {

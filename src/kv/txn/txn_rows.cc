@@ -12,8 +12,7 @@ constexpr Effect::Kind last_of(Effect::Kind) { return Effect::Kind::kDelete; }
 
 template <class Io, MaybeConst<Holder> T>
 void fields(Io& io, T& holder) {
-  io(holder.id.home, holder.id.begun, holder.coordinator.node, holder.coordinator.attempt,
-     holder.since);
+  io(holder.id, holder.coordinator.node, holder.coordinator.attempt, holder.since);
   io.require(valid_key(holder.id.home));
 }
 
@@ -45,10 +44,12 @@ Status damaged_txn_row() {
 }
 
 std::string lock_row_key(std::string_view key) { return idempotency_row(key, "L"); }
+std::string span_row_key(std::string_view start) { return idempotency_row(start, "S"); }
 std::string fence_row_key(std::string_view start) { return idempotency_row(start, "F"); }
 std::string record_row_key(const TxnId& id) {
   std::string row = idempotency_row(id.home, "R");
   append_big_endian(id.begun.value, row);
+  if (id.has_ticket()) append_big_endian(id.nonce, row);
   return row;
 }
 
@@ -58,6 +59,8 @@ std::optional<LockRow> decode_lock_row(std::string_view value) {
   LockRow row;
   return decode_fields(value, row) ? std::optional(std::move(row)) : std::nullopt;
 }
+
+std::string encode_span_row(const SpanLock& span) { return encode_fields(*span.holder, span.end); }
 
 std::string encode_record_row(const RecordRow& row) {
   return encode_fields(row.holder) + (row.decision ? encode_decision(*row.decision) : "");
@@ -100,6 +103,17 @@ Status TxnRows::add(const Record& row) {
     std::shared_ptr<const Holder> holder = share(lock->holder, stored->revision);
     locks[std::move(key)] = {std::move(holder), stored->revision, lock->value_bytes(),
                              lock->changes(), loaded_holders.size() > holders_before};
+    return Status::ok();
+  }
+  if (row.key == span_row_key(key)) {
+    Holder holder;
+    std::string end;
+    if (!decode_fields(stored->value, holder, end) || key.empty() || end <= key ||
+        end.size() > limits::kKeyBytesMax + 1) {
+      return damaged_txn_row();
+    }
+    spans[std::move(key)] = {std::make_shared<const Holder>(std::move(holder)), stored->revision,
+                             std::move(end)};
     return Status::ok();
   }
   const std::optional<RecordRow> record = decode_record_row(stored->value);

@@ -40,12 +40,14 @@ struct RecordRow {
 };
 
 std::string lock_row_key(std::string_view key);
+std::string span_row_key(std::string_view start);
 std::string record_row_key(const TxnId& id);
 std::string fence_row_key(std::string_view start);
 
 std::string encode_lock_row(const LockRow& row);
 /// Views point into `value`.
 std::optional<LockRow> decode_lock_row(std::string_view value);
+std::string encode_span_row(const SpanLock& span);
 std::string encode_record_row(const RecordRow& row);
 std::optional<RecordRow> decode_record_row(std::string_view value);
 std::string encode_fence_row(uint64_t version);

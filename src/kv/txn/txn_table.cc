@@ -22,10 +22,23 @@ size_t memory_of(const TxnRows& rows) {
   size_t bytes = 0;
   for (const auto& record : rows.records) bytes += record_memory(record.first);
   for (const auto& [key, lock] : rows.locks) bytes += memory_of(key, lock);
+  for (const auto& [start, span] : rows.spans)
+    bytes += span_memory({start, span.end}, span.holder->id);
   return bytes;
 }
 
 }  // namespace
+
+const std::pair<const std::string, SpanLock>* TxnRows::span_at(std::string_view key) const {
+  auto span = spans.upper_bound(key);
+  return span != spans.begin() && key < (--span)->second.end ? &*span : nullptr;
+}
+
+void TxnRows::for_each_lock(
+    absl::FunctionRef<void(const std::string&, const Holder&)> visit) const {
+  for (const auto& [key, lock] : locks) visit(key, *lock.holder);
+  for (const auto& [start, span] : spans) visit(start, *span.holder);
+}
 
 TxnTable::TxnTable(GroupId group, TxnTables* all)
     : group_(group),
@@ -43,13 +56,19 @@ void TxnTable::set_memory(size_t bytes) {
 std::optional<Lock> TxnTable::lock_of(std::string_view key) const {
   const MutexLock lock(mutex_);
   const auto found = rows_.locks.find(key);
-  return found == rows_.locks.end() ? std::nullopt : std::optional(found->second);
+  if (found != rows_.locks.end()) return found->second;
+  const auto* const span = rows_.span_at(key);
+  if (span == nullptr) return std::nullopt;
+  return Lock{span->second.holder, span->second.revision};
 }
 
 std::optional<std::string> TxnTable::first_lock(std::string_view start,
                                                 std::string_view end) const {
   const MutexLock lock(mutex_);
+  if (rows_.span_at(start) != nullptr && (end.empty() || start < end)) return std::string(start);
   const auto [first, last] = entries_between(rows_.locks, start, end);
+  const auto [span, last_span] = entries_between(rows_.spans, start, end);
+  if (span != last_span && (first == last || span->first < first->first)) return span->first;
   return first == last ? std::nullopt : std::optional(first->first);
 }
 
@@ -60,6 +79,16 @@ std::vector<std::pair<std::string, Revision>> TxnTable::locks_of(const TxnId& id
   std::vector<std::pair<std::string, Revision>> held;
   for (auto [at, last] = entries_between(rows_.locks, start, end); at != last; ++at) {
     if (at->second.holder->id == id) held.emplace_back(at->first, at->second.revision);
+  }
+  return held;
+}
+
+std::vector<std::string> TxnTable::spans_of(const TxnId& id, std::string_view start,
+                                            std::string_view end) const {
+  const MutexLock lock(mutex_);
+  std::vector<std::string> held;
+  for (auto [at, last] = entries_between(rows_.spans, start, end); at != last; ++at) {
+    if (at->second.holder->id == id) held.push_back(at->first);
   }
   return held;
 }
@@ -140,13 +169,15 @@ bool TxnTable::changes_any(const Transaction& transaction,
   const MutexLock lock(mutex_);
   take_view();
   if (empty_) return false;
-  for (const std::string_view key : keys_of(transaction)) {
-    const auto found = rows_.locks.find(key);
-    if ((found != rows_.locks.end() && found->second.changes) || visible_.contains(key)) {
-      return true;
-    }
+  bool found = false;
+  for (const Claim& claim : claims_of(transaction)) {
+    const std::string end = claim.is_span() ? std::string(claim.end) : key_after(claim.start);
+    for_each_change(claim.start, end, [&found](const std::string&, Revision) {
+      found = true;
+      return false;
+    });
   }
-  return false;
+  return found;
 }
 
 void TxnTable::on_release(Task wake) {
@@ -162,12 +193,14 @@ void TxnTable::add(TxnRows rows) {
     const MutexLock lock(mutex_);
     const size_t offered_bytes = memory_of(rows);
     rows_.locks.merge(rows.locks);
+    rows_.spans.merge(rows.spans);
     rows_.records.merge(rows.records);
     rows_.fences.merge(rows.fences);
     set_memory(memory_bytes_ + offered_bytes - memory_of(rows));
     // merge() leaves behind the entries whose keys exist already. There are none: a step checks the
     // table before it adds to it, and the ranges of a merge have no key in common.
     MR_ASSERT_MSG(rows.locks.empty(), "a key is locked twice");
+    MR_ASSERT_MSG(rows.spans.empty(), "a span is locked twice");
     MR_ASSERT_MSG(rows.fences.empty(), "a range has two fences at one key");
     if (!empty_.exchange(false) || all_ == nullptr) return;
   }
@@ -187,6 +220,15 @@ void TxnTable::remove_lock(std::string_view key) {
   has_released_ = true;
 }
 
+void TxnTable::remove_span(std::string_view start) {
+  const MutexLock lock(mutex_);
+  const auto found = rows_.spans.find(start);
+  MR_ASSERT(found != rows_.spans.end());
+  set_memory(memory_bytes_ - span_memory({start, found->second.end}, found->second.holder->id));
+  rows_.spans.erase(found);
+  has_released_ = true;
+}
+
 void TxnTable::remove_record(const TxnId& id) {
   const MutexLock lock(mutex_);
   const size_t removed = rows_.records.erase(id);
@@ -202,6 +244,12 @@ void TxnTable::remove_fence(std::string_view start) {
 }
 
 void TxnTable::drop_from(std::string_view key) {
+  {
+    const MutexLock lock(mutex_);
+    has_released_ = has_released_ || !rows_.spans.empty();
+    rows_.spans.erase(rows_.spans.lower_bound(key), rows_.spans.end());
+    if (rows_.span_at(key) != nullptr) rows_.spans.rbegin()->second.end = key;
+  }
   while (const std::optional<std::string> locked = first_lock(key, {})) remove_lock(*locked);
   const MutexLock lock(mutex_);
   rows_.records.erase(rows_.records.lower_bound({std::string(key), {}}), rows_.records.end());

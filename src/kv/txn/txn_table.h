@@ -37,9 +37,20 @@ struct Lock {
   bool counts_holder = false;  ///< Its memory includes the holder's. Set in one lock of each entry.
 };
 
+/// Keeps all writes and the locks of other entries out of a span. It changes nothing, so readers
+/// ignore it.
+struct SpanLock {
+  std::shared_ptr<const Holder> holder;
+  Revision revision;
+  std::string end;
+};
+
 /// Estimates of the memory that a node needs. Its sweeper keeps another copy of each id.
 inline size_t lock_memory(std::string_view key) { return 128 + key.size(); }
 inline size_t holder_memory(const TxnId& id) { return 128 + 2 * id.home.size(); }
+inline size_t span_memory(const Claim& span, const TxnId& id) {
+  return lock_memory(span.start) + span.end.size() + holder_memory(id);
+}
 inline size_t record_memory(const TxnId& id) { return 256 + 3 * id.home.size(); }
 
 struct Fence {
@@ -49,6 +60,7 @@ struct Fence {
 
 struct TxnRows {
   std::map<std::string, Lock, std::less<>> locks;
+  std::map<std::string, SpanLock, std::less<>> spans;  ///< By their first keys. They are disjoint.
   std::map<TxnId, Holder> records;
   std::map<std::string, Fence, std::less<>> fences;  ///< By the first key that the range had.
 
@@ -56,7 +68,11 @@ struct TxnRows {
 
   /// kCorruption if the row is malformed.
   Status add(const Record& row);
-  bool empty() const { return locks.empty() && records.empty() && fences.empty(); }
+  bool empty() const { return locks.empty() && spans.empty() && records.empty() && fences.empty(); }
+  /// The span lock that contains the key; null if there is none.
+  const std::pair<const std::string, SpanLock>* span_at(std::string_view key) const;
+  /// Visits the locks of keys in ascending order, and then those of spans with their first keys.
+  void for_each_lock(absl::FunctionRef<void(const std::string&, const Holder&)> visit) const;
 
  private:
   std::shared_ptr<const Holder> share(const Holder& holder, Revision revision);
@@ -79,12 +95,15 @@ class TxnTable : public std::enable_shared_from_this<TxnTable> {
   /// True if there is no row, applied or visible. Needs no lock.
   bool empty() const { return empty_; }
 
-  // -- The applied state.
+  // -- The applied state. The first two see a span lock as a lock on each of its keys.
   std::optional<Lock> lock_of(std::string_view key) const;
   std::optional<std::string> first_lock(std::string_view start, std::string_view end) const;
   /// The keys that the transaction has locked, with the revisions of their locks.
   std::vector<std::pair<std::string, Revision>> locks_of(const TxnId& id, std::string_view start,
                                                          std::string_view end) const;
+  /// The first keys of the transaction's span locks that begin in [start, end).
+  std::vector<std::string> spans_of(const TxnId& id, std::string_view start,
+                                    std::string_view end) const;
   /// The size of the keys and values that finishing those locks may write.
   size_t stored_bytes(const TxnId& id, std::string_view start, std::string_view end) const;
   bool has_record(const TxnId& id) const;
@@ -101,7 +120,7 @@ class TxnTable : public std::enable_shared_from_this<TxnTable> {
   /// the state that it takes has no such lock before that key.
   std::optional<std::string> first_change(std::string_view start, std::string_view end,
                                           bool reverse, absl::FunctionRef<void()> take_view) const;
-  /// The same for the keys of a transaction: true if one of them has such a lock.
+  /// The same for the keys and spans of a transaction: true if one of them has such a lock.
   bool changes_any(const Transaction& transaction, absl::FunctionRef<void()> take_view) const;
   /// Runs `wake` once, when the next release is visible. It runs on any thread, and may only post.
   void on_release(Task wake);
@@ -109,9 +128,10 @@ class TxnTable : public std::enable_shared_from_this<TxnTable> {
   // -- Changes.
   void add(TxnRows rows);
   void remove_lock(std::string_view key);
+  void remove_span(std::string_view start);
   void remove_record(const TxnId& id);
   void remove_fence(std::string_view start);
-  /// The keys from this one on have gone to another range.
+  /// The keys from this one on have gone to another range. See divide_span_lock().
   void drop_from(std::string_view key);
   /// A state with these rows may become visible at any moment.
   void expect(const TxnRows& rows);

@@ -1,0 +1,115 @@
+#include "kv/transaction_reads.h"
+
+#include <algorithm>
+
+#include "base/assert.h"
+#include "kv/applier.h"
+
+namespace multiraft::kv {
+
+Result<std::optional<StoredValue>> present_of(const Result<std::string_view>& stored) {
+  if (!stored) return stored.status();
+  if (stored->empty()) return std::optional<StoredValue>();
+  const std::optional<StoredValue> present = decode_stored(*stored);
+  if (present) return present;
+  return Status(StatusCode::kCorruption, "a stored value of the key-value store does not decode");
+}
+
+OperationResult result_of_get(const std::optional<StoredValue>& present) {
+  OperationResult result;
+  result.kind = Operation::Kind::kGet;
+  if (!present) return result;
+  result.found = true;
+  result.revision = present->revision;
+  result.expires_at = present->expires_at;
+  result.value = SharedBytes::copy_of(present->value);
+  return result;
+}
+
+TransactionReads::TransactionReads(RowStore& rows)
+    : TransactionReads([&rows](std::string_view key) { return rows.find(Space::kData, key); },
+                       [&rows](std::string_view start, std::string_view end, VisitRow visit) {
+                         return rows.walk(start, end, visit);
+                       }) {}
+
+Result<std::optional<StoredValue>> TransactionReads::look(std::string_view key) {
+  auto it = looked_.find(key);
+  if (it == looked_.end()) {
+    const Result<std::string_view> stored = find_(key);
+    if (!stored) return stored.status();
+    looked_bytes_ += stored->size();
+    it = looked_.emplace(key, *stored).first;
+  }
+  return present_of(std::string_view(it->second));
+}
+
+Result<uint32_t> TransactionReads::count(const Compare& compare) {
+  uint32_t keys = 0;
+  // The engine reads the values in order to step over them.
+  MR_RETURN_IF_ERROR(walk_(compare.key, compare.end, [&](size_t stored_bytes) {
+    looked_bytes_ += stored_bytes;
+    return ++keys <= compare.count && !is_too_large();
+  }));
+  return keys;
+}
+
+Result<bool> TransactionReads::holds(const Compare& compare) {
+  if (compare.is_count()) {
+    const Result<uint32_t> keys = count(compare);
+    if (!keys) return keys.status();
+    return *keys == compare.count;
+  }
+  const Result<std::optional<StoredValue>> found = look(compare.key);
+  if (!found) return found.status();
+  const std::optional<StoredValue>& present = *found;
+  switch (compare.kind) {
+    case Compare::Kind::kExists:
+      return present.has_value();
+    case Compare::Kind::kAbsent:
+      return !present;
+    case Compare::Kind::kRevision:
+      return present && present->revision == compare.revision;
+    case Compare::Kind::kValue:
+      return present && present->value == compare.value;
+    case Compare::Kind::kCount:
+      break;
+  }
+  MR_UNREACHABLE("compare kind");
+}
+
+Result<bool> TransactionReads::all_hold(const std::vector<Compare>& compares) {
+  for (const Compare& compare : compares) {
+    const Result<bool> is_true = holds(compare);
+    if (!is_true) return is_true.status();
+    if (!*is_true || is_too_large()) return false;
+  }
+  return true;
+}
+
+void TransactionReads::count_answered(size_t value_bytes) {
+  answered_bytes_ += value_bytes;
+  largest_answered_ = std::max(largest_answered_, value_bytes);
+}
+
+bool TransactionReads::is_too_large() const {
+  return looked_bytes_ > kLookedBytesMax ||
+         answered_bytes_ - largest_answered_ > limits::kTransactionBytesMax;
+}
+
+Result<Outcome> run_reads(const Transaction& transaction, Revision revision,
+                          TransactionReads reads) {
+  MR_ASSERT(!transaction.writes());
+  const Result<bool> succeeded = reads.all_hold(transaction.compares);
+  if (!succeeded) return succeeded.status();
+  Outcome outcome{.revision = revision, .succeeded = *succeeded};
+  for (const Operation& get : *succeeded ? transaction.then : transaction.otherwise) {
+    if (reads.is_too_large()) break;
+    const Result<std::optional<StoredValue>> present = reads.look(get.key);
+    if (!present) return present.status();
+    reads.count_answered(outcome.results.emplace_back(result_of_get(*present)).value.size());
+  }
+  if (reads.is_too_large()) return Outcome{.code = ResultCode::kTooLarge, .revision = revision};
+  return outcome;
+}
+
+}  // namespace multiraft::kv

@@ -1,0 +1,100 @@
+#include "kv/txn/dry_run.h"
+
+#include <utility>
+
+#include "kv/applier.h"
+#include "kv/counter.h"
+
+namespace multiraft::kv {
+
+Result<Outcome> DryRun::run_for_lock() {
+  outcome_.succeeded = true;
+  for (const Compare& compare : step_.part.compares) {
+    if (compare.is_count() || !outcome_.succeeded || reads_.is_too_large()) continue;
+    const Result<bool> holds = reads_.holds(compare);
+    if (!holds) return holds.status();
+    outcome_.succeeded = *holds;
+  }
+  for (const Operation& each : step_.part.then) MR_RETURN_IF_ERROR(run_operation(each, 0));
+  for (const Operation& each : step_.part.otherwise) MR_RETURN_IF_ERROR(run_operation(each, 1));
+  for (const Compare& compare : step_.part.compares) {
+    if (!compare.is_count() || reads_.is_too_large()) continue;
+    const Result<uint32_t> keys = reads_.count(compare);
+    if (!keys) return keys.status();
+    outcome_.results.push_back({.revision = Revision(*keys)});
+  }
+  return take_outcome();
+}
+
+Result<Outcome> DryRun::run_for_decision() {
+  if (step_.decision.succeeded) {
+    const Result<bool> succeeded = reads_.all_hold(step_.part.compares);
+    if (!succeeded) return succeeded.status();
+    outcome_.succeeded = *succeeded;
+  }
+  const size_t branch = outcome_.succeeded ? 0 : 1;
+  auto own = (outcome_.succeeded ? step_.part.then : step_.part.otherwise).begin();
+  // The decoder of the step has checked that the operations and these results fill the places.
+  Outcome others = *decode_outcome({0, SharedBytes::copy_of(step_.answer)}, {});
+  auto other = others.results.begin();
+  for (const char place : step_.places) {
+    if (place == Step::kAtHome[branch]) {
+      MR_RETURN_IF_ERROR(run_operation(*own++, branch));
+    } else if (place == Step::kElsewhere[branch]) {
+      reads_.count_answered(outcome_.results.emplace_back(std::move(*other++)).value.size());
+    } else if (place == Step::kElsewhere[1 - branch]) {
+      ++other;
+    }
+  }
+  fail_at_first_failed_add(outcome_);
+  return take_outcome();
+}
+
+Outcome DryRun::take_outcome() {
+  if (!reads_.is_too_large()) return std::move(outcome_);
+  return {.code = ResultCode::kTooLarge, .revision = outcome_.revision};
+}
+
+Status DryRun::run_operation(const Operation& operation, size_t branch) {
+  if (reads_.is_too_large()) return Status::ok();
+  Effect& effect = effects_[operation.key][branch];
+  const bool is_put = operation.kind == Operation::Kind::kPut;
+  Result<std::optional<StoredValue>> before = std::optional<StoredValue>();
+  if (!is_put || operation.keeps_ttl) before = reads_.look(operation.key);
+  if (!before) return before.status();
+  std::optional<StoredValue> now = *before;
+  if (effect.kind == Effect::Kind::kDelete) now.reset();
+  if (effect.kind == Effect::Kind::kPut) {
+    now = StoredValue{outcome_.revision, effect.expires_at, effect.value};
+  }
+  if (is_put) {
+    const bool keeps = operation.keeps_ttl && now;
+    effect = {Effect::Kind::kPut,
+              keeps ? now->expires_at : expiry_after(step_.time, operation.ttl_seconds),
+              operation.value};
+    outcome_.results.push_back({.kind = operation.kind, .revision = outcome_.revision});
+  } else if (operation.kind == Operation::Kind::kAdd) {
+    add(operation, now, effect);
+  } else if (operation.kind == Operation::Kind::kGet) {
+    if (now) reads_.count_answered(now->value.size());
+    outcome_.results.push_back(result_of_get(now));
+  } else {
+    outcome_.results.push_back({.kind = operation.kind, .found = now.has_value()});
+    // Deleting a key that is not stored only cancels an earlier put of the same branch.
+    effect = *before ? Effect{Effect::Kind::kDelete, (*before)->expires_at} : Effect();
+  }
+  return Status::ok();
+}
+
+/// A failure does not refuse the lock, because the transaction may take the other branch.
+void DryRun::add(const Operation& operation, const std::optional<StoredValue>& now,
+                 Effect& effect) {
+  const OperationResult& result = outcome_.results.emplace_back(
+      add_to(now ? now->value : kMissingCounter, operation.by, outcome_.revision));
+  if (is_failed_add(result)) return;
+  effect = {Effect::Kind::kPut,
+            now ? now->expires_at : expiry_after(step_.time, operation.ttl_seconds),
+            sums_.emplace_back(result.value).view()};
+}
+
+}  // namespace multiraft::kv

@@ -1,0 +1,44 @@
+#pragma once
+// Computes the results and the effects of a step's part, without writing anything.
+
+#include <array>
+#include <deque>
+#include <map>
+#include <optional>
+#include <string_view>
+
+#include "kv/transaction_reads.h"
+#include "kv/txn/txn_rows.h"
+
+namespace multiraft::kv {
+
+/// Used for one run. The effects point into the step and into this object.
+class DryRun {
+ public:
+  using Effects = std::map<std::string_view, std::array<Effect, 2>>;
+
+  DryRun(RowStore& rows, const Step& step, Revision revision)
+      : step_(step), reads_(rows), outcome_{.revision = revision} {}
+
+  /// The response to a lock. It covers both branches, because the comparisons in other ranges also
+  /// decide which one is taken.
+  Result<Outcome> run_for_lock();
+  /// The response to the whole transaction of a kDecide.
+  Result<Outcome> run_for_decision();
+
+  /// By key and branch.
+  Effects& effects() { return effects_; }
+
+ private:
+  Status run_operation(const Operation& operation, size_t branch);
+  void add(const Operation& operation, const std::optional<StoredValue>& now, Effect& effect);
+  Outcome take_outcome();
+
+  const Step& step_;
+  TransactionReads reads_;
+  Outcome outcome_;
+  Effects effects_;
+  std::deque<SharedBytes> sums_;  ///< The effects of adds point into them.
+};
+
+}  // namespace multiraft::kv
