@@ -10,6 +10,7 @@
 #include "base/base64.h"
 #include "base/limits.h"
 #include "kv/counter.h"
+#include "kv/kv_engine.h"
 
 namespace multiraft::api {
 namespace {
@@ -58,6 +59,7 @@ class TransactionParser {
   }
 
   void take_compare(const json::object& fields) {
+    if (fields.contains("count")) return take_count(fields);
     kv::Compare compare;
     std::optional<std::string_view> key;
     std::optional<std::string_view> value;
@@ -73,6 +75,9 @@ class TransactionParser {
       } else if (field.key() == "etag") {
         take_etag(field.value(), compare);
         ++conditions;
+      } else if (field.key().starts_with("prefix") || field.key().starts_with("start") ||
+                 field.key().starts_with("end")) {
+        fail("names a span, but has no \"count\"");
       } else {
         unknown(field.key());
       }
@@ -82,6 +87,35 @@ class TransactionParser {
     compare.key = key.value_or("");
     compare.value = value.value_or("");
     check_key(compare.key);
+    out_.transaction.compares.push_back(compare);
+  }
+
+  void take_count(const json::object& fields) {
+    std::optional<std::string_view> prefix;
+    std::optional<std::string_view> start;
+    std::optional<std::string_view> end;
+    for (const auto& field : fields) {
+      if (field.key() != "count" && !take_bytes(field, "prefix", prefix) &&
+          !take_bytes(field, "start", start) && !take_bytes(field, "end", end)) {
+        fail("has the field " + quoted_name(field.key()) +
+             R"(, but a "count" takes only "prefix", or "start" and "end")");
+      }
+    }
+    const json::value& count = fields.at("count");
+    if (!count.is_uint64() && (!count.is_int64() || count.get_int64() < 0)) {
+      return fail(R"(has a "count" that is not a whole number of 0 or more)");
+    }
+    if (prefix.has_value() == (start || end)) {
+      return fail(
+          R"(must select the keys to count either with "prefix", or with "start" and "end")");
+    }
+    if (prefix) {
+      start = prefix;
+      end = out_.texts.emplace_back(kv::prefix_end(*prefix));
+    }
+    const kv::Compare compare =
+        kv::count_compare(start.value_or(""), end.value_or(""), count.to_number<uint64_t>());
+    if (compare.key >= compare.end) fail(R"(has a "start" that is not below its "end")");
     out_.transaction.compares.push_back(compare);
   }
 
@@ -127,6 +161,10 @@ class TransactionParser {
       if (take_bytes(inner, "key", key) || (put && take_bytes(inner, "value", value))) continue;
       if ((put || add) && inner.key() == "ttl") {
         take_ttl(inner.value(), operation);
+      } else if (put && inner.key() == "keep_ttl") {
+        if (!inner.value().is_bool())
+          return fail(R"(has a "keep_ttl" that is neither true nor false)");
+        operation.keeps_ttl = inner.value().get_bool();
       } else if (add && inner.key() == "by") {
         take_by(inner.value(), operation);
       } else {

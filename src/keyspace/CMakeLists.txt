@@ -7,7 +7,7 @@ mr_module(keyspace
           watch/local_parts.cc watch/merged_watch.cc watch/poll_messages.cc watch/poll_server.cc
           watch/polled_parts.cc watch/watches.cc watch/held_answers.cc
           txn/attempt.cc txn/coordinator.cc txn/cut.cc txn/ending.cc txn/questions.cc
-          txn/sweeper.cc txn/transactions.cc
+          txn/forgets.cc txn/sweeper.cc txn/transactions.cc
   DEPS mr_service mr_kv mr_env mr_base)
 
 mr_test(keyspace_test

@@ -155,7 +155,7 @@ void prefer_stored_response(RangeCaller& ranges, const Caller& caller, const Ran
     }
     /// An error speaks only of this attempt, but a result would pass for that of the whole request.
     void give_up() {
-      if (done && refusal.is_ok()) {
+      if (done && (refusal.is_ok() || refusal.error().code == StatusCode::kTooLarge)) {
         refusal =
             failed_reply({StatusCode::kUnavailable,
                           "the request cannot be executed, and its group has not said whether "

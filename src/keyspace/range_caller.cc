@@ -110,6 +110,12 @@ Retry RangeCaller::retry_for(const admission::Account& account) const {
 }
 
 void RangeCaller::call(const Caller& caller, RangeRequest request, Repeat repeat, Done done) {
+  // An older node could neither decode nor apply the request.
+  if (request.kind == Kind::kTransaction) {
+    if (auto refused = upgrade_error(request.command, peers.cluster_version())) {
+      return done(failed_reply(std::move(*refused)));
+    }
+  }
   Retry retry = retry_for(caller.account);
   // Otherwise a write that has waited for the whole request timeout would wait once more.
   if (request.is_stamped()) (void)retry.has_time(clock.now());
@@ -180,11 +186,6 @@ void RangeCaller::answered_here(CallPtr call, RangeReply reply) {
 
 void RangeCaller::forward(CallPtr call, const std::vector<service::MemberAddress>& members) {
   MR_ASSERT_MSG(!call->caller.forwarded, "a request is forwarded twice");
-  // An older node could not decode the request. For a replica on this node, the service checks.
-  if (kv::has_add(call->request.command.view()) &&
-      !has_feature(peers.cluster_version(), Feature::kCounters)) {
-    return fail(std::move(call), no_add_error());
-  }
   forwards.add();
   (void)call->retry.has_time(clock.now());
   if (!call->forwarded_at && call->caller.account.leader_wait_ns()) {

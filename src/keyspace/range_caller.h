@@ -11,6 +11,7 @@
 #include "base/lifetime.h"
 #include "keyspace/route_cache.h"
 #include "keyspace/router.h"
+#include "keyspace/txn/forgets.h"
 #include "service/authorization.h"
 
 namespace multiraft::keyspace {
@@ -51,6 +52,7 @@ class RangeCaller : public RouterContext {
   const RouterOptions options;
   Counter forwards;
   Counter retries;
+  Forgets forgets{*this};
 
  private:
   struct Call;

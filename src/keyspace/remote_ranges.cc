@@ -5,6 +5,7 @@
 
 #include "base/cluster_version.h"
 #include "kv/range_descriptor.h"
+#include "kv/txn/step.h"
 
 namespace multiraft::keyspace {
 
@@ -34,10 +35,14 @@ service::Error add_error(const kv::AddFailure& failure) {
   return {StatusCode::kInvalidArgument, failure.message(), {}, failure.reason()};
 }
 
-service::Error no_add_error() {
-  return {StatusCode::kUnsupported, "add needs cluster version " +
-                                        std::to_string(version_of(Feature::kCounters)) +
-                                        ": upgrade all nodes first"};
+std::optional<service::Error> upgrade_error(std::string_view command, uint32_t cluster_version) {
+  const bool adds = kv::has_add(command);
+  const uint32_t needed = version_of(adds ? Feature::kCounters : Feature::kCounts);
+  if (cluster_version >= needed || (!adds && !kv::is_extended(command))) return std::nullopt;
+  return service::Error{StatusCode::kUnsupported,
+                        std::string(adds ? "add needs" : "count and keep_ttl need") +
+                            " cluster version " + std::to_string(needed) +
+                            ": upgrade all nodes first"};
 }
 
 RangeRequest transaction_request(const kv::Transaction& transaction, SharedBytes command) {
@@ -53,12 +58,14 @@ RangeRequest transaction_request(const kv::Transaction& transaction, SharedBytes
   include(transaction.compares);
   include(transaction.then);
   include(transaction.otherwise);
+  std::string_view end;
+  for (const kv::Compare& compare : transaction.compares) end = std::max(end, compare.end);
   return {.kind = RangeRequest::Kind::kTransaction,
           .key = std::string(first),
           .command = std::move(command),
           .token = std::string(transaction.token),
           .lowest_key = std::string(lowest),
-          .highest_key = std::string(highest),
+          .highest_key = highest < end ? kv::key_before(end) : std::string(highest),
           .writes = transaction.writes()};
 }
 

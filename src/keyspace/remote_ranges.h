@@ -27,8 +27,8 @@ inline constexpr std::string_view kResponseExpired = "response_expired";
 
 service::Error idempotency_key_expired_error();
 service::Error add_error(const kv::AddFailure& failure);
-/// The error for an add without Feature::kCounters.
-service::Error no_add_error();
+/// The error for a transaction that this cluster version does not allow.
+std::optional<service::Error> upgrade_error(std::string_view command, uint32_t cluster_version);
 
 /// The static text of a reason that another node has named; empty if requests for keys have no
 /// such.

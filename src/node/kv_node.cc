@@ -32,7 +32,8 @@ constexpr int64_t kPaceNoticeTimeoutNs = env::kSecond;
 bool is_vital_command(std::string_view command) {
   const std::optional<kv::Step::Kind> step = kv::step_kind(command);
   if (!step) return etcd::is_vital(command);
-  return step != kv::Step::Kind::kBegin && step != kv::Step::Kind::kLock;
+  return step != kv::Step::Kind::kBegin && step != kv::Step::Kind::kLock &&
+         step != kv::Step::Kind::kDecide;
 }
 
 /// A group does not depend on its learners. An operator drains a node whose disk is failing, so

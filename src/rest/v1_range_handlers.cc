@@ -58,7 +58,7 @@ void on_transaction(http::Exchange& exchange, const service::WriteAnswer& answer
   if (answer.outcome.code == kv::ResultCode::kTooLarge) {
     const service::Error error{StatusCode::kTooLarge,
                                "the transaction returns more than 4 MiB besides the largest value, "
-                               "or compares, replaces or deletes more than 64 MiB",
+                               "or compares, counts, replaces or deletes more than 64 MiB",
                                {}};
     return fill_problem(exchange, api::status_problem(error, NodeId(), false));
   }

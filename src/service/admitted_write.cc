@@ -15,11 +15,13 @@ admission::WriteWindows::Write measure_command(GroupId group, std::string_view c
             /*may_read=*/*rows > 1};
   }
   const std::optional<kv::Step> step = kv::decode_step(command);
-  if (!step || !step->takes_locks()) return {group};
-  // This step also pays for the one that writes its keys and removes its locks.
+  if (!step || !step->has_part()) return {group};
+  // A lock also pays for the step that writes its keys and removes its locks.
   const kv::Transaction& part = step->part;
-  const size_t keys = part.compares.size() + part.then.size() + part.otherwise.size();
-  return {group, 2 * (command.size() + keys * admission::kRowCost), command.size(),
+  const size_t keys =
+      part.compares.size() + part.then.size() + part.otherwise.size() + part.counted_keys();
+  const size_t steps = step->takes_locks() ? 2 : 1;
+  return {group, steps * (command.size() + keys * admission::kRowCost), command.size(),
           /*may_read=*/true};
 }
 

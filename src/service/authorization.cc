@@ -65,7 +65,9 @@ Refusal authorize(const Caller& caller, GroupId group, const kv::Transaction& tr
   if (!is_restricted(caller)) return std::nullopt;
   std::vector<auth::Interval> intervals;
   for (const kv::Compare& compare : transaction.compares) {
-    intervals.push_back(auth::Interval::key(auth::Role::kReader, compare.key));
+    intervals.push_back(compare.is_count()
+                            ? auth::Interval{auth::Role::kReader, compare.key, compare.end}
+                            : auth::Interval::key(auth::Role::kReader, compare.key));
   }
   add_intervals(transaction.then, intervals);
   add_intervals(transaction.otherwise, intervals);

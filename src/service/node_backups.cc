@@ -33,7 +33,7 @@ Result<std::unique_ptr<SnapshotReader>> current_state(GroupId group,
   if (group == registry::kRegistryGroup) return registry::read_for_backup(*permit.state_machine);
   Result<std::unique_ptr<SnapshotReader>> state = permit.state_machine->snapshot();
   const auto keys = kv::reader_of(*permit.state_machine);
-  if (!state || (keys->transactions()->empty() && keys->descriptor().restore.empty())) return state;
+  if (!state || (!is_range_group(group) && keys->descriptor().restore.empty())) return state;
   return kv::without_transactions(std::move(*state));
 }
 

@@ -63,11 +63,10 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
     };
     return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
   }
-  if (kv::is_stamped(command) && !kv::is_load(command.view())) {
-    // The router that has stamped it has seen the cluster version, although this node may not have.
-    if (is_short_of_idempotency_memory(context_, group)) command = saving_memory(command);
-  } else if (const uint32_t needed = kv::version_needed(command.view());
-             needed > kFirstClusterVersion) {
+  const bool has_router_stamp = kv::is_stamped(command) && !kv::is_load(command.view());
+  // The router has seen the cluster version for stamps, although this node may not have.
+  const uint32_t certain = has_router_stamp ? version_of(Feature::kStamps) : kFirstClusterVersion;
+  if (const uint32_t needed = kv::version_needed(command.view()); needed > certain) {
     if (const uint32_t version = context_.controller->view()->cluster_version(); needed > version) {
       return done({Error{StatusCode::kUnsupported,
                          "this needs cluster version " + std::to_string(needed) +
@@ -75,6 +74,8 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
                              ": upgrade all nodes first"}});
     }
   }
+  if (has_router_stamp && is_short_of_idempotency_memory(context_, group))
+    command = saving_memory(command);
   if (kv::is_load(command.view())) {
     command = stamped_load(*context_.controller->view(), group, std::move(command));
   }

@@ -108,7 +108,7 @@ def test_LargestTransaction_Works_AndLargerReadsAreRefused(nodes):
 
 @pytest.mark.smoke
 def test_Watch_ShowsEachValueWithItsEtag(nodes):
-    start = transact(nodes[0], puts("w/key", "a"))["results"][0]["put"]["etag"]
+    start = transact(nodes[0], puts("a", "w/key"))["results"][1]["put"]["etag"]
     etags = [transact(nodes[0], puts("a", "w/key"))["results"][1]["put"]["etag"] for _ in range(3)]
     for node in nodes[:2]:
         command = [BIN / "multiraftctl", "--endpoints", node.url, "-o", "json", "watch", "w/key"]

@@ -14,6 +14,7 @@
 #include "env/sim/sim_environment.h"
 #include "keyspace/local_ranges.h"
 #include "keyspace/router.h"
+#include "keyspace/txn/questions.h"
 #include "keyspace/txn/transactions.h"
 #include "kv/testing/keyspace_ranges.h"
 #include "service/txn/lock_queue.h"
@@ -55,7 +56,7 @@ class FaultyRanges {
       return service::KeyRange{world_.ranges.id_of(key), range.version, range.start, range.end};
     }
     std::vector<service::KeyRange> list(std::string_view, size_t) const override { return {}; }
-    uint32_t cluster_version() const override { return version_of(Feature::kTransactionSteps); }
+    uint32_t cluster_version() const override { return world_.cluster_version; }
     bool is_silent(NodeId) const override {
       return world_.suspects_coordinator || world_.random.chance(world_.faults * 5);
     }
@@ -109,6 +110,8 @@ class FaultyRanges {
   Transactions coordinated;
   kv::testing::KeyspaceRanges ranges;
   Prng random;
+  uint32_t cluster_version = version_of(Feature::kTransactionSteps);
+  size_t entries = 0;
   double faults = 0;                 ///< The probability of each kind of fault, per command.
   bool coordinator_is_dead = false;  ///< It gets no answer.
   /// Commands for which it returns true are refused.
@@ -143,7 +146,8 @@ class FaultyRanges {
   }
 
   host::WriteResult apply(const SharedBytes& command) {
-    kv::Outcome outcome = ranges.run(key_of(command), command);
+    ++entries;
+    kv::Outcome outcome = ranges.run(key_of(command), command, wall_time_of(env.clock()));
     if (kv::step_kind(command) == kv::Step::Kind::kCut &&
         outcome.code == kv::ResultCode::kApplied) {
       kv::RangeCut cut = *kv::cut_of(outcome);

@@ -1,6 +1,7 @@
 #include "keyspace/txn/attempt.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/assert.h"
@@ -34,26 +35,27 @@ Plan::Plan(admission::Account its_account, SharedBytes encoded, env::MonotonicTi
       bytes(std::move(encoded)),
       command(bytes),
       transaction(transaction_of(command)),
-      keys(kv::keys_of(transaction)),
+      claims(kv::claims_of(transaction)),
       home(kv::remembering_key(transaction)) {}
 
 // The command is copied when it is decoded, and again into the steps. Each item is decoded, is
-// listed among the keys, and has a place for its result.
+// listed among the claims, and has a place for its result.
 size_t Plan::memory_bytes() const {
   constexpr size_t kItemBytes =
-      sizeof(kv::Operation) + sizeof(std::string_view) + sizeof(kv::OperationResult);
+      sizeof(kv::Compare) + sizeof(kv::Claim) + sizeof(kv::OperationResult);
   const size_t items =
       transaction.compares.size() + transaction.then.size() + transaction.otherwise.size();
   return 2 * bytes.size() + items * kItemBytes;
 }
 
 Attempt::Attempt(RangeCaller& ranges, std::shared_ptr<Plan> plan, Transactions::Attempt running,
-                 bool in_order)
+                 Mode mode)
     : ranges_(ranges),
       plan_(std::move(plan)),
       running_(std::move(running)),
-      in_order_(in_order),
+      mode_(mode),
       retry_(ranges.retry_for(plan_->account)),
+      counted_(plan_->transaction.compares.size()),
       then_(plan_->transaction.then.size()),
       otherwise_(plan_->transaction.otherwise.size()),
       read_memory_(plan_->account.memory()) {}
@@ -62,70 +64,110 @@ void Attempt::start(Callback<void(End)> done) {
   MR_ASSERT(running_ != nullptr);
   MR_ASSERT_MSG(parts_.empty(), "an attempt is started twice");
   done_ = std::move(done);
-  divide({0, plan_->keys.size()});
+  divide({}, kv::keyspace_end());
+  if (end_ != End::kLocked) return send_open();
   const auto at_home = std::find_if(open_.begin(), open_.end(),
-                                    [this](Piece piece) { return has(piece, plan_->home); });
+                                    [this](const Piece& piece) { return piece.has(plan_->home); });
   MR_ASSERT_MSG(at_home != open_.end(), "no piece contains the home key");
   const bool is_home_lowest = at_home == open_.begin();
   // The other steps need the id that the begin step returns, so they always follow it. If the home
   // is in the lowest piece and there is at most one other piece, the keys are therefore locked in
   // ascending order anyway. The attempt can then wait for locks without risking a deadlock.
-  if (is_home_lowest && open_.size() <= 2) in_order_ = true;
-  if (!in_order_) under_way_max_ = has_gets(plan_->transaction) ? kReadingLocksMax : SIZE_MAX;
+  if (!is_short() && is_home_lowest && open_.size() <= 2) mode_ = Mode::kInOrder;
+  if (mode_ != Mode::kInOrder) {
+    // Each part of a count has its own bounds, so these steps can be larger than the command.
+    const bool is_large = has_gets(plan_->transaction) || plan_->transaction.counted_keys() > 0;
+    under_way_max_ = is_large ? kReadingLocksMax : SIZE_MAX;
+  }
+  if (is_short()) {
+    at_home_ = std::move(*at_home);
+    open_.erase(at_home);
+    const uint64_t ticket = ranges_.options.transactions->ticket(ranges_.clock);
+    id_ = {std::string(plan_->home), kv::Revision(kv::TxnId::kTicketBit | ticket), number()};
+    return send_open();
+  }
   // The begin step normally locks the piece with the home key too. An ordered attempt must not lock
   // that piece before lower ones, so in that case its begin step has no keys.
   Piece first;
-  if (is_home_lowest || !in_order_) {
+  if (is_home_lowest || mode_ != Mode::kInOrder) {
     first = *at_home;
     open_.erase(at_home);
   }
   send(first);
 }
 
-void Attempt::divide(Piece whole) {
-  MR_ASSERT(whole.first < whole.end);
-  MR_ASSERT(whole.end <= plan_->keys.size());
+std::string Attempt::range_end_of(std::string_view key) const {
+  std::string end = ranges_.service.ranges().find(key).value_or(service::KeyRange()).end;
+  const auto border = plan_->borders.upper_bound(key);
+  return border != plan_->borders.end() && (end.empty() || *border < end) ? *border : end;
+}
+
+void Attempt::divide(std::string_view start, std::string_view end) {
   std::vector<Piece> pieces;
-  std::string end;  // Of the last piece's range.
-  for (size_t i = whole.first; i < whole.end; ++i) {
-    const std::string_view key = plan_->keys[i];
-    if (pieces.empty() || (!end.empty() && key >= end)) {
-      pieces.push_back({i, i});
-      end = ranges_.service.ranges().find(key).value_or(service::KeyRange()).end;
-      const auto border = plan_->borders.upper_bound(key);
-      if (border != plan_->borders.end() && (end.empty() || *border < end)) end = *border;
+  std::string range_end;  // Of the last piece.
+  size_t counted_ranges = 0;
+  bool is_counted = false;
+  for (const kv::Claim& claim : plan_->claims) {
+    std::string from(std::max(start, claim.start));
+    std::string to = claim.is_span() ? std::string(claim.end) : kv::key_after(claim.start);
+    if (end < to) to = end;
+    while (from < to && counted_ranges <= kCountedRangesMax) {
+      if (pieces.empty() || (!range_end.empty() && from >= range_end)) {
+        pieces.push_back({from, {}});
+        range_end = range_end_of(from);
+        is_counted = false;
+      }
+      if (claim.is_span() && !std::exchange(is_counted, true)) ++counted_ranges;
+      from = pieces.back().end = range_end.empty() ? to : std::min(to, range_end);
     }
-    ++pieces.back().end;
   }
   // A piece that is retried goes before the higher ones, which keeps the ascending order.
   open_.insert(open_.begin(), pieces.begin(), pieces.end());
+  const size_t ranges = parts_.size() + under_way_ + open_.size();
+  if (end_ == End::kLocked &&
+      (counted_ranges > kCountedRangesMax || ranges > limits::kTransactionItemsMax)) {
+    error_ = {StatusCode::kTooLarge,
+              "the counts and scans of a transaction may cover at most 64 ranges, and the whole "
+              "transaction 1024: use narrower spans"};
+    end_with(End::kError);
+  }
 }
 
-bool Attempt::has(Piece piece, std::string_view key) const {
-  return piece.first < piece.end && plan_->keys[piece.first] <= key &&
-         key <= plan_->keys[piece.end - 1];
+kv::Transaction Attempt::part_in(const Piece& piece) const {
+  const kv::Transaction& whole = plan_->transaction;
+  kv::Transaction part;
+  for (size_t i = 0; i < whole.compares.size(); ++i) {
+    if (!piece.has(whole.compares[i])) continue;
+    kv::Compare& compare = part.compares.emplace_back(whole.compares[i]);
+    if (!compare.is_count()) continue;
+    compare.key = std::max<std::string_view>(compare.key, piece.start);
+    compare.end = std::min<std::string_view>(compare.end, piece.end);
+    compare.count -= static_cast<uint32_t>(std::min<uint64_t>(compare.count, counted_[i]));
+  }
+  const auto is_here = [&](const kv::Operation& operation) { return piece.has(operation.key); };
+  std::ranges::copy_if(whole.then, std::back_inserter(part.then), is_here);
+  std::ranges::copy_if(whole.otherwise, std::back_inserter(part.otherwise), is_here);
+  return part;
 }
 
-kv::TxnPart Attempt::span_of(Piece piece) const {
-  MR_ASSERT(piece.first < piece.end);
-  return {std::string(plan_->keys[piece.first]), kv::key_after(plan_->keys[piece.end - 1])};
+bool Attempt::may_counts_hold(const Piece& rest) const {
+  for (size_t i = 0; i < counted_.size(); ++i) {
+    const kv::Compare& compare = plan_->transaction.compares[i];
+    if (counted_[i] > compare.count || (counted_[i] < compare.count && !rest.has(compare)))
+      return false;
+  }
+  return true;
 }
 
-void Attempt::send(Piece piece) {
-  MR_ASSERT_MSG(!in_order_ || under_way_ == 0, "an attempt that waits locks one piece at a time");
+void Attempt::send(const Piece& piece) {
+  const bool waits = mode_ == Mode::kInOrder;
+  MR_ASSERT_MSG(!waits || under_way_ == 0, "an attempt that waits locks one piece at a time");
   kv::Step step{.kind = id_ ? kv::Step::Kind::kLock : kv::Step::Kind::kBegin,
                 .id = id_.value_or(kv::TxnId{std::string(plan_->home), {}}),
                 .coordinator = {ranges_.service.node(), *running_},
-                .waits = in_order_};
+                .waits = waits,
+                .part = part_in(piece)};
   step.age_ms = static_cast<uint32_t>((ranges_.clock.now() - plan_->asked) / env::kMillisecond);
-  const auto select = [&](const auto& all, auto& some) {
-    for (const auto& item : all) {
-      if (has(piece, item.key)) some.push_back(item);
-    }
-  };
-  select(plan_->transaction.compares, step.part.compares);
-  select(plan_->transaction.then, step.part.then);
-  select(plan_->transaction.otherwise, step.part.otherwise);
   ++under_way_;
   send_step(ranges_, plan_->account, step.key(), kv::encode_step(step),
             [self = shared_from_this(), piece](RangeReply reply) {
@@ -141,7 +183,7 @@ void Attempt::send_open() {
   if (std::exchange(is_sending_, true)) return;
   while (end_ == End::kLocked && !open_.empty() && under_way_ < under_way_max_) {
     MR_ASSERT_MSG(id_.has_value(), "a lock step before the begin step was applied");
-    const Piece piece = open_.front();
+    const Piece piece = std::move(open_.front());
     open_.pop_front();
     send(piece);
   }
@@ -158,7 +200,7 @@ void Attempt::send_open() {
   std::exchange(done_, nullptr)(end_);
 }
 
-void Attempt::answered(Piece piece, RangeReply reply) {
+void Attempt::answered(const Piece& piece, RangeReply reply) {
   if (!reply.is_ok()) return refused(piece, reply);
   kv::Outcome& outcome = std::get<service::WriteAnswer>(std::get<0>(reply.result)).outcome;
   if (outcome.code == kv::ResultCode::kLocked) return end_with(End::kConflict);
@@ -169,10 +211,10 @@ void Attempt::answered(Piece piece, RangeReply reply) {
     return end_with(End::kError);
   }
   if (!id_) id_ = kv::TxnId{std::string(plan_->home), outcome.revision};
-  if (piece.first < piece.end) take(piece, std::move(outcome));
+  if (!piece.end.empty()) take(piece, std::move(outcome));
 }
 
-void Attempt::refused(Piece piece, const RangeReply& reply) {
+void Attempt::refused(const Piece& piece, const RangeReply& reply) {
   const service::Error& error = reply.error();
   if (error.reason == service::kRangeMoved) {
     plan_->borders.insert({reply.range.start, reply.range.end});
@@ -184,7 +226,7 @@ void Attempt::refused(Piece piece, const RangeReply& reply) {
   Task again = [self = shared_from_this(), piece] {
     MR_ASSERT(self->under_way_ > 0);
     --self->under_way_;
-    self->divide(piece);
+    self->divide(piece.start, piece.end);
     self->send_open();
   };
   const bool may_pass = error.reason == service::kRangeMoved || leaves_doubt(error);
@@ -195,7 +237,7 @@ void Attempt::refused(Piece piece, const RangeReply& reply) {
   // The step may have been applied despite the error, so the abort must cover its keys. A range
   // without a leader is left out, because an abort that waits for it keeps this attempt running. If
   // an earlier copy of the step has left a lock there, the sweeper removes it.
-  if (id_ && error.reason != service::kNoLeader) parts_.push_back(span_of(piece));
+  if (id_ && error.reason != service::kNoLeader) parts_.push_back({piece.start, piece.end});
   if (end_ == End::kLocked) {
     error_ = error;
     failed_range_ = reply.range;
@@ -203,16 +245,16 @@ void Attempt::refused(Piece piece, const RangeReply& reply) {
   end_with(End::kError);
 }
 
-void Attempt::take(Piece piece, kv::Outcome outcome) {
+void Attempt::take(const Piece& piece, kv::Outcome outcome) {
   retry_.progress();
-  parts_.push_back(span_of(piece));
+  parts_.push_back({piece.start, piece.end});
   parts_.back().revision = outcome.revision;
   // Each range evaluates the comparisons of its own keys, and all of them must hold.
   succeeded_ = succeeded_ && outcome.succeeded;
   size_t taken = 0;
   const auto spread = [&](const std::vector<kv::Operation>& branch, auto& results) {
     for (size_t i = 0; i < branch.size(); ++i) {
-      if (!has(piece, branch[i].key) || taken++ >= outcome.results.size()) continue;
+      if (!piece.has(branch[i].key) || taken++ >= outcome.results.size()) continue;
       results[i] = std::move(outcome.results[taken - 1]);
       read_bytes_ += results[i].value.size();
       largest_read_ = std::max(largest_read_, results[i].value.size());
@@ -220,6 +262,11 @@ void Attempt::take(Piece piece, kv::Outcome outcome) {
   };
   spread(plan_->transaction.then, then_);
   spread(plan_->transaction.otherwise, otherwise_);
+  for (size_t i = 0; i < counted_.size(); ++i) {
+    const kv::Compare& compare = plan_->transaction.compares[i];
+    if (!compare.is_count() || !piece.has(compare) || taken++ >= outcome.results.size()) continue;
+    counted_[i] += outcome.results[taken - 1].revision.value;
+  }
   if (taken != outcome.results.size()) {
     error_ = {StatusCode::kInternal, "a range has returned unexpected results for a lock"};
     end_with(End::kError);
@@ -241,9 +288,32 @@ kv::Outcome Attempt::take_outcome() {
   MR_ASSERT(end_ == End::kLocked);
   MR_ASSERT(under_way_ == 0);
   kv::Outcome outcome;
-  outcome.succeeded = succeeded_;
-  outcome.results = std::move(succeeded_ ? then_ : otherwise_);
+  outcome.succeeded = succeeded_ && may_counts_hold({});
+  outcome.results = std::move(outcome.succeeded ? then_ : otherwise_);
   return outcome;
+}
+
+kv::Step Attempt::take_decide() {
+  MR_ASSERT(end_ == End::kLocked);
+  MR_ASSERT(is_short());
+  kv::Outcome others;
+  const auto place = [&](size_t branch, const auto& operations, auto& results) {
+    for (size_t i = 0; i < operations.size(); ++i) {
+      const bool is_at_home = at_home_.has(operations[i].key);
+      places_ += (is_at_home ? kv::Step::kAtHome : kv::Step::kElsewhere)[branch];
+      if (!is_at_home) others.results.push_back(std::move(results[i]));
+    }
+  };
+  place(0, plan_->transaction.then, then_);
+  place(1, plan_->transaction.otherwise, otherwise_);
+  other_results_ = kv::encode_outcome(others, LogIndex()).data;
+  return {.kind = kv::Step::Kind::kDecide,
+          .id = *id_,
+          .coordinator = {ranges_.service.node(), number()},
+          .part = part_in(at_home_),
+          .decision = {succeeded_ && may_counts_hold(at_home_), parts_},
+          .answer = other_results_,
+          .places = places_};
 }
 
 }  // namespace multiraft::keyspace

@@ -29,7 +29,7 @@ struct Plan {
   const SharedBytes bytes;
   const ClientCommand command;
   const kv::Transaction& transaction;
-  const std::vector<std::string_view> keys;  ///< Ascending.
+  const std::vector<kv::Claim> claims;
   const std::string_view home;
   /// Reported by other nodes: the index here stays behind for as long as group 0 has no leader.
   std::set<std::string, std::less<>> borders;
@@ -45,15 +45,25 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
     kError,
   };
 
-  /// `in_order`: locks range by range in ascending order, and waits for keys. Otherwise it locks
-  /// all ranges at once and never waits, because that could make a cycle.
+  enum class Mode : uint8_t {
+    /// Begins at the home, and locks all other ranges at once. It never waits, because that could
+    /// make a cycle.
+    kAtOnce,
+    kInOrder,  ///< Locks range by range in ascending order, and waits for keys.
+    /// Like kAtOnce, but takes a ticket instead of beginning, and leaves out the home's range.
+    kShort,
+  };
+  static constexpr size_t kCountedRangesMax = 64;
+
   Attempt(RangeCaller& ranges, std::shared_ptr<Plan> plan, Transactions::Attempt running,
-          bool in_order);
+          Mode mode);
 
   /// `done` comes when no step is under way any more.
   void start(Callback<void(End)> done);
 
-  /// nullopt unless the begin is known to be applied.
+  uint64_t number() const { return *running_; }
+  bool is_short() const { return mode_ == Mode::kShort; }
+  /// nullopt unless it has a ticket, or the begin is known to be applied.
   const std::optional<kv::TxnId>& id() const { return id_; }
   /// Where it may have locks. After kLocked each has its revision.
   const std::vector<kv::TxnPart>& parts() const { return parts_; }
@@ -62,29 +72,40 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   const service::KeyRange& failed_range() const { return failed_range_; }
   /// After kLocked: the answer for the client, without its revision.
   kv::Outcome take_outcome();
+  /// Instead of that for a short attempt: its kDecide, without an idempotency key. The step points
+  /// into this object.
+  kv::Step take_decide();
 
  private:
-  /// The keys of the plan from `first` on, before `end`.
+  /// The claims of the plan within [start, end). `start` is claimed, unless the piece is empty.
   struct Piece {
-    size_t first = 0;
-    size_t end = 0;
+    std::string start;
+    std::string end;
+
+    bool has(std::string_view key) const { return start <= key && key < end; }
+    bool has(const kv::Compare& compare) const {
+      return compare.is_count() ? compare.key < end && start < compare.end : has(compare.key);
+    }
   };
 
-  /// Puts the pieces of `whole`, one per range, at the front of those that are open.
-  void divide(Piece whole);
-  bool has(Piece piece, std::string_view key) const;
-  kv::TxnPart span_of(Piece piece) const;
-  void send(Piece piece);
+  /// Puts the pieces of [start, end), one per range, at the front of those that are open.
+  void divide(std::string_view start, std::string_view end);
+  std::string range_end_of(std::string_view key) const;
+  /// Its counts point into `piece`, and expect the keys that no other range has reported.
+  kv::Transaction part_in(const Piece& piece) const;
+  /// False if a count is certainly wrong, whatever keys `rest` has.
+  bool may_counts_hold(const Piece& rest) const;
+  void send(const Piece& piece);
   void send_open();
-  void answered(Piece piece, RangeReply reply);
-  void refused(Piece piece, const RangeReply& reply);
-  void take(Piece piece, kv::Outcome outcome);
+  void answered(const Piece& piece, RangeReply reply);
+  void refused(const Piece& piece, const RangeReply& reply);
+  void take(const Piece& piece, kv::Outcome outcome);
   void end_with(End end);
 
   RangeCaller& ranges_;
   const std::shared_ptr<Plan> plan_;
   const Transactions::Attempt running_;
-  bool in_order_;
+  Mode mode_;
   Callback<void(End)> done_;
   Retry retry_;
   std::optional<kv::TxnId> id_;
@@ -98,11 +119,17 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
 
   std::vector<kv::TxnPart> parts_;
   bool succeeded_ = true;
+  std::vector<uint64_t> counted_;  ///< For each comparison, the keys that the ranges have found.
   std::vector<kv::OperationResult> then_;
   std::vector<kv::OperationResult> otherwise_;
   MemoryCharge read_memory_;
   size_t read_bytes_ = 0;
   size_t largest_read_ = 0;
+
+  // -- For a short attempt.
+  Piece at_home_;
+  std::string places_;
+  SharedBytes other_results_;
 };
 
 }  // namespace multiraft::keyspace

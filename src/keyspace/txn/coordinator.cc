@@ -5,7 +5,12 @@
 // - Before it has sent a commit, no failure can apply anything, because nobody else sends one.
 // - If every copy of the commit was refused or found no record, the attempt will never commit.
 // - If a copy got no response, only the record can tell. Without it the outcome is unknown.
+//
+// The first attempt is usually a short one, in which a decide step takes the place of the begin and
+// the commit. It has an idempotency key and a stamp. Later attempts have the same ones, so they may
+// start even if the decide got no response.
 
+#include <algorithm>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -23,16 +28,37 @@
 namespace multiraft::keyspace {
 namespace {
 
+/// Larger transactions gain little from saving two entries, and a conflict would waste more.
+constexpr size_t kShortBytesMax = limits::kMiB;
+
+/// A short attempt locks the other ranges before it hears from the home. Those locks would stay for
+/// as long as the home has no majority, so it is not made if that is likely.
+bool may_be_short(RangeCaller& ranges, const Plan& plan) {
+  if (!plan.transaction.writes() || plan.bytes.size() > kShortBytesMax ||
+      !has_feature(ranges.peers.cluster_version(), Feature::kShortCommits)) {
+    return false;
+  }
+  const std::optional<service::KeyRange> home = ranges.service.ranges().find(plan.home);
+  if (!home) return false;
+  const std::vector<service::MemberAddress> members = ranges.service.members_of(home->id);
+  const auto silent = std::ranges::count_if(members, [&](const service::MemberAddress& member) {
+    return member.node != ranges.service.node() && ranges.peers.is_silent(member.node);
+  });
+  return silent == 0 || 2 * silent < std::ssize(members);
+}
+
 class Coordination : public std::enable_shared_from_this<Coordination> {
  public:
   Coordination(RangeCaller& ranges, const Caller& caller, std::shared_ptr<Plan> plan,
                RangeCaller::Done done)
       : ranges_(ranges),
-        first_attempt_(caller.first_attempt_ms),
+        first_attempt_(plan->transaction.token.empty() ? 0 : caller.first_attempt_ms),
         shared_(*ranges.options.transactions),
         plan_(std::move(plan)),
         done_(std::move(done)),
-        retry_(ranges.retry_for(caller.account)) {}
+        retry_(ranges.retry_for(caller.account)),
+        mode_(may_be_short(ranges, *plan_) ? Attempt::Mode::kShort : Attempt::Mode::kAtOnce),
+        token_(plan_->transaction.token) {}
 
   void start() {
     MR_ASSERT_MSG(!is_unsure_, "a new attempt after a commit with an unknown outcome");
@@ -44,7 +70,8 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     }
     // The attempt owns this object through its callback. To avoid a cycle, only its steps in flight
     // own the attempt until the first phase ends.
-    const auto attempt = std::make_shared<Attempt>(ranges_, plan_, std::move(running), in_order_);
+    const auto attempt = std::make_shared<Attempt>(ranges_, plan_, std::move(running), mode_);
+    if (mode_ == Attempt::Mode::kShort) mode_ = Attempt::Mode::kAtOnce;
     attempt->start([self = shared_from_this(), weak = std::weak_ptr(attempt)](Attempt::End end) {
       self->attempt_ = weak.lock();
       MR_ASSERT(self->attempt_ != nullptr);
@@ -54,23 +81,28 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
 
  private:
   void locked(Attempt::End end) {
-    if (end == Attempt::End::kLocked) return decide();
+    if (end == Attempt::End::kLocked) return attempt_->is_short() ? decide() : commit();
     const service::Error error = attempt_->error();
     failed_range_ = attempt_->failed_range();
-    release(nullptr);
+    attempt_->is_short() ? drop() : release(nullptr);
+    retry_or_fail(end, error);
+  }
+
+  void retry_or_fail(Attempt::End end, const service::Error& error = {}) {
     if (end == Attempt::End::kTooLarge) return refuse_size();
     if (end == Attempt::End::kFenced) {
       return again({StatusCode::kUnavailable, "transactions are paused for a backup: try again"});
     }
     // The first attempt locks all ranges at once, and cannot wait because that could deadlock.
     // Later attempts lock in ascending order and wait in the queues, so they do not starve.
-    if (end == Attempt::End::kConflict && !std::exchange(in_order_, true)) {
+    if (end == Attempt::End::kConflict &&
+        std::exchange(mode_, Attempt::Mode::kInOrder) != Attempt::Mode::kInOrder) {
       MR_COVERAGE("transaction meets a lock and starts again in order");
       ++shared_.repeated;
       return start();
     }
     if (end == Attempt::End::kConflict) return again(given_up());
-    // The outcome of a step is unknown, but that of the transaction is not: no commit was sent.
+    // The outcome of a step is unknown, but no commit was sent, so another attempt is safe.
     if (error.code == StatusCode::kUnknownOutcome) {
       return again(
           {StatusCode::kUnavailable, "a range of the transaction has not responded: try again"});
@@ -82,15 +114,85 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     error.reason == service::kRangeMoved ? again(error) : fail(error);
   }
 
+  /// Gives the step the idempotency key.
+  void identify(kv::Step& step) {
+    step.token = token_;
+    step.fingerprint = kv::crc64(plan_->bytes);
+    // If no earlier attempt of this node can commit any more, its own time may be a new one.
+    if (first_attempt_) {
+      step.stamp = kv::Stamp{first_attempt_};
+    } else if (has_stamps(ranges_.peers)) {
+      step.stamp =
+          kv::Stamp{std::exchange(accepted_time_, {}).value_or(wall_time_of(ranges_.clock))};
+    }
+  }
+
+  // -- The second phase of a short attempt.
+
   void decide() {
+    kv::Step step = attempt_->take_decide();
+    if (step.answer.size() > kShortBytesMax) {
+      drop();
+      return start();
+    }
+    // The space keeps it apart from the keys of HTTP clients.
+    if (token_.empty()) token_ = " " + std::to_string(attempt_->number());
+    identify(step);
+    send_step(ranges_, plan_->account, plan_->home, kv::encode_step(step),
+              [self = shared_from_this(), stamp = *step.stamp](RangeReply reply) {
+                reply.is_ok() ? self->decided(std::move(reply)) : self->decide_failed(reply, stamp);
+              });
+  }
+
+  void decide_failed(const RangeReply& reply, const kv::Stamp& stamp) {
+    const service::Error& error = reply.error();
+    failed_range_ = reply.range;
+    if (leaves_doubt(error)) {
+      MR_COVERAGE("decide step gets no response");
+      may_have_decided_ = true;
+      first_attempt_ = stamp.first_attempt;
+    }
+    const bool has_moved = error.reason == service::kRangeMoved;
+    if (has_moved) plan_->borders.insert({reply.range.start, reply.range.end});
+    // A home that has not accepted the step would not accept an abort either, and needs none.
+    error.code == StatusCode::kUnavailable && !has_moved ? drop() : release(nullptr);
+    retry_or_fail(Attempt::End::kError, error);
+  }
+
+  void decided(RangeReply reply) {
+    if (is_about_token(outcome_of(reply))) return token_answered(std::move(reply));
+    outcome_ = outcome_of(reply);
+    const kv::ResultCode code = outcome_.code;
+    if (code == kv::ResultCode::kApplied) {
+      MR_COVERAGE("transaction commits with a decide step");
+      finish({outcome_.succeeded, attempt_->parts()});
+      return succeed(reply);
+    }
+    if (code == kv::ResultCode::kEnded) {
+      MR_COVERAGE("decide step has a void ticket");
+      shared_.note_ticket_floor(outcome_.revision.value, ranges_.clock);
+      release(nullptr);
+      ++shared_.repeated;
+      return start();
+    }
+    // The home has voided the ticket.
+    drop();
+    if (code == kv::ResultCode::kAddFailed) return succeed(reply);
+    if (code == kv::ResultCode::kTooLarge) return refuse_size();
+    retry_or_fail(code == kv::ResultCode::kFenced ? Attempt::End::kFenced
+                                                  : Attempt::End::kConflict);
+  }
+
+  // -- The second phase of an attempt that has begun.
+
+  void commit() {
     MR_ASSERT_MSG(attempt_->id().has_value(), "keys are locked without a transaction id");
     outcome_ = attempt_->take_outcome();
     const kv::Transaction& transaction = plan_->transaction;
     if (!transaction.writes() && transaction.token.empty()) return confirm_reads();
     kv::Step step{.kind = kv::Step::Kind::kCommit,
                   .id = *attempt_->id(),
-                  .decision = {outcome_.succeeded, attempt_->parts()},
-                  .token = transaction.token};
+                  .decision = {outcome_.succeeded, attempt_->parts()}};
     // If an add has failed, the transaction commits without effects. Unlike an abort, that stores
     // the failure with the idempotency key, so that a late copy of the request cannot succeed.
     if (kv::fail_at_first_failed_add(outcome_)) {
@@ -99,17 +201,10 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     SharedBytes answer;
     // The home range stores the response with the idempotency key in the commit entry, so the
     // transaction is never applied without being remembered.
-    if (!step.token.empty()) {
+    if (!token_.empty()) {
       answer = kv::encode_outcome(outcome_, LogIndex()).data;
-      step.fingerprint = kv::crc64(plan_->bytes);
       step.answer = answer;
-      // No earlier attempt of this node can commit any more, so its own time may be a new one.
-      if (first_attempt_) {
-        step.stamp = kv::Stamp{first_attempt_};
-      } else if (has_stamps(ranges_.peers)) {
-        step.stamp =
-            kv::Stamp{std::exchange(accepted_time_, {}).value_or(wall_time_of(ranges_.clock))};
-      }
+      identify(step);
     }
     commit_ = kv::encode_step(step);
     if (commit_.size() + sizeof(kv::WallTime) > limits::kProposalBytesMax) {
@@ -159,28 +254,10 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     MR_ASSERT(attempt_ != nullptr);
     MR_ASSERT(attempt_->id().has_value());
     const kv::Outcome& answer = outcome_of(reply);
-    // The home range has aborted the attempt, so no copy of this commit was applied.
-    if (answer.code == kv::ResultCode::kForgotten && !first_attempt_) {
-      is_unsure_ = false;
-      accepted_time_ = kv::WallTime(answer.revision.value);
-      release(nullptr);
-      return again(stamp_refused_error());
-    }
-    // It knew the idempotency key, or may have known it, and has aborted instead of committing.
-    if (answer.replayed || answer.code == kv::ResultCode::kOtherRequest ||
-        answer.code == kv::ResultCode::kForgotten ||
-        answer.code == kv::ResultCode::kResponseDropped) {
-      release(nullptr);
-      ++(answer.code == kv::ResultCode::kForgotten ? shared_.unknown : shared_.completed);
-      return done_(without_stamp_results(std::move(reply)));
-    }
+    if (is_about_token(answer)) return token_answered(std::move(reply));
     if (std::optional<kv::Decision> decision = kv::decision_of(answer)) {
       MR_COVERAGE("transaction commits across ranges");
-      const kv::TxnId id = *attempt_->id();
-      // The client need not wait for the other ranges. Their keys stay locked until they are
-      // finished, and linearizable reads wait for those locks. The callback keeps the attempt
-      // registered as running, so that sweepers leave it alone.
-      complete(ranges_, id, std::move(*decision), [running = std::move(attempt_)] {});
+      finish(std::move(*decision));
       return succeed(reply);
     }
     release(nullptr);
@@ -188,6 +265,51 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     // applied, and a sweeper may have completed and forgotten the transaction. A new attempt could
     // then apply it twice.
     is_unsure_ ? fail(given_up()) : again(given_up());
+  }
+
+  // -- The end of an attempt.
+
+  /// The home knew the idempotency key, or may have known it, so this step has not committed.
+  static bool is_about_token(const kv::Outcome& answer) {
+    return answer.replayed || answer.code == kv::ResultCode::kOtherRequest ||
+           answer.code == kv::ResultCode::kForgotten ||
+           answer.code == kv::ResultCode::kResponseDropped;
+  }
+
+  void token_answered(RangeReply reply) {
+    kv::Outcome& answer = std::get<service::WriteAnswer>(std::get<0>(reply.result)).outcome;
+    const bool is_forgotten = answer.code == kv::ResultCode::kForgotten;
+    release(nullptr);
+    // The home range has aborted the attempt, so no copy of this step was applied.
+    if (is_forgotten && !first_attempt_) {
+      is_unsure_ = false;
+      accepted_time_ = kv::WallTime(answer.revision.value);
+      return again(stamp_refused_error());
+    }
+    // A client without an idempotency key must not hear about this node's own.
+    if (plan_->transaction.token.empty()) {
+      if (is_forgotten)
+        return fail({StatusCode::kUnavailable, "its first range can no longer tell"});
+      answer.replayed = false;
+    }
+    ++(is_forgotten ? shared_.unknown : shared_.completed);
+    done_(without_stamp_results(std::move(reply)));
+  }
+
+  /// The client need not wait for the other ranges. Their keys stay locked until they are finished,
+  /// and linearizable reads wait for those locks. The callback keeps the attempt registered as
+  /// running, so that sweepers leave it alone.
+  void finish(kv::Decision decision) {
+    const std::shared_ptr<Attempt> attempt = std::move(attempt_);
+    complete(
+        ranges_, *attempt->id(), std::move(decision),
+        [running = shared_.prolong(attempt->number())] {}, attempt);
+  }
+
+  /// Unlocks a short attempt that certainly cannot commit, without asking the home.
+  void drop() {
+    const std::shared_ptr<Attempt> attempt = std::move(attempt_);
+    if (attempt->id()) drop_locks(ranges_, *attempt->id(), attempt->parts(), [attempt] {});
   }
 
   /// Aborts the attempt in the background. Without an id there is nothing to name in an abort, so a
@@ -224,6 +346,8 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
 
   void refuse_size() {
     MR_ASSERT_MSG(!is_unsure_, "a transaction that may have committed is refused");
+    if (may_have_decided_)
+      return fail({StatusCode::kTooLarge, "its values have grown too large for a retry"});
     ++shared_.failed;
     kv::Outcome outcome;
     outcome.code = kv::ResultCode::kTooLarge;
@@ -231,6 +355,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   }
 
   void fail(service::Error error) {
+    is_unsure_ = is_unsure_ || may_have_decided_;
     ++(is_unsure_ ? shared_.unknown : shared_.failed);
     if (is_unsure_) {
       error = {StatusCode::kUnknownOutcome, "the transaction may have committed; " + error.detail};
@@ -241,19 +366,22 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   }
 
   RangeCaller& ranges_;
-  const kv::WallTime first_attempt_;           ///< The client's; 0: it has sent none.
+  /// The client's, or that of a decide without a response; 0: there is none.
+  kv::WallTime first_attempt_;
   std::optional<kv::WallTime> accepted_time_;  ///< Named by the home range when it refused a stamp.
   Transactions& shared_;
   const std::shared_ptr<Plan> plan_;
   RangeCaller::Done done_;
   Retry retry_;
-  bool in_order_ = false;
+  Attempt::Mode mode_;  ///< Of the next attempt.
+  std::string token_;   ///< The client's idempotency key, or this node's once it has sent a decide.
   std::shared_ptr<Attempt> attempt_;  ///< From the end of its first phase until it is released.
   kv::Outcome outcome_;
   SharedBytes commit_;
   Retry commit_retry_;
   service::KeyRange failed_range_;  ///< The last one that has returned an error.
   bool is_unsure_ = false;          ///< A commit has got no answer.
+  bool may_have_decided_ = false;   ///< A decide has got none.
 };
 
 bool is_too_large(const RangeReply& reply) {
@@ -291,9 +419,8 @@ RangeCaller::Done look_up_after_failure(RangeCaller& ranges, const Caller& calle
 
 void coordinate(RangeCaller& ranges, const Caller& caller, SharedBytes command,
                 RangeCaller::Done done) {
-  if (kv::has_add(command.view()) &&
-      !has_feature(ranges.peers.cluster_version(), Feature::kCounters)) {
-    return done(failed_reply(no_add_error()));
+  if (auto refused = upgrade_error(command, ranges.peers.cluster_version())) {
+    return done(failed_reply(std::move(*refused)));
   }
   auto plan = std::make_shared<Plan>(caller.account, std::move(command), ranges.clock.now());
   Result<admission::Charge> memory = caller.account.charge(plan->memory_bytes());

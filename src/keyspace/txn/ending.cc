@@ -8,11 +8,6 @@
 namespace multiraft::keyspace {
 namespace {
 
-/// No client waits for a record to be removed. Forget steps are therefore sent together at
-/// multiples of this interval, where they share one sync of the log. Otherwise a client's next
-/// transaction would wait behind the sync that forgets its previous one.
-constexpr int64_t kForgetEveryNs = 50 * env::kMillisecond;
-
 struct Delivery {
   RangeCaller& ranges;
   std::string key;
@@ -114,19 +109,25 @@ bool leaves_doubt(const service::Error& error) {
          error.code == StatusCode::kIoError || error.code == StatusCode::kCorruption;
 }
 
-void complete(RangeCaller& ranges, kv::TxnId id, kv::Decision decision, Task done) {
-  auto forget = [&ranges, id, done = std::move(done)](bool are_finished) mutable {
+void complete(RangeCaller& ranges, kv::TxnId id, kv::Decision decision, Task done,
+              std::shared_ptr<const void> kept) {
+  auto forget = [&ranges, id, done = std::move(done),
+                 kept = std::move(kept)](bool are_finished) mutable {
     // The record must outlive every lock of the decision. Without it a sweeper would take a
     // remaining lock for that of an aborted transaction, and drop a committed write.
     if (!are_finished) return done();
-    ranges.later(kForgetEveryNs - ranges.clock.now().ns % kForgetEveryNs,
-                 [&ranges, id, done = std::move(done)]() mutable {
-                   deliver_step(ranges, {.kind = kv::Step::Kind::kForget, .id = id},
-                                [done = std::move(done)](const RangeReply&) mutable { done(); });
-                 });
+    ranges.forgets.add(std::move(id), std::move(done));
   };
   std::make_shared<Finisher>(ranges, std::move(id), decision.succeeded, std::move(forget))
       ->start(std::move(decision.parts));
+}
+
+void drop_locks(RangeCaller& ranges, kv::TxnId id, std::vector<kv::TxnPart> locks, Task done) {
+  // No lock has revision 0, so these finish steps write nothing.
+  for (kv::TxnPart& part : locks) part.revision = {};
+  std::make_shared<Finisher>(ranges, std::move(id), false, [done = std::move(done)](bool) mutable {
+    done();
+  })->start(std::move(locks));
 }
 
 void settle(RangeCaller& ranges, kv::TxnId id, std::vector<kv::TxnPart> locks,
@@ -148,11 +149,7 @@ void settle(RangeCaller& ranges, kv::TxnId id, std::vector<kv::TxnPart> locks,
                  const bool has_ended = outcome.code == kv::ResultCode::kEnded ||
                                         outcome.code == kv::ResultCode::kApplied;
                  if (!has_ended || !outcome.results.empty()) return done();
-                 // No lock has revision 0, so these finish steps write nothing.
-                 for (kv::TxnPart& part : locks) part.revision = {};
-                 std::make_shared<Finisher>(ranges, std::move(id), false,
-                                            [done = std::move(done)](bool) mutable { done(); })
-                     ->start(std::move(locks));
+                 drop_locks(ranges, std::move(id), std::move(locks), std::move(done));
                });
 }
 

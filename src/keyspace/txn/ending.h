@@ -1,6 +1,7 @@
 #pragma once
 // Sending steps, and the end of a transaction, which is the same for coordinator and sweeper.
 
+#include <memory>
 #include <vector>
 
 #include "keyspace/range_caller.h"
@@ -20,8 +21,11 @@ void deliver_step(RangeCaller& ranges, const kv::Step& step, RangeCaller::Done d
 bool leaves_doubt(const service::Error& error);
 
 /// Finishes the parts of a committed transaction, and then forgets it. What fails is left to the
-/// sweeper. `done` comes in any case.
-void complete(RangeCaller& ranges, kv::TxnId id, kv::Decision decision, Task done);
+/// sweeper. `done` comes in any case. `kept` is released once the parts are finished.
+void complete(RangeCaller& ranges, kv::TxnId id, kv::Decision decision, Task done,
+              std::shared_ptr<const void> kept = nullptr);
+/// Drops the locks in these spans of a transaction that can never commit.
+void drop_locks(RangeCaller& ranges, kv::TxnId id, std::vector<kv::TxnPart> locks, Task done);
 
 /// Asks the home to abort, and does what the answer says: completes the transaction if it has
 /// committed, and otherwise drops its locks in these spans. `found` gets the home's answer at once,

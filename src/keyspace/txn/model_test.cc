@@ -132,6 +132,9 @@ class Bank : kv::ChangeFeed {
   void send(const Transfer& order) {
     kv::Transaction transaction;
     transaction.token = order.token;
+    if (world.cluster_version == kNewestClusterVersion && order.number % 4 == 0) {
+      transaction.compares.push_back(kv::count_compare("b", "e", 3));
+    }
     for (size_t i = 0; i < 2; ++i) {
       transaction.compares.push_back(
           {kv::Compare::Kind::kValue, order.keys[i], {}, order.before[i]});
@@ -197,6 +200,7 @@ void run_seeds(EngineKind kind, uint64_t seeds) {
   for (uint64_t seed = 1; seed <= seeds && !::testing::Test::HasFailure(); ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     Bank bank(kind, seed);
+    if (seed % 4 < 2) bank.world.cluster_version = kNewestClusterVersion;
     bank.world.faults = seed % 2 == 0 ? 0.04 : 0.005;
     const int64_t pace = seed % 2 == 0 ? 400 * env::kMillisecond : 20 * env::kMillisecond;
     bank.run(40 * pace, [&] {
@@ -213,7 +217,7 @@ void run_seeds(EngineKind kind, uint64_t seeds) {
   for (const uint64_t count : counts) EXPECT_GE(count, seeds);
 }
 
-TEST(TransactionModel, UnderFaults_KeepsTheTotal) { run_seeds(EngineKind::kMemory, 120); }
+TEST(TransactionModel, UnderFaults_KeepsTheTotal) { run_seeds(EngineKind::kMemory, 240); }
 TEST(TransactionModel, UnderFaultsInRocksDb_KeepsTheTotal) { run_seeds(EngineKind::kRocks, 4); }
 
 TEST(TransactionModel, RangeThatIsDownForLong_StillGetsItsPart) {
@@ -352,6 +356,112 @@ TEST(TransactionModel, WaitingCommand_DoesNotStandInTheLinesOfHigherKeys) {
   });
   EXPECT_EQ(order, "bacde");
   EXPECT_EQ(bank.world.refused_for_locks, 0);
+}
+
+/// Two ranges that meet at "w", in a cluster of the newest version.
+class ShortCommit : public ::testing::Test {
+ protected:
+  ShortCommit() {
+    world_.cluster_version = kNewestClusterVersion;
+    world_.ranges.split("w");
+  }
+  void send(const kv::Transaction& transaction) {
+    world_.coordinator.router.transact(
+        world_.coordinator.router.local_caller(), transaction,
+        [this](Answer answer) { answers_.push_back(std::move(answer)); });
+  }
+  std::string value_of(std::string_view key) {
+    const auto found = world_.ranges[key].get(key);
+    return *found ? std::string((*found)->value.view()) : "none";
+  }
+
+  const kv::Transaction adds_{{}, {{Op::kAdd, "v", {}, 0, 1}, {Op::kAdd, "z", {}, 0, 2}}, {}};
+  std::vector<Answer> answers_;
+  Bank bank_{EngineKind::kMemory, 1};
+  FaultyRanges& world_ = bank_.world;
+};
+
+TEST_F(ShortCommit, Transfers_TakeAboutThreeEntries_EvenAfterAClockWasAhead) {
+  const kv::TxnId ahead{"v", kv::Revision(kv::TxnId::kTicketBit | uint64_t{1} << 60)};
+  world_.ranges.run("v", kv::encode_step({.kind = kv::Step::Kind::kAbort, .id = ahead}));
+  bank_.run(2 * env::kSecond, [&] {
+    for (int i = 0; i < 100; ++i) world_.after(i * 15 * env::kMillisecond, [&] { send(adds_); });
+  });
+  EXPECT_EQ(value_of("v") + " " + value_of("z"), "100 200");
+  EXPECT_LT(world_.entries, 340U);
+}
+
+TEST_F(ShortCommit, DecideThatIsForgottenBeforeItsResponse_IsAppliedOnce) {
+  world_.unanswered = kv::Step::Kind::kDecide;
+  world_.suspects_coordinator = true;
+  bank_.run(3 * env::kSecond, [&] { send(adds_); });
+  ASSERT_TRUE(answers_.at(0).is_ok());
+  EXPECT_FALSE(answers_[0].value().outcome.replayed);
+  EXPECT_EQ(value_of("v") + value_of("z"), "12");
+}
+
+TEST_F(ShortCommit, DecideWithoutAResponse_IsNeverReportedAsNotApplied) {
+  world_.unanswered = kv::Step::Kind::kDecide;
+  world_.refuses = [](const SharedBytes& step) {
+    return kv::step_kind(step) == kv::Step::Kind::kBegin;
+  };
+  bank_.run(3 * env::kSecond, [&] { send(adds_); });
+  EXPECT_EQ(answers_.at(0).error().code, StatusCode::kUnknownOutcome);
+  EXPECT_EQ(value_of("v") + value_of("z"), "12");
+}
+
+TEST_F(ShortCommit, DecideThatComesAfterItsLocksWereSwept_DoesNotCommit) {
+  world_.held_up = kv::Step::Kind::kDecide;
+  world_.suspects_coordinator = true;
+  bank_.run(3 * env::kSecond, [&] { send(adds_); });
+  EXPECT_EQ(value_of("v") + value_of("z"), "12");
+}
+
+TEST_F(ShortCommit, HomeWithoutALeader_LeavesNoLockElsewhere) {
+  world_.refuses = [](const SharedBytes& step) { return kv::decode_step(step)->key() == "v"; };
+  bank_.run(env::kSecond, [&] { send(adds_); });
+  EXPECT_EQ(answers_.at(0).error().code, StatusCode::kUnavailable);
+  EXPECT_EQ(value_of("z"), "none");
+}
+
+TEST_F(ShortCommit, Count_HoldsOnlyForTheSumOfAllRanges) {
+  for (const char* border : {"b", "d"}) world_.ranges.split(border);
+  std::vector<kv::Transaction> all;
+  for (const char* home : {"a", "c", "e"}) {
+    for (uint64_t count = 0; count < 6; ++count) {
+      for (const Op op : {Op::kGet, Op::kPut}) {
+        all.push_back({{{kv::Compare::Kind::kExists, home}, kv::count_compare("b", "x", count)},
+                       {{op, "z"}},
+                       {}});
+      }
+    }
+  }
+  bank_.run(4 * env::kSecond, [&] {
+    int64_t at_ns = 0;
+    for (const kv::Transaction& each : all)
+      world_.after(at_ns += 100 * env::kMillisecond, [&] { send(each); });
+  });
+  for (size_t i = 0; i < all.size(); ++i) {
+    EXPECT_EQ(answers_.at(i).value().outcome.succeeded, all[i].compares[1].count == 4) << i;
+  }
+}
+
+TEST_F(ShortCommit, ClientsWithOverlappingSpans_AllGetOn) {
+  world_.ranges.split("y");
+  const std::vector<kv::Transaction> orders = {
+      adds_,
+      {{kv::count_compare("u", "", 2)}, {{Op::kPut, "x"}}, {}},
+      {{kv::count_compare("x", "zz", 1), kv::count_compare("v", "w1", 1)},
+       {{Op::kDelete, "x"}},
+       {}},
+      {{kv::count_compare("w", "y", 0)}, {{Op::kPut, "x"}}, {}},
+      {{}, {{Op::kPut, "y1"}, {Op::kPut, "u"}}, {}}};
+  std::vector<int> answers(30);
+  bank_.run(6 * env::kSecond, [&] {
+    for (size_t i = 0; i < answers.size(); ++i) bank_.loop(orders[i % orders.size()], answers[i]);
+    world_.after(3 * env::kSecond, [&] { world_.ranges.merge("y"); });
+  });
+  for (const int count : answers) EXPECT_GE(count, 6);
 }
 
 }  // namespace

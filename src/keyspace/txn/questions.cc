@@ -25,22 +25,19 @@ void ask_question(RangeCaller& ranges, NodeId node, uint8_t question, uint64_t a
 }
 
 std::string encode_lock_report(const kv::TxnRows& rows, kv::WallTime now) {
-  const auto age_ms = [now](const kv::Lock& lock) {
-    return std::max(now, lock.holder->since).value - lock.holder->since.value;
+  const auto age_ms = [now](const kv::Holder& holder) {
+    return std::max(now, holder.since).value - holder.since.value;
   };
-  using Row = decltype(rows.locks)::value_type;
-  std::vector<const Row*> oldest;
-  for (const Row& row : rows.locks) {
+  std::vector<std::pair<const std::string*, const kv::Holder*>> oldest;
+  rows.for_each_lock([&](const std::string& key, const kv::Holder& holder) {
     const auto place = std::ranges::find_if(
-        oldest, [&](const Row* other) { return age_ms(other->second) < age_ms(row.second); });
-    oldest.insert(place, &row);
+        oldest, [&](const auto& other) { return age_ms(*other.second) < age_ms(holder); });
+    oldest.emplace(place, &key, &holder);
     if (oldest.size() > LockReport::kListedMax) oldest.pop_back();
-  }
-  std::string bytes = encode_fields(uint64_t{rows.locks.size()});
-  for (const Row* row : oldest) {
-    const kv::Holder& holder = *row->second.holder;
-    bytes +=
-        encode_fields(row->first, holder.id.home, holder.coordinator.node, age_ms(row->second));
+  });
+  std::string bytes = encode_fields(uint64_t{rows.locks.size() + rows.spans.size()});
+  for (const auto& [key, holder] : oldest) {
+    bytes += encode_fields(*key, holder->id.home, holder->coordinator.node, age_ms(*holder));
   }
   return bytes;
 }

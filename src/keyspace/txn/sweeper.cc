@@ -41,22 +41,22 @@ void Sweeper::note_rows(GroupId range, const kv::TxnRows& rows) {
   for (const auto& [id, holder] : rows.records) note(range, id).coordinator = holder.coordinator;
   // Looking up a transaction copies its home key, so it is done once for each holder.
   struct Held {
-    Seen* seen;
+    const std::string* first_key;
     const std::string* last_key;
   };
   absl::flat_hash_map<const kv::Holder*, Held> holders;
-  for (const auto& [key, lock] : rows.locks) {
-    const auto [held, is_new] = holders.try_emplace(lock.holder.get());
-    held->second.last_key = &key;
-    if (!is_new) continue;
-    Seen& seen = note(range, lock.holder->id);
-    seen.coordinator = lock.holder->coordinator;
-    if (seen.locks.empty()) seen.locks.push_back({key, {}});
-    held->second.seen = &seen;
-  }
+  rows.for_each_lock([&](const std::string& key, const kv::Holder& holder) {
+    Held& held = holders.try_emplace(&holder, Held{&key, &key}).first->second;
+    if (key < *held.first_key) held.first_key = &key;
+    if (key > *held.last_key) held.last_key = &key;
+  });
   for (const auto& [holder, held] : holders) {
-    std::string& end = held.seen->locks.front().end;
-    end = std::max(end, kv::key_after(*held.last_key));
+    Seen& seen = note(range, holder->id);
+    seen.coordinator = holder->coordinator;
+    if (seen.locks.empty()) seen.locks.push_back({*held.first_key, {}});
+    kv::TxnPart& all = seen.locks.front();
+    all.start = std::min(all.start, *held.first_key);
+    all.end = std::max(all.end, kv::key_after(*held.last_key));
   }
   for (const auto& [start, fence] : rows.fences)
     note(range, {start, fence.revision}).is_fence = true;

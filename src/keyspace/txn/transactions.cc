@@ -6,16 +6,21 @@
 
 namespace multiraft::keyspace {
 
-Transactions::Attempt Transactions::start(uint64_t number) {
+Transactions::Attempt Transactions::start(uint64_t number) { return add(number, true); }
+Transactions::Attempt Transactions::prolong(uint64_t number) { return add(number, false); }
+
+Transactions::Attempt Transactions::add(uint64_t number, bool counts) {
   {
     const MutexLock lock(running_->mutex);
-    if (running_->numbers.size() >= limit_of("attempts", kAttemptsMax, 2)) return nullptr;
+    if (counts && running_->counted >= limit_of("attempts", kAttemptsMax, 2)) return nullptr;
     running_->numbers.insert(number);
+    running_->counted += counts ? 1 : 0;
   }
-  return {new uint64_t(number), [running = running_](const uint64_t* ended) {
+  return {new uint64_t(number), [running = running_, counts](const uint64_t* ended) {
             const std::unique_ptr<const uint64_t> owned(ended);
             const MutexLock lock(running->mutex);
-            running->numbers.erase(*owned);
+            running->numbers.erase(running->numbers.find(*owned));
+            running->counted -= counts ? 1 : 0;
           }};
 }
 
@@ -35,14 +40,25 @@ bool Transactions::has_failed(NodeId coordinator, env::MonotonicTime since) cons
   return failure != failures_.end() && since < failure->second;
 }
 
+uint64_t Transactions::ticket(const env::Clock& clock) const {
+  return static_cast<uint64_t>(clock.wall_ns()) / 1'000 + ticket_lead_us_;
+}
+
+void Transactions::note_ticket_floor(uint64_t floor, const env::Clock& clock) {
+  const MutexLock lock(mutex_);
+  if (const uint64_t now = ticket(clock); now <= floor) ticket_lead_us_ += floor + 1 - now;
+}
+
 TransactionStats Transactions::stats(kv::WallTime now) {
   TransactionStats stats{completed, failed, unknown, repeated, swept};
   kv::WallTime oldest = now;
   for (const auto& table : tables_.busy()) {
     table->inspect([&](const kv::TxnRows& rows) {
-      stats.locks += rows.locks.size();
+      stats.locks += rows.locks.size() + rows.spans.size();
       stats.records += rows.records.size();
-      for (const auto& entry : rows.locks) oldest = std::min(oldest, entry.second.holder->since);
+      rows.for_each_lock([&](const std::string&, const kv::Holder& holder) {
+        oldest = std::min(oldest, holder.since);
+      });
     });
   }
   stats.oldest_lock_ms = now.value - oldest.value;

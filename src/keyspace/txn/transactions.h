@@ -42,10 +42,16 @@ class Transactions {
   kv::TxnTables& tables() { return tables_; }
   /// `number` must be random. Null if too many are running.
   Attempt start(uint64_t number);
+  /// Keeps an attempt running without counting it, while only its record is left.
+  Attempt prolong(uint64_t number);
   bool is_running(uint64_t number) const;
   /// The sweeper has found that another node has dropped an attempt, as it does when it restarts.
   void note_failure(NodeId coordinator, env::MonotonicTime now);
   bool has_failed(NodeId coordinator, env::MonotonicTime since) const;
+  /// Tickets should grow with time on all nodes alike, but any value is safe (kv/txn/README.md).
+  uint64_t ticket(const env::Clock& clock) const;
+  /// A range has refused a ticket. Its floor may come from a clock that was ahead.
+  void note_ticket_floor(uint64_t floor, const env::Clock& clock);
   TransactionStats stats(kv::WallTime now);
 
   std::atomic<uint64_t> completed{0};
@@ -57,10 +63,13 @@ class Transactions {
  private:
   struct Running {
     Mutex mutex;
-    std::set<uint64_t> numbers MR_GUARDED_BY(mutex);
+    std::multiset<uint64_t> numbers MR_GUARDED_BY(mutex);
+    size_t counted MR_GUARDED_BY(mutex) = 0;
   };
+  Attempt add(uint64_t number, bool counts);
 
   kv::TxnTables tables_;
+  std::atomic<uint64_t> ticket_lead_us_{0};
   mutable Mutex mutex_;
   std::map<NodeId, env::MonotonicTime> failures_ MR_GUARDED_BY(mutex_);
   const std::shared_ptr<Running> running_ = std::make_shared<Running>();

@@ -61,7 +61,7 @@ Status LockQueue::admit_waiting(const admission::Account& account, size_t in_ran
 
 size_t LockQueue::memory_of(const Writer& writer) {
   size_t bytes = kRequestBytes + writer.entry.size();
-  for (const std::string_view key : writer.keys) bytes += kKeyBytes + key.size();
+  for (const kv::Claim& claim : writer.claims) bytes += kKeyBytes + claim.start.size();
   return bytes;
 }
 
@@ -76,7 +76,6 @@ void LockQueue::write(admission::Account account, GroupId group, Reader reader, 
   writer.memory = std::move(*memory);
   Range& range = ranges_[group];
   range.read_with(std::move(reader));
-  range.spans += writer.span ? 1 : 0;
   const size_t in_range = range.writers.size() + range.reads.size();
   const auto place = range.writers.insert(range.writers.end(), std::move(writer));
   ++waiting_;
@@ -129,9 +128,13 @@ void LockQueue::name_keys(Writer& writer) {
     writer.coordinator = step->coordinator.node;
     writer.asked = writer.asked + -(int64_t{step->age_ms} * env::kMillisecond);
     if (step->kind == kv::Step::Kind::kLock) writer.id = step->id;
-    writer.keys = kv::keys_of(step->part);
+    writer.claims = kv::claims_of(step->part);
     writer.lock_bytes = kv::holder_memory(step->id) + (writer.id ? 0 : kv::record_memory(step->id));
-    for (const std::string_view key : writer.keys) writer.lock_bytes += kv::lock_memory(key);
+    for (const std::string_view key : kv::keys_of(step->part))
+      writer.lock_bytes += kv::lock_memory(key);
+    for (const kv::Claim& claim : writer.claims) {
+      if (claim.is_span()) writer.lock_bytes += kv::span_memory(claim, step->id);
+    }
     return;
   }
   if (kv::takes_time(writer.command)) writer.entry = kv::with_time(writer.command, kv::WallTime(1));
@@ -139,7 +142,8 @@ void LockQueue::name_keys(Writer& writer) {
   kv::CommandView view;
   if (kv::decode_command(entry, view) != kv::ResultCode::kApplied) return;
   if (view.kind == kv::CommandKind::kDeleteRange) {
-    writer.span.emplace(view.key, view.end);
+    const std::string_view end = view.end.empty() ? kv::keyspace_end() : view.end;
+    if (view.key < end) writer.claims.push_back({view.key, end});
     return;
   }
   // The keys of other kinds join those of the transaction, which is empty for them.
@@ -148,21 +152,28 @@ void LockQueue::name_keys(Writer& writer) {
   for (const kv::ExpiringKey& expiring : view.expiring) {
     view.transaction.then.push_back({.key = expiring.key});
   }
-  writer.keys = kv::keys_of(view.transaction);
+  writer.claims = kv::claims_of(view.transaction);
 }
 
 bool LockQueue::advance(Range& range, Writer& writer) {
   if (writer.id) {
     // A repetition must not stand behind those who wait for its own locks.
-    const std::optional<kv::Lock> held = range.reader->transactions()->lock_of(writer.keys.front());
+    const std::optional<kv::Lock> held =
+        range.reader->transactions()->lock_of(writer.claims.front().start);
     if (held && held->holder->id == *writer.id) return true;
   }
   for (;;) {
     writer.holds_joined = writer.holds_joined || is_turn(range, writer, writer.joined.back());
     if (!writer.holds_joined) return false;
-    std::optional<std::string> key = next_key(range, writer);
-    if (!key) return true;
-    join_line(range, writer, std::move(*key));
+    if (writer.begun_claims > 0) {
+      const kv::Claim& claim = writer.claims[writer.begun_claims - 1];
+      if (claim.is_span() && pass_free_keys(range, writer, claim)) continue;
+    }
+    if (writer.begun_claims == writer.claims.size()) return true;
+    const std::string* const behind_span = span_ahead(range, writer);
+    join_line(range, writer,
+              behind_span != nullptr ? *behind_span
+                                     : std::string(writer.claims[writer.begun_claims++].start));
   }
 }
 
@@ -178,35 +189,53 @@ void LockQueue::join_line(Range& range, Writer& writer, std::string key) {
   writer.holds_joined = false;
 }
 
-/// A write to a span waits only at keys that are locked or have a queue. It holds the keys that it
-/// has passed.
-std::optional<std::string> LockQueue::next_key(const Range& range, const Writer& writer) {
-  if (!writer.span) {
-    if (writer.joined.size() == writer.keys.size()) return std::nullopt;
-    return std::string(writer.keys[writer.joined.size()]);
-  }
-  const std::string from =
-      writer.joined.empty() ? writer.span->first : kv::key_after(writer.joined.back()->first);
-  const std::string& end = writer.span->second;
-  std::optional<std::string> next = range.reader->transactions()->first_lock(from, end);
+/// Requests for ever higher keys, as in a queue of jobs, could stay ahead of a span for ever. So a
+/// request for a key that a span has yet to reach first takes the key at which that span waits. It
+/// must hold only lower keys for that, or it would break the ascending order.
+const std::string* LockQueue::span_ahead(const Range& range, const Writer& writer) {
+  const std::string_view key = writer.claims[writer.begun_claims].start;
+  const auto above = range.passed.upper_bound(key);
+  if (above == range.passed.begin()) return nullptr;
+  const std::string_view start = std::prev(above)->first;
+  if (!writer.joined.empty() && writer.joined.back()->first >= start) return nullptr;
+  const Writer& other = *range.lines.find(start)->second.front();
+  const std::string& awaited = other.joined.back()->first;
+  if (other.holds_joined || key <= awaited || key >= other.claims[other.begun_claims - 1].end)
+    return nullptr;
+  const kv::TxnTable& locks = *range.reader->transactions();
+  const bool holds_higher = writer.id && !(locks.locks_of(*writer.id, start, {}).empty() &&
+                                           locks.spans_of(*writer.id, {}, {}).empty());
+  return holds_higher ? nullptr : &awaited;
+}
+
+/// Each part that another request has passed begins with a line, so this stops before it.
+bool LockQueue::pass_free_keys(Range& range, Writer& writer, const kv::Claim& span) {
+  const std::string from = kv::key_after(writer.joined.back()->first);
+  std::optional<std::string> next = range.reader->transactions()->first_lock(from, span.end);
   const auto line = range.lines.lower_bound(from);
-  if (line == range.lines.end() || (!end.empty() && line->first >= end)) return next;
-  return next && *next < line->first ? *next : line->first;
+  if (line != range.lines.end() && line->first < (next ? std::string_view(*next) : span.end))
+    next = line->first;
+  const auto [passed, is_new] = range.passed.try_emplace(span.start);
+  if (is_new) writer.passed.push_back(passed);
+  passed->second = span.end;
+  if (!next) return false;
+  join_line(range, writer, std::move(*next));
+  passed->second = writer.joined.back()->first;
+  return true;
 }
 
 bool LockQueue::is_turn(const Range& range, const Writer& writer, Lines::const_iterator line) {
   const std::string& key = line->first;
   if (line->second.front() != &writer) return false;
   if (range.reader->transactions()->lock_of(key)) return false;
-  if (range.spans == 0 || writer.span) return true;
-  return std::none_of(range.writers.begin(), range.writers.end(), [&](const Writer& other) {
-    if (!other.span || key < other.span->first) return false;
-    if (!other.holds_joined) return key < other.joined.back()->first;
-    return other.is_proposed && (other.span->second.empty() || key < other.span->second);
-  });
+  const auto above = range.passed.upper_bound(key);
+  return above == range.passed.begin() || std::prev(above)->second <= key;
 }
 
 void LockQueue::leave_lines(Range& range, Writer& writer) {
+  for (const Passed::iterator span : writer.passed) range.passed.erase(span);
+  writer.passed.clear();
+  writer.begun_claims = 0;
   for (const Lines::iterator line : writer.joined) {
     line->second.erase(std::ranges::find(line->second, &writer));
     if (line->second.empty()) range.lines.erase(line);
@@ -320,7 +349,6 @@ void LockQueue::answer(Range& range, Place place, host::WriteResult result) {
   executor_.defer([done = std::move(place->done), result = std::move(result)]() mutable {
     done(std::move(result));
   });
-  range.spans -= place->span ? 1 : 0;
   range.writers.erase(place);
   --waiting_;
 }

@@ -6,6 +6,9 @@
 // holds a key would wait for a whole line of newer ones, and waits would multiply. A command
 // takes its keys in ascending order, and joins the line of a key only when it holds those below. So
 // a request only waits for a key above all that it holds, and no deadlock is possible.
+//
+// For a span, a request joins the line of the first key, and then those of the keys that are locked
+// or have a line. It holds all keys that it has passed, so the same order applies.
 
 #include <absl/container/inlined_vector.h>
 
@@ -72,6 +75,8 @@ class LockQueue {
  private:
   struct Writer;
   using Lines = std::map<std::string, absl::InlinedVector<const Writer*, 1>, std::less<>>;
+  /// The parts of spans that requests hold, from start to end. They are disjoint.
+  using Passed = std::map<std::string_view, std::string_view>;
 
   struct Writer {
     admission::Account account;
@@ -82,13 +87,14 @@ class LockQueue {
     admission::Charge memory{};  ///< For this object and its places in the lines.
     admission::Charge locks{};   ///< While it is proposed.
     SharedBytes entry{};         ///< The command with a time, if only that can be decoded.
-    std::vector<std::string_view> keys{};  ///< Ascending. They point into `command` or `entry`.
-    std::optional<std::pair<std::string, std::string>> span{};  ///< Instead of `keys`.
-    std::optional<kv::TxnId> id{};                              ///< Of a kLock.
-    NodeId coordinator{};                                       ///< Of a step.
-    size_t lock_bytes = 0;                                      ///< Of a step.
+    std::vector<kv::Claim> claims{};  ///< They point into `command` or `entry`.
+    std::optional<kv::TxnId> id{};    ///< Of a kLock.
+    NodeId coordinator{};             ///< Of a step.
+    size_t lock_bytes = 0;            ///< Of a step.
     bool may_wait = true;
 
+    size_t begun_claims = 0;  ///< It has joined the lines of their first keys.
+    std::vector<Passed::iterator> passed{};
     std::vector<Lines::iterator> joined{};  ///< The lines in which it stands.
     bool holds_joined = true;               ///< Otherwise it waits for the last of them.
     bool has_waited = false;
@@ -111,7 +117,7 @@ class LockQueue {
     std::list<WaitingRead> reads;
     Lines lines;
     std::map<std::string, size_t, std::less<>> reads_by_start;
-    size_t spans = 0;
+    Passed passed;
     bool listens = false;
 
     void read_with(Reader newer) {
@@ -124,7 +130,10 @@ class LockQueue {
   static void name_keys(Writer& writer);
   /// True if the writer holds all of its keys.
   static bool advance(Range& range, Writer& writer);
-  static std::optional<std::string> next_key(const Range& range, const Writer& writer);
+  /// Moves on within a span. True if the writer has joined another line in it.
+  static bool pass_free_keys(Range& range, Writer& writer, const kv::Claim& span);
+  /// The key at which the writer should wait before its next claim; null if there is none.
+  static const std::string* span_ahead(const Range& range, const Writer& writer);
   static bool is_turn(const Range& range, const Writer& writer, Lines::const_iterator line);
   static void join_line(Range& range, Writer& writer, std::string key);
   static void leave_lines(Range& range, Writer& writer);

@@ -116,6 +116,22 @@ TEST_F(LockQueueTest, Waiters_AreRefusedBeforeTheirFirmDeadline_ButFreeKeysAreNo
   EXPECT_EQ(proposed_, 1U);
 }
 
+TEST_F(LockQueueTest, WaitingSpan_IsNotOvertakenAtHigherKeys) {
+  write(account_, kv::encode_transaction({{kv::count_compare("s", "u", 0)}, {}, {}}));
+  for (const char* key : {"s1", "t"}) write(account_, step_for({key}));
+  write(account_, kv::encode_delete_range("s2", "s3"));
+  EXPECT_EQ(proposed_, 0U);
+  for (const char* key : {"r", "u"}) write(account_, step_for({key}));
+  EXPECT_EQ(proposed_, 2U);
+  // The span waits for this transaction, which must therefore pass.
+  const kv::TxnId holder = ranges_["a"].reader()->transactions()->lock_of("stuck")->holder->id;
+  write(account_, kv::encode_step({.kind = kv::Step::Kind::kLock,
+                                   .id = holder,
+                                   .waits = true,
+                                   .part = {{}, {{kv::Operation::Kind::kPut, "t"}}, {}}}));
+  EXPECT_EQ(proposed_, 3U);
+}
+
 TEST_F(LockQueueTest, Expiry_WaitsForItsLockedKey) {
   const std::vector<kv::ExpiringKey> expiring{{kv::WallTime(1), "stuck"}};
   write(account_, kv::encode_expire(expiring));
