@@ -18,6 +18,7 @@ from stores import without_proxy
 from zoned_cluster import EXPLICIT_GROUP
 
 PROGRAMS = pathlib.Path(__file__).with_name("programs")
+PYTHON_PATH = f"{ROOT}/clients/python/src:{ROOT}/tests/clients"
 GO_PROGRAM = ROOT / "build/drill/applications"
 
 
@@ -45,6 +46,10 @@ APPLICATIONS = (
     Application("archive", (sys.executable, PROGRAMS / "archive.py"), invariants.Archive,
                 "writer:sharded:archive/,monitor",
                 tuple(f"archive/{shelf:02}" for shelf in range(1, 16)), is_direct=True),
+    Application("index", (sys.executable, PROGRAMS / "user_index.py"), invariants.Index,
+                "writer:sharded:users/", ("users/city/Oslo/3", "users/id/")),
+    Application("jobs", (sys.executable, PROGRAMS / "job_workers.py"), invariants.Queue,
+                "writer:sharded:jobs/", ("jobs/input/",)),
     Application("etcd", (sys.executable, PROGRAMS / "etcd_counter.py"), invariants.EtcdCounter,
                 is_direct=True),
 )
@@ -123,7 +128,7 @@ class Process:
         with open(directory / f"{self.name}.log", "ab") as log:
             self.process = subprocess.Popen(
                 [str(word) for word in application.command],
-                env={**inherited, "PYTHONPATH": str(ROOT / "clients/python/src"), **settings},
+                env={**inherited, "PYTHONPATH": PYTHON_PATH, **settings},
                 stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log, text=True)
         self.reader = threading.Thread(
             target=self.read, args=(self.process.stdout, directory / f"{self.name}.jsonl"),

@@ -108,6 +108,26 @@ class Queue(Invariants):
         self.is_complete = True
 
 
+class Index(Invariants):
+    """The indexes agree with the records, and no two users have the same address."""
+
+    def __init__(self) -> None:
+        self.owners: dict[str, str] = {}
+
+    def listed(self, cities: dict[str, list[dict[str, str]]], ids: list[str]) -> None:
+        for city, residents in cities.items():
+            require(all(user["city"] == city for user in residents), f"{city} lists {residents}")
+        users = [user for residents in cities.values() for user in residents]
+        found = sorted(user["id"] for user in users)
+        require(found == ids, f"a listing has the users {found} instead of {ids}")
+        self.owners = {user["email"]: user["id"] for user in users}
+        require(len(self.owners) == len(users), f"two users share an address: {users}")
+
+    def closed(self, owners: dict[str, str]) -> None:
+        require(owners == self.owners, f"the index has {owners}, but the records {self.owners}")
+        self.is_complete = True
+
+
 class Cache(Invariants):
     """The watch delivers each change once and in order. The value of a deleted key is 0."""
 

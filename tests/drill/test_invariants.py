@@ -35,6 +35,12 @@ def incremented(found, attempts=1):
     return fact("incremented", found=found, attempts=attempts)
 
 
+def listed(*users):
+    """Each user is given as the three letters of its id, address and city."""
+    records = [dict(zip(("id", "email", "city"), user)) for user in users]
+    return fact("listed", cities={"X": records}, ids=["1", "2"])
+
+
 SUBMITTED = fact("submitted", job="1", outcome="applied")
 FINISHED = fact("finished", job="1", worker="ada")
 REVISED = fact("revised", key="k", outcome="applied")
@@ -47,6 +53,8 @@ ALLOWED = {
     "queue": [FINISHED, SUBMITTED, fact("submitted", job="2", outcome="unknown"),
               fact("submitted", job="3", outcome="unknown"),
               fact("drained", results={"1": "ada", "2": "bob"})],
+    "jobs": [SUBMITTED, FINISHED, fact("drained", results={"1": "ada"})],
+    "index": [listed("1aX", "2bX"), fact("closed", owners={"a": "1", "b": "2"})],
     "cache": [writing(1), delivered(1), writing(0), delivered(0), writing(2),
               fact("abandoned", key="k"), fact("compared", cached={}, stored={"k": 2})],
     "lock": [acquired("ada", 3), fact("released"), acquired("bob", 9), fact("stopped")],
@@ -68,6 +76,11 @@ VIOLATIONS = [
     ("queue", "is lost", [SUBMITTED, fact("drained", results={})]),
     ("queue", "not submitted", [fact("drained", results={"1": "ada"})]),
     ("queue", "lacks the result", [SUBMITTED, FINISHED, fact("drained", results={"1": "bob"})]),
+    ("index", "X lists", [listed("1aX", "2bY")]),
+    ("index", "a listing has", [listed("1aX")]),
+    ("index", "a listing has", [listed("1aX", "2bX", "2bX")]),
+    ("index", "share an address", [listed("1aX", "2aX")]),
+    ("index", "the index has", [listed("1aX", "2bX"), fact("closed", owners={"a": "1"})]),
     ("cache", "instead of no change", [writing(1), delivered(1), delivered(1)]),
     ("cache", "instead of 1", [writing(1), writing(2), delivered(2)]),
     ("cache", "should be 1", [writing(1), fact("compared", cached={}, stored={"k": 1})]),
