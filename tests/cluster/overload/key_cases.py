@@ -16,6 +16,8 @@ Json = dict[str, Any]
 MIB = 1 << 20
 KEY_BYTES, VALUE_BYTES, ITEMS = 4096, 8 * MIB, 1024
 MANY_KEYS, LONG_KEYS, RANGES = 10_000, 1_000, 16
+COUNTS = 500  # Each takes 8 KiB of a transaction's 4 MiB.
+OVERLAPS = 8
 READS = Mode.UNREAD | Mode.FORWARDED
 # Without the lock, a node needs many seconds to serve these shapes.
 ONLY_LOCKED = (Mode.LOCKED,)
@@ -27,6 +29,10 @@ def put(key: str, value: str = "") -> Json:
 
 def get(key: str) -> Json:
     return {"get": {"key": key}}
+
+
+def span(start: str, end: str, count: int) -> Json:
+    return {"start": start, "end": end, "count": count}
 
 
 def long_key(prefix: str) -> str:
@@ -191,7 +197,26 @@ class Space:
             body = {"then": [get("f/0"), put("p/small")]}
             return self.http(client, "POST", "/txn", body, header=header)
 
+        def many_counts(client: Client) -> Http:
+            """Each span has its own place in the queue, and each count reads three keys."""
+            spans = [span(f"m/{9 * n:06}", f"m/{9 * n + 8:06}", 2) for n in range(COUNTS)]
+            return run(client, {"compare": spans, "then": [put(client.key("p/small"))]})
+
+        def highest_count(client: Client) -> Http:
+            spans = [span(client.key("l/"), long_key("n"), ITEMS)]
+            return run(client, {"compare": spans, "then": [put("p/small")]})
+
+        def counted_value(client: Client) -> Http:
+            spans = [span("f/", f"f/1{n}", 1) for n in range(OVERLAPS)]
+            return run(client, {"compare": spans, "then": [put("p/small")]})
+
         return [
+            Shape("many counts", many_counts, 200, modes=self.writes, needs=(self.many_keys,),
+                  alone=ONLY_LOCKED),
+            Shape("count of long keys", highest_count, 100, modes=self.writes,
+                  needs=(self.long_keys,)),
+            Shape("counts of the largest value", counted_value, 25, needs=(self.large_value,),
+                  expected=("413",)),
             Shape("largest body", largest, 60, modes=self.writes, alone=ONLY_LOCKED),
             Shape("many reads", many_reads, 1000, variants=0, modes=self.writes, alone=ONLY_LOCKED),
             Shape("largest result, remembered", remembered, 25, variants=0, modes=READS,
@@ -232,6 +257,20 @@ def in_each_range(client: Client) -> list[Json]:
 def lock_each_range(client: Client) -> Http:
     puts = [put(key + "y") for key in boundaries(client.bed)]
     return Http("POST", "/v1/txn", {"then": [*puts, put(client.key("g/0"))]})
+
+
+def many_span_locks(client: Client) -> Http:
+    """The bounds are as long as they can be, and no other client needs these spans."""
+    starts = (long_key(f"c/{client.number}/{n}/") for n in range(COUNTS))
+    spans = [span(start, start[:-1] + "y", 0) for start in starts]
+    return Http("POST", "/v1/txn", {"compare": [{"key": "t/0", "exists": False}, *spans],
+                                    "then": [put(client.key("g/0"))]})
+
+
+def counts_in_each_range(client: Client) -> Http:
+    """The coordinator has to divide each of these spans at all the long boundaries."""
+    spans = [span(SPLIT_PREFIX, boundaries(client.bed)[RANGES - 1], 0)] * OVERLAPS
+    return Http("POST", "/v1/txn", {"compare": spans, "then": [put(client.key("g/0"))]})
 
 
 def write_to_each_range(bed: Testbed) -> None:
@@ -287,6 +326,10 @@ ACROSS_RANGES = {
               needs=(many_ranges, KEYSPACE.large_value), alone=ONLY_LOCKED),
         Shape("many ranges", lock_each_range, 200, modes=KEYSPACE.writes, needs=(many_ranges,),
               alone=ONLY_LOCKED),
+        Shape("many span locks", many_span_locks, 60, variants=0, modes=KEYSPACE.writes,
+              needs=(many_ranges,), alone=ONLY_LOCKED),
+        Shape("counts of many ranges", counts_in_each_range, 60, modes=KEYSPACE.writes,
+              needs=(many_ranges,), expected=("413",)),
     ],
     "GET /v1/watch": [
         Shape("many ranges", lambda c: Http("GET", f"/v1/watch?prefix={SPLIT_PREFIX}"), 200,
