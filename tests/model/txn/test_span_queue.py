@@ -81,7 +81,7 @@ def end(s, client):
 
 
 def move_on(rules, s):
-    """Looks at the youngest first, so that only the order of the lines protects the oldest."""
+    """Looks at the newest first, so that only the order of the lines protects the oldest."""
     for client in reversed(s.ages):
         if s.joined[client]:
             s = advance(rules, s, client)
