@@ -228,7 +228,8 @@ def test_Counts_BeyondALimit_NameIt_AndChangeNothing(space):
     for counts in [ITEMS + 1], [ITEMS, 1], [1 << 32], [1 << 31] * 2:
         status, detail = refusal(*({"prefix": "s/", "count": count} for count in counts))
         assert status == 413 and str(ITEMS) in detail, (counts, detail)
-    assert refusal(*[{"prefix": "s/", "count": 0}] * 513)[0] == 413
+    assert "8 KiB" in refusal(*({"prefix": f"s/{n}/", "count": 0} for n in range(513)))[1]
+    assert "8 counts" in refusal(*[{"prefix": "s/", "count": 0}] * 9)[1]
     for bound, size in ("prefix", KEY_BYTES + 1), ("start", KEY_BYTES + 1), ("end", KEY_BYTES + 2):
         refusal({bound: "x" * size, "count": 0})
     space.assert_count(ITEMS, prefix="")
