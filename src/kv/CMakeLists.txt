@@ -19,7 +19,7 @@ mr_module(kv
           memory/idempotency_table.cc rocks/idempotency_disk.cc rocks/idempotency_rows.cc
           rocks/rocks_idempotency.cc rocks/token_hashes.cc
           txn/backup_reader.cc txn/step.cc txn/step_runner.cc txn/txn_rows.cc txn/txn_table.cc
-          transaction_reads.cc txn/dry_run.cc rocks/rocks_counts.cc
+          transaction_limits.cc transaction_reads.cc txn/dry_run.cc rocks/rocks_counts.cc
           rocks/sorted_keys.cc rocks/sorted_runs.cc rocks/staged_tables.cc
           rocks/level0_compactor.cc rocks/level0_plan.cc rocks/table_cuts.cc
           store/changed_rows.cc store/store_runner.cc memory/memory_store.cc rocks/rocks_store.cc

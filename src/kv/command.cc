@@ -149,23 +149,6 @@ bool puts_something(const Transaction& transaction) {
   });
 }
 
-/// Each count steps over the deleted keys of its span, and has a part in each of its ranges. A
-/// small request must not multiply that work.
-bool has_too_many_overlaps(const std::vector<Compare>& compares) {
-  constexpr int kOverlapsMax = 8;
-  std::vector<std::pair<std::string_view, int>> bounds;
-  for (const Compare& compare : compares) {
-    if (compare.is_count()) bounds.insert(bounds.end(), {{compare.key, 1}, {compare.end, -1}});
-  }
-  std::ranges::sort(bounds);
-  int open = 0;
-  for (const auto& bound : bounds) {
-    open += bound.second;
-    if (open > kOverlapsMax) return true;
-  }
-  return false;
-}
-
 /// Calls `ask(const Transaction&)` for a transaction to which the leader has not appended the time
 /// yet. A malformed one counts as empty.
 template <class Ask>
@@ -200,22 +183,6 @@ CommandKind variant_of(const Transaction& transaction) {
   return any_operation(transaction, is_add) ? kAddingTransaction : CommandKind::kTransaction;
 }
 
-std::string_view keyspace_end() {
-  static constexpr auto kBytes = [] {
-    std::array<char, limits::kKeyBytesMax + 1> bytes{};
-    bytes.fill('\xff');
-    return bytes;
-  }();
-  return {kBytes.data(), kBytes.size()};
-}
-
-Compare count_compare(std::string_view start, std::string_view end, uint64_t count) {
-  return {.kind = Compare::Kind::kCount,
-          .key = std::max(start, kLowestKey),
-          .end = end.empty() ? keyspace_end() : end,
-          .count = static_cast<uint32_t>(std::min<uint64_t>(count, UINT32_MAX))};
-}
-
 bool are_members(const Offspring& child) {
   const auto ascend = [](const std::vector<ReplicaId>& ids) {
     return std::adjacent_find(ids.begin(), ids.end(), std::greater_equal<>()) == ids.end();
@@ -248,56 +215,6 @@ void Transaction::clear() {
   then.clear();
   otherwise.clear();
   token = {};
-}
-
-Status check_limits(const Transaction& transaction) {
-  const auto refuse = [](std::string what) {
-    return Status(StatusCode::kInvalidArgument, std::move(what));
-  };
-  size_t bytes = 0;
-  size_t largest = 0;
-  const auto add = [&](std::string_view key, std::string_view value) {
-    bytes += key.size() + value.size();
-    largest = std::max(largest, value.size());
-    if (!valid_key(key)) return refuse("a key must have 1 to 4096 bytes");
-    return valid_value(value) ? Status::ok() : refuse("a value has more than 8 MiB");
-  };
-  const size_t items =
-      transaction.compares.size() + transaction.then.size() + transaction.otherwise.size();
-  if (items > limits::kTransactionItemsMax) {
-    return refuse("more than 1024 compares and operations");
-  }
-  size_t counted = 0;
-  for (const Compare& compare : transaction.compares) {
-    if (!compare.is_count()) {
-      MR_RETURN_IF_ERROR(add(compare.key, compare.value));
-      continue;
-    }
-    if (!valid_key(compare.key) || compare.end.size() > limits::kKeyBytesMax + 1) {
-      return refuse("the start of a count has more than 4096 bytes, or its end more than 4097");
-    }
-    if (compare.key >= compare.end) return refuse("the start of a count must be below its end");
-    // The boundaries of ranges may replace its bounds, and each part must be within the limits too.
-    bytes += 2 * limits::kKeyBytesMax;
-    counted += compare.count;
-  }
-  if (has_too_many_overlaps(transaction.compares)) {
-    return refuse("more than 8 counts cover the same key: join their spans");
-  }
-  if (counted > limits::kTransactionItemsMax) {
-    return refuse("the counts of a transaction may total at most 1024 keys: use narrower spans");
-  }
-  for (const auto* branch : {&transaction.then, &transaction.otherwise}) {
-    for (const Operation& operation : *branch) {
-      MR_RETURN_IF_ERROR(add(operation.key, operation.value));
-      if (!valid_ttl(operation.ttl_seconds)) return refuse("a ttl of more than 31536000 seconds");
-    }
-  }
-  if (bytes - largest > limits::kTransactionBytesMax) {
-    return refuse(std::string("more than 4 MiB of keys and values besides the largest value") +
-                  (transaction.counted_keys() > 0 ? ", of which each count takes 8 KiB" : ""));
-  }
-  return Status::ok();
 }
 
 SharedBytes encode_put(std::string_view key, std::string_view value, const WriteOptions& options) {
