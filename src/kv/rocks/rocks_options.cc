@@ -109,6 +109,9 @@ rocksdb::Options make_rocks_options(const RocksOptions& options,
 
   out.compression = rocksdb::kLZ4Compression;
   out.bottommost_compression = rocksdb::kZSTD;
+  // In blocks this small, the default level takes half as long again and saves next to nothing.
+  out.bottommost_compression_opts.level = 1;
+  out.bottommost_compression_opts.enabled = true;
   out.table_factory = table_factory(options);
 
   out.info_log_level = rocksdb::WARN_LEVEL;
