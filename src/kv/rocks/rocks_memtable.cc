@@ -38,7 +38,7 @@ const MemtableRow* version_up_to(const MemtableRow& oldest, uint64_t sequence) {
 /// was positioned; those are newer than the reader's snapshot.
 class MemtableIterator : public rocksdb::MemTableRep::Iterator {
  public:
-  explicit MemtableIterator(const SortedKeys& keys) : keys_(keys) {}
+  explicit MemtableIterator(SortedKeys& keys) : keys_(keys) {}
 
   bool Valid() const override { return row_ != nullptr; }
   const char* key() const override { return row_->entry(); }
@@ -96,7 +96,7 @@ class MemtableIterator : public rocksdb::MemTableRep::Iterator {
     row_ = window_[--at_];
   }
 
-  const SortedKeys& keys_;
+  SortedKeys& keys_;
   std::array<const MemtableRow*, kWindowKeys> window_{};  ///< Keys that follow each other.
   size_t size_ = 0;
   size_t at_ = 0;
@@ -207,7 +207,7 @@ class HashedMemtable final : public rocksdb::MemTableRep {
 
   const std::span<std::atomic<MemtableRow*>> buckets_;  ///< A power of two.
   std::atomic<bool> is_crowded_ = false;                ///< From then on only `keys_` has all keys.
-  SortedKeys keys_;
+  mutable SortedKeys keys_;
   size_t hashed_keys_ = 0;
 };
 

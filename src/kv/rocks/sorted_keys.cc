@@ -49,21 +49,54 @@ void SortedKeys::Leaf::share(size_t bytes) {
   for (size_t i = 0; i < size; ++i) heads[i] = head_of(rows[i]->key(), bytes);
 }
 
+void SortedKeys::Leaf::insert(const MemtableRow& row) {
+  const std::string_view key = row.key();
+  const size_t at = rank(key, /*counts_equal=*/false);
+  const auto insert_into = [&](auto* items, auto item) {
+    std::copy_backward(items + at, items + size, items + size + 1);
+    items[at] = item;
+  };
+  insert_into(heads.data(), head_of(key, shared_bytes));
+  insert_into(rows.data(), &row);
+  ++size;
+}
+
+void SortedKeys::Leaf::prefetch() const {
+  constexpr size_t kCacheLineBytes = 64;
+  const auto* bytes = reinterpret_cast<const char*>(this);
+  for (size_t at = 0; at < sizeof(Leaf); at += kCacheLineBytes) {
+    __builtin_prefetch(bytes + at, /*rw=*/0, /*locality=*/2);
+  }
+}
+
 SortedKeys::SortedKeys() { leaves_.emplace(std::string(), std::make_unique<Leaf>()); }
 
 void SortedKeys::add(const MemtableRow& row) {
-  const std::string_view key = row.key();
   const MutexLock lock(mutex_);
-  const auto found = std::prev(leaves_.upper_bound(key));
-  Leaf& leaf = *found->second;
-  const size_t at = leaf.rank(key, /*counts_equal=*/false);
-  const auto insert = [&](auto* items, auto item) {
-    std::copy_backward(items + at, items + leaf.size, items + leaf.size + 1);
-    items[at] = item;
-  };
-  insert(leaf.heads.data(), head_of(key, leaf.shared_bytes));
-  insert(leaf.rows.data(), &row);
-  if (++leaf.size == kLeafRows) split(found);
+  waiting_[waiting_count_++] = &row;
+  if (waiting_count_ == kWaitingRowsMax) insert_waiting();
+}
+
+SortedKeys::Leaves::iterator SortedKeys::leaf_of(const MemtableRow& row) {
+  return std::prev(leaves_.upper_bound(row.key()));
+}
+
+void SortedKeys::insert_waiting() {
+  if (waiting_count_ == 0) return;
+  const size_t count = std::exchange(waiting_count_, 0);
+  std::array<Leaf*, kWaitingRowsMax> targets{};
+  for (size_t i = 0; i < count; ++i) {
+    targets[i] = leaf_of(*waiting_[i])->second.get();
+    if (i == 0 || targets[i] != targets[i - 1]) targets[i]->prefetch();
+  }
+  for (size_t i = 0; i < count; ++i) {
+    targets[i]->insert(*waiting_[i]);
+    if (targets[i]->size < kLeafRows) continue;
+    split(leaf_of(*waiting_[i]));
+    for (size_t later = i + 1; later < count; ++later) {
+      if (targets[later] == targets[i]) targets[later] = leaf_of(*waiting_[later])->second.get();
+    }
+  }
 }
 
 void SortedKeys::split(Leaves::iterator full) {
@@ -82,8 +115,9 @@ void SortedKeys::split(Leaves::iterator full) {
   leaves_.emplace(std::string(border), std::move(upper));
 }
 
-size_t SortedKeys::from(std::string_view key, Bound bound, Rows out) const {
+size_t SortedKeys::from(std::string_view key, Bound bound, Rows out) {
   const MutexLock lock(mutex_);
+  insert_waiting();
   const auto next = leaves_.upper_bound(key);
   const Leaf* leaf = std::prev(next)->second.get();
   size_t first = leaf->rank(key, /*counts_equal=*/bound == Bound::kExcluded);
@@ -96,8 +130,9 @@ size_t SortedKeys::from(std::string_view key, Bound bound, Rows out) const {
   return count;
 }
 
-size_t SortedKeys::up_to(std::optional<std::string_view> key, Bound bound, Rows out) const {
+size_t SortedKeys::up_to(std::optional<std::string_view> key, Bound bound, Rows out) {
   const MutexLock lock(mutex_);
+  insert_waiting();
   const auto found = std::prev(key ? leaves_.upper_bound(*key) : leaves_.end());
   const Leaf* leaf = found->second.get();
   size_t end = key ? leaf->rank(*key, /*counts_equal=*/bound == Bound::kIncluded) : leaf->size;

@@ -20,7 +20,9 @@ namespace multiraft::kv {
 
 /// A directory of sorted leaves. The rows are scattered over megabytes, so a comparison with one of
 /// them is a miss of the processor's cache. Leaves avoid most: beside each row they have the eight
-/// bytes of its key that follow what all their keys share.
+/// bytes of its key that follow what all their keys share. The leaves are rarely in that cache
+/// either, so new rows wait until there are enough to fetch their leaves together, or until a
+/// reader comes.
 ///
 /// Thread-safe. Readers copy a few rows at a time, so nobody holds the lock for long.
 class SortedKeys {
@@ -34,17 +36,20 @@ class SortedKeys {
   void add(const MemtableRow& row);
   /// Fills the front of `out` with the next rows from `key` on, and returns how many. 0 only if
   /// there is none.
-  size_t from(std::string_view key, Bound bound, Rows out) const;
+  size_t from(std::string_view key, Bound bound, Rows out);
   /// The same for the last rows up to `key`, or the last of all. They too are in ascending order.
-  size_t up_to(std::optional<std::string_view> key, Bound bound, Rows out) const;
+  size_t up_to(std::optional<std::string_view> key, Bound bound, Rows out);
   size_t memory_bytes() const { return memory_bytes_.load(std::memory_order_relaxed); }
 
  private:
   static constexpr size_t kLeafRows = 128;
+  static constexpr size_t kWaitingRowsMax = 64;
   struct Leaf {
     /// How many rows are before `key`, or at it with `counts_equal`. The key must belong here.
     size_t rank(std::string_view key, bool counts_equal) const;
     void share(size_t bytes);
+    void insert(const MemtableRow& row);
+    void prefetch() const;
 
     size_t size = 0;
     size_t shared_bytes = 0;  ///< Of all keys that can belong here.
@@ -55,10 +60,14 @@ class SortedKeys {
   /// lack that key.
   using Leaves = absl::btree_map<std::string, std::unique_ptr<Leaf>, std::less<>>;
 
+  Leaves::iterator leaf_of(const MemtableRow& row) MR_REQUIRES(mutex_);
+  void insert_waiting() MR_REQUIRES(mutex_);
   void split(Leaves::iterator full) MR_REQUIRES(mutex_);
 
-  mutable Mutex mutex_;
+  Mutex mutex_;
   Leaves leaves_ MR_GUARDED_BY(mutex_);
+  size_t waiting_count_ MR_GUARDED_BY(mutex_) = 0;
+  std::array<const MemtableRow*, kWaitingRowsMax> waiting_ MR_GUARDED_BY(mutex_){};
   std::atomic<size_t> memory_bytes_{0};
 };
 
