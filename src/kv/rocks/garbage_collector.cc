@@ -16,6 +16,9 @@ namespace {
 constexpr uint64_t kCallsPerRoundMin = 3;
 constexpr uint64_t kCallsPerRoundMax = 15;
 constexpr int kCompactionsPerRound = 16;
+/// New writes displace idempotency keys, and the compactions that those writes cause free the
+/// space. So such tombstones are left alone, unless their file is still there after ten minutes.
+constexpr uint64_t kForgottenRequestsDelayCalls = 300;
 /// Less garbage is left alone.
 constexpr uint64_t kGarbageBytesMin = 16 * limits::kKiB;
 /// Deletions are flushed if they amount to one part in so many of the table files.
@@ -90,7 +93,7 @@ void GarbageCollector::collect(bool urgent, std::atomic<bool>& cancelled) {
   rocksdb::DB& db = engine_.db();
   const uint64_t disk_bytes = property_of(db, rocksdb::DB::Properties::kLiveSstFilesSize);
   credit_bytes_ = std::min(credit_bytes_ + disk_bytes / kCallsPerDay * calls, disk_bytes);
-  // With the same files only new credit or the end of a snapshot can change the result.
+  // With the same files only their age, new credit or the end of a snapshot can change the result.
   const uint64_t version = property_of(db, rocksdb::DB::Properties::kCurrentSuperVersionNumber);
   const bool changed = std::exchange(surveyed_version_, version) != version;
   if (!changed && !urgent && calls_ % kCallsPerRoundMax >= calls) return;
@@ -142,7 +145,7 @@ bool GarbageCollector::compact_best(bool urgent, std::atomic<bool>& cancelled) {
   std::optional<Garbage> best;
   uint64_t best_cost = 0;
   double best_ratio = 0;
-  for (Garbage& garbage : survey_.find()) {
+  for (Garbage& garbage : survey_.find(calls_, urgent ? 0 : kForgottenRequestsDelayCalls)) {
     const uint64_t input = survey_.input_bytes(garbage.span);
     const uint64_t cost = input - std::min(input, garbage.bytes);
     const uint64_t gain = garbage.bytes + garbage.deletions * kTombstoneBytes;

@@ -153,6 +153,40 @@ TEST_F(GarbageTest, LargeValuesAmongManySmallOnes_AreFreed) {
   EXPECT_LT(disk_bytes(), full / 4);
 }
 
+class ForgottenRequestsTest : public GarbageTest {
+ protected:
+  void SetUp() override {
+    GarbageTest::SetUp();
+    std::vector<SharedBytes> puts(1'000);
+    for (SharedBytes& command : puts) command = encode_put("k", "v", {.token = noise(32)});
+    testing::outcomes_of(*machine_, puts, WallTime(1'000));
+    ASSERT_TRUE(testing::commit(*engine_).is_ok());
+    ASSERT_TRUE(db().CompactRange({}, nullptr, nullptr).ok());
+    full_ = disk_bytes();
+    testing::outcomes_of(*machine_, {encode_put("k", "v", {.token = "late"})},
+                         WallTime(100'000'000));
+    ASSERT_TRUE(testing::commit(*engine_).is_ok());
+    // A start grants the credit for the compaction.
+    flushed_bytes();
+    machine_.reset();
+    engine_.reset();
+    GarbageTest::SetUp();
+  }
+
+  uint64_t full_ = 0;
+};
+
+TEST_F(ForgottenRequestsTest, AreLeftToOrdinaryCompactions_ForTenMinutes) {
+  EXPECT_EQ(pass(590), 0u);
+  pass(60);
+  EXPECT_LT(disk_bytes(), full_ / 4);
+}
+
+TEST_F(ForgottenRequestsTest, OnAFullDisk_AreFreedAtOnce) {
+  engine_->reclaim(/*urgent=*/true, cancelled_);
+  EXPECT_LT(disk_bytes(), full_ / 4);
+}
+
 TEST_F(GarbageTest, TrickleOfDeletions_CausesNoFlushAndNoCompaction) {
   put(0, 4'000);
   flushed_bytes();

@@ -145,7 +145,7 @@ std::vector<Garbage> GarbageSurvey::dense_parts(const std::vector<Garbage>& sort
   return parts;
 }
 
-std::vector<Garbage> GarbageSurvey::find() {
+std::vector<Garbage> GarbageSurvey::find(uint64_t now, uint64_t delay) {
   uint64_t snapshots = 0;
   uint64_t oldest = std::numeric_limits<uint64_t>::max();
   db_.GetIntProperty(rocksdb::DB::Properties::kNumSnapshots, &snapshots);
@@ -156,14 +156,16 @@ std::vector<Garbage> GarbageSurvey::find() {
     // A compaction would only move what a snapshot still reads.
     if (found == tables_.end() || file.largest_seqno > oldest) continue;
     Table& table = found->second;
-    if (!table.garbage) {
-      table.garbage.emplace();
-      for (const TombstoneSpan& tombstones : std::exchange(table.tombstones, {})) {
-        Garbage garbage = estimate(file, tombstones);
-        if (!garbage.span.end.empty()) table.garbage->push_back(std::move(garbage));
+    if (!table.first_seen) table.first_seen = now;
+    const bool is_young = now < *table.first_seen + delay;
+    for (TombstoneSpan& tombstones : std::exchange(table.tombstones, {})) {
+      if (is_young && has_forgotten_requests(tombstones)) {
+        table.tombstones.push_back(std::move(tombstones));
+      } else if (Garbage garbage = estimate(file, tombstones); !garbage.span.end.empty()) {
+        table.garbage.push_back(std::move(garbage));
       }
     }
-    all.insert(all.end(), table.garbage->begin(), table.garbage->end());
+    all.insert(all.end(), table.garbage.begin(), table.garbage.end());
   }
   std::ranges::sort(all, {}, [](const Garbage& of) -> const std::string& { return of.span.begin; });
   // The scattered deletions of several files may add up. But a wide span with few of them must not

@@ -34,7 +34,8 @@ class GarbageSurvey {
   /// Looks which files exist. The other methods describe those.
   void refresh();
   /// The spans of which at least a fifth is garbage that no snapshot needs. Some may overlap.
-  std::vector<Garbage> find();
+  /// Forgotten requests count only in files that a call has seen at least `delay` before `now`.
+  std::vector<Garbage> find(uint64_t now, uint64_t delay);
   /// The size of the files that a compaction of the span reads. `flushes`: it begins with a flush.
   uint64_t input_bytes(const KeySpan& span, bool flushes = false) const;
   /// Files with many tombstones that were written without saying where these are.
@@ -45,9 +46,10 @@ class GarbageSurvey {
   struct Table {
     uint64_t rows = 0;  ///< Without tombstones.
     bool undescribed = false;
-    std::vector<TombstoneSpan> tombstones;
+    std::optional<uint64_t> first_seen;
+    std::vector<TombstoneSpan> tombstones;  ///< Those that are not estimated yet.
     /// Estimated once: what lies below a file's tombstones stays until they move.
-    std::optional<std::vector<Garbage>> garbage;
+    std::vector<Garbage> garbage;
   };
 
   void read_properties(const File& file);

@@ -24,6 +24,9 @@ struct TombstoneSpan {
   friend bool operator==(const TombstoneSpan&, const TombstoneSpan&) = default;
 };
 
+/// True if the span counts the tombstones of idempotency keys and of their index.
+bool has_forgotten_requests(const TombstoneSpan& span);
+
 inline constexpr std::string_view kTombstonesProperty = "multiraft.tombstones";
 inline constexpr uint8_t kTombstonesVersion = 1;
 
@@ -47,8 +50,9 @@ inline std::optional<std::vector<TombstoneSpan>> decode_tombstones(std::string_v
   return spans;
 }
 
-/// Writes the property: up to 64 spans with about equally many deletions, and up to 1,024 for range
-/// tombstones. Long keys are shortened, which widens their spans.
+/// Writes the property: up to 64 spans with about equally many deletions, up to 64 more for
+/// forgotten requests, and up to 1,024 for range tombstones. Long keys are shortened, which widens
+/// their spans.
 std::shared_ptr<rocksdb::TablePropertiesCollectorFactory> make_tombstone_collector();
 
 }  // namespace multiraft::kv
