@@ -34,6 +34,8 @@ bool is_short_of_idempotency_memory(const NodeServiceContext& context, GroupId g
   // Less than this is no more than the keys that a group keeps in any case.
   if (needed_bytes < limits::kMiB) return false;
   const auto view = context.controller->view();
+  // 0.3.0 cannot take part at a higher cluster version than its own.
+  if (view->cluster_version() > version_of(Feature::kStamps)) return false;
   const registry::GroupRecord* const record = view->group(group);
   return record != nullptr && std::ranges::any_of(record->members, [&](const auto& member) {
            const auto entry = context.reports->find(member.replica.node());
