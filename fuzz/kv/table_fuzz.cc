@@ -32,10 +32,15 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (const auto token = kv::token_of_row(bytes)) {
     MR_ASSERT(!token->empty() && bytes.ends_with(*token));
   }
-  if (const auto entry = kv::decode_index_entry(bytes, 0)) {
+  std::string request_row;
+  std::string page;
+  for (size_t at = 0; const auto entry = kv::decode_index_entry(bytes, at, &request_row);
+       at += entry->bytes) {
+    const size_t offset = page.size();
+    kv::encode_index_entry(*entry, page);
     std::string again;
-    kv::encode_index_entry(*entry, again);
-    MR_ASSERT(again == bytes.substr(0, entry->bytes));
+    const auto twice = kv::decode_index_entry(page, offset, &again);
+    MR_ASSERT(twice && again == request_row && twice->request.time == entry->request.time);
   }
   if (const auto head = kv::decode_index_head(bytes)) {
     std::string again;

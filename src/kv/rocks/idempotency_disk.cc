@@ -14,8 +14,6 @@
 namespace multiraft::kv {
 namespace {
 
-/// A group that has to wait for one page gets the next ones too, so that it waits less often.
-constexpr size_t kPagesReadAhead = 5;
 /// The workers' commits wait behind each write of an index that is built.
 constexpr size_t kIndexWriteBytes = 64 * limits::kKiB;
 
@@ -28,6 +26,39 @@ Result<std::string> read_index_row(rocksdb::DB& db, GroupId group, std::string_v
   MR_RETURN_IF_ERROR(read_status(read, group));
   return found.ToString();
 }
+
+/// Reads consecutive pages. Both bounds lie at live pages, so it steps over no deleted ones.
+class PageReader {
+ public:
+  PageReader(const RocksState& state, IndexKeys& keys, const IndexHead& head)
+      : group_(state.group), keys_(keys), head_(head), end_(keys.page(head.last_page_number)) {
+    rocksdb::ReadOptions options;
+    options.fill_cache = false;
+    options.iterate_upper_bound = &upper_bound_;
+    it_.reset(state.engine.db().NewIterator(options));
+  }
+  PageReader(const PageReader&) = delete;
+  PageReader& operator=(const PageReader&) = delete;
+
+  /// The result is valid until the next call, which must ask for the following page.
+  Result<std::string_view> read(uint64_t number) {
+    Progress::note();
+    if (number == head_.last_page_number) return std::string_view(head_.last_page);
+    const std::string_view key = keys_.page(number);
+    it_->Valid() ? it_->Next() : it_->Seek(to_slice(key));
+    MR_RETURN_IF_ERROR(read_status(it_->status(), group_));
+    if (!it_->Valid() || to_view(it_->key()) != key) return damaged_index(group_);
+    return to_view(it_->value());
+  }
+
+ private:
+  const GroupId group_;
+  IndexKeys& keys_;
+  const IndexHead& head_;
+  const std::string end_;
+  const rocksdb::Slice upper_bound_ = to_slice(end_);
+  std::unique_ptr<rocksdb::Iterator> it_;
+};
 
 /// Appends the requests, and gives each token a row.
 void append_with_token_rows(std::span<const RememberedRequest> requests, IndexHead& head,
@@ -92,13 +123,14 @@ Result<BuiltIndex> build_and_write_index(RocksState& state, IndexKeys& keys,
 
 void read_oldest_pages(const RocksState& state, IndexKeys& keys, const IndexHead& head,
                        OldestPages oldest, std::map<uint64_t, std::string>& pages) {
-  size_t ahead = 0;
+  PageReader reader(state, keys, head);
+  size_t ahead_bytes = 0;
   for (uint64_t number = page_of(oldest.place);
-       number < head.last_page_number && ahead <= kPagesReadAhead; ++number) {
-    Result<std::string> page = read_index_row(state.engine.db(), state.group, keys.page(number));
-    if (!page || page->empty()) return;
-    if (ahead > 0 || !oldest.pass(*page)) ++ahead;
-    pages.emplace(number, std::move(*page));
+       number < head.last_page_number && ahead_bytes < read_ahead_bytes(head); ++number) {
+    const Result<std::string_view> page = reader.read(number);
+    if (!page) return;
+    if (ahead_bytes > 0 || !oldest.pass(*page)) ahead_bytes += page->size();
+    pages.emplace(number, *page);
   }
 }
 
@@ -133,29 +165,18 @@ Result<TokenHashes> read_token_hashes(const RocksState& state, IndexKeys& keys,
                                       const IndexHead& head) {
   TokenHashes hashes(head.hashed_count);
   EntryPlace place = std::max(head.begin, head.hashed_begin);
-  // Both bounds lie at live pages, so the iterator steps over no deleted ones.
-  const std::string end(keys.page(head.last_page_number));
-  const rocksdb::Slice upper_bound = to_slice(end);
-  rocksdb::ReadOptions options;
-  options.fill_cache = false;
-  options.iterate_upper_bound = &upper_bound;
-  const std::unique_ptr<rocksdb::Iterator> it(state.engine.db().NewIterator(options));
-  for (it->Seek(to_slice(keys.page(page_of(place)))); place < head.hashed_end;) {
-    Progress::note();
-    MR_RETURN_IF_ERROR(read_status(it->status(), state.group));
+  PageReader reader(state, keys, head);
+  std::string row;
+  while (place < head.hashed_end) {
     const uint64_t number = page_of(place);
-    const bool is_last = number == head.last_page_number;
-    if (!is_last && (!it->Valid() || to_view(it->key()) != keys.page(number))) {
-      return damaged_index(state.group);
-    }
-    const std::string_view page = is_last ? std::string_view(head.last_page) : to_view(it->value());
+    const Result<std::string_view> page = reader.read(number);
+    if (!page) return page.status();
     while (place < head.hashed_end && page_of(place) == number) {
-      const std::optional<IndexEntry> entry = decode_index_entry(page, offset_of(place));
+      const std::optional<IndexEntry> entry = decode_index_entry(*page, offset_of(place), &row);
       if (!entry) return damaged_index(state.group);
       hashes.add(entry->request.token(), place);
       place = place_after(place, *entry);
     }
-    if (!is_last) it->Next();
   }
   return hashes;
 }
@@ -180,9 +201,13 @@ Result<BuiltIndex> build_index(const RocksState& state, IndexKeys& keys, PutInde
   return BuiltIndex{std::move(head), std::move(hashes)};
 }
 
+size_t read_ahead_bytes(const IndexHead& head) {
+  return std::clamp<size_t>(head.hashed_count, 3 * limits::kKiB, 64 * limits::kKiB);
+}
+
 bool OldestPages::pass(std::string_view page) {
   for (const uint64_t number = page_of(place); page_of(place) == number;) {
-    const std::optional<IndexEntry> entry = decode_index_entry(page, offset_of(place));
+    const std::optional<IndexEntry> entry = decode_index_entry(page, offset_of(place), nullptr);
     if (!entry) return false;
     const WallTime time = entry->request.time;
     const bool is_displaced =

@@ -35,6 +35,10 @@ struct BuiltIndex {
 /// head, and the former ones must be deleted before these are written.
 Result<BuiltIndex> build_index(const RocksState& state, IndexKeys& keys, PutIndexRow put);
 
+/// How much of its oldest pages a group reads at once and keeps in memory. It grows with the
+/// hashes, so the node's budget limits it.
+size_t read_ahead_bytes(const IndexHead& head);
+
 /// Finds the pages whose requests some commands may forget. If it misses one, apply() reads it.
 struct OldestPages {
   /// Moves `place` over its page. Returns true if the next page may be needed too.

@@ -1,5 +1,6 @@
 #include "kv/rocks/idempotency_rows.h"
 
+#include <algorithm>
 #include <array>
 
 #include "base/bytes.h"
@@ -8,14 +9,16 @@ namespace multiraft::kv {
 namespace {
 
 /// Raise this if the rows or the size of a large response change. Indexes are then built again.
-constexpr uint8_t kIndexVersion = 1;
+constexpr uint8_t kIndexVersion = 2;
 constexpr size_t kIndexPrefixBytes = kTabletPrefixBytes + sizeof(uint64_t);
 
 constexpr uint8_t kEntryInherited = 1;
 constexpr uint8_t kEntrySuperseded = 2;
 constexpr uint8_t kEntryWasLarge = 4;
 constexpr uint8_t kEntrySucceeded = 8;
-static_assert(kRowKeyBytesMax <= UINT16_MAX);
+constexpr uint8_t kEntryHexToken = 16;
+
+constexpr std::string_view kHexDigits = "0123456789abcdef";
 
 void append_varint(uint64_t number, std::string& out) {
   for (; number >= 0x80; number >>= 7) out.push_back(static_cast<char>(number | 0x80));
@@ -32,6 +35,51 @@ uint64_t read_varint(ByteReader& in) {
   in.fail();
   return 0;
 }
+
+/// Such tokens are common, and two of their digits fit into a byte.
+bool is_hex_token(std::string_view token) {
+  // The digits are random, so a branch for each would often be mispredicted.
+  size_t digits = 0;
+  for (const char c : token) {
+    digits += static_cast<size_t>(static_cast<uint8_t>(c - '0') < 10);
+    digits += static_cast<size_t>(static_cast<uint8_t>(c - 'a') < 6);
+  }
+  return digits == token.size() && digits % 2 == 0;
+}
+
+void pack_hex_token(std::string_view token, std::string& out) {
+  const auto value_of = [](char digit) { return (digit & 0xf) + 9 * (digit >> 6); };
+  size_t at = out.size();
+  out.resize(at + token.size() / 2);
+  for (size_t i = 0; i < token.size(); i += 2) {
+    out[at++] = static_cast<char>(value_of(token[i]) << 4 | value_of(token[i + 1]));
+  }
+}
+
+void unpack_hex_token(std::string_view packed, std::string& out) {
+  size_t at = out.size();
+  out.resize(at + 2 * packed.size());
+  for (const char byte : packed) {
+    out[at++] = kHexDigits[static_cast<uint8_t>(byte) >> 4];
+    out[at++] = kHexDigits[static_cast<uint8_t>(byte) & 0xf];
+  }
+}
+
+/// The first fields of an entry, as its difference from the first entry of the page.
+struct EntryDifference {
+  static EntryDifference read(ByteReader& in) {
+    return {read_varint(in), read_varint(in), in.bytes(read_varint(in))};
+  }
+  /// The first entry differs from an empty one, so its fields are complete.
+  static EntryDifference first_of(std::string_view page) {
+    ByteReader in(page);
+    return page.empty() ? EntryDifference() : read(in);
+  }
+
+  uint64_t time_bits = 0;  ///< Exclusive or, because times need not ascend.
+  uint64_t shared_bytes = 0;
+  std::string_view rest;  ///< Of the row's key, up to the token.
+};
 
 /// In their stored order.
 template <class Head>
@@ -74,44 +122,70 @@ std::string_view IndexKeys::page(uint64_t number) {
 
 void encode_index_entry(const IndexEntry& entry, std::string& page) {
   const RememberedRequest& request = entry.request;
+  const std::string_view token = request.token();
+  const std::string_view key = request.row.substr(0, request.row.size() - token.size());
+  const EntryDifference first = EntryDifference::first_of(page);
+  const auto shared = static_cast<size_t>(std::ranges::mismatch(key, first.rest).in1 - key.begin());
+  append_varint(request.time.value ^ first.time_bits, page);
+  append_varint(shared, page);
+  append_varint(key.size() - shared, page);
   ByteWriter out(page);
+  out.bytes(key.substr(shared));
+  const bool is_hex = is_hex_token(token);
   out.u8(static_cast<uint8_t>(
       (request.is_inherited ? kEntryInherited : 0) | (entry.is_superseded ? kEntrySuperseded : 0) |
-      (entry.was_large ? kEntryWasLarge : 0) | (request.has_succeeded ? kEntrySucceeded : 0)));
-  out.u32(request.answer_bytes);
-  out.u64(request.time.value);
+      (entry.was_large ? kEntryWasLarge : 0) | (request.has_succeeded ? kEntrySucceeded : 0) |
+      (is_hex ? kEntryHexToken : 0)));
   if (entry.was_large) {
+    out.u32(request.answer_bytes);  // The entry keeps its size when the response shrinks.
     out.u64(request.revision.value);
     out.u64(request.fingerprint);
+  } else {
+    append_varint(request.answer_bytes, page);
   }
   out.u8(request.token_bytes);
-  out.u16(static_cast<uint16_t>(request.row.size()));
-  out.bytes(request.row);
+  if (is_hex) return pack_hex_token(token, page);
+  out.bytes(token);
 }
 
-std::optional<IndexEntry> decode_index_entry(std::string_view page, size_t offset) {
+std::optional<IndexEntry> decode_index_entry(std::string_view page, size_t offset,
+                                             std::string* row) {
   if (offset >= page.size()) return std::nullopt;
   ByteReader in(page.substr(offset));
+  const EntryDifference first = EntryDifference::first_of(page.substr(0, offset));
+  const EntryDifference own = EntryDifference::read(in);
   IndexEntry entry;
   RememberedRequest& request = entry.request;
+  request.time = WallTime(own.time_bits ^ first.time_bits);
   const uint8_t flags = in.u8();
   request.is_inherited = (flags & kEntryInherited) != 0;
   entry.is_superseded = (flags & kEntrySuperseded) != 0;
   entry.was_large = (flags & kEntryWasLarge) != 0;
   request.has_succeeded = (flags & kEntrySucceeded) != 0;
-  request.answer_bytes = in.u32();
-  request.time = WallTime(in.u64());
   if (entry.was_large) {
+    request.answer_bytes = in.u32();
     request.revision = Revision(in.u64());
     request.fingerprint = in.u64();
+  } else {
+    request.answer_bytes = static_cast<uint32_t>(read_varint(in));
   }
   request.token_bytes = in.u8();
-  request.row = in.bytes(in.u16());
+  const bool is_hex = (flags & kEntryHexToken) != 0;
+  const std::string_view token = in.bytes(is_hex ? request.token_bytes / 2U : request.token_bytes);
   entry.bytes = in.position();
-  if (in.failed() || flags >= 2 * kEntrySucceeded || request.token_bytes > request.row.size() ||
-      request.row.size() > kRowKeyBytesMax) {
+  if (in.failed() || flags >= 2 * kEntryHexToken || (is_hex && request.token_bytes % 2 != 0) ||
+      own.shared_bytes > first.rest.size() ||
+      own.shared_bytes + own.rest.size() + request.token_bytes > kRowKeyBytesMax) {
     return std::nullopt;
   }
+  if (row == nullptr) return entry;
+  row->assign(first.rest.substr(0, own.shared_bytes)).append(own.rest);
+  if (is_hex) {
+    unpack_hex_token(token, *row);
+  } else {
+    row->append(token);
+  }
+  request.row = *row;
   return entry;
 }
 

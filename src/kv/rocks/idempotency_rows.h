@@ -23,7 +23,7 @@ namespace multiraft::kv {
 
 /// A page is complete once it has this size. Each commit rewrites the last page, so larger pages
 /// would fill the memtable faster, and smaller ones would need more rows and reads.
-inline constexpr size_t kIndexPageBytes = 384;
+inline constexpr size_t kIndexPageBytes = 256;
 
 /// Where a request begins: its page times kIndexPageBytes, plus its offset in that page.
 using EntryPlace = uint64_t;
@@ -57,9 +57,12 @@ struct IndexEntry {
   bool is_superseded = false;  ///< The row of its token belongs to a newer request.
   size_t bytes = 0;            ///< Its size in the page; set by decoding.
 };
+/// Appends the entry, without what it has in common with the first one of the page.
 void encode_index_entry(const IndexEntry& entry, std::string& page);
-/// The entry that begins at `offset`. Its view points into the page.
-std::optional<IndexEntry> decode_index_entry(std::string_view page, size_t offset);
+/// The entry that begins at `offset`. The key of its row is put together in `row`, and stays empty
+/// if that is null.
+std::optional<IndexEntry> decode_index_entry(std::string_view page, size_t offset,
+                                             std::string* row);
 /// The place that follows the entry at `place`.
 EntryPlace place_after(EntryPlace place, const IndexEntry& entry);
 

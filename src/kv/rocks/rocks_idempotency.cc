@@ -10,8 +10,6 @@
 namespace multiraft::kv {
 namespace {
 
-/// Limit for the pages that stay in memory between commands. The oldest one always stays.
-constexpr size_t kKeptPageBytesMax = 3 * limits::kKiB;
 /// A worker looks at no more pages for one prefetch(), and leaves the others to the pool.
 constexpr size_t kPagesOnWorkerMax = 256;
 
@@ -53,12 +51,10 @@ void RocksIdempotency::release_reads() {
   // clear() would keep the memory.
   if (tokens_without_rows_.capacity() > 0)
     absl::flat_hash_set<std::string>().swap(tokens_without_rows_);
-  if (pages_.empty()) return;
+  if (!std::exchange(has_new_pages_, false) || pages_.empty()) return;
   auto kept = pages_.begin();
-  size_t bytes = kept->second.size();
-  for (++kept; kept != pages_.end(); ++kept) {
+  for (size_t bytes = 0; kept != pages_.end() && bytes < read_ahead_bytes(*head_); ++kept) {
     bytes += kept->second.size();
-    if (bytes > kKeptPageBytesMax) break;
   }
   pages_.erase(kept, pages_.end());
 }
@@ -101,17 +97,20 @@ void RocksIdempotency::erase_token_row(std::string_view token) {
 
 Result<std::string*> RocksIdempotency::page(uint64_t number, ReadTier tier) {
   if (number == head_->last_page_number) return &head_->last_page;
+  // Nearly every call asks for the oldest page, which needs no search.
+  if (!pages_.empty() && pages_.begin()->first == number) return &pages_.begin()->second;
   if (const auto known = pages_.find(number); known != pages_.end()) return &known->second;
   const Result<std::string_view> row = read(keys_.page(number), tier);
   if (!row) return row.status();
   if (row->empty()) return damaged_index(state_.group);
+  has_new_pages_ = true;
   return &pages_.emplace(number, *row).first->second;
 }
 
-Result<IndexEntry> RocksIdempotency::entry_at(EntryPlace place) {
+Result<IndexEntry> RocksIdempotency::entry_at(EntryPlace place, std::string& row) {
   const Result<std::string*> bytes = page(page_of(place));
   if (!bytes) return bytes.status();
-  const std::optional<IndexEntry> entry = decode_index_entry(**bytes, offset_of(place));
+  const std::optional<IndexEntry> entry = decode_index_entry(**bytes, offset_of(place), &row);
   if (!entry) return damaged_index(state_.group);
   return *entry;
 }
@@ -120,10 +119,10 @@ Status RocksIdempotency::replace(EntryPlace place, const IndexEntry& entry) {
   const uint64_t number = page_of(place);
   const Result<std::string*> bytes = page(number);
   if (!bytes) return bytes.status();
-  std::string encoded;
+  std::string encoded = (*bytes)->substr(0, offset_of(place));
   encode_index_entry(entry, encoded);
-  MR_ASSERT(encoded.size() == entry.bytes);
-  encoded.copy((*bytes)->data() + offset_of(place), encoded.size());
+  MR_ASSERT(encoded.size() == offset_of(place) + entry.bytes);
+  encoded.copy((*bytes)->data(), encoded.size());
   if (number != head_->last_page_number) put(keys_.page(number), **bytes);
   has_changed_ = true;
   return load_oldest();
@@ -164,7 +163,8 @@ void RocksIdempotency::want_token(const CommandView& command, IndexReads& reads,
   }
   if (empty()) return;
   const Result<std::string*> first = page(page_of(head_->begin), ReadTier::kCached);
-  const auto entry = first ? decode_index_entry(**first, offset_of(head_->begin)) : std::nullopt;
+  const auto entry =
+      first ? decode_index_entry(**first, offset_of(head_->begin), nullptr) : std::nullopt;
   if (!entry || is_request_overdue(entry->request.time, command.time)) answers.add_overdue();
 }
 
@@ -205,6 +205,7 @@ void RocksIdempotency::begin_apply(PendingRows& batch, bool is_pending, FetchedI
   }
   if (!head_) return;
   if (fetched->hashes) hashes_ = std::move(fetched->hashes);
+  has_new_pages_ = true;
   pages_.merge(fetched->pages);
   tokens_without_rows_.insert(std::make_move_iterator(fetched->tokens_without_rows.begin()),
                               std::make_move_iterator(fetched->tokens_without_rows.end()));
@@ -246,7 +247,7 @@ Status RocksIdempotency::load() {
 
 Status RocksIdempotency::load_oldest() {
   if (empty()) return Status::ok();
-  const Result<IndexEntry> entry = entry_at(head_->begin);
+  const Result<IndexEntry> entry = entry_at(head_->begin, oldest_row_);
   if (!entry) return entry.status();
   oldest_ = *entry;
   return Status::ok();
@@ -278,7 +279,7 @@ Result<std::optional<RememberedRequest>> RocksIdempotency::find(std::string_view
   if (*row) places.push_back(**row);
   std::ranges::sort(places, std::greater<>());
   for (const EntryPlace place : places) {
-    const Result<IndexEntry> entry = entry_at(place);
+    const Result<IndexEntry> entry = entry_at(place, found_row_);
     if (!entry) return entry.status();
     if (entry->request.token() == token) return std::optional(entry->request);
     if (place == *row) return damaged_index(state_.group);
@@ -304,7 +305,7 @@ Status RocksIdempotency::add(const RememberedRequest& request) {
   if (head.hashed_count++ == 0) head.hashed_begin = place;
   head.hashed_end = head.end();
   hashes_->add(request.token(), place);
-  return load_oldest();
+  return place == head.begin ? load_oldest() : Status::ok();
 }
 
 Status RocksIdempotency::add_with_token_row(const RememberedRequest& request) {
@@ -313,7 +314,7 @@ Status RocksIdempotency::add_with_token_row(const RememberedRequest& request) {
   if (!older) return older.status();
   if (*older) {
     // The older request is forgotten first, and must not take the row with it.
-    Result<IndexEntry> entry = entry_at(**older);
+    Result<IndexEntry> entry = entry_at(**older, found_row_);
     if (!entry) return entry.status();
     entry->is_superseded = true;
     MR_RETURN_IF_ERROR(replace(**older, *entry));
@@ -324,7 +325,7 @@ Status RocksIdempotency::add_with_token_row(const RememberedRequest& request) {
                     [this](std::string_view key, std::string_view row) { put(key, row); });
   put(keys_.token(token), encode_index_number(place));
   tokens_without_rows_.erase(absl::string_view(token.data(), token.size()));
-  return load_oldest();
+  return place == head_->begin ? load_oldest() : Status::ok();
 }
 
 Status RocksIdempotency::drop_oldest() {
@@ -358,7 +359,7 @@ Result<EntryPlace> RocksIdempotency::oldest_large_place() {
 Result<RememberedRequest> RocksIdempotency::oldest_large() {
   const Result<EntryPlace> place = oldest_large_place();
   if (!place) return place.status();
-  const Result<IndexEntry> entry = entry_at(*place);
+  const Result<IndexEntry> entry = entry_at(*place, large_row_);
   if (!entry) return entry.status();
   return entry->request;
 }
@@ -366,7 +367,7 @@ Result<RememberedRequest> RocksIdempotency::oldest_large() {
 Status RocksIdempotency::shrink_oldest_large(uint32_t answer_bytes) {
   const Result<EntryPlace> place = oldest_large_place();
   if (!place) return place.status();
-  Result<IndexEntry> entry = entry_at(*place);
+  Result<IndexEntry> entry = entry_at(*place, large_row_);
   if (!entry) return entry.status();
   erase(keys_.large(head_->large_begin++));
   head_->totals.remove(entry->request);

@@ -4,7 +4,7 @@
 // The requests form a queue of pages in the database (idempotency_rows.h), which is changed in the
 // same batches as the group's rows. Only its two ends are in memory. A token is found by a hash in
 // memory if the node's budget had room for one, and otherwise by a row of its own. So a write reads
-// at most that row and, every few writes, the oldest page. It never needs an iterator.
+// at most that row and, now and then, the oldest pages.
 
 #include <absl/container/flat_hash_set.h>
 
@@ -62,7 +62,8 @@ class RocksIdempotency final : public IdempotencyIndex {
   void erase_token_row(std::string_view token);
 
   Result<std::string*> page(uint64_t number, ReadTier tier = ReadTier::kAny);
-  Result<IndexEntry> entry_at(EntryPlace place);
+  /// The result refers to `row`.
+  Result<IndexEntry> entry_at(EntryPlace place, std::string& row);
   /// The entry must keep its size.
   Status replace(EntryPlace place, const IndexEntry& entry);
   /// The place that the token's row names, if there is one.
@@ -81,6 +82,7 @@ class RocksIdempotency final : public IdempotencyIndex {
   std::optional<TokenHashes> hashes_;      ///< Empty if they have to be read.
   uint64_t charged_tokens_ = 0;            ///< What the budget counts for this group.
   std::map<uint64_t, std::string> pages_;  ///< The oldest ones, and others that commands need.
+  bool has_new_pages_ = false;             ///< `pages_` may exceed its limit.
   absl::flat_hash_set<std::string> tokens_without_rows_;  ///< So that each is looked up only once.
   LogIndex prefetched_through_;
 
@@ -90,6 +92,9 @@ class RocksIdempotency final : public IdempotencyIndex {
   bool is_loaded_ = false;
   bool has_changed_ = false;
   IndexEntry oldest_;
+  std::string oldest_row_;
+  std::string found_row_;
+  std::string large_row_;
   uint64_t added_ = 0;
   uint64_t added_row_bytes_ = 0;
   WallTime added_at_;

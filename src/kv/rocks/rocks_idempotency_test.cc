@@ -82,18 +82,44 @@ TEST(IndexRows, Bytes_AreGolden) {
   const auto put = [&](std::string_view key, std::string_view row) { written.emplace(key, row); };
   const std::string row = idempotency_row("k", "t");
   head.append({row, WallTime(2), 9, 1, true, false, Revision(3), 4}, true, keys, put);
-  head.append({row, WallTime(2), 0x4000, 1, false, true, Revision(3), 4}, false, keys, put);
-  EXPECT_EQ(written, (decltype(written){{std::string(keys.large(0)), "\x14"}}));
+  const std::string hex_row = idempotency_row("kl", "9f");
+  head.append({hex_row, WallTime(3), 0x4000, 2, false, true, Revision(3), 4}, false, keys, put);
+  EXPECT_EQ(written, (decltype(written){{std::string(keys.large(0)), "\x0a"}}));
   const std::string numbers =
-      "\xac\2\0\x08\2\x89\x80\1\x80\x80\1\1\x80\x80\1\x80\x80\1\0\0\1\0\0\0\0"s;
-  const std::string small = "\3\x09\0\0\0\2\0\0\0\0\0\0\0\1\4\0k\0\0t"s;
-  const std::string large =
-      "\x0c\0\x40\0\0\2\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\4\0\0\0\0\0\0\0\1\4\0k\0\0t"s;
+      "\xac\2\0\x0a\2\x89\x80\1\x80\x80\1\1\x80\x80\1\x80\x80\1\0\0\1\0\0\0\0"s;
+  const std::string small = "\2\0\3k\0\0\3\x09\1t"s;
+  const std::string large = "\1\1\3l\0\0\x1c\0\x40\0\0\3\0\0\0\0\0\0\0\4\0\0\0\0\0\0\0\2\x9f"s;
   std::string bytes;
   encode_index_head(head, bytes);
-  EXPECT_EQ(bytes, '\1' + numbers + small + large);
+  EXPECT_EQ(bytes, '\2' + numbers + small + large);
   EXPECT_EQ(decode_index_head(bytes)->end(), head.end());
   EXPECT_FALSE(decode_index_head(kUnfinishedIndex));
+}
+
+TEST(IndexRows, Entries_WithAnyTokenKeyAndTime_DecodeToWhatWasEncoded) {
+  Prng random(1);
+  std::string page;
+  for (int byte = 0; byte < 256; ++byte) {
+    for (const std::string digits : {"", "a", "0123456789abcdef0"}) {
+      if (page.size() >= kIndexPageBytes) page.clear();
+      const std::string token = digits + static_cast<char>(byte);
+      const std::string row = idempotency_row(std::string(random.below(200), 'k'), token);
+      IndexEntry entry;
+      entry.request.row = row;
+      entry.request.time = WallTime(UINT64_MAX >> random.below(64));
+      entry.request.token_bytes = static_cast<uint8_t>(token.size());
+      const size_t offset = page.size();
+      encode_index_entry(entry, page);
+      std::string buffer;
+      const std::optional<IndexEntry> decoded = decode_index_entry(page, offset, &buffer);
+      ASSERT_TRUE(decoded);
+      EXPECT_EQ(decoded->request.row, row);
+      EXPECT_EQ(decoded->request.token(), token);
+      EXPECT_EQ(decoded->request.time, entry.request.time);
+      EXPECT_EQ(decoded->bytes, page.size() - offset);
+      EXPECT_FALSE(decode_index_entry(page.substr(0, page.size() - 1), offset, &buffer));
+    }
+  }
 }
 
 TEST(TokenHashes, Places_BeyondFourBytes_AreFound_UntilTheyAreDropped) {
@@ -253,7 +279,7 @@ class IndexCosts : public testing::RocksTest, public ::testing::WithParamInterfa
   };
 
   SharedBytes request(uint64_t number) const {
-    const std::string token = std::string(26, 't') + std::to_string(100'000 + number);
+    const std::string token = std::string(26, 'f') + std::to_string(100'000 + number);
     return with_stamp(encode_put(key(static_cast<int>(number % 97)), "v", {.token = token}),
                       {time_of(number)});
   }
@@ -272,7 +298,9 @@ class IndexCosts : public testing::RocksTest, public ::testing::WithParamInterfa
       EXPECT_TRUE(outcome.code == ResultCode::kApplied && !outcome.replayed);
     }
     EXPECT_EQ(counts.internal_delete_skipped_count, 0U);
-    return {counts.get_read_bytes, counts.iter_read_bytes,
+    // Without statistics, RocksDB's iter_read_bytes counts only the rows that seeks find.
+    return {counts.get_read_bytes,
+            (counts.iter_seek_count + counts.iter_next_count) * kIndexPageBytes,
             db_of(*engine_).GetLatestSequenceNumber() - sequence};
   }
   void restart() {
@@ -297,8 +325,7 @@ INSTANTIATE_TEST_SUITE_P(Hashed, IndexCosts, ::testing::Bool());
 
 TEST_P(IndexCosts, WriteToAFullWindow_ReadsOneEntry_AndWritesFewRows) {
   const Work work = write(*machine_, kKeys);
-  EXPECT_EQ(work.bytes_iterated, 0U);
-  EXPECT_LT(work.bytes_read, 70 * kKeys);
+  EXPECT_LT(work.bytes_read + work.bytes_iterated, 40 * kKeys);
   // The value, the position, two rows of requests and the head; at times a page or the horizon.
   const uint64_t token_rows = GetParam() ? 0 : 2 * kKeys;
   EXPECT_LT(work.rows_written, 5 * kKeys + kKeys / 2 + token_rows);
@@ -310,9 +337,18 @@ TEST_P(IndexCosts, FirstWriteAfterARestart_BuildsNothing_AndReadsOnlyHashedPages
   const Work work = write(*machine_, 1);
   EXPECT_LE(work.rows_written, 10U);
   EXPECT_LT(work.bytes_read, 4 * limits::kKiB);
-  EXPECT_LE(work.bytes_iterated, GetParam() ? 70 * kKeys : 0);
+  EXPECT_LE(work.bytes_iterated, GetParam() ? 40 * kKeys : 4 * limits::kKiB);
   EXPECT_TRUE(send(*machine_, written_ - kKeys).replayed);
   EXPECT_EQ(send(*machine_, written_ - kKeys - 1).code, ResultCode::kForgotten);
+}
+
+TEST_P(IndexCosts, OldestPagesOnTheDisk_AreReadManyAtATime) {
+  restart();
+  write(*machine_, 1);
+  const Work work = write(*machine_, kKeys / 2);
+  EXPECT_LE(rocksdb::get_perf_context()->iter_seek_count, kKeys / 2 / 80);
+  EXPECT_LT(work.bytes_read, work.bytes_iterated);
+  EXPECT_LT(work.bytes_iterated, 40 * kKeys / 2);
 }
 
 TEST_P(IndexCosts, MoreGroupsThanTheBudgetHolds_NeedNoMoreMemory_AndReloadNothing) {
