@@ -37,7 +37,12 @@ struct KeyValue {
   std::string key;
   std::string value;
   uint64_t revision = 0;  ///< Identifies the last write of the key; increases with every write.
-  friend bool operator==(const KeyValue&, const KeyValue&) = default;
+  /// The seconds until the key expires, rounded up. Empty: never. Only Keyspace sets it.
+  std::optional<uint32_t> ttl_seconds{};
+  /// Ignores `ttl_seconds`, so that two reads of the same write are equal.
+  friend bool operator==(const KeyValue& a, const KeyValue& b) {
+    return a.key == b.key && a.value == b.value && a.revision == b.revision;
+  }
 };
 
 /// The sorted map of one group. Keys have 1 byte to 4 KiB, values up to 8 MiB. The node must have a

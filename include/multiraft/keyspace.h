@@ -35,6 +35,8 @@ struct KeySpan {
 
   /// All keys that begin with `prefix`.
   static KeySpan with_prefix(std::string_view prefix);
+  /// The keys of this span from `key` on, which must be below its end.
+  KeySpan from(std::string_view key) const;
 };
 
 struct KeyWriteOptions {
@@ -49,6 +51,14 @@ struct KeyWriteOptions {
   /// With an idempotency key: what Keyspace::now() returned before the first attempt. A retry that
   /// the group may have forgotten then fails with kUnknownOutcome. With 0, it is applied again.
   uint64_t first_attempt = 0;
+  /// For a put: an existing key keeps its expiry time, and `ttl_seconds` applies only to a new key.
+  /// kUnsupported until all nodes are upgraded.
+  bool keep_ttl = false;
+};
+
+struct KeyEraseOptions {
+  std::string idempotency_key{};  ///< See KeyWriteOptions.
+  uint64_t first_attempt = 0;     ///< See KeyWriteOptions.
 };
 
 struct KeyOperation {
@@ -58,6 +68,7 @@ struct KeyOperation {
   std::string value{};       ///< For kPut.
   uint32_t ttl_seconds = 0;  ///< For kPut, and a kAdd that creates the key. 0: never expires.
   int64_t by = 0;            ///< For kAdd.
+  bool keep_ttl = false;     ///< For kPut; see KeyWriteOptions.
 
   static KeyOperation get(std::string key) { return {Kind::kGet, std::move(key)}; }
   static KeyOperation put(std::string key, std::string value) {
@@ -74,14 +85,24 @@ struct KeyResult {
   bool found = false;     ///< For kGet and kErase: the key existed.
   std::string value;      ///< For kGet; for kAdd, the sum in decimal text.
   uint64_t revision = 0;  ///< Of the write, or of the value that was read.
+  /// For kGet; see KeyValue.
+  std::optional<uint32_t> ttl_seconds{};
 };
 
 struct KeyCondition {
-  enum class Kind : uint8_t { kExists, kAbsent, kRevision, kValue };
+  enum class Kind : uint8_t { kExists, kAbsent, kRevision, kValue, kCount };
   Kind kind = Kind::kExists;
   std::string key{};
   uint64_t revision = 0;  ///< For kRevision: that of the key's last write.
   std::string value{};    ///< For kValue.
+  std::string end{};      ///< For kCount, whose span starts at `key`.
+  uint64_t count = 0;     ///< For kCount.
+
+  /// True if the span has exactly that many keys. The counts of a transaction may total 1,024, and
+  /// its spans may cover 64 ranges. kUnsupported until all nodes are upgraded.
+  static KeyCondition count_is(KeySpan span, uint64_t keys) {
+    return {Kind::kCount, std::move(span.start), 0, {}, std::move(span.end), keys};
+  }
 };
 
 /// Executes `then` if all conditions hold, and `otherwise` if not. Operations run in order, and
@@ -164,8 +185,14 @@ class Keyspace {
   // -- Keys of any ranges, atomically.
 
   /// Strictly serializable. Until all nodes are upgraded: kConflict if its keys are in several
-  /// ranges.
+  /// ranges. To run a function as a transaction, see optimistic_transaction.h.
   Result<KeyTransactionResult> transact(const KeyTransaction& transaction);
+  /// Reads up to 1,024 keys from one state, and returns one result for each, in the same order.
+  Result<std::vector<std::optional<KeyValue>>> get_many(const std::vector<std::string>& keys) const;
+  /// Resolves a commit of run_transaction() whose outcome was unknown, on any node of its cluster.
+  /// Returns its first result, or executes it now if it never arrived. Without `succeeded` nothing
+  /// was written. kUnknownOutcome: the cluster cannot tell yet, or has forgotten the commit.
+  Result<KeyTransactionResult> retry(std::string_view retry_text);
 
   // -- Keys of any ranges. Each range does its part atomically; the whole is not atomic.
 
@@ -173,10 +200,12 @@ class Keyspace {
   Result<KeyPage> scan(const KeySpan& span, const KeyScanOptions& options = {}) const;
   Result<uint64_t> count(const KeySpan& span,
                          Consistency consistency = Consistency::kLinearizable) const;
-  /// kUnknownOutcome: some of the keys may be left; repeat the call.
-  Status erase_all(const KeySpan& span);
+  /// kUnknownOutcome: some of the keys may be left; repeat the call. With an idempotency key, the
+  /// retry spares new keys in the ranges that have done their part.
+  Status erase_all(const KeySpan& span, const KeyEraseOptions& options = {});
   /// Returns one result for each operation. Those of one key are executed in their order. The
-  /// limits of a transaction apply to all of them together.
+  /// limits of a transaction apply to all of them together. A batch has no idempotency key: if you
+  /// need to retry it safely, pass the operations to transact() instead.
   Result<std::vector<Result<KeyResult>>> batch(const std::vector<KeyOperation>& operations);
   /// Returns when all ranges are being watched, so that no later write is missed. `from` is the
   /// position of an earlier watch of the same span; empty: from now on. kNotFound: the changes

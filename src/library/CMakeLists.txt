@@ -1,11 +1,11 @@
-# Implements include/multiraft/node_host.h and keyspace.h.
+# Implements include/multiraft/node_host.h, keyspace.h and the headers that build on them.
 mr_module(library
   SOURCES composition.cc key_value_store.cc memory_engine.cc node_host.cc reports.cc
           key_calls.cc key_watch.cc keyspace.cc keyspace_gate.cc engine_binding.cc late_calls.cc
-          public_types.cc
+          public_types.cc key_lock.cc key_transaction.cc optimistic_transaction.cc read_set.cc
   DEPS mr_node mr_security mr_keyspace mr_placement mr_nodes mr_cluster mr_service mr_host mr_kv mr_registry mr_state_dir mr_env mr_base
   PRIVATE_DEPS mr_env_posix)
 
 mr_test(library_test REBINDS_PORTS
-  SOURCES library_test.cc keyspace_test.cc misuse_test.cc
+  SOURCES library_test.cc keyspace_test.cc misuse_test.cc optimistic_transaction_test.cc
   DEPS mr_library mr_env_posix)

@@ -1,5 +1,6 @@
 #include "library/key_calls.h"
 
+#include <algorithm>
 #include <string>
 
 namespace multiraft::library {
@@ -12,6 +13,17 @@ Status check_key(std::string_view key) {
 Status check_value(std::string_view value) {
   if (kv::valid_value(value)) return Status::ok();
   return {StatusCode::kTooLarge, "a value may have at most 8 MiB"};
+}
+
+Status check_span(const KeySpan& span) {
+  // One byte more than a key: the span of the next page begins just after the last key.
+  if (std::max(span.start.size(), span.end.size()) > limits::kKeyBytesMax + 1) {
+    return {StatusCode::kInvalidArgument,
+            "the start and end of a span may have at most 4 KiB each"};
+  }
+  if (!span.end.empty() && span.end <= span.start)
+    return {StatusCode::kInvalidArgument, "a span must end after its start"};
+  return Status::ok();
 }
 
 kv::Condition condition_for(uint64_t revision) {

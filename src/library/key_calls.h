@@ -7,12 +7,14 @@
 
 #include "host/results.h"
 #include "kv/command.h"
+#include "multiraft/keyspace.h"
 #include "multiraft/node_host.h"
 
 namespace multiraft::library {
 
 Status check_key(std::string_view key);
 Status check_value(std::string_view value);
+Status check_span(const KeySpan& span);
 /// Revision 0: the key does not exist.
 kv::Condition condition_for(uint64_t revision);
 host::ReadMode read_mode(Consistency consistency);

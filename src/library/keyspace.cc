@@ -12,6 +12,7 @@
 #include "kv/command.h"
 #include "kv/counter.h"
 #include "library/key_calls.h"
+#include "library/key_transaction.h"
 #include "library/key_watch.h"
 #include "library/keyspace_gate.h"
 
@@ -32,16 +33,6 @@ Status no_keyspace() {
   return {StatusCode::kUnsupported, "the node runs without multiraft::Options::keyspace"};
 }
 
-Status check_span(const KeySpan& span) {
-  // One byte more than a key: the span of the next page begins just after the last key.
-  if (std::max(span.start.size(), span.end.size()) > limits::kKeyBytesMax + 1) {
-    return invalid("the start and end of a span may have at most 4 KiB each");
-  }
-  if (!span.end.empty() && span.end <= span.start)
-    return invalid("a span must end after its start");
-  return Status::ok();
-}
-
 Status check_token(std::string_view token) {
   if (kv::valid_token(token)) return Status::ok();
   return invalid("an idempotency key may have " + std::to_string(limits::kIdempotencyKeyBytesMax) +
@@ -59,41 +50,6 @@ Result<kv::WriteOptions> write_options(std::string_view key, const KeyWriteOptio
   return options;
 }
 
-std::vector<kv::Operation> operations_of(const std::vector<KeyOperation>& given) {
-  std::vector<kv::Operation> operations;
-  for (const KeyOperation& each : given) {
-    if (each.kind == KeyOperation::Kind::kPut) {
-      operations.push_back({kv::Operation::Kind::kPut, each.key, each.value, each.ttl_seconds});
-    } else if (each.kind == KeyOperation::Kind::kAdd) {
-      operations.push_back({kv::Operation::Kind::kAdd, each.key, {}, each.ttl_seconds, each.by});
-    } else {
-      const bool reads = each.kind == KeyOperation::Kind::kGet;
-      operations.push_back(
-          {reads ? kv::Operation::Kind::kGet : kv::Operation::Kind::kDelete, each.key});
-    }
-  }
-  return operations;
-}
-
-kv::Compare compare_of(const KeyCondition& condition) {
-  using Kind = kv::Compare::Kind;
-  switch (condition.kind) {
-    case KeyCondition::Kind::kExists:
-      return {Kind::kExists, condition.key};
-    case KeyCondition::Kind::kAbsent:
-      return {Kind::kAbsent, condition.key};
-    case KeyCondition::Kind::kRevision:
-      return {Kind::kRevision, condition.key, kv::Revision(condition.revision)};
-    case KeyCondition::Kind::kValue:
-      break;
-  }
-  return {Kind::kValue, condition.key, {}, condition.value};
-}
-
-KeyResult result_of(const kv::OperationResult& result) {
-  return {result.found, std::string(result.value.view()), result.revision.value};
-}
-
 /// Calls `begin(router, done)` on a worker, and waits for the answer.
 template <class Answer, class Begin>
 Result<Answer> route(const Gate& gate, StatusCode if_interrupted, Begin begin) {
@@ -106,6 +62,32 @@ Result<Answer> route(const Gate& gate, StatusCode if_interrupted, Begin begin) {
                 done(std::get<Answer>(std::move(reply.result)));
               });
       });
+}
+
+/// Turns expiry times into the seconds that are left.
+class TtlClock {
+ public:
+  /// A callback that reads the cluster's time and then calls `done`. At any earlier time, a key
+  /// that was just written would seem to have more than its whole time to live.
+  template <class Done>
+  auto before(const Router& router, Done done) {
+    return [this, &router, done = std::move(done)](auto reply) mutable {
+      now_ = kv::WallTime(static_cast<uint64_t>(router.clock().wall_ns() / env::kMillisecond));
+      done(std::move(reply));
+    };
+  }
+  std::optional<uint32_t> left(kv::WallTime expires_at) const {
+    if (!expires_at) return std::nullopt;
+    return static_cast<uint32_t>((std::max(expires_at, now_).value - now_.value + 999) / 1'000);
+  }
+
+ private:
+  kv::WallTime now_;
+};
+
+KeyResult result_of(const kv::OperationResult& result, const TtlClock& clock) {
+  return {result.found, std::string(result.value.view()), result.revision.value,
+          clock.left(result.expires_at)};
 }
 
 Result<kv::Outcome> outcome_of(Result<service::WriteAnswer> answer) {
@@ -128,11 +110,49 @@ Result<kv::Outcome> route_write(const Gate& gate, std::string_view key, const Sh
   }));
 }
 
-Result<service::ScanAnswer> route_scan(const Gate& gate, const service::ScanQuery& query,
-                                       Consistency consistency) {
-  return route<service::ScanAnswer>(gate, kReads, [&](Router& router, auto done) {
-    router.scan(router.local_caller(), query, read_mode(consistency), std::move(done));
-  });
+enum class Attempt : uint8_t { kFirst, kRetry };
+
+Result<KeyTransactionResult> route_transaction(const Gate& gate, const kv::Transaction& transaction,
+                                               uint64_t first_attempt, Attempt attempt) {
+  TtlClock clock;
+  auto answer = route<service::WriteAnswer>(
+      gate, transaction.writes() ? kWrites : kReads, [&](Router& router, auto done) {
+        router.transact(caller_of(router, first_attempt), transaction,
+                        clock.before(router, std::move(done)));
+      });
+  // That this attempt was refused says nothing about the earlier ones.
+  if (!answer && attempt == Attempt::kRetry) {
+    return Status(StatusCode::kUnknownOutcome, answer.status().message());
+  }
+  const auto outcome = outcome_of(std::move(answer));
+  if (!outcome) return outcome.status();
+  if (outcome->results.size() !=
+      (outcome->succeeded ? transaction.then : transaction.otherwise).size()) {
+    return Status(StatusCode::kUnknownOutcome, "the response to a transaction lacks results");
+  }
+  KeyTransactionResult result{outcome->succeeded, {}};
+  for (const kv::OperationResult& each : outcome->results) {
+    result.results.push_back(result_of(each, clock));
+  }
+  return result;
+}
+
+/// For the writes of one key that only a transaction can express.
+Result<KeyResult> transact_one(Keyspace& keys, KeyOperation write, const KeyWriteOptions& options) {
+  KeyTransaction transaction{.idempotency_key = options.idempotency_key,
+                             .first_attempt = options.first_attempt};
+  if (const std::optional<uint64_t> revision = options.if_revision) {
+    using Kind = KeyCondition::Kind;
+    transaction.conditions.push_back(
+        {*revision == 0 ? Kind::kAbsent : Kind::kRevision, write.key, *revision});
+  }
+  write.ttl_seconds = options.ttl_seconds;
+  write.keep_ttl = options.keep_ttl;
+  transaction.then.push_back(std::move(write));
+  Result<KeyTransactionResult> result = keys.transact(transaction);
+  if (!result) return result.status();
+  if (!result->succeeded) return status_of_code(kv::ResultCode::kConditionFailed);
+  return std::move(result->results.front());
 }
 
 }  // namespace
@@ -140,6 +160,10 @@ Result<service::ScanAnswer> route_scan(const Gate& gate, const service::ScanQuer
 
 KeySpan KeySpan::with_prefix(std::string_view prefix) {
   return {std::string(prefix), kv::prefix_end(prefix)};
+}
+
+KeySpan KeySpan::from(std::string_view key) const {
+  return {std::max(start, std::string(key)), end};
 }
 
 Keyspace::Keyspace(NodeHost& host) {
@@ -162,8 +186,25 @@ Result<std::optional<KeyValue>> Keyspace::get(std::string_view key, Consistency 
       });
   if (!answer) return answer.status();
   if (!answer->value) return std::optional<KeyValue>();
-  return std::optional(
-      KeyValue{std::string(key), std::string(answer->value->view()), answer->revision.value});
+  KeyValue item{std::string(key), std::string(answer->value->view()), answer->revision.value};
+  if (answer->expires_at) item.ttl_seconds = static_cast<uint32_t>(answer->expires_in_s);
+  return std::optional(std::move(item));
+}
+
+Result<std::vector<std::optional<KeyValue>>> Keyspace::get_many(
+    const std::vector<std::string>& keys) const {
+  std::vector<std::optional<KeyValue>> items(keys.size());
+  if (keys.empty()) return items;
+  kv::Transaction reads;
+  for (const std::string& key : keys) reads.then.push_back({kv::Operation::Kind::kGet, key});
+  MR_RETURN_IF_ERROR(kv::check_limits(reads));
+  auto read = library::route_transaction(gate_, reads, 0, library::Attempt::kFirst);
+  if (!read) return read.status();
+  for (size_t i = 0; i < read->results.size(); ++i) {
+    KeyResult& each = read->results[i];
+    if (each.found) items[i] = {keys[i], std::move(each.value), each.revision, each.ttl_seconds};
+  }
+  return items;
 }
 
 Result<uint64_t> Keyspace::put(std::string_view key, std::string_view value,
@@ -171,6 +212,12 @@ Result<uint64_t> Keyspace::put(std::string_view key, std::string_view value,
   const Result<kv::WriteOptions> how = library::write_options(key, options);
   if (!how) return how.status();
   MR_RETURN_IF_ERROR(library::check_value(value));
+  if (options.keep_ttl) {
+    const auto result = library::transact_one(
+        *this, KeyOperation::put(std::string(key), std::string(value)), options);
+    if (!result) return result.status();
+    return result->revision;
+  }
   const auto outcome =
       library::route_write(gate_, key, kv::encode_put(key, value, *how), options.first_attempt);
   if (!outcome) return outcome.status();
@@ -181,6 +228,7 @@ Result<bool> Keyspace::erase(std::string_view key, const KeyWriteOptions& option
   const Result<kv::WriteOptions> how = library::write_options(key, options);
   if (!how) return how.status();
   if (how->ttl_seconds != 0) return library::invalid("only a put can have ttl_seconds");
+  if (options.keep_ttl) return library::invalid("only a put can have keep_ttl");
   const auto outcome =
       library::route_write(gate_, key, kv::encode_delete(key, *how), options.first_attempt);
   if (!outcome) return outcome.status();
@@ -188,48 +236,36 @@ Result<bool> Keyspace::erase(std::string_view key, const KeyWriteOptions& option
 }
 
 Result<int64_t> Keyspace::add(std::string_view key, int64_t by, const KeyWriteOptions& options) {
-  KeyTransaction transaction{.idempotency_key = options.idempotency_key,
-                             .first_attempt = options.first_attempt};
-  transaction.then.push_back(KeyOperation::add(std::string(key), by));
-  transaction.then.back().ttl_seconds = options.ttl_seconds;
-  if (const std::optional<uint64_t> revision = options.if_revision) {
-    using Kind = KeyCondition::Kind;
-    transaction.conditions.push_back(
-        {*revision == 0 ? Kind::kAbsent : Kind::kRevision, std::string(key), *revision});
-  }
-  const Result<KeyTransactionResult> result = transact(transaction);
+  const auto result =
+      library::transact_one(*this, KeyOperation::add(std::string(key), by), options);
   if (!result) return result.status();
-  if (!result->succeeded) return library::status_of_code(kv::ResultCode::kConditionFailed);
-  if (!result->results.empty()) {
-    if (const auto sum = kv::parse_counter(result->results.front().value)) return *sum;
-  }
+  if (const auto sum = kv::parse_counter(result->value)) return *sum;
   return Status(StatusCode::kUnknownOutcome, "the response to an add contains no sum");
 }
 
 Result<KeyTransactionResult> Keyspace::transact(const KeyTransaction& given) {
-  kv::Transaction transaction{{},
-                              library::operations_of(given.then),
-                              library::operations_of(given.otherwise),
-                              given.idempotency_key};
-  for (const KeyCondition& each : given.conditions) {
-    transaction.compares.push_back(library::compare_of(each));
-  }
+  const kv::Transaction transaction = library::transaction_of(given);
   if (given.conditions.empty() && given.then.empty() && given.otherwise.empty()) {
     return library::invalid("a transaction needs a condition or an operation");
   }
   MR_RETURN_IF_ERROR(library::check_token(transaction.token));
   MR_RETURN_IF_ERROR(kv::check_limits(transaction));
-  const auto outcome = library::outcome_of(library::route<service::WriteAnswer>(
-      gate_, library::kWrites, [&](keyspace::Router& router, auto done) {
-        router.transact(library::caller_of(router, given.first_attempt), transaction,
-                        std::move(done));
-      }));
-  if (!outcome) return outcome.status();
-  KeyTransactionResult result{outcome->succeeded, {}};
-  for (const kv::OperationResult& each : outcome->results) {
-    result.results.push_back(library::result_of(each));
+  return library::route_transaction(gate_, transaction, given.first_attempt,
+                                    library::Attempt::kFirst);
+}
+
+Result<KeyTransactionResult> Keyspace::retry(std::string_view retry_text) {
+  if (!gate_) return library::no_keyspace();
+  if (const auto saved = library::decode_retry_text(retry_text)) {
+    const keyspace::ClientCommand command(saved->command);
+    const kv::CommandView* view = command.view();
+    if (view && view->kind == kv::CommandKind::kTransaction && view->transaction.writes() &&
+        !view->transaction.token.empty()) {
+      return library::route_transaction(gate_, view->transaction, saved->first_attempt,
+                                        library::Attempt::kRetry);
+    }
   }
-  return result;
+  return library::invalid("the retry text is damaged, or does not come from run_transaction()");
 }
 
 Result<KeyPage> Keyspace::scan(const KeySpan& span, const KeyScanOptions& options) const {
@@ -237,14 +273,19 @@ Result<KeyPage> Keyspace::scan(const KeySpan& span, const KeyScanOptions& option
   if (options.limit == 0 || options.limit > library::kScanItemsMax) {
     return library::invalid("the limit of a scan must be from 1 to 10,000");
   }
-  auto answer = library::route_scan(
-      gate_, {span.start, span.end, options.limit, options.reverse, options.keys_only},
-      options.consistency);
+  const service::ScanQuery query{span.start, span.end, options.limit, options.reverse,
+                                 options.keys_only};
+  library::TtlClock clock;
+  auto answer = library::route<service::ScanAnswer>(
+      gate_, library::kReads, [&](keyspace::Router& router, auto done) {
+        router.scan(router.local_caller(), query, library::read_mode(options.consistency),
+                    clock.before(router, std::move(done)));
+      });
   if (!answer) return answer.status();
   KeyPage page;
   for (kv::KvItem& item : answer->page.items) {
-    page.items.push_back(
-        {std::move(item.key), std::string(item.value.view()), item.revision.value});
+    page.items.push_back({std::move(item.key), std::string(item.value.view()), item.revision.value,
+                          clock.left(item.expires_at)});
   }
   if (const std::optional<std::string>& next = answer->page.next) {
     page.rest = options.reverse ? KeySpan{span.start, *next} : KeySpan{*next, span.end};
@@ -254,24 +295,28 @@ Result<KeyPage> Keyspace::scan(const KeySpan& span, const KeyScanOptions& option
 
 Result<uint64_t> Keyspace::count(const KeySpan& span, Consistency consistency) const {
   MR_RETURN_IF_ERROR(library::check_span(span));
-  const auto answer = library::route_scan(
-      gate_, {.start = span.start, .end = span.end, .items_max = 1, .count_only = true},
-      consistency);
+  const service::ScanQuery query{
+      .start = span.start, .end = span.end, .items_max = 1, .count_only = true};
+  const auto answer = library::route<service::ScanAnswer>(
+      gate_, library::kReads, [&](keyspace::Router& router, auto done) {
+        router.scan(router.local_caller(), query, library::read_mode(consistency), std::move(done));
+      });
   if (!answer) return answer.status();
   return answer->page.count;
 }
 
-Status Keyspace::erase_all(const KeySpan& span) {
+Status Keyspace::erase_all(const KeySpan& span, const KeyEraseOptions& options) {
+  MR_RETURN_IF_ERROR(library::check_token(options.idempotency_key));
   MR_RETURN_IF_ERROR(library::check_span(span));
   if (std::max(span.start.size(), span.end.size()) > limits::kKeyBytesMax) {
     return library::invalid("the start and end of a span may have at most 4 KiB each");
   }
-  return library::route<keyspace::EraseAnswer>(gate_, library::kWrites,
-                                               [&](keyspace::Router& router, auto done) {
-                                                 router.erase(router.local_caller(), span.start,
-                                                              span.end, "", std::move(done));
-                                               })
-      .status();
+  const auto answer = library::route<keyspace::EraseAnswer>(
+      gate_, library::kWrites, [&](keyspace::Router& router, auto done) {
+        router.erase(library::caller_of(router, options.first_attempt), span.start, span.end,
+                     options.idempotency_key, std::move(done));
+      });
+  return answer ? library::status_of_code(answer->code) : answer.status();
 }
 
 Result<std::vector<Result<KeyResult>>> Keyspace::batch(
@@ -280,10 +325,12 @@ Result<std::vector<Result<KeyResult>>> Keyspace::batch(
   kv::Transaction all;
   all.then = library::operations_of(operations);
   MR_RETURN_IF_ERROR(kv::check_limits(all));
+  library::TtlClock clock;
   const auto answer = gate_->call<keyspace::BatchAnswer>(
       gate_->next_worker(), library::kWrites, [&](node::KvNode& node, uint32_t worker, auto done) {
-        node.router(worker).batch(node.router(worker).local_caller(), std::move(all.then),
-                                  std::move(done));
+        keyspace::Router& router = node.router(worker);
+        router.batch(router.local_caller(), std::move(all.then),
+                     clock.before(router, std::move(done)));
       });
   if (!answer) return answer.status();
   std::vector<Result<KeyResult>> results;
@@ -291,7 +338,7 @@ Result<std::vector<Result<KeyResult>>> Keyspace::batch(
     if (const auto* error = std::get_if<service::Error>(&each)) {
       results.emplace_back(library::status_of_error(*error));
     } else {
-      results.emplace_back(library::result_of(std::get<kv::OperationResult>(each)));
+      results.emplace_back(library::result_of(std::get<kv::OperationResult>(each), clock));
     }
   }
   return results;

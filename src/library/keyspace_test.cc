@@ -14,19 +14,14 @@
 
 #include "base/limits.h"
 #include "base/testing/scratch.h"
+#include "library/testing/results.h"
+#include "multiraft/optimistic_transaction.h"
 
 namespace multiraft {
 namespace {
 
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
-
-/// Ends the test program with the error, because nothing could go on without the value.
-template <class T>
-T value_of(Result<T> result) {
-  EXPECT_TRUE(result) << result.status().to_string();
-  return std::move(*result);
-}
 
 bool comes_true(const std::function<bool()>& holds) {
   const auto give_up = std::chrono::steady_clock::now() + std::chrono::seconds(60);
@@ -203,6 +198,33 @@ TEST_F(KeyspaceTest, NodeThatStops_ReleasesAWatcher_AndRefusesLaterCalls) {
   nodes_[0].reset();
   EXPECT_FALSE(waiting.get());
   EXPECT_EQ(keys.put("a", "1").status().code(), StatusCode::kCancelled);
+}
+
+TEST_F(KeyspaceTest, CommitThatAStopInterrupts_IsResolvedAfterTheRestart) {
+  Keyspace keys = start(options(1));
+  ASSERT_TRUE(comes_true([&] { return value_of(keys.now()) != 0 && keys.add("n", 0); }));
+  int64_t applied = 0;
+  std::string retry_text;
+  auto adder = std::async(std::launch::async, [&] {
+    const auto add = [](OptimisticTransaction& txn) {
+      txn.add("n", 1);
+      return Status::ok();
+    };
+    for (;; ++applied) {
+      if (Status status = run_transaction(keys, add, {.retry_text = &retry_text}); !status) {
+        return status;
+      }
+    }
+  });
+  EXPECT_TRUE(comes_true([&] { return value_of(keys.add("n", 0)) > 0; }));
+  nodes_[0].reset();
+  // The stop may also fall between two commits.
+  const bool is_unknown = adder.get().code() == StatusCode::kUnknownOutcome;
+  EXPECT_EQ(retry_text.empty(), !is_unknown);
+  RecordProperty("unknown", is_unknown);
+  keys = start(options(1));
+  for (int i = 0; is_unknown && i < 2; ++i) EXPECT_TRUE(value_of(keys.retry(retry_text)).succeeded);
+  EXPECT_EQ(value_of(keys.add("n", 0)), applied + (is_unknown ? 1 : 0));
 }
 
 TEST_F(KeyspaceTest, BadArguments_AreRefused) {

@@ -1,0 +1,82 @@
+#include "library/key_transaction.h"
+
+#include "base/base64.h"
+#include "base/bytes.h"
+#include "base/crc32c.h"
+
+namespace multiraft::library {
+namespace {
+
+constexpr uint8_t kRetryTextVersion = 1;
+
+uint32_t checksum_of(std::string_view bytes) { return crc32c(bytes.substr(sizeof(uint32_t))); }
+
+kv::Compare compare_of(const KeyCondition& condition) {
+  using Kind = kv::Compare::Kind;
+  switch (condition.kind) {
+    case KeyCondition::Kind::kExists:
+      return {Kind::kExists, condition.key};
+    case KeyCondition::Kind::kAbsent:
+      return {Kind::kAbsent, condition.key};
+    case KeyCondition::Kind::kRevision:
+      return {Kind::kRevision, condition.key, kv::Revision(condition.revision)};
+    case KeyCondition::Kind::kCount:
+      return kv::count_compare(condition.key, condition.end, condition.count);
+    case KeyCondition::Kind::kValue:
+      break;
+  }
+  return {Kind::kValue, condition.key, {}, condition.value};
+}
+
+}  // namespace
+
+std::vector<kv::Operation> operations_of(const std::vector<KeyOperation>& given) {
+  std::vector<kv::Operation> operations;
+  for (const KeyOperation& each : given) {
+    if (each.kind == KeyOperation::Kind::kPut) {
+      operations.push_back({kv::Operation::Kind::kPut, each.key, each.value, each.ttl_seconds});
+      operations.back().keeps_ttl = each.keep_ttl;
+    } else if (each.kind == KeyOperation::Kind::kAdd) {
+      operations.push_back({kv::Operation::Kind::kAdd, each.key, {}, each.ttl_seconds, each.by});
+    } else {
+      const bool reads = each.kind == KeyOperation::Kind::kGet;
+      operations.push_back(
+          {reads ? kv::Operation::Kind::kGet : kv::Operation::Kind::kDelete, each.key});
+    }
+  }
+  return operations;
+}
+
+kv::Transaction transaction_of(const KeyTransaction& given) {
+  kv::Transaction transaction{
+      {}, operations_of(given.then), operations_of(given.otherwise), given.idempotency_key};
+  for (const KeyCondition& each : given.conditions) {
+    transaction.compares.push_back(compare_of(each));
+  }
+  return transaction;
+}
+
+std::string encode_retry_text(const KeyTransaction& commit) {
+  std::string bytes;
+  ByteWriter out(bytes);
+  out.u32(0);
+  out.u8(kRetryTextVersion);
+  out.u64(commit.first_attempt);
+  out.bytes(kv::encode_transaction(transaction_of(commit)).view());
+  out.patch_u32(0, checksum_of(bytes));
+  return encode_base64(bytes, Base64::kUrl);
+}
+
+std::optional<SavedCommit> decode_retry_text(std::string_view text) {
+  const std::string bytes = decode_base64(text).value_or("");
+  ByteReader in(bytes);
+  const uint32_t checksum = in.u32();
+  const uint8_t version = in.u8();
+  const uint64_t first_attempt = in.u64();
+  if (in.failed() || version != kRetryTextVersion || checksum != checksum_of(bytes)) {
+    return std::nullopt;
+  }
+  return SavedCommit{first_attempt, SharedBytes::copy_of(in.bytes(in.remaining()))};
+}
+
+}  // namespace multiraft::library

@@ -1,0 +1,31 @@
+#pragma once
+// Translates a KeyTransaction for the node, and into the text that Keyspace::retry() takes.
+//
+// The text is URL-safe Base64 of: the CRC-32C of the rest (u32), the version 1 (u8), the time of
+// the first attempt (u64), and the command (docs/formats/kv.md). Programs store it across upgrades.
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kv/command.h"
+#include "multiraft/keyspace.h"
+
+namespace multiraft::library {
+
+/// The results refer to the strings of the argument.
+std::vector<kv::Operation> operations_of(const std::vector<KeyOperation>& given);
+kv::Transaction transaction_of(const KeyTransaction& given);
+
+struct SavedCommit {
+  uint64_t first_attempt = 0;
+  SharedBytes command;  ///< Not checked yet.
+};
+
+/// The transaction must be within the limits.
+std::string encode_retry_text(const KeyTransaction& commit);
+std::optional<SavedCommit> decode_retry_text(std::string_view text);
+
+}  // namespace multiraft::library

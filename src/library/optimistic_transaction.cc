@@ -1,0 +1,291 @@
+#include "multiraft/optimistic_transaction.h"
+
+#include <algorithm>
+#include <map>
+#include <ranges>
+#include <set>
+#include <utility>
+
+#include "base/limits.h"
+#include "kv/counter.h"
+#include "kv/kv_engine.h"
+#include "library/calling_thread.h"
+#include "library/key_calls.h"
+#include "library/key_transaction.h"
+#include "library/read_set.h"
+
+namespace multiraft {
+namespace library {
+namespace {
+
+using Kind = KeyOperation::Kind;
+using Item = std::optional<KeyValue>;
+
+Status too_many_items() {
+  return {StatusCode::kInvalidArgument,
+          "a transaction may have at most 1,024 keys that it reads, spans, writes and locks "
+          "together: give its scans a limit, or divide the work"};
+}
+
+bool depends_on_old_item(const KeyOperation& write) {
+  return write.kind == Kind::kAdd || write.keep_ttl;
+}
+
+/// The same keys, between bounds that a count accepts. It is empty if no key fits into `span`.
+KeySpan closed(KeySpan span) {
+  if (span.start.empty()) span.start = kv::kLowestKey;
+  if (span.end.empty()) span.end = kv::keyspace_end();
+  if (span.start.size() > limits::kKeyBytesMax) {
+    span.start = kv::prefix_end(span.start.substr(0, limits::kKeyBytesMax));
+    if (span.start.empty()) span.start = span.end;
+  }
+  return span;
+}
+
+/// Does to `item` what the commit will do to its key.
+Status apply_write(const KeyOperation& write, bool keys_only, Item& item) {
+  if (write.kind == Kind::kErase) {
+    item.reset();
+    return Status::ok();
+  }
+  KeyValue next{write.key, keys_only ? std::string() : write.value};
+  if (write.ttl_seconds != 0) next.ttl_seconds = write.ttl_seconds;
+  if (item && depends_on_old_item(write)) next.ttl_seconds = item->ttl_seconds;
+  if (write.kind == Kind::kAdd && !keys_only) {
+    const kv::OperationResult sum =
+        kv::add_to(item ? item->value : kv::kMissingCounter, write.by, kv::Revision(1));
+    if (kv::is_failed_add(sum)) {
+      return {StatusCode::kInvalidArgument,
+              "the transaction adds to a value that is not a counter, or the sum overflows"};
+    }
+    next.value = sum.value.view();
+  }
+  item = std::move(next);
+  return Status::ok();
+}
+
+class Run final : public OptimisticTransaction {
+ public:
+  explicit Run(Keyspace& keys) : keys_(keys) {}
+
+  Result<std::vector<Item>> get_many(const std::vector<std::string>& keys) override {
+    std::set<std::string> unknown;
+    for (const std::string& key : keys) {
+      MR_RETURN_IF_ERROR(check_key(key));
+      const auto own = writes_.find(key);
+      const bool is_replaced = own != writes_.end() && !depends_on_old_item(own->second.front());
+      if (!is_replaced && !reads_.knows(key)) unknown.insert(key);
+    }
+    MR_RETURN_IF_ERROR(fetch({unknown.begin(), unknown.end()}));
+    std::vector<Item> items;
+    for (const std::string& key : keys) {
+      items.push_back(reads_.item(key));
+      MR_RETURN_IF_ERROR(apply_writes(key, /*keys_only=*/false, items.back()));
+    }
+    return items;
+  }
+
+  Result<std::vector<KeyValue>> scan(const KeySpan& span,
+                                     const TransactionScanOptions& options) override {
+    MR_RETURN_IF_ERROR(check_span(span));
+    if (options.limit == 0) {
+      return Status(StatusCode::kInvalidArgument, "the limit of a scan must be at least 1");
+    }
+    std::vector<KeyValue> items;
+    for (KeySpan rest = closed(span); rest.start < rest.end && items.size() < options.limit;) {
+      MR_RETURN_IF_ERROR(scan_page(options, rest, items));
+    }
+    return items;
+  }
+
+  void require(const KeyLock& lock) override {
+    KeyCondition held = lock.condition();
+    if (std::ranges::count(locks_, held.value, &KeyCondition::value) == 0) {
+      locks_.push_back(std::move(held));
+    }
+  }
+
+  /// Ends the run after the function has returned `status`. Nothing after a conflict.
+  std::optional<Status> finish(Status status, std::string* retry_text) {
+    if (reads_.is_stale()) return std::nullopt;
+    KeyTransaction commit{reads_.conditions()};
+    commit.conditions.insert(commit.conditions.end(), locks_.begin(), locks_.end());
+    if (commit.conditions.size() > limits::kTransactionItemsMax) return too_many_items();
+    if (status) status = add_writes(commit);
+    // The error may come from reads that never held at the same time, so they are still compared.
+    if (!status) commit.then.clear();
+    if (commit.conditions.empty() && commit.then.empty()) return status;
+
+    const auto result = commit.then.empty() ? keys_.transact(commit) : send(commit, retry_text);
+    if (!result) return result.status();
+    if (result->succeeded) return status;
+    if (Status held = check_locks(); !held) return held;
+    return std::nullopt;
+  }
+
+ private:
+  void write(KeyOperation operation) override {
+    std::vector<KeyOperation>& own = writes_[operation.key];
+    if (!depends_on_old_item(operation)) own.clear();
+    own.push_back(std::move(operation));
+  }
+
+  auto writes_in(const KeySpan& span) const {
+    return std::ranges::subrange(writes_.lower_bound(span.start), writes_.lower_bound(span.end));
+  }
+
+  Status apply_writes(const std::string& key, bool keys_only, Item& item) const {
+    const auto own = writes_.find(key);
+    if (own == writes_.end()) return Status::ok();
+    for (const KeyOperation& each : own->second)
+      MR_RETURN_IF_ERROR(apply_write(each, keys_only, item));
+    return Status::ok();
+  }
+
+  Status check_reads() const {
+    if (reads_.is_stale()) {
+      return {StatusCode::kConflict, "a key has changed since the transaction read it"};
+    }
+    return reads_.size() > limits::kTransactionItemsMax ? too_many_items() : Status::ok();
+  }
+
+  Status fetch(const std::vector<std::string>& keys) {
+    if (keys.size() > limits::kTransactionItemsMax) return too_many_items();
+    auto items = keys_.get_many(keys);
+    if (!items) return items.status();
+    for (size_t i = 0; i < keys.size(); ++i) reads_.add_key(keys[i], std::move((*items)[i]));
+    return check_reads();
+  }
+
+  /// Appends the next page to `items`, and removes the part that it has read from `rest`.
+  Status scan_page(const TransactionScanOptions& options, KeySpan& rest,
+                   std::vector<KeyValue>& items) {
+    const size_t wanted = std::min(options.limit - items.size(), limits::kTransactionItemsMax);
+    size_t erased = 0;
+    for (const auto& [key, own] : writes_in(rest))
+      erased += own.back().kind == Kind::kErase ? 1 : 0;
+    auto page = keys_.scan(rest, {std::min(wanted + erased, limits::kTransactionItemsMax),
+                                  options.reverse, options.keys_only});
+    if (!page) return page.status();
+    KeySpan read = rest;
+    if (const std::optional<KeySpan>& unread = page->rest) {
+      read = options.reverse ? KeySpan{unread->end, rest.end} : KeySpan{rest.start, unread->start};
+    }
+
+    const std::vector<std::string> keys = visible_keys(read, page->items, options.reverse);
+    const size_t taken = std::min(keys.size(), options.limit - items.size());
+    if (items.size() + taken == options.limit) {
+      const std::string& last = keys[taken - 1];
+      read = options.reverse ? KeySpan{last, read.end} : KeySpan{read.start, last + '\0'};
+      std::erase_if(page->items, [&](const KeyValue& item) {
+        return item.key < read.start || item.key >= read.end;
+      });
+    }
+    rest = options.reverse ? KeySpan{rest.start, read.start} : KeySpan{read.end, rest.end};
+    reads_.add_span(std::move(read), std::move(page->items), !options.keys_only);
+    MR_RETURN_IF_ERROR(check_reads());
+
+    for (size_t i = 0; i < taken; ++i) {
+      Item item = reads_.item(keys[i]);
+      if (item && options.keys_only) item->value.clear();
+      MR_RETURN_IF_ERROR(apply_writes(keys[i], options.keys_only, item));
+      if (item) items.push_back(std::move(*item));
+    }
+    return Status::ok();
+  }
+
+  /// The keys that the span has after the writes of this run.
+  std::vector<std::string> visible_keys(const KeySpan& span, const std::vector<KeyValue>& stored,
+                                        bool reverse) const {
+    std::set<std::string> keys;
+    for (const KeyValue& item : stored) keys.insert(item.key);
+    for (const auto& [key, own] : writes_in(span)) {
+      if (own.back().kind == Kind::kErase) {
+        keys.erase(key);
+      } else {
+        keys.insert(key);
+      }
+    }
+    if (reverse) return {keys.rbegin(), keys.rend()};
+    return {keys.begin(), keys.end()};
+  }
+
+  Status add_writes(KeyTransaction& commit) {
+    for (auto& [key, own] : writes_) std::ranges::move(own, std::back_inserter(commit.then));
+    if (commit.conditions.size() + commit.then.size() > limits::kTransactionItemsMax) {
+      return too_many_items();
+    }
+    return kv::check_limits(transaction_of(commit));
+  }
+
+  Result<KeyTransactionResult> send(KeyTransaction& commit, std::string* retry_text) {
+    const Result<uint64_t> now = keys_.now();
+    if (!now) return now.status();
+    commit.idempotency_key = random_id();
+    commit.first_attempt = *now;
+    Result<KeyTransactionResult> result = keys_.transact(commit);
+    if (result.status().code() == StatusCode::kUnknownOutcome && retry_text && *now != 0) {
+      *retry_text = encode_retry_text(commit);
+    }
+    return result;
+  }
+
+  Status check_locks() {
+    if (locks_.empty()) return Status::ok();
+    const auto result = keys_.transact({locks_});
+    if (!result || result->succeeded) return result.status();
+    return {StatusCode::kConflict,
+            "a lock that the transaction requires is no longer held; nothing was changed"};
+  }
+
+  Keyspace& keys_;
+  ReadSet reads_;
+  std::map<std::string, std::vector<KeyOperation>> writes_;  ///< In order; never an empty list.
+  std::vector<KeyCondition> locks_;
+};
+
+}  // namespace
+}  // namespace library
+
+Result<std::optional<KeyValue>> OptimisticTransaction::get(std::string_view key) {
+  auto items = get_many({std::string(key)});
+  if (!items) return items.status();
+  return std::move(items->front());
+}
+
+void OptimisticTransaction::put(std::string_view key, std::string_view value,
+                                const TransactionPutOptions& options) {
+  write({.kind = KeyOperation::Kind::kPut,
+         .key = std::string(key),
+         .value = std::string(value),
+         .ttl_seconds = options.ttl_seconds,
+         .keep_ttl = options.keep_ttl});
+}
+
+void OptimisticTransaction::erase(std::string_view key) {
+  write(KeyOperation::erase(std::string(key)));
+}
+
+void OptimisticTransaction::add(std::string_view key, int64_t by, uint32_t ttl_seconds) {
+  write({KeyOperation::Kind::kAdd, std::string(key), {}, ttl_seconds, by});
+}
+
+Status run_transaction(Keyspace& keys,
+                       const std::function<Status(OptimisticTransaction&)>& function,
+                       const TransactionOptions& options) {
+  if (options.retry_text) options.retry_text->clear();
+  library::RetryTimer timer(options.timeout_ms);
+  for (uint64_t runs = 1;; ++runs) {
+    library::Run run(keys);
+    if (auto status = run.finish(function(run), options.retry_text)) return std::move(*status);
+    if (timer.left_ms() == 0) {
+      return {
+          StatusCode::kUnavailable,
+          "others changed the keys in all " + std::to_string(runs) +
+              " runs of the transaction: try again, raise timeout_ms, or use add for a counter"};
+    }
+    timer.pause();
+  }
+}
+
+}  // namespace multiraft
