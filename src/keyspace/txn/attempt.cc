@@ -266,7 +266,11 @@ void Attempt::take(const Piece& piece, kv::Outcome outcome) {
     const kv::Compare& compare = plan_->transaction.compares[i];
     if (!compare.is_count() || !piece.has(compare) || taken++ >= outcome.results.size()) continue;
     counted_[i] += outcome.results[taken - 1].revision.value;
+    if (counted_[i] > compare.count) succeeded_ = false;
   }
+  // The other keys cannot change the outcome. Under contention most transactions end like this, and
+  // the next one waits for their locks.
+  if (!succeeded_ && plan_->transaction.otherwise.empty()) open_.clear();
   if (taken != outcome.results.size()) {
     error_ = {StatusCode::kInternal, "a range has returned unexpected results for a lock"};
     end_with(End::kError);

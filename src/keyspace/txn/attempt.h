@@ -38,7 +38,7 @@ struct Plan {
 class Attempt : public std::enable_shared_from_this<Attempt> {
  public:
   enum class End : uint8_t {
-    kLocked,    ///< It holds all keys.
+    kLocked,    ///< It holds all keys that matter for the outcome.
     kConflict,  ///< Another transaction holds one, and this attempt must not wait.
     kFenced,
     kTooLarge,

@@ -446,6 +446,13 @@ TEST_F(ShortCommit, Count_HoldsOnlyForTheSumOfAllRanges) {
   }
 }
 
+TEST_F(ShortCommit, FailedComparisonWithoutElse_LocksNoFurtherRange) {
+  world_.refuses = [](const SharedBytes& step) { return kv::decode_step(step)->key() == "z"; };
+  bank_.run(env::kSecond, [&] { send({{kv::count_compare("a", "c", 1)}, {{Op::kGet, "z"}}, {}}); });
+  ASSERT_TRUE(answers_.at(0).is_ok());
+  EXPECT_FALSE(answers_[0].value().outcome.succeeded);
+}
+
 TEST_F(ShortCommit, ClientsWithOverlappingSpans_AllGetOn) {
   world_.ranges.split("y");
   const std::vector<kv::Transaction> orders = {
