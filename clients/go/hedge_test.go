@@ -1,7 +1,6 @@
 package multiraft
 
 import (
-	"net/http"
 	"sync"
 	"testing"
 	"time"
@@ -21,21 +20,52 @@ func putAtOnce(t *testing.T, db *Client, count int) {
 	calls.Wait()
 }
 
+func sentAttempt(to *address, at instant) *attempt {
+	a := &attempt{route: route{to: to}, request: &request{}, startedAt: at, isSent: true}
+	a.progressAt.Store(int64(at))
+	return a
+}
+
+// The time is simulated, because a stall of the test's machine would rightly cause hedges.
 func TestBurstAtASlowNodeIsNotHedgedAndKeepsItsSlots(t *testing.T) {
-	t.Parallel()
-	const calls = 3 * slotsMax
-	var queue sync.Mutex
-	var db *Client
-	db, n := connectViaProxy(t, func(http.ResponseWriter, *http.Request) {
-		queue.Lock()
-		defer queue.Unlock()
-		if open := db.caller.admission.openAttempts.Load(); open > slotsMax+tokensMax {
-			t.Errorf("%d attempts are open", open)
+	shared := &caller{cluster: &cluster{}, admission: newAdmission()}
+	to, now := &address{isProxy: true}, clock()
+	var queue []*call
+	review := func() (hedges, freeSlots int) {
+		for _, c := range queue {
+			c.review(now)
+			if at, _ := c.hedgeTime(now); at <= now {
+				hedges++
+			}
 		}
-		time.Sleep(8 * time.Millisecond)
-	})
-	if putAtOnce(t, db, calls); n.requests.Load() >= calls+tokensMax {
-		t.Fatal(n.requests.Load())
+		return hedges, shared.admission.slots.free
+	}
+	for served := 0; served < 3*slotsMax; served++ {
+		for len(queue) < slotsMax {
+			a := sentAttempt(to, now)
+			c := &call{caller: shared, request: a.request, began: now, deadline: now + time.Hour,
+				ticket: ticket{admission: shared.admission}, open: []*attempt{a}}
+			c.ticket.admit(background, c.request, c.deadline)
+			queue = append(queue, c)
+		}
+		now += 8 * time.Millisecond
+		if hedges, freeSlots := review(); hedges+freeSlots > 0 {
+			t.Fatalf("%d hedges and %d free slots after %d responses", hedges, freeSlots, served)
+		}
+		to.noteResponseTime(queue[0].open[0], now)
+		queue[0].ticket.release()
+		queue = queue[1:]
+	}
+	now += 4 * time.Second
+	if hedges, freeSlots := review(); hedges != len(queue) || freeSlots != slotsMax {
+		t.Fatalf("%d hedges and %d free slots after the node has stopped", hedges, freeSlots)
+	}
+}
+
+func TestResponseSetsTheUsualTimeOfItsAddress(t *testing.T) {
+	a, err := connect(t, reply("")).caller.call(background, &request{method: "GET", target: "/v1/kv/a"})
+	if check(t, err); a.to.overdueTime() == 0 {
+		t.Fatal("the response time was not noted")
 	}
 }
 
@@ -60,12 +90,26 @@ func TestHedgesThatDoNotHelpAreLimitedButRenewalsAreNot(t *testing.T) {
 
 func TestHedgeThatHelpsEarnsTokens(t *testing.T) {
 	t.Parallel()
-	db, _ := connectViaProxy(t, inTurn(hang, reply("")))
-	budget := &db.caller.cluster.tokens
-	budget.fullAt = clock() + tokensMax/2*tokenInterval
-	before := budget.nextAt()
-	if read(t, db); budget.nextAt() >= before {
-		t.Fatal("the hedge has not paid for itself")
+	// A hedge that a busy machine delays rightly earns nothing, so this waits for a fast one.
+	eventually(t, "a hedge has paid for itself", func() bool {
+		db, _ := connectViaProxy(t, inTurn(hang, reply("")))
+		defer db.Close()
+		budget := &db.caller.cluster.tokens
+		budget.fullAt = clock() + tokensMax/2*tokenInterval
+		before := budget.nextAt()
+		read(t, db)
+		return budget.nextAt() < before
+	})
+}
+
+func TestOnlyAFastHedgeEarnsTokens(t *testing.T) {
+	for took, want := range map[time.Duration]int{time.Hour: rewardTokens, 9 * time.Hour: 0} {
+		c, to := &cluster{}, &address{}
+		silent, before := sentAttempt(to, clock()-10*time.Hour), c.tokens.nextAt()
+		c.noteRecovery(silent, silent, sentAttempt(to, clock()-took))
+		if earned := int((before - c.tokens.nextAt()) / tokenInterval); earned != want {
+			t.Errorf("a hedge that took %v has earned %d tokens", took, earned)
+		}
 	}
 }
 
