@@ -126,3 +126,21 @@ def test_Job_GetsOneResult_DespiteALateWorkerAndRepeatedSubmissions(db):
     assert jobs.finish(db, jobs.claim(db, job.key, 60), "result")
     jobs.submit(db, "job", "again")
     assert [item.text for item in db.scan("jobs/")] == ["result"]
+
+
+def test_Worker_SurvivesBadJobs_AndLeavesThemForALaterRun(db, caplog):
+    results = {b"good": "done", b"none": None, b"number": 7}
+    waiting, stop = {b"raises", *results}, threading.Event()
+    for data in waiting:
+        jobs.submit(db, data.decode(), data)
+
+    def handle(data):
+        waiting.remove(data)
+        if not waiting:
+            stop.set()
+        return results[data]
+
+    jobs.work(db, handle, stop, lease=3600)
+    assert [item.text for item in db.scan("jobs/result/")] == ["done", ""]
+    assert db.count("jobs/due/") == 2
+    assert "job raises" in caplog.text and "job number" in caplog.text
