@@ -95,7 +95,7 @@ func TestConflictsUntilTheDeadlineAreNotInDoubt(t *testing.T) {
 		runs++
 		return txn.Put("a", nil)
 	})
-	if !errors.Is(err, ErrUnavailable) || !hasCode(err, "conflict") {
+	if !errors.Is(err, ErrUnavailable) || !hasCode(err, "conflict") || !strings.Contains(err.Error(), "through the client") {
 		t.Fatal(err)
 	}
 }
@@ -151,4 +151,18 @@ func TestCloseEndsCallsWatchesAndLocksAndTheirGoroutines(t *testing.T) {
 		stacks := string(buffer[:runtime.Stack(buffer, true)])
 		return !strings.Contains(stacks, "multiraft.(") && !strings.Contains(stacks, "http.(*conn).serve")
 	})
+}
+
+func TestRequireNamesANilLock(t *testing.T) {
+	err := connect(t, hang).Transact(background, func(txn *Txn) error { return txn.Require(nil) })
+	if !errors.Is(err, ErrInvalidRequest) || !strings.Contains(err.Error(), "not nil") {
+		t.Fatal(err)
+	}
+}
+
+func TestRetryNamesAnEmptyText(t *testing.T) {
+	_, err := connect(t, hang).Retry(background, "")
+	if !hasCode(err, "bad_retry_text") || !strings.Contains(err.Error(), "empty") {
+		t.Fatal(err)
+	}
 }

@@ -54,6 +54,11 @@ func SameUser() RetryOption { return func(o *retryOptions) { o.isSameUser = true
 // Add have one result. DeletePrefix and Transact have none, and the error is [ErrConditionFailed]
 // if Transact has not committed.
 func (k *Keyspace) Retry(ctx context.Context, text string, options ...RetryOption) (TxnResult, error) {
+	if text == "" {
+		return TxnResult{}, &Error{Kind: ErrInvalidRequest, Code: "bad_retry_text",
+			Detail: "the retry text is empty; pass the RetryText of an ErrOutcomeUnknown, if it has one. " +
+				"The outcome of its write is still unknown"}
+	}
 	var o retryOptions
 	for _, apply := range options {
 		apply(&o)

@@ -62,7 +62,8 @@ func (k *Keyspace) Transact(ctx context.Context, fn func(txn *Txn) error) error 
 		pause := backoff(conflicts) / 4
 		if clock()+pause >= endsAt-reserve {
 			return &Error{Kind: ErrUnavailable, Code: "conflict", cause: context.DeadlineExceeded,
-				Detail: "other clients kept changing the keys of the transaction; try again, raise the timeout, or use Add for a counter"}
+				Detail: "other writes kept changing the keys of the transaction; try again, raise the timeout, or use Add for a counter; " +
+					"inside the function, write through txn, because writes through the client conflict too"}
 		}
 		if err := k.caller.sleep(ctx, pause); err != nil && err.cause != context.DeadlineExceeded {
 			return err
@@ -222,7 +223,10 @@ func (t *Txn) Add(key string, by int64, options ...WriteOption) error {
 // Require makes the transaction commit only while the lock is held, and otherwise fail with
 // [ErrLockLost]. If it returns an error, the transaction fails too.
 func (t *Txn) Require(lock *Lock) error {
-	if lock == nil || lock.keyspace.caller != t.keyspace.caller || lock.keyspace.group != t.keyspace.group {
+	if lock == nil {
+		return t.refuse(invalid("Require needs the lock that Lock returns, not nil"))
+	}
+	if lock.keyspace.caller != t.keyspace.caller || lock.keyspace.group != t.keyspace.group {
 		return t.refuse(invalid("Require needs a lock of the same client and keyspace"))
 	}
 	if lock.lease.Err() != nil {

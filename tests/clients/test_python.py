@@ -269,3 +269,33 @@ def test_ScanInATransaction_IgnoresTheWritesOfItsOwnLoop(db, prefix):
     db.put(prefix, "")
     db.transact(rename)
     assert [item.key for item in db.scan(prefix)] == [prefix + b"+"]
+
+
+def test_CommonMistake_IsNamedInItsError(db, cluster, prefix):
+    def write(txn):
+        yield txn.put(prefix, "")
+
+    async def write_async(txn):
+        yield txn.put(prefix, "")
+
+    async def transact_async():
+        async with multiraft.AsyncClient(cluster.endpoints) as client:
+            await client.transact(write_async)
+
+    for call, detail in [
+        (lambda: db.transact(write), "generator"),
+        (lambda: db.transact(lambda txn: write(txn)), "generator"),
+        (lambda: db.transact(write_async), "generator"),
+        (lambda: asyncio.run(transact_async()), "generator"),
+        (lambda: db.transact(lambda txn: txn.require("L")), "lock object.*not str"),
+        (lambda: multiraft.Compare.count(10), "needs a prefix"),
+        (lambda: db.retry(None), "not NoneType"),
+        (lambda: db.retry(b"text"), "not bytes"),
+    ]:
+        with pytest.raises(multiraft.InvalidRequest, match=detail):
+            call()
+    with pytest.raises(multiraft.LockLost, match="never acquired"):
+        db.transact(lambda txn: txn.require(db.lock(prefix)))
+    # These resemble the mistakes, but are valid.
+    multiraft.Compare.count(10, prefix="")
+    assert list(db.transact(lambda txn: (item for item in [txn.get(prefix)]))) == [None]

@@ -47,14 +47,23 @@ export function checkEtag(name: string, etag: string): string {
   return String(etag);
 }
 
+export function typeName(value: unknown): string {
+  if (value === null) return "null";
+  return (typeof value === "object" && value.constructor?.name) || typeof value;
+}
+
 /** A string is iterable too, and each of its characters would pass for a key. */
 export function toList<T>(name: string, list: readonly T[]): T[] {
-  if (!Array.isArray(list)) throw invalid(`${name} must be an array`);
+  if (!Array.isArray(list)) throw invalid(`${name} must be an array, not ${typeName(list)}`);
   return Array.from<T>(list);
 }
 
 /** Without this check, a misspelled condition would make a write unconditional. */
 export function checkOptions<T extends object>(options: T, ...names: (keyof T & string)[]) {
+  const isKey = typeof options === "string" || options instanceof Uint8Array;
+  if (isKey && (names as string[]).includes("prefix")) {
+    throw invalid(`options must be an object such as { prefix }, not ${typeName(options)}`);
+  }
   if (typeof options !== "object" || options === null) throw invalid("options must be an object");
   for (const name in options) {
     if (!names.includes(name)) throw invalid(`unknown option ${name}; use ${names.join(", ")}`);

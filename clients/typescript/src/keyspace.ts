@@ -51,8 +51,8 @@ export class Keyspace {
 
   /** Reads up to 1,024 keys from one consistent state, and returns them in the same order. */
   async getMany(keys: readonly Bytes[], options: CallOptions = {}): Promise<(Item | null)[]> {
-    checkOptions(options, "signal");
     const names = toList("keys", keys).map((key) => nameOf(toKey(key)));
+    checkOptions(options, "signal");
     const found = await this.#routes.getMany(names, options);
     return names.map((name) => found.get(name) ?? null);
   }
@@ -119,8 +119,8 @@ export class Keyspace {
 
   /** Runs up to 1,024 operations atomically and in order, and returns their results. */
   async batch<T extends Op[]>(operations: readonly [...T], options: CallOptions = {}) {
-    checkOptions(options, "signal");
     const then = toList<Op>("the operations", operations).map(toOperation);
+    checkOptions(options, "signal");
     const { results } = await this.#routes.txn("batch", { then }, options);
     return results as { [I in keyof T]: OpResult<T[I]> };
   }

@@ -87,6 +87,9 @@ export function toComparison(compare: Compare): Comparison {
   if ("count" in compare) {
     checkOptions(compare, "prefix", "start", "end", "count");
     checkInteger("count", compare.count ?? NaN, 0, ITEMS_MAX);
+    if ((compare.prefix ?? compare.start ?? compare.end) === undefined) {
+      throw invalid('a count needs a prefix, start or end; the prefix "" counts all keys');
+    }
     return countOf(toBounds(compare), compare.count);
   }
   const key_base64 = encodeKey(compare.key);

@@ -1,5 +1,6 @@
 // A write in doubt as a text, in the format that clients/README.md specifies for all languages.
 import { createHash } from "node:crypto";
+import { typeName } from "./arguments";
 import { InvalidRequest } from "./errors";
 import { hasWrites, operationsOf, type TxnBody } from "./operations";
 import type { Stamp } from "./request";
@@ -47,7 +48,14 @@ export function formatRetry({ write, group, stamp, credentialsId }: Retry): stri
 }
 
 export function parseRetry(text: string): Retry {
-  const fields = typeof text === "string" ? text.trim().split(".", FIELDS.length + 2) : [];
+  if (typeof text !== "string") {
+    throw new InvalidRequest(
+      "bad_retry_text",
+      `the retry text must be a string, not ${typeName(text)}; pass the retryText of an ` +
+        "OutcomeUnknown error, if it has one. The outcome of its write is still unknown",
+    );
+  }
+  const fields = text.trim().split(".", FIELDS.length + 2);
   const isIntact = fields.pop() === shortHash(fields.join(".")) && fields.length === FIELDS.length;
   if (isIntact && fields.every((field, i) => FIELDS[i]!.test(field))) {
     const [, call, cluster, credentialsId, group, name, time, key, ttl, condition, body] = fields;

@@ -1,5 +1,6 @@
+import { isGeneratorObject } from "node:util/types";
 import {
-  type Bytes, type CallOptions, checkInteger, checkOptions, toKey, toList,
+  type Bytes, type CallOptions, checkInteger, checkOptions, toKey, toList, typeName,
 } from "./arguments";
 import { type Bounds, contains, isEmpty, keyOf, type Name, nameOf, toBounds } from "./bounds";
 import { invalid, LockLost, toError, Unavailable, unavailable } from "./errors";
@@ -17,7 +18,10 @@ import { backoffMs, sleep } from "./waiting";
 
 const RESERVE_MS_MAX = 2000;
 const CONFLICT = unavailable(
-  "conflict", "other clients kept changing the keys of the transaction; try it again later");
+  "conflict",
+  "other writes kept changing the keys of the transaction; try it again later. Inside the " +
+    "function, write through txn, because writes through the client conflict too",
+);
 
 const lockLost = () =>
   new LockLost("lock_lost", "the lock is not held, so nothing was written; acquire it again");
@@ -54,7 +58,7 @@ export class Transaction {
     for (let conflicts = 0; ; conflicts++) {
       const { era } = caller;
       const txn = new Transaction(routes, { signal, deadline, era });
-      const result = Promise.resolve(txn).then(body);
+      const result = Promise.resolve(txn).then(body).then((value) => txn.#checkResult(value));
       const hasReturned = await result.then(() => true, () => false);
       txn.#hasEnded = true;
       try {
@@ -129,7 +133,11 @@ export class Transaction {
   /** Commits only while the lock is held. Otherwise `transact` throws `LockLost`. */
   require(lock: Lock): void {
     this.#checkRoom();
-    const condition = lock instanceof Lock && lock.conditionIn(this.routes);
+    if (!(lock instanceof Lock)) {
+      const detail = `require needs the lock object from await lock(), not ${typeName(lock)}`;
+      this.#refuse(invalid(detail));
+    }
+    const condition = lock.conditionIn(this.routes);
     if (!condition) this.#refuse(invalid("require needs a lock of the same client and keyspace"));
     if (lock.lost.aborted) this.#refuse(lockLost());
     this.#locks.set(lock, condition);
@@ -139,6 +147,15 @@ export class Transaction {
   #refuse(error: Error): never {
     this.#refusal ??= error;
     throw error;
+  }
+
+  /** A function that has used the transaction may return a generator like any other value. */
+  #checkResult<T>(result: T): T {
+    if (isGeneratorObject(result) && this.#requests.length + this.#writes.size === 0) {
+      throw invalid("transact does not run a generator, so nothing was read or written; " +
+        "use a function without yield, and return an array");
+    }
+    return result;
   }
 
   #checkRoom(added = 0) {

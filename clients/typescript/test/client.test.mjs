@@ -152,3 +152,25 @@ test("a timer reports the loss of a lock whose renewal hangs", async (t) => {
   await db.get("a");
   assert.equal(lost.aborted, true);
 });
+
+test("the error for a common mistake names it", async (t) => {
+  const db = await serve(t, () => assert.fail("a request was sent"));
+  function* write(txn) { yield txn.put("a", "1"); }
+  for (const [call, detail] of [
+    [() => db.scan("p/").next(), /{ prefix }/],
+    [() => db.count(Buffer.from("p/")), /{ prefix }/],
+    [async () => db.watch("p/"), /{ prefix }/],
+    [() => db.transact((txn) => txn.scan("p/")), /{ prefix }/],
+    [() => db.getMany("a", "b"), /keys must be an array/],
+    [() => db.batch({ get: { key: "a" } }, { get: { key: "b" } }), /must be an array/],
+    [() => db.retry(Buffer.from("text")), /not Buffer/],
+    [() => db.retry(null), /not null/],
+    [() => db.txn({ compare: [{ count: 10 }] }), /needs a prefix/],
+    [() => db.transact((txn) => txn.require("L")), /lock object.*not string/],
+    [() => db.transact(write), /generator/],
+    [() => db.transact((txn) => write(txn)), /generator/],
+    [() => db.transact(async function* (txn) { yield* write(txn); }), /generator/],
+  ]) {
+    await assert.rejects(call, { constructor: InvalidRequest, detail }, String(call));
+  }
+});

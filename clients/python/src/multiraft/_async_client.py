@@ -142,13 +142,14 @@ class AsyncKeyspace:
         async def call(current: Run) -> T:
             result = function(AsyncTransaction(current))
             if not hasattr(result, "__await__"):
+                current.check_result(result)
                 raise InvalidRequest("AsyncClient.transact needs an async function")
             return await result
 
         return await transact(self._keys, call)
 
     def lock(self, key: Data, *, ttl: int = 15, wait: float | None = None) -> AsyncLock:
-        """Returns a lock for one `async with`. `wait` limits the seconds spent waiting for it."""
+        """Returns a lock that is not held yet. `async with` waits for it, up to `wait` seconds."""
         return AsyncLock(self._keys, key, ttl, wait)
 
 

@@ -147,7 +147,7 @@ class Keyspace:
         return run(transact(self._keys, call))
 
     def lock(self, key: Data, *, ttl: int = 15, wait: float | None = None) -> Lock:
-        """Returns a lock for one `with` block. `wait` limits the seconds spent waiting for it."""
+        """Returns a lock that is not held yet. `with` waits for it, up to `wait` seconds."""
         return Lock(self._keys, key, ttl, wait)
 
 

@@ -47,6 +47,8 @@ class Compare:
         end: Data | None = None,
     ) -> Compare:
         """True if a scan with these arguments would find exactly `count` keys."""
+        if prefix is None and start is None and end is None:
+            raise InvalidRequest('a count needs a prefix, start or end; prefix="" counts all keys')
         span = checked_span(prefix, start, end)
         return Compare({**span.fields(), "count": checked_int("count", count, 0, ITEMS_MAX)})
 

@@ -46,7 +46,13 @@ def format_retry(retry: Retry) -> str:
 
 
 def parse_retry(text: str) -> Retry:
-    content, _, checksum = (text if isinstance(text, str) else "").strip().rpartition(".")
+    if not isinstance(text, str):
+        raise InvalidRequest(
+            f"the retry text must be a str, not {type(text).__name__}: pass the retry_text of an "
+            "OutcomeUnknown error, if it has one; the outcome of its write is still unknown",
+            "bad_retry_text",
+        )
+    content, _, checksum = text.strip().rpartition(".")
     match = FORMAT.fullmatch(content)
     if match and checksum == _checksum(content):
         call, cluster, sender, group, name, time_ms, key, ttl, condition, body = match.groups()

@@ -2,7 +2,7 @@
 
 import math
 from collections import deque
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterable
 from typing import NoReturn, Protocol, TypeVar
 
 from ._keys import LINEARIZABLE, Keys
@@ -89,14 +89,26 @@ class Run:
         self.check_room(write.key not in self.writes)
         self.writes[write.key] = combined(self.writes.get(write.key), write)
 
-    def require(self, lease: Lease | None) -> None:
+    def require(self, lock: object) -> None:
         self.check_room()
-        if lease is None or not lease.belongs_to(self.keys):
+        lease = getattr(lock, "_lease", None)
+        if not isinstance(lease, Lease):
+            detail = f"require needs the lock object that lock() returns, not {type(lock).__name__}"
+            self._refuse(InvalidRequest(detail))
+        if not lease.belongs_to(self.keys):
             self._refuse(InvalidRequest("require needs a lock of the same client and keyspace"))
         if not lease.is_held():
             self._refuse(_lock_lost(lease))
         if lease not in self._leases:
             self._leases.append(lease)
+
+    def check_result(self, result: object) -> None:
+        """A function that has used the transaction may return a generator like any other value."""
+        if isinstance(result, Generator | AsyncGenerator) and not (self._requests or self.writes):
+            raise InvalidRequest(
+                "transact does not run a generator, so nothing was read or written: "
+                "use a function without yield, and return a list"
+            )
 
     def operations(self) -> list[Op]:
         sizes = [len(write.value or b"") for write in self.writes.values()]
@@ -131,6 +143,11 @@ class Run:
 
 def _lock_lost(lease: Lease) -> LockLost:
     detail = f"the lock {lease.key!r} is not held, so nothing was written: acquire it again"
+    if not lease.token:
+        detail = (
+            f"the lock {lease.key!r} was never acquired, so nothing was written: "
+            "use it in a with statement, or call its acquire()"
+        )
     return LockLost(detail, "lock_lost")
 
 
@@ -206,7 +223,7 @@ class BaseTransaction:
 
     def require(self, lock: AnyLock) -> None:
         """Commits only while the lock is held. Otherwise transact() raises LockLost."""
-        self._run.require(getattr(lock, "_lease", None))
+        self._run.require(lock)
 
 
 async def transact(keys: Keys, function: Callable[[Run], Awaitable[T]]) -> T:
@@ -223,6 +240,7 @@ async def transact(keys: Keys, function: Callable[[Run], Awaitable[T]]) -> T:
         try:
             try:
                 result = await function(run)
+                run.check_result(result)
                 operations = run.operations()
             except Exception as error:
                 if isinstance(error, Unavailable) or run.interruption is not None:
@@ -251,7 +269,8 @@ async def transact(keys: Keys, function: Callable[[Run], Awaitable[T]]) -> T:
             break
         await keys.caller.sleep(pause)
     raise Unavailable(
-        f"other clients changed the keys in all {conflicts} runs of the transaction: try again, "
-        "raise the timeout, or use add for a counter",
+        f"other writes changed the keys in all {conflicts} runs of the transaction: try again, "
+        "raise the timeout, or use add for a counter; inside the function, write through txn, "
+        "because writes through the client conflict too",
         "conflict",
     )
