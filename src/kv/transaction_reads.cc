@@ -43,13 +43,15 @@ Result<std::optional<StoredValue>> TransactionReads::look(std::string_view key) 
   return present_of(std::string_view(it->second));
 }
 
-Result<uint32_t> TransactionReads::count(const Compare& compare) {
+Result<uint32_t> TransactionReads::count(const Compare& compare, std::string* surplus) {
   uint32_t keys = 0;
   // The engine reads the values in order to step over them.
-  MR_RETURN_IF_ERROR(walk_(compare.key, compare.end, [&](size_t stored_bytes) {
-    looked_bytes_ += stored_bytes;
-    return ++keys <= compare.count && !is_too_large();
-  }));
+  MR_RETURN_IF_ERROR(
+      walk_(compare.key, compare.end, [&](std::string_view key, size_t stored_bytes) {
+        counted_bytes_ += stored_bytes;
+        if (keys == compare.count && surplus != nullptr) *surplus = key;
+        return ++keys <= compare.count && !is_too_large();
+      }));
   return keys;
 }
 
@@ -92,7 +94,7 @@ void TransactionReads::count_answered(size_t value_bytes) {
 }
 
 bool TransactionReads::is_too_large() const {
-  return looked_bytes_ > kLookedBytesMax ||
+  return counted_bytes_ > kLookedBytesMax || looked_bytes_ > kLookedBytesMax ||
          answered_bytes_ - largest_answered_ > limits::kTransactionBytesMax;
 }
 

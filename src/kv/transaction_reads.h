@@ -29,8 +29,8 @@ OperationResult result_of_get(const std::optional<StoredValue>& present);
 
 /// Returns the contents of a key's row; empty if there is no such key.
 using FindKey = std::function<Result<std::string_view>(std::string_view key)>;
-/// Gets the size of a row, and returns false to end the walk.
-using VisitRow = absl::FunctionRef<bool(size_t stored_bytes)>;
+/// Gets the key and the size of a row, and returns false to end the walk.
+using VisitRow = absl::FunctionRef<bool(std::string_view key, size_t stored_bytes)>;
 /// Visits the rows of the users' keys in [start, end), in ascending order.
 using WalkSpan = std::function<Status(std::string_view start, std::string_view end, VisitRow)>;
 
@@ -46,8 +46,9 @@ class TransactionReads {
   /// Call this when the key was written.
   void forget(std::string_view key) { looked_.erase(key); }
   // The results of the next three have no meaning if is_too_large() afterwards.
-  /// The keys in the span of a count, but at most one more than it expects.
-  Result<uint32_t> count(const Compare& compare);
+  /// The keys in the span of a count, but at most one more than it expects. That one is stored
+  /// in `surplus`.
+  Result<uint32_t> count(const Compare& compare, std::string* surplus = nullptr);
   Result<bool> holds(const Compare& compare);
   Result<bool> all_hold(const std::vector<Compare>& compares);
   /// A value of this size is part of the answer.
@@ -60,6 +61,7 @@ class TransactionReads {
   /// A node map, because views into its elements are handed out.
   absl::node_hash_map<std::string_view, std::string> looked_;
   size_t looked_bytes_ = 0;
+  size_t counted_bytes_ = 0;  ///< Apart, because a scan both compares and counts each of its keys.
   size_t answered_bytes_ = 0;
   size_t largest_answered_ = 0;
 };

@@ -99,7 +99,8 @@ void RowMaps::append(const RowMaps& frozen) {
 
 Status RowMaps::walk(std::string_view start, std::string_view end, VisitRow visit) const {
   auto at = of(Space::kData).lower_bound(start);
-  while (!at.at_end() && at->key.view() < end && visit(at->value.size())) at.advance();
+  while (!at.at_end() && at->key.view() < end && visit(at->key.view(), at->value.size()))
+    at.advance();
   return Status::ok();
 }
 

@@ -11,11 +11,10 @@
 namespace multiraft::kv {
 namespace {
 
-using VisitKey = absl::FunctionRef<bool(std::string_view key, size_t stored_bytes)>;
-
-/// Returns false if `visit` has ended the walk. Without an allowance, nothing else can end it.
+/// Visits the database's keys. Returns false if `visit` has ended the walk. Without an allowance,
+/// nothing else can end it.
 Result<bool> walk_committed(const RocksState& state, rocksdb::ReadOptions options,
-                            const KeySpan& span, ReadAllowance* allowance, VisitKey visit) {
+                            const KeySpan& span, ReadAllowance* allowance, VisitRow visit) {
   if (span.begin >= span.end) return true;
   const rocksdb::Slice upper_bound = to_slice(span.end);
   options.iterate_upper_bound = &upper_bound;
@@ -49,7 +48,9 @@ Status walk_view(const RocksState& state, const RocksView& view, ReadTier tier,
   for (const StatePosition& extent : extents_of(view.at())) {
     const Result<bool> continues =
         walk_committed(state, view.options(tier), data_span(extent, span.start, span.end),
-                       &allowance, [&](std::string_view, size_t bytes) { return visit(bytes); });
+                       &allowance, [&](std::string_view key, size_t bytes) {
+                         return visit(key.substr(kTabletPrefixBytes), bytes);
+                       });
     if (!continues) return continues.status();
     if (!*continues) break;
   }
@@ -116,12 +117,14 @@ Result<bool> RocksRows::walk_span(const KeySpan& span, VisitRow visit) {
   auto next_written = written.begin();
   const auto visit_written_before = [&](std::string_view key) {
     for (; next_written != written.end() && next_written->first < key; ++next_written) {
-      if (!visit(next_written->second)) return false;
+      if (!visit(next_written->first.substr(kTabletPrefixBytes), next_written->second))
+        return false;
     }
     return true;
   };
   const auto visit_committed = [&](std::string_view key, size_t bytes) {
-    return visit_written_before(key) && (pending_row(key) || visit(bytes));
+    return visit_written_before(key) &&
+           (pending_row(key) || visit(key.substr(kTabletPrefixBytes), bytes));
   };
   KeySpan rest = span;
   const auto list = std::ranges::find_if(listed_, [&](const ListedSpan& other) {

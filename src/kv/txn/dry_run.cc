@@ -19,8 +19,11 @@ Result<Outcome> DryRun::run_for_lock() {
   for (const Operation& each : step_.part.otherwise) MR_RETURN_IF_ERROR(run_operation(each, 1));
   for (const Compare& compare : step_.part.compares) {
     if (!compare.is_count() || reads_.is_too_large()) continue;
-    const Result<uint32_t> keys = reads_.count(compare);
+    std::string surplus;
+    const Result<uint32_t> keys = reads_.count(compare, &surplus);
     if (!keys) return keys.status();
+    counts_.compares.push_back(compare);
+    if (!surplus.empty()) counts_.compares.back().end = ends_.emplace_back(key_after(surplus));
     outcome_.results.push_back({.revision = Revision(*keys)});
   }
   return take_outcome();

@@ -5,7 +5,9 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "kv/transaction_reads.h"
 #include "kv/txn/txn_rows.h"
@@ -26,6 +28,9 @@ class DryRun {
   /// The response to the whole transaction of a kDecide.
   Result<Outcome> run_for_decision();
 
+  /// What keeps the response to a lock true. A count that is exceeded needs its span only through
+  /// the first surplus key, so no span lock covers more keys than a transaction may count.
+  std::vector<Claim> spans_to_lock() const { return claims_of(counts_); }
   /// By key and branch.
   Effects& effects() { return effects_; }
 
@@ -38,6 +43,8 @@ class DryRun {
   TransactionReads reads_;
   Outcome outcome_;
   Effects effects_;
+  Transaction counts_;
+  std::deque<std::string> ends_;  ///< Of the counts that were shortened.
   std::deque<SharedBytes> sums_;  ///< The effects of adds point into them.
 };
 

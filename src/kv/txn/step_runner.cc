@@ -136,8 +136,7 @@ Result<Outcome> StepRunner::lock() {
   if (!outcome || outcome->code != ResultCode::kApplied || first) return outcome;
   TxnRows added;
   const auto shared_holder = std::make_shared<const Holder>(holder);
-  for (const Claim& claim : claims) {
-    if (!claim.is_span()) continue;
+  for (const Claim& claim : dry_run.spans_to_lock()) {
     SpanLock span{shared_holder, revision_, std::string(claim.end)};
     rows_.put(Space::kTransactions, span_row_key(claim.start), ValueHead(revision_),
               encode_span_row(span));

@@ -185,6 +185,16 @@ TEST_P(StepsTest, SpanLock_KeepsWritesOut_ThroughSplitsMergesAndRestarts) {
   EXPECT_FALSE(ranges_.has_transactions());
 }
 
+TEST_P(StepsTest, ExceededCount_LocksOnlyThroughItsFirstSurplusKey) {
+  for (const char* key : {"p", "q", "r"}) put(key, "v");
+  take_ticket(1);
+  const Transaction part{{count_compare("n", "z", 1)}, {}, {{Op::kGet, "x"}}};
+  const Outcome locked = lock(part);
+  for (const char* key : {"n", "q", "x"}) EXPECT_EQ(put(key, "v"), ResultCode::kLocked) << key;
+  EXPECT_EQ(put("r", "v"), ResultCode::kApplied);
+  EXPECT_EQ(lock(part), locked);
+}
+
 TEST_P(StepsTest, Count_SeesTheUncommittedWritesOfItsBatch) {
   ranges_.move("x");  // The merged range then has two extents.
   ranges_.merge("m");
