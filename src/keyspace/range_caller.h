@@ -53,6 +53,8 @@ class RangeCaller : public RouterContext {
   Counter forwards;
   Counter retries;
   Forgets forgets{*this};
+  /// For each home range, when the first decide step was sent since it last responded.
+  std::map<GroupId, env::MonotonicTime> awaited_homes;
 
  private:
   struct Call;

@@ -59,6 +59,8 @@ void RangeMeter::see_transaction(GroupId range, const kv::Transaction& transacti
   include(transaction.compares);
   include(transaction.then);
   include(transaction.otherwise);
+  // The end of a count stands for its last key. They differ only for a split exactly at that end.
+  for (const kv::Compare& compare : transaction.compares) last = std::max(last, compare.end);
   if (first == last) return;
   Shard& shard = shard_of(range);
   const MutexLock lock(shard.mutex);

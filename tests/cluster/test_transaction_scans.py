@@ -238,6 +238,16 @@ def test_Counts_BeyondALimit_NameIt_AndChangeNothing(space):
     assert not space.succeeds([{"prefix": "s/", "count": ITEMS}])
 
 
+def test_Scan_IsChargedOnceForEachValue(new_cluster):
+    space = Space(start_alone(new_cluster(flags=STEADY)))
+    keys = [f"s/{number}" for number in range(5)]
+    for key in keys:
+        assert space.node.ask("PUT", f"/v1/kv/{key}", b"v" * (7 << 20)).status == 204
+    scan = [{"prefix": "s/", "count": 5}, *({"key": key, "exists": True} for key in keys)]
+    assert space.succeeds(scan, [put("done")])
+    assert space.send(scan * 2, [put("done")]).status == 413
+
+
 def test_Spans_OverTooManyRanges_NameTheLimit_AndLeaveNoLock(new_cluster):
     space = Space(start_alone(new_cluster(flags=STEADY)))
     split(space.node, *(f"r/{number:02}" for number in range(RANGES)))
@@ -387,7 +397,8 @@ def test_HomeWithoutAMajority_LocksNoKeyOfAHealthyRange(new_cluster):
     wait_states(cluster, {2: "dead"})
 
     def transfer(coordinator):
-        return coordinator.request("POST", "/v1/txn", {"then": [put("a"), put("z")]}, timeout=60)
+        body, once = {"then": [put("a"), put("z")]}, {"Idempotency-Key": str(next(NUMBERS))}
+        return coordinator.request("POST", "/v1/txn", body, once, timeout=60)
 
     with ThreadPoolExecutor(2) as pool:
         transfers = [pool.submit(transfer, each) for each in survivors]

@@ -175,11 +175,16 @@ class FaultyRanges {
     }
     const bool is_lost = random.chance(faults);
     const bool is_unanswered = is_lost || random.chance(faults);
+    const int64_t delay_ns = delay();
     if (is_step && (is_lost ? random.chance(0.5) : random.chance(faults))) {
-      after(static_cast<int64_t>(random.below(random.chance(0.5) ? 10'000'000 : 3'000'000'000)),
+      // Nodes repeat a command only if its sender is in doubt. A commit relies on that, like any
+      // write without an idempotency key, so its copy does not overtake one that gets a response.
+      const bool follows = !is_unanswered && kv::step_kind(command) == kv::Step::Kind::kCommit;
+      const uint64_t late_ns = random.below(random.chance(0.5) ? 10'000'000 : 3'000'000'000);
+      after((follows ? delay_ns + 1 : 0) + static_cast<int64_t>(late_ns),
             [this, command] { apply(command); });
     }
-    after(delay(), [this, command, is_lost, is_unanswered, done = std::move(done)]() mutable {
+    after(delay_ns, [this, command, is_lost, is_unanswered, done = std::move(done)]() mutable {
       host::WriteResult result = is_lost ? host::WriteResult() : apply(command);
       if (is_unanswered) result.status = Status(StatusCode::kUnknownOutcome, "no answer");
       const int64_t wait = is_unanswered && random.chance(0.5) ? 2 * env::kSecond : delay();

@@ -30,16 +30,24 @@ namespace {
 
 /// Larger transactions gain little from saving two entries, and a conflict would waste more.
 constexpr size_t kShortBytesMax = limits::kMiB;
+constexpr int64_t kDecideOverdueNs = 200 * env::kMillisecond;
 
 /// A short attempt locks the other ranges before it hears from the home. Those locks would stay for
 /// as long as the home has no majority, so it is not made if that is likely.
 bool may_be_short(RangeCaller& ranges, const Plan& plan) {
-  if (!plan.transaction.writes() || plan.bytes.size() > kShortBytesMax ||
+  // Only an idempotency key recovers the response of a lost decide. One that this node made up
+  // would displace those of clients.
+  if (plan.transaction.token.empty() || !plan.transaction.writes() ||
+      plan.bytes.size() > kShortBytesMax ||
       !has_feature(ranges.peers.cluster_version(), Feature::kShortCommits)) {
     return false;
   }
   const std::optional<service::KeyRange> home = ranges.service.ranges().find(plan.home);
   if (!home) return false;
+  const auto awaited = ranges.awaited_homes.find(home->id);
+  if (awaited != ranges.awaited_homes.end() &&
+      ranges.clock.now() - awaited->second > kDecideOverdueNs)
+    return false;
   const std::vector<service::MemberAddress> members = ranges.service.members_of(home->id);
   const auto silent = std::ranges::count_if(members, [&](const service::MemberAddress& member) {
     return member.node != ranges.service.node() && ranges.peers.is_silent(member.node);
@@ -52,13 +60,12 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   Coordination(RangeCaller& ranges, const Caller& caller, std::shared_ptr<Plan> plan,
                RangeCaller::Done done)
       : ranges_(ranges),
-        first_attempt_(plan->transaction.token.empty() ? 0 : caller.first_attempt_ms),
+        first_attempt_(caller.first_attempt_ms),
         shared_(*ranges.options.transactions),
         plan_(std::move(plan)),
         done_(std::move(done)),
         retry_(ranges.retry_for(caller.account)),
-        mode_(may_be_short(ranges, *plan_) ? Attempt::Mode::kShort : Attempt::Mode::kAtOnce),
-        token_(plan_->transaction.token) {}
+        mode_(may_be_short(ranges, *plan_) ? Attempt::Mode::kShort : Attempt::Mode::kAtOnce) {}
 
   void start() {
     MR_ASSERT_MSG(!is_unsure_, "a new attempt after a commit with an unknown outcome");
@@ -116,7 +123,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
 
   /// Gives the step the idempotency key.
   void identify(kv::Step& step) {
-    step.token = token_;
+    step.token = plan_->transaction.token;
     step.fingerprint = kv::crc64(plan_->bytes);
     // If no earlier attempt of this node can commit any more, its own time may be a new one.
     if (first_attempt_) {
@@ -135,8 +142,9 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
       drop();
       return start();
     }
-    // The space keeps it apart from the keys of HTTP clients.
-    if (token_.empty()) token_ = " " + std::to_string(attempt_->number());
+    if (const auto home = ranges_.service.ranges().find(plan_->home)) {
+      ranges_.awaited_homes.try_emplace(home->id, ranges_.clock.now());
+    }
     identify(step);
     send_step(ranges_, plan_->account, plan_->home, kv::encode_step(step),
               [self = shared_from_this(), stamp = *step.stamp](RangeReply reply) {
@@ -153,13 +161,17 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
       first_attempt_ = stamp.first_attempt;
     }
     const bool has_moved = error.reason == service::kRangeMoved;
-    if (has_moved) plan_->borders.insert({reply.range.start, reply.range.end});
+    if (has_moved) {
+      plan_->borders.insert({reply.range.start, reply.range.end});
+      ranges_.awaited_homes.erase(reply.range.id);
+    }
     // A home that has not accepted the step would not accept an abort either, and needs none.
     error.code == StatusCode::kUnavailable && !has_moved ? drop() : release(nullptr);
     retry_or_fail(Attempt::End::kError, error);
   }
 
   void decided(RangeReply reply) {
+    ranges_.awaited_homes.erase(reply.range.id);
     if (is_about_token(outcome_of(reply))) return token_answered(std::move(reply));
     outcome_ = outcome_of(reply);
     const kv::ResultCode code = outcome_.code;
@@ -201,7 +213,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     SharedBytes answer;
     // The home range stores the response with the idempotency key in the commit entry, so the
     // transaction is never applied without being remembered.
-    if (!token_.empty()) {
+    if (!transaction.token.empty()) {
       answer = kv::encode_outcome(outcome_, LogIndex()).data;
       step.answer = answer;
       identify(step);
@@ -251,6 +263,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   }
 
   void commit_answered(RangeReply reply) {
+    ranges_.awaited_homes.erase(reply.range.id);
     MR_ASSERT(attempt_ != nullptr);
     MR_ASSERT(attempt_->id().has_value());
     const kv::Outcome& answer = outcome_of(reply);
@@ -277,7 +290,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   }
 
   void token_answered(RangeReply reply) {
-    kv::Outcome& answer = std::get<service::WriteAnswer>(std::get<0>(reply.result)).outcome;
+    const kv::Outcome& answer = outcome_of(reply);
     const bool is_forgotten = answer.code == kv::ResultCode::kForgotten;
     release(nullptr);
     // The home range has aborted the attempt, so no copy of this step was applied.
@@ -285,12 +298,6 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
       is_unsure_ = false;
       accepted_time_ = kv::WallTime(answer.revision.value);
       return again(stamp_refused_error());
-    }
-    // A client without an idempotency key must not hear about this node's own.
-    if (plan_->transaction.token.empty()) {
-      if (is_forgotten)
-        return fail({StatusCode::kUnavailable, "its first range can no longer tell"});
-      answer.replayed = false;
     }
     ++(is_forgotten ? shared_.unknown : shared_.completed);
     done_(without_stamp_results(std::move(reply)));
@@ -373,8 +380,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   const std::shared_ptr<Plan> plan_;
   RangeCaller::Done done_;
   Retry retry_;
-  Attempt::Mode mode_;  ///< Of the next attempt.
-  std::string token_;   ///< The client's idempotency key, or this node's once it has sent a decide.
+  Attempt::Mode mode_;                ///< Of the next attempt.
   std::shared_ptr<Attempt> attempt_;  ///< From the end of its first phase until it is released.
   kv::Outcome outcome_;
   SharedBytes commit_;

@@ -66,7 +66,7 @@ class Bank : kv::ChangeFeed {
       order.after[i] = std::to_string(std::stoi(order.before[i]) + (i == 0 ? -number : number)) +
                        "/" + std::to_string(number);
     }
-    if (world.random.chance(0.3)) order.token = std::to_string(number);
+    if (world.random.chance(0.5)) order.token = std::to_string(number);
     send(order);
     // A client that loses its patience.
     if (!order.token.empty()) world.after(env::kMillisecond, [this, order] { send(order); });
@@ -365,7 +365,9 @@ class ShortCommit : public ::testing::Test {
     world_.cluster_version = kNewestClusterVersion;
     world_.ranges.split("w");
   }
-  void send(const kv::Transaction& transaction) {
+  void send(kv::Transaction transaction) {
+    const std::string token = std::to_string(++sent_);
+    if (transaction.writes()) transaction.token = token;
     world_.coordinator.router.transact(
         world_.coordinator.router.local_caller(), transaction,
         [this](Answer answer) { answers_.push_back(std::move(answer)); });
@@ -376,6 +378,7 @@ class ShortCommit : public ::testing::Test {
   }
 
   const kv::Transaction adds_{{}, {{Op::kAdd, "v", {}, 0, 1}, {Op::kAdd, "z", {}, 0, 2}}, {}};
+  int sent_ = 0;
   std::vector<Answer> answers_;
   Bank bank_{EngineKind::kMemory, 1};
   FaultyRanges& world_ = bank_.world;
@@ -396,14 +399,14 @@ TEST_F(ShortCommit, DecideThatIsForgottenBeforeItsResponse_IsAppliedOnce) {
   world_.suspects_coordinator = true;
   bank_.run(3 * env::kSecond, [&] { send(adds_); });
   ASSERT_TRUE(answers_.at(0).is_ok());
-  EXPECT_FALSE(answers_[0].value().outcome.replayed);
+  EXPECT_EQ(answers_[0].value().outcome.results.at(1).value.view(), "2");
   EXPECT_EQ(value_of("v") + value_of("z"), "12");
 }
 
 TEST_F(ShortCommit, DecideWithoutAResponse_IsNeverReportedAsNotApplied) {
   world_.unanswered = kv::Step::Kind::kDecide;
   world_.refuses = [](const SharedBytes& step) {
-    return kv::step_kind(step) == kv::Step::Kind::kBegin;
+    return !kv::step_kind(step) || kv::step_kind(step) == kv::Step::Kind::kBegin;
   };
   bank_.run(3 * env::kSecond, [&] { send(adds_); });
   EXPECT_EQ(answers_.at(0).error().code, StatusCode::kUnknownOutcome);
@@ -418,10 +421,30 @@ TEST_F(ShortCommit, DecideThatComesAfterItsLocksWereSwept_DoesNotCommit) {
 }
 
 TEST_F(ShortCommit, HomeWithoutALeader_LeavesNoLockElsewhere) {
-  world_.refuses = [](const SharedBytes& step) { return kv::decode_step(step)->key() == "v"; };
+  world_.refuses = [](const SharedBytes& step) {
+    return !kv::step_kind(step) || kv::decode_step(step)->key() == "v";
+  };
   bank_.run(env::kSecond, [&] { send(adds_); });
   EXPECT_EQ(answers_.at(0).error().code, StatusCode::kUnavailable);
   EXPECT_EQ(value_of("z"), "none");
+}
+
+TEST_F(ShortCommit, HomeWithAnOverdueDecide_IsAskedFirst_UntilItResponds) {
+  world_.held_up = kv::Step::Kind::kDecide;
+  int begins = 0;
+  world_.refuses = [&](const SharedBytes& step) {
+    begins += kv::step_kind(step) == kv::Step::Kind::kBegin ? 1 : 0;
+    return false;
+  };
+  bank_.run(3 * env::kSecond, [&] {
+    send(adds_);
+    for (const int64_t ms : {300, 600}) {
+      world_.after(ms * env::kMillisecond, [&] {
+        send({{}, {{Op::kPut, "u"}, {Op::kPut, "y"}}, {}});
+      });
+    }
+    world_.after(env::kSecond, [&] { EXPECT_EQ(begins, 1); });
+  });
 }
 
 TEST_F(ShortCommit, Count_HoldsOnlyForTheSumOfAllRanges) {
