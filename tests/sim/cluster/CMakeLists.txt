@@ -1,6 +1,6 @@
 mr_testing(mr_sim_nodes
   SOURCES agreement.cc group_model.cc key_space.cc sim_journal.cc sim_machine.cc sim_node.cc
-          split_rows.cc
+          split_rows.cc phantom_judge.cc precedence.cc serial_judge.cc
   DEPS mr_service mr_upkeep mr_node mr_cluster mr_host mr_kv mr_state_dir mr_env_sim)
 target_include_directories(mr_sim_nodes PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 # A library, because the sources of tests are not optimized.
@@ -8,6 +8,7 @@ mr_testing(mr_crash_scenarios SOURCES ledger.cc scenarios.cc sim_cluster.cc DEPS
 # Bounded; scripts/crash_test runs all of it.
 mr_test(node_crash_test SOURCES node_crash_test.cc DEPS mr_crash_scenarios)
 mr_test(lost_majority_test SOURCES lost_majority_test.cc DEPS mr_sim_nodes)
+mr_test(serial_judge_test SOURCES serial_judge_test.cc DEPS mr_sim_nodes)
 
 mr_binary(multiraft_sim
   SOURCES chaos.cc clients.cc coverage_points.cc histories.cc key_watchers.cc machines.cc main.cc
@@ -15,7 +16,7 @@ mr_binary(multiraft_sim
           node_judge.cc operators.cc range_clients.cc range_judge.cc range_orders.cc
           range_schedules.cc replica_moves.cc requests.cc schedules.cc settings.cc voter_judge.cc
           watchers.cc wiretap.cc world.cc write_probe.cc placement_rules.cc
-          answer_judge.cc serial_judge.cc backups.cc shrunk_limits.cc
+          answer_judge.cc bookings.cc backups.cc shrunk_limits.cc
           store_calls.cc store_clients.cc store_history.cc store_watchers.cc
           zone_drill.cc zone_judge.cc
   DEPS mr_sim_nodes mr_etcd_store mr_etcd_api mr_wire mr_linearizability absl::flat_hash_map)

@@ -4,6 +4,8 @@
 #include <numeric>
 
 #include "base/coverage.h"
+#include "base/range_groups.h"
+#include "kv/txn/step.h"
 #include "placement_rules.h"
 #include "random_time.h"
 
@@ -213,6 +215,9 @@ void Chaos::inject(Fault fault) {
     case Fault::kDuringSnapshot:
       await_snapshot();
       break;
+    case Fault::kDuringTransaction:
+      awaits_step_ = true;
+      break;
     case Fault::kChangeRules:
       operators_.change_rules();
       break;
@@ -286,6 +291,40 @@ void Chaos::disturb_snapshot(uint64_t sender, uint64_t receiver) {
       return machines_.fill_disk(receiver, random_.below(10'000), elections(3));
     default:
       return disk.crash_after(disk.operation_count() + random_.below(16));
+  }
+}
+
+/// A transaction across ranges is as brief as a snapshot.
+void Chaos::sent(const wire::GroupMessage& message) {
+  if (!awaits_step_ || message.group < kFirstRangeGroup) return;
+  for (const raft::Entry& entry : message.message.entries) {
+    if (entry.type != raft::EntryType::kNormal || !kv::step_kind(entry.data.view())) continue;
+    const std::optional<kv::Step> step = kv::decode_step(entry.data.view());
+    if (!step || !step->has_part()) continue;
+    // Lock steps come first, and would otherwise get nearly all faults.
+    if (step->kind != kv::Step::Kind::kDecide && random_.chance(0.9)) continue;
+    awaits_step_ = false;
+    return machines_.later(static_cast<int64_t>(random_.below(300)) * env::kMicrosecond,
+                           [this, leader = message.message.from.node().value,
+                            coordinator = step->coordinator.node.value] {
+                             if (!over_ && old_disk_.machine == 0)
+                               disturb_transaction(leader, coordinator);
+                           });
+  }
+}
+
+void Chaos::disturb_transaction(uint64_t leader, uint64_t coordinator) {
+  MR_COVERAGE("sim: fault during a transaction");
+  const uint64_t victim = random_.chance(0.5) ? leader : coordinator;
+  switch (random_.below(6)) {
+    case 0:
+      return machines_.crash(victim, env::CrashMode::kKeepNone, elections(2));
+    case 1:
+      return machines_.freeze(victim, elections(3));
+    case 2:
+      return machines_.cut_off(victim, elections(3));
+    default:
+      return machines_.network().break_connections(host(leader), host(coordinator));
   }
 }
 

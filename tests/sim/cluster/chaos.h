@@ -21,6 +21,8 @@ class Chaos {
 
   /// Runs until the time is over or a violation is found. Some faults may still last afterwards.
   void run();
+  /// Call this for each Raft message that leaves a node.
+  void sent(const wire::GroupMessage& message);
 
  private:
   // -- Random faults.
@@ -38,6 +40,7 @@ class Chaos {
   void flip_bit(uint64_t id);
   void await_snapshot();
   void disturb_snapshot(uint64_t sender, uint64_t receiver);
+  void disturb_transaction(uint64_t leader, uint64_t coordinator);
 
   // -- Biased schedules. Each call plays one round.
   void steer();
@@ -75,6 +78,7 @@ class Chaos {
   Prng random_;
   const uint64_t total_weight_;
   bool over_ = false;
+  bool awaits_step_ = false;
   struct OldDisk {
     uint64_t machine = 0;
     std::unique_ptr<env::SimFileSystem> copy;

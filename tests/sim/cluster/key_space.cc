@@ -7,6 +7,7 @@
 #include "base/coverage.h"
 #include "kv/command.h"
 #include "kv/range_merge.h"
+#include "kv/txn/txn_table.h"
 #include "split_rows.h"
 
 namespace multiraft::sim {
@@ -22,6 +23,26 @@ std::string text_of(const std::optional<std::string>& value) {
 std::string text_of(const kv::RangeDescriptor& range) {
   return "[\"" + range.start + "\", \"" + range.end + "\") in version " +
          std::to_string(range.version);
+}
+
+/// The floor changes without a new version, and a reader may show an older one.
+kv::RangeDescriptor without_ticket_floor(kv::RangeDescriptor range) {
+  range.ticket_floor = 0;
+  return range;
+}
+
+std::map<std::string, std::string> foreign_span_locks(const kv::KvReader& range,
+                                                      std::string_view command) {
+  std::map<std::string, std::string> spans;
+  const kv::TxnTable* const table = range.transactions();
+  if (table == nullptr || table->empty()) return spans;
+  const auto step = kv::step_kind(command) ? kv::decode_step(command) : std::nullopt;
+  table->inspect([&](const kv::TxnRows& rows) {
+    for (const auto& [start, span] : rows.spans) {
+      if (!step || step->id != span.holder->id) spans[start] = span.end;
+    }
+  });
+  return spans;
 }
 
 }  // namespace
@@ -41,7 +62,7 @@ std::string KeySpace::open(GroupId id, LogIndex since) {
 }
 
 std::string KeySpace::note_borders(GroupId id, Range& range, LogIndex since) {
-  const kv::RangeDescriptor now = range.machine->reader()->descriptor();
+  const kv::RangeDescriptor now = without_ticket_floor(range.machine->reader()->descriptor());
   if (!range.borders.empty() && range.borders.back().descriptor == now) return "";
   if (!range.borders.empty() && range.borders.back().descriptor.version >= now.version) {
     return "BACK: range " + to_string(id) + " became " + text_of(now);
@@ -61,6 +82,7 @@ std::string KeySpace::apply(GroupId id, const Command& command) {
     if (std::string wrong = open(id, LogIndex()); !wrong.empty()) return wrong;
   }
   Range& range = ranges_.at(id);
+  locked_spans_ = foreign_span_locks(*range.machine->reader(), command.data);
   const std::optional<kv::MergeStep> step = kv::absorb_of(command.data);
   if (step && borders(id)->version == step->left_version) return absorb(command, *step);
   ApplyResult result;
@@ -82,8 +104,8 @@ std::string KeySpace::apply(GroupId id, const Command& command) {
   MR_COVERAGE("sim: range divides");
   if (std::string wrong = judge_split(command, before, id); !wrong.empty()) return wrong;
   const GroupId child = borders(id)->last_child;
-  return judge_halves(rows, borders(child)->start, rows_of(*range.machine),
-                      rows_of(*ranges_.at(child).machine));
+  return judge_split_rows(rows, borders(child)->start, rows_of(*range.machine),
+                          rows_of(*ranges_.at(child).machine));
 }
 
 /// Borders are computed here from the command alone, not by the state machine (invariant 25).
@@ -134,7 +156,8 @@ std::string KeySpace::absorb(const Command& command, const kv::MergeStep& step) 
   }
   if (wrong.empty()) wrong = judge_cover();
   if (!wrong.empty()) return wrong;
-  return judge_halves(rows_of(*left.machine), upper.start, lower_rows, rows_of(*right.machine));
+  return judge_merged_rows(rows_of(*left.machine), upper.start, lower_rows,
+                           rows_of(*right.machine));
 }
 
 /// Every key has one owner (invariant 16).
@@ -165,6 +188,11 @@ void KeySpace::committed(GroupId group, kv::Revision, kv::Revision,
     wrong_ = "INVARIANT 26: range " + to_string(group) + " is written while it is frozen";
   }
   for (const kv::Change& change : changes) {
+    for (const auto& [start, end] : locked_spans_) {
+      if (change.key < start || change.key >= end || !wrong_.empty()) continue;
+      wrong_ = "PHANTOM: key \"" + std::string(change.key) + "\" changes in range " +
+               to_string(group) + " under the span lock of another transaction";
+    }
     Versions& versions = keys_[std::string(change.key)];
     if (!versions.empty() && change.etag() <= versions.back().revision && wrong_.empty()) {
       wrong_ = "BACK: key \"" + std::string(change.key) + "\" is written at revision " +
@@ -192,7 +220,9 @@ std::string KeySpace::owned(GroupId id, LogIndex index,
   const std::vector<Borders>& borders = range->second.borders;
   const auto next = std::find_if(borders.begin(), borders.end(),
                                  [&](const Borders& b) { return b.since > index; });
-  if (next == borders.begin() || std::prev(next)->descriptor == descriptor) return "";
+  if (next == borders.begin() || std::prev(next)->descriptor == without_ticket_floor(descriptor)) {
+    return "";
+  }
   return "WRONG: a replica of range " + to_string(id) + " has " + text_of(descriptor) +
          " at index " + to_string(index) + ", where it is " + text_of(std::prev(next)->descriptor);
 }
@@ -264,10 +294,9 @@ bool KeySpace::existed_since(const std::string& key, kv::Revision revision) cons
   });
 }
 
-std::vector<std::optional<std::string>> KeySpace::values(const std::string& key) const {
-  std::vector<std::optional<std::string>> all;
-  for (const Version& version : versions(key)) all.push_back(version.value);
-  return all;
+bool KeySpace::exists(const std::string& key) const {
+  const Versions& all = versions(key);
+  return !all.empty() && all.back().value;
 }
 
 std::vector<std::string> KeySpace::keys(const std::string& start, const std::string& end) const {

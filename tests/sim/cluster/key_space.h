@@ -69,8 +69,15 @@ class KeySpace final : kv::ChangeFeed {
   /// All keys in [start, end) that have ever been written. An empty `end` is no limit.
   std::vector<std::string> keys(const std::string& start, const std::string& end) const;
 
-  /// All that the key has held, in order; nullopt for a removal.
-  std::vector<std::optional<std::string>> values(const std::string& key) const;
+  struct Version {
+    kv::Revision revision;
+    std::optional<std::string> value;  ///< Nothing for a removal.
+    kv::Revision etag;                 ///< Below `revision` after a transaction across ranges.
+  };
+  using Versions = std::vector<Version>;
+  /// All that the key has held, in order.
+  const Versions& versions(const std::string& key) const;
+  bool exists(const std::string& key) const;
 
   size_t count() const { return owners_.size(); }
   /// The current borders of the range and their version.
@@ -86,12 +93,6 @@ class KeySpace final : kv::ChangeFeed {
     std::vector<Borders> borders;  ///< The last ones are those of now.
     bool absorbed = false;
   };
-  struct Version {
-    kv::Revision revision;
-    std::optional<std::string> value;
-    kv::Revision etag;  ///< Below `revision` after a transaction across ranges.
-  };
-  using Versions = std::vector<Version>;
 
   std::string open(GroupId range, LogIndex since);
   std::string note_borders(GroupId id, Range& range, LogIndex since);
@@ -99,7 +100,6 @@ class KeySpace final : kv::ChangeFeed {
                           GroupId parent);
   std::string absorb(const Command& command, const kv::MergeStep& step);
   std::string judge_cover() const;
-  const Versions& versions(const std::string& key) const;
   /// The last one that a state at `revision` has; null: none.
   static const Version* held(const Versions& versions, kv::Revision revision);
 
@@ -118,6 +118,8 @@ class KeySpace final : kv::ChangeFeed {
   std::map<std::string, GroupId> owners_;  ///< By the first key of each range.
   std::map<std::string, Versions> keys_;
   std::unordered_map<std::string, kv::Revision> values_;
+  /// While a command is applied: the spans that other transactions have locked in its range.
+  std::map<std::string, std::string> locked_spans_;
   std::string wrong_;  ///< Found by committed().
 };
 

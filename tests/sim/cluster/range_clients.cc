@@ -9,6 +9,7 @@
 #include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "bookings.h"
 #include "kv/command.h"
 
 namespace multiraft::sim {
@@ -20,6 +21,7 @@ using linearizability::OpKind;
 using linearizability::Outcome;
 
 constexpr int kRetriesMax = 10;
+constexpr double kBookings = 0.15;
 
 /// The key of an operation without what its history is named after.
 std::string_view key_of(const Operation& operation) {
@@ -62,15 +64,29 @@ void RangeClients::ask(uint64_t client) {
   const uint64_t node = any_node();
   if (node == 0) return next(client, think_ns_);
   const auto read_back = read_backs_.extract(client);
+  if (!read_back && random_.chance(kBookings)) return book(client, node);
   send(add_walk(client, read_back ? requests_.read_of(read_back.mapped())
                                   : requests_.draw_for_keyspace(next_number_)),
        node);
+}
+
+/// A phantom needs transactions that overlap in time, so most bookings come with rivals.
+void RangeClients::book(uint64_t client, uint64_t node) {
+  const auto draw = [this] {
+    return draw_booking(settings_, machines_.agreement().key_space(), next_number_, random_);
+  };
+  send(add_walk(client, draw()), node);
+  for (uint64_t rivals = random_.below(3); rivals > 0; --rivals) {
+    Walk& rival = add_walk(extra_client(), draw());
+    send(rival, any_node());
+  }
 }
 
 RangeClients::Walk& RangeClients::add_walk(uint64_t client, Request request) {
   const Number number = next_number_++;
   Walk& walk = walks_[number];
   walk.number = number;
+  walk.called = machines_.now();
   walk.request = std::move(request);
   walk.request.client = client;
   if (walk.request.mode != host::ReadMode::kLocal) walk.before = acknowledged_;
@@ -95,8 +111,7 @@ bool RangeClients::probes_succeeded(std::string& missing) {
   if (!idle()) return false;
   for (const Probe& probe : probes_) {
     // Each is a client of its own, since they run at the same time.
-    Walk& walk = add_walk(settings_.range_clients + next_number_,
-                          requests_.draw_probe(probe.second, next_number_));
+    Walk& walk = add_walk(extra_client(), requests_.draw_probe(probe.second, next_number_));
     walk.probe = probe;
     send(walk, probe.first);
   }
@@ -180,6 +195,7 @@ void RangeClients::call(Walk& walk, keyspace::Router& router) {
                           then(walk, &RangeClients::erased));
     case Request::Kind::kBatch:
       return call_batch(walk, router);
+    case Request::Kind::kBooking:
     case Request::Kind::kTransfer:
     case Request::Kind::kTransaction: {
       // A copy, because the walk may end during the call.
@@ -226,7 +242,13 @@ void RangeClients::written(Walk& walk, const Routed<service::WriteAnswer>& reply
   if (outcome.code == kv::ResultCode::kOtherRequest) {
     violate(walk, "WRONG: an idempotency key that was used once is taken for used twice");
   }
+  if (walk.request.kind == Request::Kind::kBooking) return booked(walk, outcome);
   requests_.settle(walk.request, outcome);
+  if (walk.request.kind == Request::Kind::kDelete) {
+    SerialJudge::Event event{walk.called.ns, machines_.now().ns};
+    event.add_delete(walk.request.key, outcome.code == kv::ResultCode::kApplied, outcome.revision);
+    serial_.add(std::move(event));
+  }
   for (size_t i = 0; i < walk.request.operations.size(); ++i) {
     const Operation& write = walk.request.operations[i];
     if (outcome.code != kv::ResultCode::kApplied || write.kind == OpKind::kRead) continue;
@@ -240,6 +262,18 @@ void RangeClients::written(Walk& walk, const Routed<service::WriteAnswer>& reply
     }
   }
   finish(walk, Outcome::kOk);
+}
+
+void RangeClients::booked(Walk& walk, const kv::Outcome& outcome) {
+  add_booking(walk, &outcome);
+  if (outcome.succeeded && !walk.request.operations.empty()) {
+    kv::Outcome writes = outcome;
+    std::erase_if(writes.results, [](const kv::OperationResult& result) {
+      return result.kind == kv::Operation::Kind::kGet;
+    });
+    requests_.settle(walk.request, writes);
+  }
+  finish(walk, outcome.succeeded ? Outcome::kOk : Outcome::kFail);
 }
 
 void RangeClients::was_read(Walk& walk, const Routed<service::ReadAnswer>& reply) {
@@ -330,6 +364,10 @@ void RangeClients::take_result(const Walk& walk, Operation& operation,
     violate(walk, judge_of(walk).value(std::string(key_of(operation)), shown));
   } else if (operation.value || result.found) {
     acknowledge(walk, operation, result.revision);
+    if (!operation.value) return;
+    serial_.add({.call_ns = walk.called.ns,
+                 .return_ns = machines_.now().ns,
+                 .writes = {{std::string(key_of(operation)), *operation.value}}});
   }
 }
 
@@ -380,6 +418,9 @@ void RangeClients::violate(const Walk& walk, const std::string& wrong) {
 }
 
 void RangeClients::finish(Walk& walk, Outcome outcome) {
+  if (walk.request.kind == Request::Kind::kBooking && outcome == Outcome::kUnknown) {
+    add_booking(walk, nullptr);
+  }
   for (Operation& operation : walk.request.operations) {
     const bool shows_nothing = operation.kind == OpKind::kRead && outcome != Outcome::kOk;
     operation.outcome = shows_nothing ? Outcome::kFail : outcome;
@@ -387,18 +428,41 @@ void RangeClients::finish(Walk& walk, Outcome outcome) {
   finish(walk);
 }
 
+void RangeClients::add_booking(const Walk& walk, const kv::Outcome* outcome) {
+  const keyspace::ClientCommand command(SharedBytes::copy_of(walk.request.command));
+  const kv::Transaction& booking = command.view()->transaction;
+  if (outcome && (outcome->code != kv::ResultCode::kApplied ||
+                  outcome->results.size() != (outcome->succeeded ? booking.then.size() : 0))) {
+    return violate(walk, "WRONG: the results of a booking do not match its operations");
+  }
+  SerialJudge::Event event = event_of_booking(booking, outcome);
+  event.call_ns = walk.called.ns;
+  if (outcome) event.return_ns = machines_.now().ns;
+  for (const SpanCount& count : event.counts) {
+    if (!outcome || !machines_.traces()) break;
+    machines_.say(walk.node, "client " + std::to_string(walk.request.client) + ": [" + count.start +
+                                 ", " + count.end + (count.held ? ") has " : ") has not ") +
+                                 std::to_string(count.keys) + " keys");
+  }
+  serial_.add(std::move(event));
+}
+
 void RangeClients::add_event(const Walk& walk) {
   using Kind = Request::Kind;
   const Request& request = walk.request;
+  if (request.kind == Kind::kBooking) return;  // It has its event already.
   const bool is_atomic = request.kind != Kind::kScan && request.kind != Kind::kBatch &&
                          request.kind != Kind::kDeleteRange;
   if (!is_atomic || request.operations.empty() || request.mode == host::ReadMode::kLocal) return;
   SerialJudge::Event event{request.operations.front().call_ns};
   for (const Operation& operation : request.operations) {
     const bool is_ok = operation.outcome == Outcome::kOk;
+    if (is_ok) event.return_ns = machines_.now().ns;
+    if (is_ok && operation.kind == OpKind::kRead && !operation.value) {
+      event.add_absent(std::string(key_of(operation)));
+    }
     if (operation.outcome == Outcome::kFail || !operation.value) continue;
     if (is_ok && operation.kind == OpKind::kCas && !operation.swapped) return;
-    if (is_ok) event.return_ns = machines_.now().ns;
     if (is_ok && operation.expected)
       event.reads.emplace_back(key_of(operation), *operation.expected);
     (operation.kind == OpKind::kRead ? event.reads : event.writes)
@@ -421,7 +485,8 @@ void RangeClients::finish(Walk& walk) {
   }
   const int64_t pause_ns =
       think_ns_ / 2 + static_cast<int64_t>(random_.below(static_cast<uint64_t>(think_ns_)));
-  next(walk.request.client, read_backs_.contains(walk.request.client) ? 1 : pause_ns);
+  const uint64_t client = walk.request.client;
+  if (client <= settings_.range_clients) next(client, read_backs_.contains(client) ? 1 : pause_ns);
   walks_.erase(Number{walk.number});
 }
 
@@ -468,10 +533,7 @@ bool RangeClients::transactions_have_ended(std::string& missing) {
 
 std::string RangeClients::judge(const std::vector<SerialJudge::Backup>& backups) const {
   const KeySpace& truth = machines_.agreement().key_space();
-  if (std::string wrong = serial_.judge(truth); !wrong.empty()) return wrong;
-  for (const SerialJudge::Backup& backup : backups) {
-    if (std::string wrong = serial_.judge(truth, backup); !wrong.empty()) return wrong;
-  }
+  if (std::string wrong = serial_.judge(truth, backups); !wrong.empty()) return wrong;
   return histories_.judge([this](const Operation& operation) {
     return machines_.agreement().key_space().is_applied(*operation.value);
   });

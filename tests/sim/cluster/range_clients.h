@@ -64,11 +64,15 @@ class RangeClients {
     uint64_t first_attempt_ms = 0;  ///< 0: the client sends none, and so does not retry.
     std::optional<Probe> probe;
     Acknowledged before;
+    env::MonotonicTime called;
     std::map<std::string, std::string> scanned;
   };
 
   void next(uint64_t client, int64_t after_ns);
   void ask(uint64_t client);
+  void book(uint64_t client, uint64_t node);
+  /// A client that makes a single request.
+  uint64_t extra_client() const { return settings_.range_clients + next_number_; }
   Walk& add_walk(uint64_t client, Request request);
   void send(Walk& walk, uint64_t node);
   Caller caller_for(Walk& walk, const keyspace::Router& router);
@@ -84,6 +88,7 @@ class RangeClients {
                                  void (RangeClients::*take)(Walk&, const keyspace::Routed<T>&));
 
   void written(Walk& walk, const keyspace::Routed<service::WriteAnswer>& reply);
+  void booked(Walk& walk, const kv::Outcome& outcome);
   void was_read(Walk& walk, const keyspace::Routed<service::ReadAnswer>& reply);
   void take_page(Walk& walk, const keyspace::Routed<service::ScanAnswer>& reply);
   void counted(Walk& walk, const keyspace::Routed<service::ScanAnswer>& reply);
@@ -97,6 +102,8 @@ class RangeClients {
   /// The operations have their outcomes already.
   void finish(Walk& walk);
   void add_event(const Walk& walk);
+  /// `outcome` is null if it is unknown.
+  void add_booking(const Walk& walk, const kv::Outcome* outcome);
   AnswerJudge judge_of(const Walk& walk) const;
   void acknowledge(const Walk& walk, const linearizability::Operation& write,
                    kv::Revision revision);

@@ -15,11 +15,11 @@ using linearizability::Operation;
 using linearizability::OpKind;
 using Kind = Request::Kind;
 
+}  // namespace
+
 std::string history_of(GroupId group, const std::string& key) {
   return to_string(group) + "/" + key;
 }
-
-}  // namespace
 
 Kind Requests::draw_kind() {
   constexpr double kScans = 0.2;

@@ -37,6 +37,7 @@ struct Request {
     kCount,
     kBatch,     ///< Reads, writes and removes several keys, which may be in different ranges.
     kTransfer,  ///< A transaction that reads some keys and replaces them, or only reads all.
+    kBooking,   ///< See bookings.h.
   };
   Kind kind = Kind::kRead;
   uint64_t client = 0;
@@ -55,6 +56,9 @@ struct Request {
 
   bool is_read() const { return kind == Kind::kRead || kind == Kind::kScan; }
 };
+
+/// The name of a key in the histories.
+std::string history_of(GroupId group, const std::string& key);
 
 /// True if a write that got this error from a router may have been applied.
 inline bool leaves_doubt(const service::Error& error) {

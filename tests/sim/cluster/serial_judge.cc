@@ -4,51 +4,18 @@
 #include <map>
 #include <optional>
 
+#include "kv/counter.h"
+
 namespace multiraft::sim {
 namespace {
 
-/// Says which of its nodes must come before which.
-class Precedence {
- public:
-  explicit Precedence(size_t nodes) : later_(nodes) {}
-
-  size_t add_node() {
-    later_.emplace_back();
-    return later_.size() - 1;
-  }
-  void order(size_t first, size_t second) {
-    if (first != second) later_[first].push_back(second);
-  }
-  /// The nodes that are in a cycle or behind one.
-  std::vector<size_t> unordered() const {
-    std::vector<size_t> earlier(later_.size());
-    for (const auto& nodes : later_) {
-      for (const size_t node : nodes) ++earlier[node];
-    }
-    std::vector<size_t> free;
-    for (size_t node = 0; node < later_.size(); ++node) {
-      if (earlier[node] == 0) free.push_back(node);
-    }
-    for (size_t i = 0; i < free.size(); ++i) {
-      for (const size_t node : later_[free[i]]) {
-        if (--earlier[node] == 0) free.push_back(node);
-      }
-    }
-    std::vector<size_t> left;
-    for (size_t node = 0; node < later_.size(); ++node) {
-      if (earlier[node] > 0) left.push_back(node);
-    }
-    return left;
-  }
-
- private:
-  std::vector<std::vector<size_t>> later_;
-};
+using Event = SerialJudge::Event;
+using Events = std::vector<Event>;
 
 /// Through a chain of moments, so that the number of edges stays linear.
-void order_by_time(const std::vector<SerialJudge::Event>& events, Precedence& graph) {
+void order_by_time(const Events& events, Precedence& graph) {
   std::map<int64_t, size_t> moments;
-  for (const SerialJudge::Event& event : events) moments[event.return_ns] = 0;
+  for (const Event& event : events) moments[event.return_ns] = 0;
   std::optional<size_t> previous;
   for (auto& moment : moments) {
     moment.second = graph.add_node();
@@ -62,12 +29,38 @@ void order_by_time(const std::vector<SerialJudge::Event>& events, Precedence& gr
   }
 }
 
-}  // namespace
+/// Turns each add into a write of the sum that the logs have for it.
+std::string resolve_adds(Events& events, const KeySpace& truth) {
+  std::map<std::pair<std::string, int64_t>, std::string> sums;  // By key and amount.
+  for (const std::string& key : truth.keys("", "")) {
+    if (!key.ends_with(SerialJudge::kCounterSuffix)) continue;
+    int64_t previous = 0;
+    for (const KeySpace::Version& version : truth.versions(key)) {
+      const int64_t sum = kv::parse_counter(version.value.value_or("0")).value_or(0);
+      if (version.value && !sums.try_emplace({key, sum - previous}, *version.value).second) {
+        return "TWICE: " + std::to_string(sum - previous) + " is added to \"" + key + "\" again";
+      }
+      previous = sum;
+    }
+  }
+  for (Event& event : events) {
+    for (const SerialJudge::Add& add : event.adds) {
+      const auto applied = sums.extract({add.key, add.by});
+      const std::string sum = applied ? applied.mapped() : "no sum";
+      if (event.return_ns != SerialJudge::kUnknown && add.sum != sum) {
+        return "LOST: an add to \"" + add.key + "\" returned " + add.sum + ", but wrote " + sum;
+      }
+      event.writes.emplace_back(add.key, sum);
+    }
+  }
+  if (sums.empty()) return "";
+  return "INVENTED: no accepted add explains the sum " + sums.begin()->second;
+}
 
-std::string SerialJudge::judge_atomicity(const KeySpace& truth) const {
-  for (const Event& event : events_) {
+std::string judge_atomicity(const Events& events, const KeySpace& truth) {
+  for (const Event& event : events) {
     for (const auto& [key, value] : event.writes) {
-      if (event.return_ns != kUnknown && !truth.is_applied(value)) {
+      if (event.return_ns != SerialJudge::kUnknown && !truth.is_applied(value)) {
         return "LOST: the write of \"" + value.substr(0, 20) +
                "\" was acknowledged, but not applied";
       }
@@ -80,12 +73,15 @@ std::string SerialJudge::judge_atomicity(const KeySpace& truth) const {
   return "";
 }
 
-std::string SerialJudge::judge(const KeySpace& truth, const Backup& backup) const {
+/// A backup keeps every total if it has all or none of the writes of each event. It must have those
+/// that were acknowledged before it began.
+std::string judge_backup(const Events& events, const KeySpace& truth,
+                         const SerialJudge::Backup& backup) {
   const auto is_saved = [&](const std::pair<std::string, std::string>& write) {
     const kv::Revision revision = std::prev(backup.revisions.upper_bound(write.first))->second;
     return truth.is_applied_by(write.second, revision);
   };
-  for (const Event& event : events_) {
+  for (const Event& event : events) {
     if (std::all_of(event.writes.begin(), event.writes.end(), is_saved)) continue;
     const std::string what =
         "the request that writes \"" + event.writes.front().second.substr(0, 20) + "\"";
@@ -97,40 +93,113 @@ std::string SerialJudge::judge(const KeySpace& truth, const Backup& backup) cons
   return "";
 }
 
-std::string SerialJudge::judge(const KeySpace& truth) const {
-  if (std::string wrong = judge_atomicity(truth); !wrong.empty()) return wrong;
-  Precedence graph(events_.size());
-  order_by_time(events_, graph);
-  std::map<std::string, size_t> writer;
-  for (size_t i = 0; i < events_.size(); ++i) {
-    for (const auto& write : events_[i].writes) writer[write.second] = i;
+/// The order of all events. Node i of its graph is event i.
+class SerialOrder {
+ public:
+  SerialOrder(const Events& events, const KeySpace& truth)
+      : events_(events), truth_(truth), graph_(events.size()), beginning_(graph_.add_node()) {}
+
+  std::string judge() {
+    order_by_time(events_, graph_);
+    if (std::string wrong = find_writers(); !wrong.empty()) return wrong;
+    for (const std::string& key : truth_.keys("", "")) order_writes(key);
+    if (std::string wrong = order_reads(); !wrong.empty()) return wrong;
+    const std::vector<size_t> left = graph_.unordered();
+    if (left.empty()) return find_phantom(counts(), versions_, graph_);
+    const int64_t call_ns = events_[std::min(left.front(), events_.size() - 1)].call_ns;
+    return "NOT SERIALIZABLE: no order explains the requests from that of " +
+           std::to_string(call_ns) + " ns on";
   }
-  std::map<std::string, size_t> next_writer;
-  for (const std::string& key : truth.keys("", "")) {
-    std::optional<std::string> previous_value;
-    std::optional<size_t> previous;
-    for (const std::optional<std::string>& value : truth.values(key)) {
-      // Deletes and batches are no events, but they have their place in the order.
-      const size_t node = value && writer.contains(*value) ? writer[*value] : graph.add_node();
-      if (value) writer[*value] = node;
-      if (previous) graph.order(*previous, node);
-      if (previous_value) next_writer[*previous_value] = node;
-      previous = node;
-      previous_value = value;
+
+ private:
+  std::string find_writers() {
+    for (size_t i = 0; i < events_.size(); ++i) {
+      for (const auto& write : events_[i].writes) writer_[write.second] = i;
+      for (const auto& [key, revision] : events_[i].removals) {
+        const KeySpace::Versions& all = truth_.versions(key);
+        const auto next = std::ranges::lower_bound(all, revision, {}, &KeySpace::Version::etag);
+        if (next == all.end() || next->value || !remover_.emplace(&*next, i).second) {
+          return "LOST: the removal of key \"" + key + "\" at revision " + to_string(revision) +
+                 " was acknowledged, but not applied";
+        }
+      }
+    }
+    return "";
+  }
+
+  size_t node_of(const KeySpace::Version& version) {
+    if (version.value && writer_.contains(*version.value)) return writer_[*version.value];
+    // Some writes belong to no event, such as removals of spans. They still have their place.
+    return remover_.contains(&version) ? remover_[&version] : graph_.add_node();
+  }
+
+  void order_writes(const std::string& key) {
+    std::vector<KeyVersion>& ordered = versions_[key];
+    ordered.push_back({beginning_, false});
+    std::optional<std::string> previous;
+    for (const KeySpace::Version& version : truth_.versions(key)) {
+      const size_t node = node_of(version);
+      if (version.value) writer_[*version.value] = node;
+      if (previous) next_writer_[*previous] = node;
+      graph_.order(ordered.back().writer, node);
+      ordered.push_back({node, version.value.has_value()});
+      previous = version.value;
     }
   }
-  for (size_t i = 0; i < events_.size(); ++i) {
-    for (const auto& [key, value] : events_[i].reads) {
-      if (!truth.is_applied(value)) return "INVENTED: \"" + key + "\" showed a value it never had";
-      graph.order(writer[value], i);
-      if (next_writer.contains(value)) graph.order(i, next_writer[value]);
+
+  std::string order_reads() {
+    for (size_t i = 0; i < events_.size(); ++i) {
+      graph_.order(beginning_, i);
+      for (const auto& [key, value] : events_[i].reads) {
+        if (!truth_.is_applied(value)) {
+          return "INVENTED: \"" + key + "\" showed a value it never had";
+        }
+        graph_.order(writer_[value], i);
+        if (next_writer_.contains(value)) graph_.order(i, next_writer_[value]);
+      }
     }
+    return "";
   }
-  const std::vector<size_t> left = graph.unordered();
-  if (left.empty()) return "";
-  const int64_t call_ns = events_[std::min(left.front(), events_.size() - 1)].call_ns;
-  return "NOT SERIALIZABLE: no order explains the requests from that of " +
-         std::to_string(call_ns) + " ns on";
+
+  /// Those of the events that are known to have happened.
+  std::map<size_t, std::vector<SpanCount>> counts() const {
+    std::map<size_t, std::vector<SpanCount>> all;
+    for (size_t i = 0; i < events_.size(); ++i) {
+      const Event& event = events_[i];
+      const bool has_happened =
+          event.return_ns != SerialJudge::kUnknown ||
+          (!event.writes.empty() && truth_.is_applied(event.writes.front().second));
+      if (has_happened && !event.counts.empty()) all[i] = event.counts;
+    }
+    return all;
+  }
+
+  const Events& events_;
+  const KeySpace& truth_;
+  Precedence graph_;
+  const size_t beginning_;
+  std::map<std::string, size_t> writer_;       ///< By value.
+  std::map<std::string, size_t> next_writer_;  ///< By the value that it replaces.
+  std::map<const KeySpace::Version*, size_t> remover_;
+  KeyVersions versions_;
+};
+
+}  // namespace
+
+void SerialJudge::Event::add_delete(const std::string& key, bool found, kv::Revision revision) {
+  if (!found) return add_absent(key);
+  removals.emplace_back(key, revision);
+}
+
+std::string SerialJudge::judge(const KeySpace& truth, const std::vector<Backup>& backups) const {
+  Events events = events_;
+  std::string wrong = resolve_adds(events, truth);
+  if (wrong.empty()) wrong = judge_atomicity(events, truth);
+  if (wrong.empty()) wrong = SerialOrder(events, truth).judge();
+  for (const Backup& backup : backups) {
+    if (wrong.empty()) wrong = judge_backup(events, truth, backup);
+  }
+  return wrong;
 }
 
 }  // namespace multiraft::sim

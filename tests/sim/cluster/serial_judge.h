@@ -4,6 +4,7 @@
 // No value is written twice, and the logs give the order of each key's values. So a request must
 // come after the writer of what it has read, before the next writer of that key, and after every
 // request that had returned when it was called. They are serializable if this order has no cycle.
+// Counts and absent keys name no value; phantom_judge.h finds their place in the order.
 
 #include <cstdint>
 #include <map>
@@ -12,6 +13,7 @@
 #include <vector>
 
 #include "key_space.h"
+#include "phantom_judge.h"
 
 namespace multiraft::sim {
 
@@ -20,12 +22,29 @@ class SerialJudge {
   static constexpr int64_t kUnknown = INT64_MAX;
   using Values = std::vector<std::pair<std::string, std::string>>;  ///< With their keys.
 
+  /// Ends the keys that only get adds and deletes.
+  static constexpr char kCounterSuffix = '+';
+  /// No amount is added twice, so the difference between two values identifies their add.
+  struct Add {
+    std::string key;
+    int64_t by = 0;
+    std::string sum{};  ///< Empty if the outcome is unknown.
+  };
+
   /// Something that must have happened at one moment.
   struct Event {
     int64_t call_ns = 0;
     int64_t return_ns = kUnknown;  ///< kUnknown: it may not have happened at all.
     Values reads{};
     Values writes{};
+    std::vector<Add> adds{};
+    std::vector<SpanCount> counts{};
+    /// Each is the key's first change whose ETag is at least this revision.
+    std::vector<std::pair<std::string, kv::Revision>> removals{};
+
+    /// No key of the simulation has a lower byte than '!', which keeps messages printable.
+    void add_absent(const std::string& key) { counts.push_back({key, key + '!'}); }
+    void add_delete(const std::string& key, bool found, kv::Revision revision);
   };
 
   struct Backup {
@@ -35,14 +54,9 @@ class SerialJudge {
 
   void add(Event event) { events_.push_back(std::move(event)); }
   /// Call this when no lock is left. Empty if nothing is wrong.
-  std::string judge(const KeySpace& truth) const;
-  /// A backup keeps every total if it has all or none of the writes of each event. It must have
-  /// those that were acknowledged before it began.
-  std::string judge(const KeySpace& truth, const Backup& backup) const;
+  std::string judge(const KeySpace& truth, const std::vector<Backup>& backups = {}) const;
 
  private:
-  std::string judge_atomicity(const KeySpace& truth) const;
-
   std::vector<Event> events_;
 };
 

@@ -41,7 +41,8 @@ constexpr std::array<std::string_view, kFaults> kFaultNames = {
     "snapshot disturbed",
     "datagrams lost and duplicated",
     "rules changed",
-    "zone outage"};
+    "zone outage",
+    "fault at the next step of a transaction"};
 
 constexpr std::array<std::string_view, kSchedules> kScheduleNames = {
     "swarm",
@@ -171,7 +172,9 @@ void bias_to_ranges(Prng& prng, Settings& s) {
   s.operations = 100;
   s.range_clients = prng.between(4, 12);
   s.range_operations = 400;
-  only(s, {{Fault::kBreakConnections, 1}, {Fault::kDuringSnapshot, 1}});
+  only(
+      s,
+      {{Fault::kBreakConnections, 1}, {Fault::kDuringSnapshot, 1}, {Fault::kDuringTransaction, 1}});
   switch (s.schedule) {
     case Schedule::kBirthCrash:
       s.engine.kind = MachineKind::kDisk;

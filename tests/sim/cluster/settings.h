@@ -52,8 +52,9 @@ enum class Fault : uint8_t {
   kLostDatagrams,
   kChangeRules,
   kZoneOutage,
+  kDuringTransaction,
 };
-inline constexpr size_t kFaults = 36;
+inline constexpr size_t kFaults = 37;
 std::string_view fault_name(Fault fault);
 
 /// Biased schedules find errors that uniformly random faults miss.

@@ -3,6 +3,7 @@
 // docs/internals/invariants.md). All replicas make the same mistake here, so comparing them with
 // each other would not show it.
 
+#include <cstdint>
 #include <map>
 #include <string>
 #include <string_view>
@@ -13,15 +14,21 @@
 
 namespace multiraft::sim {
 
-/// Values, remembered requests and times of expiry, as they are stored.
-using Rows = std::map<std::pair<kv::Space, std::string>, std::string>;
+struct Rows {
+  /// Values, remembered requests, locks and times of expiry, as they are stored.
+  std::map<std::pair<kv::Space, std::string>, std::string> stored;
+  uint64_t ticket_floor = 0;
+};
 
 /// All rows of a key-value machine.
 Rows rows_of(StateMachine& machine);
 
-/// Each row of `whole` must be in the half that has its key, unchanged, and nowhere else. Returns
+/// Each row of `whole` must be in the half that has its key, unchanged, and nowhere else. Only a
+/// span lock across the border becomes two rows. No key may get a lower ticket floor. Both return
 /// what is wrong, or an empty string.
-std::string judge_halves(const Rows& whole, std::string_view border, const Rows& lower,
-                         const Rows& upper);
+std::string judge_split_rows(Rows whole, std::string_view border, const Rows& lower,
+                             const Rows& upper);
+std::string judge_merged_rows(const Rows& whole, std::string_view border, const Rows& lower,
+                              const Rows& upper);
 
 }  // namespace multiraft::sim

@@ -39,6 +39,7 @@ class World {
                  [this](const wire::GroupMessage& message) {
                    node_judge_.sent(message);
                    voter_judge_.sent(message);
+                   chaos_.sent(message);
                  }),
         operators_(machines_, settings),
         voter_judge_(machines_, operators_),
