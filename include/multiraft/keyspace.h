@@ -167,6 +167,8 @@ class Keyspace {
 
   /// The cluster's time, for KeyWriteOptions::first_attempt. 0 until all nodes are upgraded.
   Result<uint64_t> now() const;
+  /// Identifies the cluster. 0 until this node has joined it.
+  Result<uint64_t> cluster_id() const;
 
   // -- One key.
 
@@ -192,6 +194,7 @@ class Keyspace {
   /// Resolves a commit of run_transaction() whose outcome was unknown, on any node of its cluster.
   /// Returns its first result, or executes it now if it never arrived. Without `succeeded` nothing
   /// was written. kUnknownOutcome: the cluster cannot tell yet, or has forgotten the commit.
+  /// kWrongNode: the text is from another cluster.
   Result<KeyTransactionResult> retry(std::string_view retry_text);
 
   // -- Keys of any ranges. Each range does its part atomically; the whole is not atomic.

@@ -5,19 +5,22 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
-#include <random>
 #include <string>
-#include <thread>
 
 #include "base/backoff.h"
+#include "base/mutex.h"
 #include "env/clock.h"
+#include "env/posix/posix_env.h"
 
 namespace multiraft::library {
 
-inline uint64_t random_number() {
-  thread_local std::random_device device;
-  return uint64_t{device()} << 32 | device();
+/// Never destroyed, because threads of the program may still use it while the process exits.
+inline env::Environment& callers_environment() {
+  static env::Environment* const environment = env::make_posix_environment().release();
+  return *environment;
 }
+
+inline uint64_t random_number() { return callers_environment().random_u64(); }
 
 /// 128 random bits as text.
 inline std::string random_id() {
@@ -30,20 +33,21 @@ class RetryTimer {
   explicit RetryTimer(int64_t timeout_ms) : timeout_ms_(timeout_ms) {}
 
   int64_t left_ms() const {
-    const int64_t passed_ms = (Clock::now() - start_) / std::chrono::milliseconds(1);
+    const int64_t passed_ms = (callers_environment().clock().now() - start_) / env::kMillisecond;
     return passed_ms < timeout_ms_ ? timeout_ms_ - passed_ms : 0;
   }
   void pause() {
     Prng random(random_number());
     const int64_t pause_ms = backoff_.next_ns(random) / env::kMillisecond;
-    std::this_thread::sleep_for(std::chrono::milliseconds(std::min(pause_ms, left_ms())));
+    Mutex mutex;
+    const MutexLock lock(mutex);
+    Condition().wait_for(mutex, std::chrono::milliseconds(std::min(pause_ms, left_ms())),
+                         [] { return false; });
   }
 
  private:
-  using Clock = std::chrono::steady_clock;
-
   const int64_t timeout_ms_;
-  const Clock::time_point start_ = Clock::now();
+  const env::MonotonicTime start_ = callers_environment().clock().now();
   Backoff backoff_{2 * env::kMillisecond, 250 * env::kMillisecond};
 };
 

@@ -56,11 +56,12 @@ kv::Transaction transaction_of(const KeyTransaction& given) {
   return transaction;
 }
 
-std::string encode_retry_text(const KeyTransaction& commit) {
+std::string encode_retry_text(const KeyTransaction& commit, uint64_t cluster_id) {
   std::string bytes;
   ByteWriter out(bytes);
   out.u32(0);
   out.u8(kRetryTextVersion);
+  out.u64(cluster_id);
   out.u64(commit.first_attempt);
   out.bytes(kv::encode_transaction(transaction_of(commit)).view());
   out.patch_u32(0, checksum_of(bytes));
@@ -72,11 +73,12 @@ std::optional<SavedCommit> decode_retry_text(std::string_view text) {
   ByteReader in(bytes);
   const uint32_t checksum = in.u32();
   const uint8_t version = in.u8();
+  const uint64_t cluster_id = in.u64();
   const uint64_t first_attempt = in.u64();
   if (in.failed() || version != kRetryTextVersion || checksum != checksum_of(bytes)) {
     return std::nullopt;
   }
-  return SavedCommit{first_attempt, SharedBytes::copy_of(in.bytes(in.remaining()))};
+  return SavedCommit{cluster_id, first_attempt, SharedBytes::copy_of(in.bytes(in.remaining()))};
 }
 
 }  // namespace multiraft::library

@@ -1,8 +1,9 @@
 #pragma once
 // Translates a KeyTransaction for the node, and into the text that Keyspace::retry() takes.
 //
-// The text is URL-safe Base64 of: the CRC-32C of the rest (u32), the version 1 (u8), the time of
-// the first attempt (u64), and the command (docs/formats/kv.md). Programs store it across upgrades.
+// The text is URL-safe Base64 of: the CRC-32C of the rest (u32), the version 1 (u8), the cluster id
+// and the time of the first attempt (u64 each), and the command (docs/formats/kv.md). Programs
+// store it across upgrades.
 
 #include <cstdint>
 #include <optional>
@@ -20,12 +21,13 @@ std::vector<kv::Operation> operations_of(const std::vector<KeyOperation>& given)
 kv::Transaction transaction_of(const KeyTransaction& given);
 
 struct SavedCommit {
+  uint64_t cluster_id = 0;
   uint64_t first_attempt = 0;
   SharedBytes command;  ///< Not checked yet.
 };
 
 /// The transaction must be within the limits.
-std::string encode_retry_text(const KeyTransaction& commit);
+std::string encode_retry_text(const KeyTransaction& commit, uint64_t cluster_id);
 std::optional<SavedCommit> decode_retry_text(std::string_view text);
 
 }  // namespace multiraft::library

@@ -177,6 +177,12 @@ Result<uint64_t> Keyspace::now() const {
   });
 }
 
+Result<uint64_t> Keyspace::cluster_id() const {
+  return library::route<uint64_t>(gate_, library::kReads, [](keyspace::Router& router, auto done) {
+    done({{router.service().cluster().value}});
+  });
+}
+
 Result<std::optional<KeyValue>> Keyspace::get(std::string_view key, Consistency consistency) const {
   MR_RETURN_IF_ERROR(library::check_key(key));
   const auto answer = library::route<service::ReadAnswer>(
@@ -257,6 +263,13 @@ Result<KeyTransactionResult> Keyspace::transact(const KeyTransaction& given) {
 Result<KeyTransactionResult> Keyspace::retry(std::string_view retry_text) {
   if (!gate_) return library::no_keyspace();
   if (const auto saved = library::decode_retry_text(retry_text)) {
+    const Result<uint64_t> cluster = cluster_id();
+    if (!cluster || *cluster == 0) {
+      return Status(StatusCode::kUnknownOutcome, "this node has stopped, or has not joined yet");
+    }
+    if (*cluster != saved->cluster_id) {
+      return Status(StatusCode::kWrongNode, "the retry text is from another cluster");
+    }
     const keyspace::ClientCommand command(saved->command);
     const kv::CommandView* view = command.view();
     if (view && view->kind == kv::CommandKind::kTransaction && view->transaction.writes() &&

@@ -221,11 +221,13 @@ class Run final : public OptimisticTransaction {
   Result<KeyTransactionResult> send(KeyTransaction& commit, std::string* retry_text) {
     const Result<uint64_t> now = keys_.now();
     if (!now) return now.status();
+    const Result<uint64_t> cluster_id = retry_text ? keys_.cluster_id() : Result<uint64_t>(0);
+    if (!cluster_id) return cluster_id.status();
     commit.idempotency_key = random_id();
     commit.first_attempt = *now;
     Result<KeyTransactionResult> result = keys_.transact(commit);
     if (result.status().code() == StatusCode::kUnknownOutcome && retry_text && *now != 0) {
-      *retry_text = encode_retry_text(commit);
+      *retry_text = encode_retry_text(commit, *cluster_id);
     }
     return result;
   }

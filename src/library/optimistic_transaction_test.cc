@@ -238,7 +238,9 @@ TEST_F(TransactionTest, Retry_ReturnsTheFirstResult) {
                               .then = {KeyOperation::add("z", 5)},
                               .idempotency_key = "once",
                               .first_attempt = value_of(keys_.now())};
-  const std::string text = library::encode_retry_text(commit);
+  const std::string text = library::encode_retry_text(commit, value_of(keys_.cluster_id()));
+  EXPECT_EQ(keys_.retry(library::encode_retry_text(commit, 9)).status().code(),
+            StatusCode::kWrongNode);
   ASSERT_TRUE(keys_.transact(commit));
   EXPECT_EQ(value_of(keys_.retry(text)).results.at(0).value, "5");
   for (size_t size = 0; size < text.size(); size += 1 + size / 8) {
@@ -258,8 +260,8 @@ TEST_F(TransactionTest, Retry_ReturnsTheFirstResult) {
 TEST(RetryTextTest, Encoding_HasGoldenBytes) {
   const KeyTransaction commit{
       .then = {KeyOperation::put("k", "v")}, .idempotency_key = "t", .first_attempt = 7};
-  EXPECT_EQ(library::encode_retry_text(commit),
-            "3rYiEQEHAAAAAAAAAAEGAQEAAAEAAAB0AQEAawAAAAABAAAAdg");
+  EXPECT_EQ(library::encode_retry_text(commit, 9),
+            "MwzaeAEJAAAAAAAAAAcAAAAAAAAAAQYBAQAAAQAAAHQBAQBrAAAAAAEAAAB2");
 }
 
 }  // namespace
