@@ -200,31 +200,35 @@ TEST_F(KeyspaceTest, NodeThatStops_ReleasesAWatcher_AndRefusesLaterCalls) {
   EXPECT_EQ(keys.put("a", "1").status().code(), StatusCode::kCancelled);
 }
 
-TEST_F(KeyspaceTest, CommitThatAStopInterrupts_IsResolvedAfterTheRestart) {
+TEST_F(KeyspaceTest, CommitWithoutAMajority_IsResolvedLaterOnAnotherNode) {
   Keyspace keys = start(options(1));
-  ASSERT_TRUE(comes_true([&] { return value_of(keys.now()) != 0 && keys.add("n", 0); }));
-  int64_t applied = 0;
+  start(options(2));
+  const GroupId range = value_of(keys.ranges()).front().group;
+  ASSERT_TRUE(comes_true([&] {
+    const auto status = nodes_[0]->group_status(range);
+    return status && std::ranges::count(status->members, true, &GroupMember::voter) == 2 &&
+           keys.add("n", 0);
+  }));
+  nodes_[1].reset();
+  const auto add = [](OptimisticTransaction& txn) {
+    txn.add("n", 1);
+    return Status::ok();
+  };
   std::string retry_text;
-  auto adder = std::async(std::launch::async, [&] {
-    const auto add = [](OptimisticTransaction& txn) {
-      txn.add("n", 1);
-      return Status::ok();
-    };
-    for (;; ++applied) {
-      if (Status status = run_transaction(keys, add, {.retry_text = &retry_text}); !status) {
-        return status;
-      }
-    }
-  });
-  EXPECT_TRUE(comes_true([&] { return value_of(keys.add("n", 0)) > 0; }));
-  nodes_[0].reset();
-  // The stop may also fall between two commits.
-  const bool is_unknown = adder.get().code() == StatusCode::kUnknownOutcome;
+  const Status status = run_transaction(keys, add, {.retry_text = &retry_text});
+  ASSERT_FALSE(status);
+  // On a busy machine the leader may have stepped down already, and then refuses the commit.
+  const bool is_unknown = status.code() == StatusCode::kUnknownOutcome;
   EXPECT_EQ(retry_text.empty(), !is_unknown);
   RecordProperty("unknown", is_unknown);
-  keys = start(options(1));
-  for (int i = 0; is_unknown && i < 2; ++i) EXPECT_TRUE(value_of(keys.retry(retry_text)).succeeded);
-  EXPECT_EQ(value_of(keys.add("n", 0)), applied + (is_unknown ? 1 : 0));
+  keys = start(options(2));
+  for (int i = 0; is_unknown && i < 2; ++i) {
+    EXPECT_TRUE(comes_true([&] { return keys.retry(retry_text).is_ok(); }));
+  }
+  EXPECT_TRUE(comes_true([&] {
+    const Result<int64_t> sum = keys.add("n", 0);
+    return sum && *sum == (is_unknown ? 1 : 0);
+  }));
 }
 
 TEST_F(KeyspaceTest, BadArguments_AreRefused) {
