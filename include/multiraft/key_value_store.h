@@ -13,6 +13,9 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <tuple>
+#include <type_traits>
+#include <utility>
 #include <vector>
 
 #include "multiraft/node_host.h"
@@ -74,4 +77,18 @@ class KeyValueStore {
   const GroupId group_;
 };
 
+/// A structured binding of a KeyValue has three names, whatever fields the struct gains.
+template <size_t I, class T>
+requires std::is_same_v<std::remove_cvref_t<T>, KeyValue>
+auto&& get(T&& item) {
+  return std::get<I>(std::forward_as_tuple(std::forward<T>(item).key, std::forward<T>(item).value,
+                                           std::forward<T>(item).revision));
+}
+
 }  // namespace multiraft
+
+template <>
+struct std::tuple_size<multiraft::KeyValue> : std::integral_constant<size_t, 3> {};
+template <size_t I>
+struct std::tuple_element<I, multiraft::KeyValue>
+    : std::tuple_element<I, std::tuple<std::string, std::string, uint64_t>> {};

@@ -14,6 +14,8 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <tuple>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -232,4 +234,18 @@ class Keyspace {
   std::shared_ptr<library::KeyspaceGate> gate_;
 };
 
+/// A structured binding of a KeyResult has three names, whatever fields the struct gains.
+template <size_t I, class T>
+requires std::is_same_v<std::remove_cvref_t<T>, KeyResult>
+auto&& get(T&& item) {
+  return std::get<I>(std::forward_as_tuple(std::forward<T>(item).found, std::forward<T>(item).value,
+                                           std::forward<T>(item).revision));
+}
+
 }  // namespace multiraft
+
+template <>
+struct std::tuple_size<multiraft::KeyResult> : std::integral_constant<size_t, 3> {};
+template <size_t I>
+struct std::tuple_element<I, multiraft::KeyResult>
+    : std::tuple_element<I, std::tuple<bool, std::string, uint64_t>> {};

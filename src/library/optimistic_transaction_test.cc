@@ -257,6 +257,16 @@ TEST_F(TransactionTest, Retry_ReturnsTheFirstResult) {
   EXPECT_EQ(keys_.retry(text).status().code(), StatusCode::kUnknownOutcome);
 }
 
+TEST(PublicStructs, StructuredBindingsOfEarlierReleases_StillWork) {
+  KeyValue item{"k", "v", 1};
+  auto& [key, value, revision] = item;
+  const auto [found, read, read_revision] = KeyResult{true, "w", 2};
+  value = key + read;
+  revision = read_revision;
+  EXPECT_TRUE(found);
+  EXPECT_EQ(item, (KeyValue{"k", "kw", 2}));
+}
+
 TEST(RetryTextTest, Encoding_HasGoldenBytes) {
   const KeyTransaction commit{
       .then = {KeyOperation::put("k", "v")}, .idempotency_key = "t", .first_attempt = 7};
