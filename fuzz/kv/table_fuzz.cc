@@ -34,8 +34,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   }
   std::string request_row;
   std::string page;
-  for (size_t at = 0; const auto entry = kv::decode_index_entry(bytes, at, &request_row);
-       at += entry->bytes) {
+  for (size_t at = 0; const auto entry = kv::decode_index_entry(bytes, at, &request_row);) {
+    at += entry->bytes;
     const size_t offset = page.size();
     kv::encode_index_entry(*entry, page);
     std::string again;
