@@ -234,12 +234,12 @@ TEST(ReadOnlyTransaction, ReadsEachKeyOnce_AndNotTooMuch) {
   };
   Transaction transaction;
   transaction.compares.assign(1'000, {Compare::Kind::kExists, "a"});
-  EXPECT_TRUE(run_reads(transaction, Revision(1), find)->succeeded);
+  EXPECT_TRUE(run_reads(transaction, Revision(1), {find, nullptr})->succeeded);
   EXPECT_EQ(reads, 1);
   for (const char* key : {"b", "c", "d", "e", "f", "g", "h", "i"}) {
     transaction.compares.push_back({Compare::Kind::kExists, key});
   }
-  EXPECT_EQ(run_reads(transaction, Revision(1), find)->code, ResultCode::kTooLarge);
+  EXPECT_EQ(run_reads(transaction, Revision(1), {find, nullptr})->code, ResultCode::kTooLarge);
 }
 
 /// A single row that counts how often it is read.

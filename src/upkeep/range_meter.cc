@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/range_groups.h"
+#include "kv/txn/step.h"
 
 namespace multiraft::upkeep {
 
@@ -59,8 +60,10 @@ void RangeMeter::see_transaction(GroupId range, const kv::Transaction& transacti
   include(transaction.compares);
   include(transaction.then);
   include(transaction.otherwise);
-  // The end of a count stands for its last key. They differ only for a split exactly at that end.
-  for (const kv::Compare& compare : transaction.compares) last = std::max(last, compare.end);
+  std::string_view end;
+  for (const kv::Compare& compare : transaction.compares) end = std::max(end, compare.end);
+  const std::string last_counted = end.empty() ? std::string() : kv::key_before(end);
+  last = std::max<std::string_view>(last, last_counted);
   if (first == last) return;
   Shard& shard = shard_of(range);
   const MutexLock lock(shard.mutex);

@@ -229,7 +229,10 @@ void Attempt::refused(const Piece& piece, const RangeReply& reply) {
     self->divide(piece.start, piece.end);
     self->send_open();
   };
-  const bool may_pass = error.reason == service::kRangeMoved || leaves_doubt(error);
+  // A count may have locked only the beginning of its span. After a split, the upper range would
+  // then not recognize the step, which would wait for its own locks.
+  const bool may_pass = error.reason == service::kRangeMoved ||
+                        (leaves_doubt(error) && plan_->transaction.counted_keys() == 0);
   if (id_ && may_pass && end_ == End::kLocked && ranges_.pause(retry_, std::move(again))) {
     ++under_way_;
     return;

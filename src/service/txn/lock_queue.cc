@@ -12,6 +12,8 @@ namespace {
 
 /// Releases wake the queue at once. The tick is for deadlines, and for ranges that freeze.
 constexpr int64_t kLockTickNs = 50 * env::kMillisecond;
+/// A span that takes longer is probably stuck, and must not keep requests from free keys.
+constexpr int64_t kYieldToSpansNs = 200 * env::kMillisecond;
 constexpr size_t kFewWaiting = 64;
 /// A request with its callbacks, and each of its keys with its line.
 constexpr size_t kRequestBytes = 1'024;
@@ -162,15 +164,19 @@ bool LockQueue::advance(Range& range, Writer& writer) {
         range.reader->transactions()->lock_of(writer.claims.front().start);
     if (held && held->holder->id == *writer.id) return true;
   }
+  if (writer.is_behind_span && !writer.yields_to_spans) leave_last_line(range, writer);
   for (;;) {
     writer.holds_joined = writer.holds_joined || is_turn(range, writer, writer.joined.back());
     if (!writer.holds_joined) return false;
+    writer.is_behind_span = false;
     if (writer.begun_claims > 0) {
       const kv::Claim& claim = writer.claims[writer.begun_claims - 1];
       if (claim.is_span() && pass_free_keys(range, writer, claim)) continue;
     }
     if (writer.begun_claims == writer.claims.size()) return true;
-    const std::string* const behind_span = span_ahead(range, writer);
+    const std::string* const behind_span =
+        writer.yields_to_spans ? span_ahead(range, writer) : nullptr;
+    writer.is_behind_span = behind_span != nullptr;
     join_line(range, writer,
               behind_span != nullptr ? *behind_span
                                      : std::string(writer.claims[writer.begun_claims++].start));
@@ -236,11 +242,15 @@ void LockQueue::leave_lines(Range& range, Writer& writer) {
   for (const Passed::iterator span : writer.passed) range.passed.erase(span);
   writer.passed.clear();
   writer.begun_claims = 0;
-  for (const Lines::iterator line : writer.joined) {
-    line->second.erase(std::ranges::find(line->second, &writer));
-    if (line->second.empty()) range.lines.erase(line);
-  }
-  writer.joined.clear();
+  while (!writer.joined.empty()) leave_last_line(range, writer);
+}
+
+void LockQueue::leave_last_line(Range& range, Writer& writer) {
+  const Lines::iterator line = writer.joined.back();
+  line->second.erase(std::ranges::find(line->second, &writer));
+  if (line->second.empty()) range.lines.erase(line);
+  writer.joined.pop_back();
+  writer.is_behind_span = false;
   writer.holds_joined = true;
 }
 
@@ -268,6 +278,7 @@ void LockQueue::look(GroupId group, bool is_news) {
 }
 
 bool LockQueue::look_at(GroupId group, Range& range, Place place, bool is_frozen) {
+  place->yields_to_spans = clock_.now() - place->arrival < kYieldToSpansNs;
   if (is_stopped_ || clock_.now() >= place->account.wait_until(place->arrival)) {
     answer(range, place, not_proposed(is_stopped_ ? queue_stopped() : still_locked(group)));
   } else if (place->account.has_ended()) {

@@ -97,6 +97,8 @@ class LockQueue {
     std::vector<Passed::iterator> passed{};
     std::vector<Lines::iterator> joined{};  ///< The lines in which it stands.
     bool holds_joined = true;               ///< Otherwise it waits for the last of them.
+    bool yields_to_spans = true;
+    bool is_behind_span = false;  ///< It waits in its last line only because of span_ahead().
     bool has_waited = false;
     bool is_proposed = false;
     bool rests = false;  ///< It has met a lock that this replica may not know yet.
@@ -136,6 +138,7 @@ class LockQueue {
   static const std::string* span_ahead(const Range& range, const Writer& writer);
   static bool is_turn(const Range& range, const Writer& writer, Lines::const_iterator line);
   static void join_line(Range& range, Writer& writer, std::string key);
+  static void leave_last_line(Range& range, Writer& writer);
   static void leave_lines(Range& range, Writer& writer);
   static size_t memory_of(const Writer& writer);
 

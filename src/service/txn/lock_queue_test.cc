@@ -132,6 +132,13 @@ TEST_F(LockQueueTest, WaitingSpan_IsNotOvertakenAtHigherKeys) {
   EXPECT_EQ(proposed_, 3U);
 }
 
+TEST_F(LockQueueTest, StuckSpan_DelaysTheKeysThatItHasNotReachedOnlyBriefly) {
+  write(account_, kv::encode_transaction({{kv::count_compare("s", "u", 0)}, {}, {}}));
+  write(account_, step_for({"a", "t"}));
+  env_.advance(300 * env::kMillisecond);
+  EXPECT_EQ(proposed_, 1U);
+}
+
 TEST_F(LockQueueTest, Expiry_WaitsForItsLockedKey) {
   const std::vector<kv::ExpiringKey> expiring{{kv::WallTime(1), "stuck"}};
   write(account_, kv::encode_expire(expiring));
