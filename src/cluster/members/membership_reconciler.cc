@@ -121,9 +121,10 @@ void MembershipReconciler::finish(GroupId group, Next next) {
       break;
     case Next::kWait:
       // Check soon while a learner may be catching up, and rarely while waiting for a dead node.
+      // The pause must differ from the election timeout; see RegistryVoters::tick().
       work.backoff.reset();
       pause(group, work,
-            context_.timing.heartbeat_ns * std::min<int64_t>(1 + work.waits++ / 16, 10));
+            context_.timing.heartbeat_ns * std::min<int64_t>(1 + work.waits++ / 16, 7));
       break;
     case Next::kRetry:
       pause(group, work, work.backoff.next_ns(context_.random));

@@ -130,7 +130,9 @@ void RegistryVoters::tick(uint64_t reign) {
         if (!leads_ || !status || !registry) return;
         if (choose(*registry, status->raft, {})) reconsider_();
       });
-  context_.after(context_.timing.election_ns, [this, reign] { tick(reign); });
+  // Raft clears `recent_active` once per election timeout. With the same period, every look could
+  // come just after that, and all members would seem silent.
+  context_.after(context_.timing.election_ns * 5 / 8, [this, reign] { tick(reign); });
 }
 
 void RegistryVoters::observe(const raft::RaftStatus& raft) {
