@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <map>
-#include <ranges>
 #include <set>
 #include <utility>
 
@@ -131,7 +130,14 @@ class Run final : public OptimisticTransaction {
   }
 
   auto writes_in(const KeySpan& span) const {
-    return std::ranges::subrange(writes_.lower_bound(span.start), writes_.lower_bound(span.end));
+    // Clang 14 cannot compile std::ranges::subrange.
+    struct Between {
+      decltype(writes_)::const_iterator first;
+      decltype(writes_)::const_iterator last;
+      auto begin() const { return first; }
+      auto end() const { return last; }
+    };
+    return Between{writes_.lower_bound(span.start), writes_.lower_bound(span.end)};
   }
 
   Status apply_writes(const std::string& key, bool keys_only, Item& item) const {

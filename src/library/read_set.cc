@@ -60,11 +60,11 @@ void ReadSet::add_span(KeySpan span, std::vector<KeyValue> items, bool has_value
 }
 
 std::vector<KeyCondition> ReadSet::conditions() const {
-  using Kind = KeyCondition::Kind;
   std::vector<KeyCondition> all;
   all.reserve(size());
   for (const auto& [key, read] : keys_) {
-    all.push_back({read.item ? Kind::kRevision : Kind::kAbsent, key, revision_of(read.item)});
+    const auto kind = read.item ? KeyCondition::Kind::kRevision : KeyCondition::Kind::kAbsent;
+    all.push_back({kind, key, revision_of(read.item)});
   }
   for (const auto& [start, end] : spans_) {
     all.push_back(KeyCondition::count_is({start, end}, count(start, end)));

@@ -70,7 +70,7 @@ def test_Mistakes_RaiseInvalidRequest_WithoutTheToken(db, cluster):
         (lambda: db.batch([{"put": "k"}]), "multiraft.Op"),
         (lambda: db.txn(compare=[multiraft.Op.get("k")]), "multiraft.Compare"),
         (lambda: db.retry(None), "retry text"),
-        (lambda: db.transact(lambda txn: txn.require("k")), "needs a lock"),
+        (lambda: db.transact(lambda txn: txn.require("k")), "the lock object"),
         (lambda: next(db.transact(lambda txn: txn.scan("k"))), "has returned"),
         (lambda: db.transact(lambda txn: txn).put("k", "v"), "has returned"),
         (lambda: db.transact(coroutine), "AsyncClient"),
