@@ -71,7 +71,7 @@ def test_Mistakes_RaiseInvalidRequest_WithoutTheToken(db, cluster):
         (lambda: db.txn(compare=[multiraft.Op.get("k")]), "multiraft.Compare"),
         (lambda: db.retry(None), "retry text"),
         (lambda: db.transact(lambda txn: txn.require("k")), "the lock object"),
-        (lambda: next(db.transact(lambda txn: txn.scan("k"))), "has returned"),
+        (lambda: db.transact(lambda txn: txn.scan("k")), "return a list"),
         (lambda: db.transact(lambda txn: txn).put("k", "v"), "has returned"),
         (lambda: db.transact(coroutine), "AsyncClient"),
     ]:
@@ -168,13 +168,14 @@ def test_Hedges_OfManySilentWrites_AreLimited(cluster, new_proxy, prefix, monkey
             await db.get(prefix)
             proxy.plan.script(then=Fault.SILENCE)
             began = time.monotonic()
-            with pytest.raises(TimeoutError):
+            # Only now, because a hedge of the get would be counted, or mark the address as lossy.
+            with pytest.raises(TimeoutError), monkeypatch.context() as patch:
+                patch.setattr("multiraft._call.NODE_HEDGE_SECONDS", 0.001)
                 await asyncio.wait_for(asyncio.gather(*(db.add(prefix) for _ in range(calls))), 1.5)
             count = len(proxy.plan.key_requests())
             proxy.plan.script()
             return count, time.monotonic() - began
 
-    monkeypatch.setattr("multiraft._call.NODE_HEDGE_SECONDS", 0.001)
     proxy = new_proxy(cluster.nodes[1])
     assert asyncio.run(attempts_of(1))[0] <= 6
     count, seconds = asyncio.run(attempts_of(50))
