@@ -109,7 +109,8 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
       return start();
     }
     if (end == Attempt::End::kConflict) return again(given_up());
-    // The outcome of a step is unknown, but no commit was sent, so another attempt is safe.
+    // Another attempt is safe: a lock applies nothing, and a decide is found by its idempotency
+    // key.
     if (error.code == StatusCode::kUnknownOutcome) {
       return again(
           {StatusCode::kUnavailable, "a range of the transaction has not responded: try again"});
@@ -128,7 +129,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     // If no earlier attempt of this node can commit any more, its own time may be a new one.
     if (first_attempt_) {
       step.stamp = kv::Stamp{first_attempt_};
-    } else if (has_stamps(ranges_.peers)) {
+    } else if (attempt_->is_short() || has_stamps(ranges_.peers)) {
       step.stamp =
           kv::Stamp{std::exchange(accepted_time_, {}).value_or(wall_time_of(ranges_.clock))};
     }
@@ -387,7 +388,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   Retry commit_retry_;
   service::KeyRange failed_range_;  ///< The last one that has returned an error.
   bool is_unsure_ = false;          ///< A commit has got no answer.
-  bool may_have_decided_ = false;   ///< A decide has got none.
+  bool may_have_decided_ = false;   ///< A decide step has got no response.
 };
 
 bool is_too_large(const RangeReply& reply) {
