@@ -72,6 +72,7 @@ def test_Mistakes_RaiseInvalidRequest_WithoutTheToken(db, cluster):
         (lambda: db.retry(None), "retry text"),
         (lambda: db.transact(lambda txn: txn.require("k")), "the lock object"),
         (lambda: db.transact(lambda txn: txn.scan("k")), "return a list"),
+        (lambda: next(db.transact(lambda txn: [txn.scan("k")])[0]), "has returned"),
         (lambda: db.transact(lambda txn: txn).put("k", "v"), "has returned"),
         (lambda: db.transact(coroutine), "AsyncClient"),
     ]:
