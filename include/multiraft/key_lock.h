@@ -13,7 +13,7 @@ namespace multiraft {
 
 struct KeyLockOptions {
   uint32_t ttl_seconds = 15;  ///< From 3 to 86,400. The lock expires this long after a renewal.
-  int64_t wait_ms = 0;        ///< How long to wait while somebody else holds the lock.
+  int64_t wait_ms = 0;        ///< How long to wait while another client holds the lock.
 };
 
 /// One acquisition of a lock. Nothing renews it in the background, so call renew() about five
@@ -23,7 +23,7 @@ struct KeyLockOptions {
 /// The calls block like those of Keyspace. One thread may renew while others use the const methods.
 class KeyLock {
  public:
-  /// kConflict: somebody else still holds the lock after `wait_ms`.
+  /// kConflict: another client still holds the lock after `wait_ms`.
   static Result<KeyLock> acquire(const Keyspace& keys, std::string_view key,
                                  const KeyLockOptions& options = {});
 

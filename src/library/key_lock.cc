@@ -25,7 +25,7 @@ std::string new_holder() {
 Status lost() { return {StatusCode::kConflict, "the lock has expired or was released"}; }
 
 Status taken() {
-  return {StatusCode::kConflict, "somebody else holds the lock: try again later, or wait longer"};
+  return {StatusCode::kConflict, "another client holds the lock: try again later, or wait longer"};
 }
 
 bool is_temporary(StatusCode code) {
