@@ -110,6 +110,7 @@ struct KeptView {
   uint64_t number = 0;  ///< 0: none.
   /// Without a view: locked keys are saved with their earlier values, instead of being waited for.
   bool skips_locks = false;
+  uint64_t snapshot = 0;  ///< Without a view: if set, the range is saved at this kv::Pin::id.
 };
 
 struct RecoveryAnswer {
