@@ -488,7 +488,11 @@ std::vector<registry::RegistryCommand> commands() {
       registry::DrainNode{NodeId(1), true, 1},
       registry::NodeDrained{NodeId(1)},
       registry::CancelOperation{registry::OperationId(5)},
-      registry::SetNodeLabels{NodeId(1), uuid_of(1), "rack=7,zone=a"}};
+      registry::SetNodeLabels{NodeId(1), uuid_of(1), "rack=7,zone=a"},
+      registry::PutFeed{"billing", "orders/", "orders0", "shop", 1},
+      registry::PutFeed{"all"},
+      registry::FeedPinned{1},
+      registry::DeleteFeed{"all"}};
 }
 
 void registry_seeds() {

@@ -73,6 +73,7 @@ enum class Feature : uint32_t {
   kTinyMerges = 5,        ///< The registry marks the boundaries that the cluster has chosen.
   kCounts = 5,            ///< The comparison `count`, span locks, and puts that keep their TTL.
   kShortCommits = 5,      ///< Transactions with a ticket, and forget steps for several records.
+  kPins = 5,              ///< Snapshots of the keyspace, feeds and checkpoints.
 };
 
 constexpr uint32_t version_of(Feature feature) { return static_cast<uint32_t>(feature); }

@@ -150,7 +150,7 @@ Status Node::start(NodeOptions options) {
   report_exchange_ = std::make_unique<ReportExchange>(
       options.id, registry_, cluster_clock_, reports_,
       [this](raft::LogLevel level, const std::string& text) { listener_.log(level, text); },
-      std::move(options.describe));
+      std::move(options.describe), std::move(options.replica_events.on_progress));
   host_reports_ = std::make_unique<HostReports>(*this, options);
   auto host = host::NodeHost::start(complete(options), env_, *host_reports_);
   if (!host) return host.status();

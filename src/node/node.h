@@ -58,6 +58,8 @@ using KeyServer = std::function<void(NodeId from, SharedBytes, host::PeerPatienc
 struct ReplicaEvents {
   std::function<void(GroupId, ReplicaId leader, Term)> on_leadership = [](auto...) {};
   std::function<void(GroupId)> on_applied = [](GroupId) {};
+  /// Each result of NodeHost::take_progress(), about once per second, on the first worker.
+  std::function<void(const host::ProgressChanges&)> on_progress = [](const auto&) {};
 };
 
 struct NodeOptions {

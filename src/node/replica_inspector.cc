@@ -25,6 +25,7 @@ void ReplicaInspector::begin(host::NodeHost& host) {
   host.take_progress(host.executor(0), [this, &host, callers = std::exchange(waiting_, {})](
                                            const host::ProgressChanges& changes) mutable {
     record(host, changes);
+    on_progress_(changes);
     inspecting_since_ns_.store(INT64_MAX);
     if (!waiting_.empty()) begin(host);
     for (auto& done : callers) done(last_report());

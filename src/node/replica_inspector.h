@@ -3,7 +3,9 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
+#include <utility>
 #include <vector>
 
 #include "base/mutex.h"
@@ -19,10 +21,13 @@ namespace multiraft::node {
 class ReplicaInspector {
  public:
   using Report = std::shared_ptr<const nodes::ReplicationReport>;
+  /// Gets what each inspection has found, because the host tells that to only one caller.
+  using OnProgress = std::function<void(const host::ProgressChanges&)>;
 
   /// `registry` and `clock` must outlive this object.
-  ReplicaInspector(NodeId self, const registry::RegistryEngine& registry, const env::Clock& clock)
-      : self_(self), registry_(registry), clock_(clock) {}
+  ReplicaInspector(NodeId self, const registry::RegistryEngine& registry, const env::Clock& clock,
+                   OnProgress on_progress)
+      : self_(self), registry_(registry), clock_(clock), on_progress_(std::move(on_progress)) {}
 
   /// Call it on the first worker, where `done` gets the result of an inspection that began after
   /// this call. That never happens while a worker hangs; once too many callers wait, it gets null.
@@ -40,6 +45,7 @@ class ReplicaInspector {
   const NodeId self_;
   const registry::RegistryEngine& registry_;
   const env::Clock& clock_;
+  const OnProgress on_progress_;
   /// When the inspection that is under way began; the largest time: there is none.
   std::atomic<int64_t> inspecting_since_ns_{INT64_MAX};
 

@@ -23,14 +23,14 @@ constexpr size_t kAskedPerRoundMax = 16;
 
 ReportExchange::ReportExchange(NodeId self, const registry::RegistryEngine& registry,
                                nodes::ClusterClock& clock, nodes::ReportTable& table, Log log,
-                               Describe describe)
+                               Describe describe, ReplicaInspector::OnProgress on_progress)
     : self_(self),
       registry_(registry),
       clock_(clock),
       table_(table),
       log_(std::move(log)),
       describe_(std::move(describe)),
-      inspector_(self, registry, clock) {}
+      inspector_(self, registry, clock, std::move(on_progress)) {}
 
 void ReportExchange::start(host::NodeHost& host) {
   host_.store(&host);

@@ -27,7 +27,8 @@ class ReportExchange {
 
   /// All must outlive this object. It fills `clock` and `table`. `describe` may be empty.
   ReportExchange(NodeId self, const registry::RegistryEngine& registry, nodes::ClusterClock& clock,
-                 nodes::ReportTable& table, Log log, Describe describe);
+                 nodes::ReportTable& table, Log log, Describe describe,
+                 ReplicaInspector::OnProgress on_progress);
 
   // -- Any thread.
   void start(host::NodeHost& host);

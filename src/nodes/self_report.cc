@@ -40,7 +40,7 @@ std::string encode(const SelfReport& report) {
     io(report.port_problems[i].substr(0, SelfReport::kStoreProblemBytesMax));
   }
   // An optional field is written if it, or any later one, has a value.
-  const bool has_usage = report.initial_group != GroupUsage::kUnknown;
+  const bool has_usage = !report.history.empty() || report.initial_group != GroupUsage::kUnknown;
   const bool has_replication = has_usage || report.replication_revision != 0;
   const bool has_copies = has_replication || report.set_aside_copies != 0;
   const bool has_security = has_copies || report.has_security_problems;
@@ -51,6 +51,7 @@ std::string encode(const SelfReport& report) {
   if (has_copies) io(report.set_aside_copies);
   if (has_replication) io(report.replication_revision, report.stopping);
   if (has_usage) io(report.initial_group);
+  if (!report.history.empty()) io(report.history);
   return bytes;
 }
 
@@ -77,6 +78,7 @@ std::optional<SelfReport> decode_self_report(std::string_view bytes) {
     if (in.remaining() > sizeof(uint64_t)) {
       io(report.replication_revision, report.stopping);
       if (in.remaining() > 0) io(report.initial_group);
+      if (in.remaining() > 0) io(report.history);
     }
   }
   io.require(report.full_stores.size() <= SelfReport::kStoreProblemsMax);

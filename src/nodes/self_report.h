@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "multiraft/types.h"
+#include "nodes/history_report.h"
 
 namespace multiraft::nodes {
 
@@ -50,6 +51,7 @@ struct SelfReport {
   uint64_t replication_revision = 0;
   bool stopping = false;                            ///< The process is shutting down.
   GroupUsage initial_group = GroupUsage::kUnknown;  ///< Of its replica of group 1.
+  HistoryReport history = {};
 
   /// Whether its replica of the group knows a leader. nullopt: the report does not say.
   std::optional<bool> knows_leader(GroupId group) const;

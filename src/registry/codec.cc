@@ -23,7 +23,8 @@ constexpr uint32_t kRangesSnapshotVersion = 4;
 constexpr uint32_t kSnapshotVersion = 5;
 /// From cluster version 4 on: adds the sections that follow the users.
 constexpr uint32_t kSectionsVersion = 6;
-/// From cluster version 5 on: adds the labels of nodes, and marks an automatic group.
+/// From cluster version 5 on: adds the labels of nodes, marks an automatic group, and ends with the
+/// feeds if there are any.
 constexpr uint32_t kZonesVersion = 7;
 
 bool has_labels(const NodeRecord& node) { return !node.labels.all().empty(); }
@@ -253,7 +254,8 @@ bool sensible(const GroupRecord& group, uint32_t next_serial) {
 RegistryWriter::RegistryWriter(std::shared_ptr<const RegistryView> view, Purpose purpose)
     : view_(std::move(view)),
       version_(version_to_write(*view_, purpose)),
-      groups_(view_->groups()) {}
+      groups_(view_->groups()),
+      lacks_feeds_(purpose == Purpose::kSnapshot && !view_->feeds()->empty()) {}
 
 void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   piece.clear();
@@ -297,6 +299,7 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   if (!std::exchange(restores_written_, true)) io(view_->restores());
   if (!std::exchange(ports_written_, true)) view_->former_ports().encode(out);
   if (!std::exchange(marks_written_, true)) view_->recovery_marks_->write(out);
+  if (std::exchange(lacks_feeds_, false)) io(*view_->feeds());
 }
 
 bool RegistryReader::read_users(ByteReader& in, RegistryView& view) {
@@ -317,6 +320,14 @@ bool RegistryReader::read_keys(ByteReader& in, RegistryView& view) {
   FieldDecoder{in}(table);
   view.keys_ = std::make_shared<const KeyTable>(std::move(table));
   return !in.failed();
+}
+
+bool RegistryReader::read_feeds(ByteReader& in, RegistryView& view) {
+  FeedTable feeds;
+  FieldDecoder{in}(feeds);
+  if (in.failed() || feeds.empty() || !are_valid(feeds)) return false;
+  view.feeds_ = std::make_shared<const FeedTable>(std::move(feeds));
+  return true;
 }
 
 bool RegistryReader::read_restores(ByteReader& in, RegistryView& view) {
@@ -418,6 +429,9 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
     auto marks = std::make_shared<RecoveryMarks>();
     if (!marks->read(in)) return corrupt("malformed marks of recoveries");
     view.recovery_marks_ = std::move(marks);
+  }
+  if (version >= kZonesVersion && in.remaining() > 0 && !read_feeds(in, view)) {
+    return corrupt("malformed feeds");
   }
   if (!in.complete()) return corrupt("its length is wrong");
   if (version != version_to_write(view, RegistryWriter::Purpose::kSnapshot) &&

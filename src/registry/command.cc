@@ -146,6 +146,9 @@ struct CommandFields {
   void operator()(SetNodeKey& c) { io(c.node, c.uuid, c.fingerprint); }
   void operator()(UpdateRestore& c) { io(c); }
   void operator()(SetNodeLabels& c) { io(c.node, c.uuid, c.labels); }
+  void operator()(PutFeed& c) { io(c.name, c.start, c.end, c.user, c.now_ms); }
+  void operator()(DeleteFeed& c) { io(c.name); }
+  void operator()(FeedPinned& c) { io(c.number); }
   void operator()(CheckedCommand& c) {
     io(c.requester.user, c.requester.token_id, c.requester.fingerprint, c.requester.role,
        c.command);
@@ -170,6 +173,7 @@ constexpr Addition kAdditions[] = {
     {50, version_of(Feature::kRestoreRecords)},    // UpdateRestore.
     {51, version_of(Feature::kZones)},             // SetNodeLabels.
     {52, version_of(Feature::kCheckedCallers)},    // CheckedCommand.
+    {55, version_of(Feature::kPins)},              // FeedPinned.
 };
 static_assert(std::end(kAdditions)[-1].last_number == std::variant_size_v<CommandVariant>);
 

@@ -14,6 +14,7 @@
 #include "multiraft/status.h"
 #include "multiraft/types.h"
 #include "placement/rule.h"
+#include "registry/feed.h"
 #include "registry/key_table.h"
 #include "registry/operation.h"
 #include "registry/restore.h"
@@ -521,7 +522,8 @@ using CommandVariant =
                  DeleteRule, PausePlacement, PlaceReplicas, MergeRanges, MergeDecided, RangeThawed,
                  ResumeMerge, KeepBorders, RecordComparison, RecordCopy, GiveUpNodes, FillGap,
                  PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, SetEtcdHost, RevokeKey,
-                 ReinstateKey, SetNodeKey, UpdateRestore, SetNodeLabels, CheckedCommand>;
+                 ReinstateKey, SetNodeKey, UpdateRestore, SetNodeLabels, CheckedCommand, PutFeed,
+                 DeleteFeed, FeedPinned>;
 
 /// Code that copies, moves, destroys or compares so large a variant takes seconds to compile. With
 /// this class only command.cc has such code.

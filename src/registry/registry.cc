@@ -281,7 +281,7 @@ RegistryOutcome Registry::run(const RestoreRegistry& c) {
   // A store may have other settings from the lost registry. It now gets those that this one shows.
   for (const auto stores = view.stores(); const auto& [port, id] : *stores) {
     GroupRecord group = *view.group(id);
-    group.store->version = new_store_version();
+    group.store->version = new_lasting_version();
     view.put_group(std::move(group));
   }
   for (const NodeRecord& node : view.nodes()) {

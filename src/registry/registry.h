@@ -135,6 +135,12 @@ class Registry {
   /// After each command: if it may have lost loaded keys, an unfinished restore must start over.
   void rewind_restore(const RegistryCommand& command);
 
+  // -- registry_feeds.cc
+  RegistryOutcome run(const PutFeed& command);
+  RegistryOutcome run(const DeleteFeed& command);
+  RegistryOutcome run(const FeedPinned& command);
+  RegistryOutcome store_feeds(FeedTable feeds);
+
   // -- registry_stores.cc
   RegistryOutcome run(const ChangeStore& command);
   RegistryOutcome run(const SetEtcdHost& command);
@@ -179,10 +185,8 @@ class Registry {
   LogIndex index_;  ///< Index of the current command.
   /// The version that the current command gives the registry.
   uint64_t new_version() const { return view_->version_base_ + index_.value; }
-  /// The same for a store, which remembers the versions of a lost registry too. This one is higher.
-  uint64_t new_store_version() const {
-    return (uint64_t{view_->restorations()} << 48) + new_version();
-  }
+  /// The same for stores and pins, which remember the versions of a lost registry too.
+  uint64_t new_lasting_version() const { return view_->lasting(new_version()); }
 
   /// The state for changing; copied first if other threads may have it.
   RegistryView& edit();

@@ -84,7 +84,7 @@ NewGroupOutcome Registry::create(const NewGroup& wanted) {
     StoreRecord store = *wanted.store;
     // Cluster ids are random, and serial numbers are never 0 and never used twice.
     store.id = (view_->cluster().value << 32) | unique.serial();
-    store.epoch = store.version = new_store_version();
+    store.epoch = store.version = new_lasting_version();
     const bool allows_etcd = has_feature(view_->cluster_version(), Feature::kEtcdSnapshots);
     store.snapshot_format = wanted.snapshot_format.value_or(
         allows_etcd ? SnapshotFormat::kEtcd : SnapshotFormat::kMultiraft);

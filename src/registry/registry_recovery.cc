@@ -144,7 +144,7 @@ void Registry::recover(GroupId id, ReplicaId survivor) {
     add_member(group, take_serial(node), member.voter);
   }
   group.takeover = Takeover{survivor, successor};
-  if (group.store) group.store->epoch = group.store->version = new_store_version();
+  if (group.store) group.store->epoch = group.store->version = new_lasting_version();
   edit().put_group(std::move(group));
 }
 

@@ -40,7 +40,7 @@ RegistryOutcome Registry::run(const ChangeStore& c) {
   if (c.change.snapshot_format) group.store->snapshot_format = *c.change.snapshot_format;
   if (group == *found) return nothing_to_do();
   MR_RETURN_IF_ERROR(judge_store(c.group, group.store->settings));
-  group.store->version = new_store_version();
+  group.store->version = new_lasting_version();
   edit().put_group(std::move(group));
   return done();
 }

@@ -13,6 +13,7 @@
 #include "auth/user_table.h"
 #include "multiraft/types.h"
 #include "placement/rule.h"
+#include "registry/feed.h"
 #include "registry/former_ports.h"
 #include "registry/key_table.h"
 #include "registry/operation.h"
@@ -39,6 +40,9 @@ class RegistryView {
   /// Increases with every command that changes something. It is the command's index in group 0's
   /// log, plus the last version of an earlier, lost group 0.
   LogIndex version() const { return version_; }
+
+  /// Like version(), but also above every version that a lost group 0 can have reached.
+  uint64_t lasting_version() const { return lasting(version_.value); }
 
   /// How often group 0 was created again after its majority was lost.
   size_t restorations() const { return lost_serials_.size(); }
@@ -95,6 +99,9 @@ class RegistryView {
   /// Never null. Another object whenever it has changed.
   const std::shared_ptr<const KeyTable>& keys() const { return keys_; }
 
+  /// Never null. Another object whenever it has changed.
+  const std::shared_ptr<const FeedTable>& feeds() const { return feeds_; }
+
   const OperationTable& operations() const { return operations_; }
   /// Replicas of deleted groups whose nodes have not confirmed their removal yet, by group.
   const std::vector<RemainingReplica>& remaining() const { return *remaining_; }
@@ -131,6 +138,7 @@ class RegistryView {
   using Bucket = std::vector<std::shared_ptr<const GroupRecord>>;  ///< Sorted by id.
 
   static size_t bucket_of(GroupId id) { return id.value % kBuckets; }
+  uint64_t lasting(uint64_t version) const { return (uint64_t{restorations()} << 48) + version; }
   void put_node(NodeRecord node);
   void erase_node(NodeId id);
   void put_group(GroupRecord group);
@@ -187,6 +195,7 @@ class RegistryView {
   bool placement_paused_ = false;
   std::shared_ptr<const auth::UserTable> users_ = std::make_shared<const auth::UserTable>();
   std::shared_ptr<const KeyTable> keys_ = std::make_shared<const KeyTable>();
+  std::shared_ptr<const FeedTable> feeds_ = std::make_shared<const FeedTable>();
 
   OperationTable operations_;
   std::shared_ptr<const std::vector<RemainingReplica>> remaining_ =

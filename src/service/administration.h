@@ -66,7 +66,8 @@ using registry::StoreRecord;
 using Change = std::variant<CreateGroups, DeleteGroup, ChangeMembers, RemoveNode, DrainNode,
                             CancelOperation, PutRule, DeleteRule, PausePlacement, MoveReplica,
                             MergeRanges, KeepBorders, PutUser, DeleteUser, AddToken, RevokeToken,
-                            ChangeStore, RevokeKey, ReinstateKey, registry::UpdateRestore>;
+                            ChangeStore, RevokeKey, ReinstateKey, registry::UpdateRestore,
+                            registry::PutFeed, registry::DeleteFeed, registry::FeedPinned>;
 
 using Users = std::shared_ptr<const auth::UserTable>;
 using CertificateKeys = std::shared_ptr<const KeyTable>;
@@ -87,6 +88,11 @@ struct OperationPage {
 struct RestoreList {
   bool is_recorded = false;  ///< False while the cluster version is too low for records.
   registry::Restores restores = {};
+};
+
+struct FeedList {
+  std::shared_ptr<const registry::FeedTable> feeds = std::make_shared<const registry::FeedTable>();
+  std::vector<FeedHealth> health = {};  ///< One for each feed. It lags by a few seconds.
 };
 
 struct SnapshotAnswer {
@@ -148,6 +154,11 @@ class Administration {
 
   /// The restores of backups, as up to date as list_operations().
   virtual void list_restores(Callback<void(Reply<RestoreList>)> done) = 0;
+
+  /// The feeds in this node's copy of the registry. Never null.
+  virtual std::shared_ptr<const registry::FeedTable> known_feeds() const = 0;
+  /// The feeds, as up to date as list_operations(). It waits for no other group.
+  virtual void list_feeds(Callback<void(FeedList)> done) = 0;
 
   /// What placement does and why, also with `range` unless that is 0.
   virtual void explain_placement(GroupId range, Callback<void(Reply<PlacementStatus>)> done) = 0;

@@ -12,13 +12,13 @@ class NameList {
   /// `remark` follows the id.
   template <class Id>
   void add(Id id, std::string_view remark = {}) {
-    add_named(id, [&] { return to_string(id).append(remark); });
+    add_named(id, [&] { return text_of(id).append(remark); });
   }
   /// Shows the result of `name()` in place of the id. Calls it only for entries that are shown.
   template <class Id, class Name>
   void add_named(Id id, const Name& name) {
     if (++count_ > kNamedMax) return;
-    if (count_ == 1) first_ = to_string(id);
+    if (count_ == 1) first_ = text_of(id);
     if (count_ > 1) text_ += ", ";
     text_ += name();
   }
@@ -32,6 +32,12 @@ class NameList {
 
  private:
   static constexpr uint64_t kNamedMax = 5;
+
+  static std::string text_of(const std::string& name) { return name; }
+  template <class Id>
+  static std::string text_of(const Id& id) {
+    return to_string(id);
+  }
 
   std::string text_;
   std::string first_;

@@ -9,6 +9,7 @@
 #include "service/authorization.h"
 #include "service/forgotten_stores.h"
 #include "service/group_metrics.h"
+#include "service/health/feed_health.h"
 #include "service/health/stop_check.h"
 #include "service/node_service.h"
 #include "service/replies.h"
@@ -44,7 +45,8 @@ bool is_one_of(const Change& change) {
 auth::Role role_for(const Change& change) {
   const bool is_for_operators =
       is_one_of<ChangeStore, CreateGroups, ChangeMembers, RemoveNode, DrainNode, CancelOperation,
-                PutRule, DeleteRule, PausePlacement, MoveReplica, MergeRanges, KeepBorders>(change);
+                PutRule, DeleteRule, PausePlacement, MoveReplica, MergeRanges, KeepBorders,
+                registry::PutFeed, registry::DeleteFeed>(change);
   return is_for_operators ? auth::Role::kOperator : auth::Role::kAdmin;
 }
 
@@ -54,6 +56,7 @@ std::string_view not_found_reason(const Change& change) {
   if (is_one_of<ReinstateKey>(change)) return "no_such_revocation";
   if (is_one_of<CancelOperation>(change)) return "no_such_operation";
   if (is_one_of<DeleteRule>(change)) return "no_such_rule";
+  if (is_one_of<registry::DeleteFeed, registry::FeedPinned>(change)) return "no_such_feed";
   return is_one_of<RemoveNode, DrainNode>(change) ? "no_such_node" : "";
 }
 
@@ -215,6 +218,17 @@ void NodeAdministration::list_restores(Callback<void(Reply<RestoreList>)> done) 
     }
     done({RestoreList{has_feature(view->cluster_version(), Feature::kRestoreRecords),
                       view->restores()}});
+  });
+}
+
+std::shared_ptr<const registry::FeedTable> NodeAdministration::known_feeds() const {
+  return context_.controller->view()->feeds();
+}
+
+void NodeAdministration::list_feeds(Callback<void(FeedList)> done) {
+  refresh_registry([this, done = std::move(done)]() mutable {
+    const auto view = context_.controller->view();
+    done({view->feeds(), assess_feeds(*view, *context_.reports)});
   });
 }
 

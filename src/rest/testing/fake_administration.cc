@@ -38,6 +38,9 @@ std::string text_of(const service::CancelOperation& c) {
   return "cancel " + to_string(c.operation);
 }
 std::string text_of(const registry::UpdateRestore& c) { return "restore " + std::to_string(c.run); }
+std::string text_of(const registry::PutFeed& c) { return "put feed " + c.name; }
+std::string text_of(const registry::DeleteFeed& c) { return "delete feed " + c.name; }
+std::string text_of(const registry::FeedPinned& c) { return "pinned " + std::to_string(c.number); }
 std::string text_of(const service::PutRule& c) { return "put rule " + c.rule.id; }
 std::string text_of(const service::DeleteRule& c) { return "delete rule " + c.id; }
 std::string text_of(const service::PausePlacement& c) { return c.paused ? "pause" : "resume"; }

@@ -32,6 +32,10 @@ class FakeAdministration final : public service::Administration {
   void list_restores(Callback<void(service::Reply<service::RestoreList>)> done) override {
     done({service::RestoreList()});
   }
+  std::shared_ptr<const registry::FeedTable> known_feeds() const override {
+    return service::FeedList().feeds;
+  }
+  void list_feeds(Callback<void(service::FeedList)> done) override { done({}); }
   void list_rules(Callback<void(std::shared_ptr<const placement::RuleSet>)> done) override {
     done(std::make_shared<placement::RuleSet>());
   }

@@ -25,6 +25,15 @@ struct ZoneHealth {
   uint64_t critical_groups = 0;
 };
 
+struct FeedHealth {
+  std::string name;
+  uint64_t history_bytes = 0;  ///< The saved rows that it holds, in one replica of each range.
+  uint64_t lag_seconds = 0;    ///< The age of its oldest change that is not acknowledged.
+  bool is_lagging = false;     ///< It has used half of a limit at which it would be lost.
+  bool is_lost = false;        ///< A range lacks its pin.
+  bool is_unfinished = false;  ///< Its creation has not pinned all ranges.
+};
+
 struct Health {
   std::vector<Problem> problems;  ///< Causes come before their effects.
   /// How many more nodes may fail, whichever they are, before some group stops accepting writes.
@@ -38,6 +47,7 @@ struct Health {
   uint64_t not_compared = 0;      ///< Groups that are still to be compared after an upgrade.
   /// Group 1, if it is unused and has no quorum. Backups and restores do without it.
   std::vector<GroupId> unused_without_quorum;
+  std::vector<FeedHealth> feeds;  ///< Sorted by name.
   // -- Nodes.
   uint64_t live = 0;
   uint64_t suspect = 0;

@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "service/health/feed_health.h"
 #include "service/health/group_census.h"
 #include "service/health/names.h"
 #include "service/health/node_problems.h"
@@ -100,6 +101,8 @@ Health HealthMonitor::assess(const HealthFacts& facts) {
   add_local_problems(facts, health.problems);
   assess_nodes(facts.known_nodes, replication, snapshot->census.has_lost_quorum, health);
   add_procedure_problems(*facts.view, facts.reports, health.problems);
+  health.feeds = assess_feeds(*facts.view, facts.reports);
+  add_feed_problems(health.feeds, health.problems);
   std::ranges::stable_sort(health.problems, {}, [](const Problem& p) { return p.code.rank(); });
   return health;
 }

@@ -1,0 +1,61 @@
+#pragma once
+// What the ranges that a node leads keep for snapshots and feeds. It is a part of the node's
+// SelfReport, and the reports of all nodes add up to the figures of the cluster.
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "base/field_codec.h"
+#include "multiraft/types.h"
+
+namespace multiraft::nodes {
+
+struct HistoryReport {
+  struct Feed {
+    uint64_t number = 0;
+    uint64_t bytes = 0;
+    uint64_t lag_seconds = 0;
+    bool is_lagging = false;  ///< It has used half of a limit at which it would be dropped.
+    /// Set if a range lacks its pin: the feed's count of pinnings before that range was read.
+    std::optional<uint64_t> lost_after = {};
+
+    static constexpr size_t kEncodedBytesMin = 26;
+    friend bool operator==(const Feed&, const Feed&) = default;
+  };
+  /// The saved rows that these ranges take on one of their members.
+  struct Share {
+    NodeId node;
+    uint64_t bytes = 0;
+    uint64_t oldest_ms = 0;  ///< When the oldest of them was saved, in the cluster's time.
+
+    static constexpr size_t kEncodedBytesMin = 24;
+    friend bool operator==(const Share&, const Share&) = default;
+  };
+
+  /// The saved rows for which the reporting node has room, in all its replicas. 0: no limit.
+  uint64_t node_bytes_max = 0;
+  std::vector<Feed> feeds = {};    ///< Only those that hold rows or are lost.
+  std::vector<Share> shares = {};  ///< Only those that are not empty.
+
+  bool empty() const { return node_bytes_max == 0 && feeds.empty() && shares.empty(); }
+  friend bool operator==(const HistoryReport&, const HistoryReport&) = default;
+};
+
+template <class Io, MaybeConst<HistoryReport::Feed> T>
+void fields(Io& io, T& feed) {
+  io(feed.number, feed.bytes, feed.lag_seconds, feed.is_lagging, feed.lost_after);
+}
+
+template <class Io, MaybeConst<HistoryReport::Share> T>
+void fields(Io& io, T& share) {
+  io(share.node, share.bytes, share.oldest_ms);
+}
+
+template <class Io, MaybeConst<HistoryReport> T>
+void fields(Io& io, T& report) {
+  io(report.node_bytes_max, report.feeds, report.shares);
+}
+
+}  // namespace multiraft::nodes
