@@ -7,6 +7,7 @@
 
 #include "api/group_id.h"
 #include "kv/command.h"
+#include "kv/pins/pin_command.h"
 #include "kv/txn/step.h"
 #include "raft/conf_change.h"
 #include "registry/codec.h"
@@ -160,6 +161,17 @@ object key_value_command(std::string_view data) {
       const kv::Step step = *kv::decode_step(command.value);
       out["step"] = kSteps[static_cast<size_t>(step.kind) - 1];
       out["begun"] = step.id.begun.value;
+      break;
+    }
+    case kv::CommandKind::kPin: {
+      static constexpr std::string_view kActions[] = {"add", "advance", "renew", "drop", "trim"};
+      const kv::PinCommand pin = *kv::decode_pin_command(command.value);
+      out["pin"] = kActions[static_cast<size_t>(pin.action) - 1];
+      if (pin.action == kv::PinCommand::Action::kTrim) {
+        out["rows"] = pin.rows.size();
+      } else {
+        out[pin.pin.is_feed() ? "feed" : "snapshot"] = std::to_string(pin.pin.id);
+      }
       break;
     }
     case kv::CommandKind::kStore:

@@ -5,6 +5,7 @@ mr_module(kv
          counter.h refill.h restore_mark.h
          reader_of.h revision_floor.h store.h txn/backup_reader.h txn/step.h txn/txn_table.h
          stored_value.h store/effect_budget.h store/long_commands.h store/spill_retries.h
+         pins/history_reads.h pins/pin.h pins/pin_command.h
   SOURCES applier.cc command.cc command_decode.cc idempotency.cc kv_engine.cc outcome.cc
           range_merge.cc snapshot_format.cc snapshot_stream.cc memory/cow_map.cc
           memory/memory_engine.cc memory/memory_state.cc rocks/passing_errors.cc
@@ -22,6 +23,9 @@ mr_module(kv
           transaction_limits.cc transaction_reads.cc txn/dry_run.cc rocks/rocks_counts.cc
           rocks/sorted_keys.cc rocks/sorted_runs.cc rocks/staged_tables.cc
           rocks/level0_compactor.cc rocks/level0_plan.cc rocks/table_cuts.cc
+          pins/change_reads.cc pins/history_inspection.cc pins/pin.cc pins/pin_command.cc
+          pins/pin_runner.cc pins/saving_rows.cc pins/snapshot_reads.cc memory/memory_history.cc
+          rocks/rocks_history.cc
           store/changed_rows.cc store/store_runner.cc memory/memory_store.cc rocks/rocks_store.cc
   DEPS mr_base absl::function_ref absl::btree absl::flat_hash_map absl::flat_hash_set
   PRIVATE_DEPS mr_admission mr_env PkgConfig::ISAL multiraft::rocksdb)

@@ -12,7 +12,10 @@
 #include "admission/command_costs.h"
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/small_limits.h"
 #include "kv/counter.h"
+#include "kv/pins/pin_runner.h"
+#include "kv/pins/saving_rows.h"
 #include "kv/range_merge.h"
 #include "kv/refill.h"
 #include "kv/row_keys.h"
@@ -86,6 +89,7 @@ bool is_owned(const CommandView& command, const RangeDescriptor& descriptor) {
     case CommandKind::kCancelMerge:
     case CommandKind::kThaw:
     case CommandKind::kStore:
+    case CommandKind::kPin:
     case CommandKind::kStep:  // See owns_step().
       return true;
   }
@@ -125,8 +129,8 @@ void rise_above(Revision floor, LogIndex index, RangeDescriptor& descriptor) {
 /// Executes one command.
 class Runner {
  public:
-  Runner(RowStore& rows, const CommandView& command, Revision revision)
-      : rows_(rows), command_(command), revision_(revision) {}
+  Runner(RowStore& rows, const CommandView& command, Revision revision, const Pins& pins)
+      : rows_(rows), command_(command), revision_(revision), pins_(pins) {}
 
   Status run(Outcome& outcome);
 
@@ -144,12 +148,14 @@ class Runner {
   Status run_transaction(Outcome& outcome);
   Status run_operation(const Operation& operation, TransactionReads& reads,
                        OperationResult& result);
+  Status run_piece_of_deletion(Outcome& outcome);
   Status run_expire();
   Status run_load();
 
   RowStore& rows_;
   const CommandView& command_;
   const Revision revision_;
+  const Pins& pins_;
 };
 
 void Runner::drop_expiry(std::string_view key, const StoredValue& present) {
@@ -183,6 +189,7 @@ Status Runner::run(Outcome& outcome) {
       return run_write(outcome);
     case CommandKind::kDeleteRange:
       if (!command_.end.empty() && command_.key >= command_.end) return Status::ok();
+      if (pins_.overlaps(command_.key, command_.end)) return run_piece_of_deletion(outcome);
       return rows_.erase_range(command_.key, command_.end, revision_);
     case CommandKind::kTransaction:
       return run_transaction(outcome);
@@ -202,6 +209,7 @@ Status Runner::run(Outcome& outcome) {
     case CommandKind::kThaw:
     case CommandKind::kStep:
     case CommandKind::kStore:
+    case CommandKind::kPin:
       return Status::ok();
   }
   MR_UNREACHABLE("command kind");
@@ -334,6 +342,30 @@ Status Runner::run_operation(const Operation& operation, TransactionReads& reads
   return Status::ok();
 }
 
+Status Runner::run_piece_of_deletion(Outcome& outcome) {
+  const size_t keys_max = limit_of("keys per piece of a deletion", kErasedPieceKeysMax);
+  std::vector<std::string> keys;
+  size_t bytes = 0;
+  const auto take = [&](std::string_view key, size_t stored_bytes) {
+    if (keys.size() >= keys_max || bytes >= kErasedPieceBytesMax) {
+      MR_COVERAGE("kv: a pinned span is deleted in pieces");
+      outcome.results.push_back({.value = SharedBytes::copy_of(key)});
+      return false;
+    }
+    bytes += keys.emplace_back(key).size() + stored_bytes;
+    return true;
+  };
+  MR_RETURN_IF_ERROR(
+      rows_.walk(command_.key, command_.end.empty() ? keyspace_end() : command_.end, take));
+  admission::Meter::count(keys.size() * admission::kRowCost + bytes);
+  for (const std::string& key : keys) {
+    const Result<Present> present = find(key);
+    if (!present) return present.status();
+    if (*present) erase(key, **present);
+  }
+  return Status::ok();
+}
+
 Status Runner::run_expire() {
   for (const ExpiringKey& expiring : command_.expiring) {
     const Result<Present> present = find(expiring.key);
@@ -373,6 +405,13 @@ Status Runner::run_load() {
 
 }  // namespace
 
+void drop_pins_if_recovered(LogIndex from, LogIndex to, RangeDescriptor& descriptor) {
+  constexpr uint64_t kSkippedEntriesMin = uint64_t{1} << 31;
+  if (to.value - from.value < kSkippedEntriesMin || descriptor.pins.empty()) return;
+  MR_COVERAGE("kv: a recovery drops pins");
+  descriptor.pins = {};
+}
+
 Status not_owned_status(GroupId group) {
   return {StatusCode::kConflict,
           "the keys are not, or not all, those of range " + to_string(group)};
@@ -409,7 +448,8 @@ Result<ApplyResult> Applier::apply_once(const KeyedRequest& request, RowStore& r
   if (!former) return former.status();
   if (*former) return std::move(**former);
   Outcome outcome;
-  MR_RETURN_IF_ERROR(Runner(rows, request.command, request.revision()).run(outcome));
+  MR_RETURN_IF_ERROR(
+      Runner(rows, request.command, request.revision(), request.descriptor.pins).run(outcome));
   ApplyResult result = encode_outcome(outcome, request.index);
   MR_RETURN_IF_ERROR(idempotency_.remember(request, std::move(outcome), rows));
   return result;
@@ -500,7 +540,7 @@ Result<ApplyResult> Applier::apply_load(const CommandView& command, RangeDescrip
     outcome.code = ResultCode::kEnded;
   } else if (jumps || !is_seal(command)) {  // A repeated seal must not end the new watches.
     close_keys(command, descriptor);
-    MR_RETURN_IF_ERROR(Runner(rows, command, outcome.revision).run(outcome));
+    MR_RETURN_IF_ERROR(Runner(rows, command, outcome.revision, descriptor.pins).run(outcome));
   }
   return encode_outcome(outcome, index);
 }
@@ -521,10 +561,57 @@ Result<ResultCode> Applier::merge(const Command& entry, const CommandView& comma
   return ResultCode::kApplied;
 }
 
+Result<ApplyResult> Applier::apply_one(const Command& command, CommandView& view,
+                                       RangeDescriptor& descriptor, RowStore& rows) {
+  const auto result_of = [](const Result<ResultCode>& code) -> Result<ApplyResult> {
+    if (!code) return code.status();
+    return ApplyResult{static_cast<uint64_t>(*code), {}};
+  };
+  if (is_merge_step(command.data)) return result_of(merge(command, view, descriptor, rows));
+  // The rows of a frozen range may be its neighbour's by now, on some nodes.
+  if (view.kind == CommandKind::kCheckpoint && !descriptor.frozen) checkpoint_ = command.index;
+  if (view.kind == CommandKind::kStep) return apply_step(view, descriptor, command.index, rows);
+  if (view.kind == CommandKind::kStore) {
+    return result_of(store_.apply(command, view, descriptor, rows));
+  }
+  const Revision revision = descriptor.revision_at(command.index);
+  if (view.kind == CommandKind::kPin) {
+    const ResultCode code =
+        run_pin_command(*decode_pin_command(command.data), revision, descriptor, rows);
+    return encode_outcome({.code = code, .revision = revision}, command.index);
+  }
+  if (const ResultCode why = obstacle_to(view, descriptor, rows.transactions());
+      why != ResultCode::kApplied) {
+    return refuse(why, command, view, descriptor, rows);
+  }
+  if (view.kind == CommandKind::kClaim) return result_of(claim(view, descriptor));
+  MR_ASSERT_MSG(view.kind != CommandKind::kSplit, "a split is applied by apply_split()");
+  if (view.kind == CommandKind::kLoad) return apply_load(view, descriptor, command.index, rows);
+  if (view.kind == CommandKind::kPut && view.options == WriteOptions() && descriptor.base == 0) {
+    // Most commands: nothing needs to be read and the answer has no data.
+    rows.put(Space::kData, view.key, ValueHead(revision), view.value);
+    return ApplyResult();
+  }
+  const admission::Cost before = admission::Meter::thread_total();
+  Result<ApplyResult> result = ApplyResult();
+  if (view.options.token.empty()) {
+    Outcome outcome;
+    MR_RETURN_IF_ERROR(Runner(rows, view, revision, descriptor.pins).run(outcome));
+    *result = encode_outcome(outcome, command.index);
+  } else {
+    result = apply_once(keyed_request(command, view, descriptor), rows);
+  }
+  if (result && view.kind == CommandKind::kDeleteRange) {
+    const admission::Cost of_keys = admission::Meter::thread_total() - before;
+    admission::CommandCosts::report(command.index, admission::kRowCost + of_keys);
+  }
+  return result;
+}
+
 Status Applier::apply(std::span<const Command> commands, RangeDescriptor& descriptor,
                       RowStore& rows, std::span<ApplyResult> results) {
   MR_ASSERT(commands.size() == results.size());
-  const TxnTable* const locks = rows.transactions();
+  std::optional<SavingRows> saving;  // Only a range with pins pays for it.
   CommandView view;
   for (size_t i = 0; i < commands.size(); ++i) {
     const Command& command = commands[i];
@@ -535,64 +622,12 @@ Status Applier::apply(std::span<const Command> commands, RangeDescriptor& descri
       results[i] = {static_cast<uint64_t>(code), {}};
       continue;
     }
-    if (is_merge_step(command.data)) {
-      const Result<ResultCode> merged = merge(command, view, descriptor, rows);
-      if (!merged) return merged.status();
-      results[i] = {static_cast<uint64_t>(*merged), {}};
-      continue;
-    }
-    // The rows of a frozen range may be its neighbour's by now, on some nodes.
-    if (view.kind == CommandKind::kCheckpoint && !descriptor.frozen) checkpoint_ = command.index;
-    if (view.kind == CommandKind::kStep) {
-      Result<ApplyResult> result = apply_step(view, descriptor, command.index, rows);
-      if (!result) return result.status();
-      results[i] = std::move(*result);
-      continue;
-    }
-    if (view.kind == CommandKind::kStore) {
-      const Result<ResultCode> ran = store_.apply(command, view, descriptor, rows);
-      if (!ran) return ran.status();
-      results[i] = {static_cast<uint64_t>(*ran), {}};
-      continue;
-    }
-    if (const ResultCode why = obstacle_to(view, descriptor, locks); why != ResultCode::kApplied) {
-      Result<ApplyResult> result = refuse(why, command, view, descriptor, rows);
-      if (!result) return result.status();
-      results[i] = std::move(*result);
-      continue;
-    }
-    if (view.kind == CommandKind::kClaim) {
-      results[i] = {static_cast<uint64_t>(claim(view, descriptor)), {}};
-      continue;
-    }
-    MR_ASSERT_MSG(view.kind != CommandKind::kSplit, "a split is applied by apply_split()");
-    if (view.kind == CommandKind::kLoad) {
-      Result<ApplyResult> result = apply_load(view, descriptor, command.index, rows);
-      if (!result) return result.status();
-      results[i] = std::move(*result);
-      continue;
-    }
-    const Revision revision = descriptor.revision_at(command.index);
-    if (view.kind == CommandKind::kPut && view.options == WriteOptions() && descriptor.base == 0) {
-      // Most commands: nothing needs to be read and the answer has no data.
-      rows.put(Space::kData, view.key, ValueHead(revision), view.value);
-      results[i] = {};
-      continue;
-    }
-    const admission::Cost before = admission::Meter::thread_total();
-    if (view.options.token.empty()) {
-      Outcome outcome;
-      MR_RETURN_IF_ERROR(Runner(rows, view, revision).run(outcome));
-      results[i] = encode_outcome(outcome, command.index);
-    } else {
-      Result<ApplyResult> result = apply_once(keyed_request(command, view, descriptor), rows);
-      if (!result) return result.status();
-      results[i] = std::move(*result);
-    }
-    if (view.kind == CommandKind::kDeleteRange) {
-      const admission::Cost of_keys = admission::Meter::thread_total() - before;
-      admission::CommandCosts::report(command.index, admission::kRowCost + of_keys);
-    }
+    if (!saving && !descriptor.pins.empty()) saving.emplace(rows, descriptor);
+    if (saving) saving->begin_entry(command.index);
+    Result<ApplyResult> result = apply_one(command, view, descriptor, saving ? *saving : rows);
+    if (!result) return result.status();
+    if (saving) MR_RETURN_IF_ERROR(saving->status());
+    results[i] = std::move(*result);
   }
   return Status::ok();
 }

@@ -24,6 +24,10 @@ namespace multiraft::kv {
 
 class TxnTable;
 
+/// A deletion copies each pinned row, so one command deletes at most this much of such a span.
+inline constexpr size_t kErasedPieceKeysMax = 1'000;
+inline constexpr size_t kErasedPieceBytesMax = 4 * limits::kMiB;
+
 /// The rows of one group, including the effects of all earlier commands, committed or not. The
 /// engine buffers what is written. Errors mean a failing disk.
 class RowStore {
@@ -82,6 +86,9 @@ class Applier {
   const StoreRunner& store() const { return store_; }
 
  private:
+  /// `view` is the decoded command.
+  Result<ApplyResult> apply_one(const Command& command, CommandView& view,
+                                RangeDescriptor& descriptor, RowStore& rows);
   Result<ResultCode> merge(const Command& entry, const CommandView& command,
                            RangeDescriptor& descriptor, RowStore& rows);
   Result<ApplyResult> apply_once(const KeyedRequest& request, RowStore& rows);
@@ -97,6 +104,11 @@ class Applier {
   LogIndex checkpoint_;
   StoreRunner store_;
 };
+
+/// Call this when the state moves from one index to another without commands. Only an unsafe
+/// recovery skips billions of entries. Consumers may have seen the writes that it has lost, so the
+/// range drops its pins.
+void drop_pins_if_recovered(LogIndex from, LogIndex to, RangeDescriptor& descriptor);
 
 /// The error for a read of keys that belong, at least partly, to another range.
 Status not_owned_status(GroupId group);

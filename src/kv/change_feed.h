@@ -20,6 +20,7 @@ struct Change {
   /// Set if the value has an earlier revision than the change: a transaction across ranges gives it
   /// that of its lock.
   Revision written{};
+  WallTime expires_at{};  ///< 0: never.
 
   Revision etag() const { return written ? written : revision; }
 };

@@ -427,6 +427,7 @@ bool grows(std::string_view payload) {
     case CommandKind::kAbsorb:
     case CommandKind::kCancelMerge:
     case CommandKind::kThaw:
+    case CommandKind::kPin:
       break;
   }
   return false;
@@ -451,6 +452,7 @@ uint32_t version_needed(std::string_view payload) {
   if (has_add(payload)) return version_of(Feature::kCounters);
   const CommandKind kind = encoded_kind(payload);
   if (kind == kKeepingAbsorb) return version_of(Feature::kKeepingAbsorb);
+  if (kind == CommandKind::kPin) return version_of(Feature::kPins);
   if (kind == CommandKind::kStore) return version_of(Feature::kStores);
   if (kind > kLastRangeKind) return version_of(Feature::kTransactionSteps);
   return kind >= kFirstRangeKind ? version_of(Feature::kRanges) : kFirstClusterVersion;

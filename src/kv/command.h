@@ -47,6 +47,7 @@ enum class CommandKind : uint8_t {
   kThaw = 16,
   kStep = 32,   ///< A step of a transaction across ranges (txn/step.h).
   kStore = 33,  ///< For a StoreMachine (store.h).
+  kPin = 38,    ///< Changes the pins of a range, or removes saved rows (pins/pin_command.h).
 };
 
 /// The codes in ApplyResult::code. Nodes exchange them, so the values must never change.
@@ -226,7 +227,7 @@ struct Stamp {
 struct CommandView {
   CommandKind kind = CommandKind::kPut;
   std::string_view key;                 ///< kPut, kDelete; first key of kDeleteRange, kClaim.
-  std::string_view value;               ///< kPut; all of a kStep; the body of a kStore.
+  std::string_view value;               ///< kPut; all of a kStep or a kPin; the body of a kStore.
   std::string_view end;                 ///< kDeleteRange, kClaim: the key after the last; or empty.
   WriteOptions options;                 ///< kPut, kDelete. All kinds have `token`.
   Transaction transaction{};            ///< kTransaction; the part that a kStep locks.
@@ -260,7 +261,9 @@ Status check_limits(const Transaction& transaction);
 SharedBytes encode_put(std::string_view key, std::string_view value,
                        const WriteOptions& options = {});
 SharedBytes encode_delete(std::string_view key, const WriteOptions& options = {});
-/// Deletes the keys in [start, end). An empty `end` is the end of the keyspace.
+/// Deletes the keys in [start, end). An empty `end` is the end of the keyspace. If the span
+/// overlaps a pin, the command may delete only its first keys. The value of its one result is then
+/// the first key of the rest.
 SharedBytes encode_delete_range(std::string_view start, std::string_view end,
                                 std::string_view token = {});
 SharedBytes encode_transaction(const Transaction& transaction);

@@ -5,6 +5,7 @@
 #include "base/range_groups.h"
 #include "kv/command.h"
 #include "kv/command_format.h"
+#include "kv/pins/pin_command.h"
 #include "kv/stored_value.h"
 #include "kv/txn/step.h"
 
@@ -295,6 +296,10 @@ ResultCode decode_command(std::string_view payload, CommandView& out) {
       return Decoder(payload, out).store();
     case CommandKind::kStep:
       return view_step(payload, out);
+    case CommandKind::kPin:
+      out.key = {};
+      out.value = payload;
+      return decode_pin_command(payload) ? ResultCode::kApplied : ResultCode::kBadCommand;
     case CommandKind::kFreeze:
     case CommandKind::kAbsorb:
     case CommandKind::kCancelMerge:

@@ -63,7 +63,8 @@ inline bool is_known(std::string_view payload) {
            encoded == kAddingTransaction || is_extended(payload);
   }
   return static_cast<uint8_t>(payload[0]) == kCommandVersion && kind >= CommandKind::kPut &&
-         (kind <= kLastRangeKind || kind == CommandKind::kStep || kind == CommandKind::kStore);
+         (kind <= kLastRangeKind || kind == CommandKind::kStep || kind == CommandKind::kStore ||
+          kind == CommandKind::kPin);
 }
 
 /// nullopt if the bytes are not exactly one stamp.

@@ -201,7 +201,7 @@ Status IdempotencyKeeper::remember(const KeyedRequest& request, Outcome outcome,
   const CommandView& command = request.command;
   outcome.replayed = true;
   if (is_part_of_deletion(command)) {
-    attach_end(command.end, outcome);
+    if (outcome.results.empty()) attach_end(command.end, outcome);
   } else if (horizon_) {
     const Result<bool> is_flooded = index_->is_flooded(value_bytes_of(outcome), command.time);
     if (!is_flooded) return is_flooded.status();

@@ -16,6 +16,7 @@
 #include "base/limits.h"
 #include "kv/change_feed.h"
 #include "kv/outcome.h"
+#include "kv/pins/history_reads.h"
 #include "kv/range_descriptor.h"
 #include "kv/state_hash.h"
 #include "kv/types.h"
@@ -72,6 +73,9 @@ struct ScanRequest {
   /// The page ends before a key that a transaction may be changing, or has only that key. So it may
   /// be empty without being the last.
   bool ends_at_lock = false;
+  /// If set, the keys are read at the snapshot with this Pin::id, and locks do not matter. The
+  /// scan fails with pin_missing() if the range does not have that pin for all of them.
+  uint64_t snapshot = 0;
 };
 
 struct ScanPage {
@@ -107,6 +111,20 @@ class KvReader {
                                              ReadTier tier = ReadTier::kAny) const = 0;
   /// Reads one page, which is consistent in itself. Two pages may come from different states.
   virtual Result<ScanPage> scan(const ScanRequest& request) const = 0;
+  /// Reads one key at the snapshot with this Pin::id. Fails with pin_missing().
+  virtual Result<std::optional<KvValue>> get_at(uint64_t snapshot, std::string_view key,
+                                                ReadTier tier = ReadTier::kAny) const = 0;
+  /// Reads one page from the saved rows. Fails with pin_missing() unless a feed has kept these
+  /// changes and the state has reached their revisions. Reads the disk.
+  virtual Result<ChangesPage> changes(const ChangesRequest& request) const = 0;
+  /// Walks over a limited number of saved rows, from `from` on; empty: from the first. Reads the
+  /// disk.
+  virtual Result<HistoryPage> inspect_history(std::string_view from) const = 0;
+  /// Approximate size of the saved rows, including garbage but not those in memtables. Cheap; may
+  /// read the disk.
+  virtual Result<uint64_t> history_bytes() const = 0;
+  /// The current RangeDescriptor::saved_through, which may not be committed yet. Never blocks.
+  virtual Revision saved_through() const { return descriptor().saved_through; }
   /// Executes a transaction without writes. Everything is read from one state, Outcome::revision.
   /// ResultCode::kLocked if a transaction across ranges may be changing one of its keys.
   virtual Result<Outcome> read(const Transaction& transaction,

@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
+#include "kv/pins/pin.h"
 #include "kv/restore_mark.h"
 #include "kv/types.h"
 #include "multiraft/types.h"
@@ -46,6 +47,10 @@ struct RangeDescriptor {
   /// No transaction with a ticket up to this one can commit here any more (txn/README.md). It
   /// changes often, so KvReader::descriptor() may have an older value.
   uint64_t ticket_floor = 0;
+  Pins pins{};
+  /// No saved row is above this revision. 0: the range has none. It changes often too; see
+  /// KvReader::saved_through().
+  Revision saved_through{};
 
   /// The descriptor of a new group.
   static RangeDescriptor initial(GroupId group) {
@@ -79,9 +84,16 @@ inline constexpr uint8_t kFrozenRangeTag = 2;
 inline constexpr uint8_t kRestoreMarkTag = 0x80;
 /// Begins the ticket floor, which precedes both unless it is 0.
 inline constexpr uint8_t kTicketFloorTag = 0x81;
+/// Begins `saved_through` and the pins, which precede all of these unless both are empty.
+inline constexpr uint8_t kPinsTag = 0x82;
 
 inline void encode_descriptor(const RangeDescriptor& descriptor, std::string& bytes) {
   ByteWriter out(bytes);
+  if (!descriptor.pins.empty() || descriptor.saved_through) {
+    out.u8(kPinsTag);
+    out.u64(descriptor.saved_through.value);
+    descriptor.pins.encode(out);
+  }
   if (descriptor.ticket_floor != 0) {
     out.u8(kTicketFloorTag);
     out.u64(descriptor.ticket_floor);
@@ -112,6 +124,13 @@ inline void encode_descriptor(const RangeDescriptor& descriptor, std::string& by
 /// Returns false if malformed.
 inline bool decode_descriptor(ByteReader& in, RangeDescriptor& out) {
   uint8_t tag = in.u8();
+  out.pins = {};
+  out.saved_through = {};
+  if (tag == kPinsTag) {
+    out.saved_through = Revision(in.u64());
+    if (!out.pins.decode(in) || (out.pins.empty() && !out.saved_through)) return false;
+    tag = in.u8();
+  }
   out.ticket_floor = 0;
   if (tag == kTicketFloorTag) {
     out.ticket_floor = in.u64();

@@ -23,6 +23,8 @@ inline RangeDescriptor offspring_descriptor(const RangeDescriptor& parent, const
   child.end = parent.end;
   child.restore = parent.restore.within(child.start, child.end);
   child.ticket_floor = parent.ticket_floor;
+  child.pins = parent.pins.within(child.start, child.end);
+  child.saved_through = parent.saved_through;
   return child;
 }
 
@@ -31,6 +33,7 @@ inline void divide(const SplitRange& split, RangeDescriptor& parent) {
   ++parent.version;
   parent.end = split.key;
   parent.restore = parent.restore.within(parent.start, parent.end);
+  parent.pins = parent.pins.within(parent.start, parent.end);
   parent.last_child = split.child.group;
 }
 

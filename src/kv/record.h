@@ -16,6 +16,9 @@ enum class Space : uint8_t {
   /// Time and key, for each key that expires. An index that follows from the data: it may contain
   /// outdated times, may differ between replicas, and is no part of the hash.
   kExpiry = 3,
+  /// A key and the revision that replaced its row -> that row (pins/saved_rows.h). The RocksDB
+  /// engine uses the number 4 for rows that are not replicated.
+  kHistory = 5,
 };
 
 /// Its views must stay valid.

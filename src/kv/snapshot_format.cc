@@ -6,6 +6,7 @@
 #include "base/field_codec.h"
 #include "kv/command.h"
 #include "kv/idempotency.h"
+#include "kv/pins/saved_rows.h"
 #include "kv/row_keys.h"
 #include "kv/stored_value.h"
 #include "kv/txn/txn_table.h"
@@ -40,18 +41,28 @@ bool is_valid(const Record& record) {
       const std::optional<ExpiryRow> row = decode_expiry_row(record.key);
       return row && row->at && valid_key(row->key) && stored->value.empty();
     }
+    case Space::kHistory: {
+      std::string key;
+      const bool existed = static_cast<bool>(stored->revision);
+      return decode_saved_row(record.key, key) && valid_key(key) && valid_value(stored->value) &&
+             (existed || (stored->value.empty() && !stored->expires_at));
+    }
   }
   return false;
 }
 
 /// For a valid row: true if the key that it is about lies within the borders.
 bool is_within(const RangeDescriptor& descriptor, const Record& record) {
-  if (descriptor.kind != RangeDescriptor::Kind::kRange) return record.space != Space::kTransactions;
+  if (record.space == Space::kHistory && !descriptor.saved_through) return false;
+  if (descriptor.kind != RangeDescriptor::Kind::kRange) {
+    return record.space != Space::kTransactions && record.space != Space::kHistory;
+  }
   switch (record.space) {
     case Space::kData:
       return descriptor.is_unclaimed() || descriptor.contains(record.key);
     case Space::kTransactions:
     case Space::kIdempotency:
+    case Space::kHistory:
       return record.key >= idempotency_bound(descriptor.start) &&
              (descriptor.end.empty() || record.key < idempotency_bound(descriptor.end));
     case Space::kExpiry:
@@ -157,7 +168,7 @@ Status SnapshotDecoder::record(ByteReader& in, Record& out) {
   out.key = in.bytes(key_size);
   out.stored = in.bytes(stored_size);
   if (in.failed()) return corrupt("truncated in a record");
-  if (space > static_cast<uint8_t>(Space::kExpiry)) {
+  if (space > static_cast<uint8_t>(Space::kExpiry) && out.space != Space::kHistory) {
     return corrupt("a record of space " + std::to_string(space));
   }
   if (!is_valid(out)) return corrupt("a malformed record in space " + std::to_string(space));
@@ -168,7 +179,7 @@ Status SnapshotDecoder::record(ByteReader& in, Record& out) {
     return corrupt("keys out of order");
   }
   const Revision revision = decode_stored(out.stored)->revision;
-  if (!revision || revision > position_.revision()) {
+  if ((!revision && out.space != Space::kHistory) || revision > position_.revision()) {
     return corrupt("a value of revision " + to_string(revision) + " in a state at " +
                    to_string(position_.revision()));
   }

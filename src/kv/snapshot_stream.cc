@@ -58,7 +58,11 @@ Result<std::optional<uint64_t>> StateHash::step(size_t bytes) {
   while (taken < bytes) {
     const Result<bool> more = cursor_->next(record);
     if (!more) return more.status();
-    if (!*more || record.space == Space::kExpiry) return std::optional<uint64_t>(encoder_.hash());
+    if (!*more) return std::optional<uint64_t>(encoder_.hash());
+    if (record.space == Space::kExpiry) {
+      taken += record.key.size();
+      continue;
+    }
     scratch_.clear();
     encoder_.record(record, scratch_);
     taken += scratch_.size();

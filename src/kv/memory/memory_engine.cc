@@ -57,10 +57,10 @@ class MemoryRows final : public RowStore {
     if (space == Space::kExpiry) state_.schedule.expect(state_.group, decode_expiry_row(key)->at);
     if (space != Space::kData || !state_.watched) return;
     const CowMap::Entry* entry = rows_.of(space).find(key);
-    state_.changes.push_back({decode_stored(head.view())->revision, entry->key, entry->value});
+    state_.unreported.push_back({decode_stored(head.view())->revision, entry->key, entry->value});
   }
   void report_at(Revision at) override {
-    if (state_.watched) state_.changes.back().revision = at;
+    if (state_.watched) state_.unreported.back().revision = at;
   }
   TxnTable* transactions() override { return state_.locks.get(); }
   void erase(Space space, std::string_view key, Revision at) override {
@@ -89,7 +89,7 @@ class MemoryRows final : public RowStore {
     return Status::ok();
   }
   void forget_changes(Revision at) override {
-    state_.changes.clear();
+    state_.unreported.clear();
     state_.changed_after = at;
   }
   Result<RangeDescriptor> take_rows(const MergeStep& step) override {
@@ -117,7 +117,7 @@ class MemoryRows final : public RowStore {
 
  private:
   void note_removed(SharedBytes key, Revision at) {
-    if (state_.watched) state_.changes.push_back({at, std::move(key), {}});
+    if (state_.watched) state_.unreported.push_back({at, std::move(key), {}});
   }
   MemoryState& state_;
   RowMaps& rows_;
@@ -163,7 +163,7 @@ class MemoryWriter final : public SnapshotWriter {
     state_->position = decoder_.position();
     state_->locks->replace(state_->rows.transactions());
     ++state_->restores;
-    state_->changes.clear();
+    state_->unreported.clear();
     state_->changed_after = state_->revision();
     state_->schedule.forget(state_->group);
     const auto first = state_->rows.of(Space::kExpiry).begin();
@@ -359,6 +359,7 @@ Status MemoryStateMachine::apply(std::span<const Command> commands, LogIndex las
   MemoryRows rows(*state_, engine_.listeners().checkpoints, neighbour, executed_);
   RangeDescriptor& descriptor = state_->position.descriptor;
   const uint64_t version = descriptor.version;
+  if (commands.empty()) drop_pins_if_recovered(state_->position.index, last_index, descriptor);
   MR_RETURN_IF_ERROR(applier_.apply(commands, descriptor, rows, results));
   state_->locks->settle();
   if (descriptor.version != version) {
@@ -493,16 +494,17 @@ Status MemoryEngine::commit(uint32_t) {
       through = state->revision();
     }
     changes.clear();
-    for (const OwnedChange& change : state->changes) {
+    for (const OwnedChange& change : state->unreported) {
       Change& told = changes.emplace_back(Change{change.revision, change.key.view()});
       told.removed = change.stored.empty();
       if (told.removed) continue;
       const StoredValue stored = *decode_stored(change.stored.view());
       told.value = stored.value;
+      told.expires_at = stored.expires_at;
       if (stored.revision != change.revision) told.written = stored.revision;
     }
     listeners_.changes->committed(state->group, state->changed_after, through, changes);
-    state->changes.clear();
+    state->unreported.clear();
   }
   return Status::ok();
 }

@@ -31,7 +31,7 @@ class FrozenCursor final : public RecordCursor {
 
   Result<bool> next(Record& out) override {
     while (at_.at_end()) {
-      if (space_ == Space::kExpiry) return false;
+      if (space_ == Space::kHistory) return false;
       space_ = static_cast<Space>(static_cast<uint8_t>(space_) + 1);
       at_ = rows_.of(space_).begin();
     }
@@ -75,6 +75,7 @@ RowMaps RowMaps::split_off(std::string_view key) {
   right.of(Space::kData) = of(Space::kData).split_off(key);
   right.of(Space::kIdempotency) = of(Space::kIdempotency).split_off(idempotency_bound(key));
   right.of(Space::kTransactions) = of(Space::kTransactions).split_off(idempotency_bound(key));
+  right.of(Space::kHistory) = of(Space::kHistory).split_off(idempotency_bound(key));
   // Sorted by time.
   CowMap& expiring = of(Space::kExpiry);
   std::vector<CowMap::Entry> leaving;
@@ -92,6 +93,7 @@ void RowMaps::append(const RowMaps& frozen) {
   of(Space::kTransactions).append(frozen.of(Space::kTransactions));
   of(Space::kData).append(frozen.of(Space::kData));
   of(Space::kIdempotency).append(frozen.of(Space::kIdempotency));
+  of(Space::kHistory).append(frozen.of(Space::kHistory));
   for (auto at = frozen.of(Space::kExpiry).begin(); !at.at_end(); at.advance()) {
     of(Space::kExpiry).put(at->key, at->value);
   }
@@ -125,6 +127,7 @@ Result<std::optional<KvValue>> MemoryState::get(std::string_view key, ReadTier) 
 }
 
 Result<ScanPage> MemoryState::scan(const ScanRequest& whole) const {
+  if (whole.snapshot != 0) return scan_snapshot(whole);
   const MutexLock lock(mutex);
   if (closed) return closed_status();
   if (!position.descriptor.owns(whole.start, whole.end)) return not_owned_status(group);

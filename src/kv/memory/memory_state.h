@@ -44,7 +44,7 @@ class RowMaps {
   TxnRows transactions() const;
 
  private:
-  std::array<CowMap, 4> maps_;
+  std::array<CowMap, static_cast<size_t>(Space::kHistory) + 1> maps_;
 };
 
 /// A change with the data that its views point to.
@@ -70,6 +70,12 @@ class MemoryState final : public KvReader {
   }
   Result<std::optional<KvValue>> get(std::string_view key, ReadTier) const override;
   Result<ScanPage> scan(const ScanRequest& request) const override;
+  Result<std::optional<KvValue>> get_at(uint64_t snapshot, std::string_view key,
+                                        ReadTier tier) const override;
+  Result<ScanPage> scan_snapshot(const ScanRequest& request) const;
+  Result<ChangesPage> changes(const ChangesRequest& request) const override;
+  Result<HistoryPage> inspect_history(std::string_view from) const override;
+  Result<uint64_t> history_bytes() const override;
   Result<Outcome> read(const Transaction& transaction, ReadTier) const override;
   Result<std::vector<ExpiredKey>> expired(WallTime now, size_t keys_max) const override;
   Result<uint64_t> approximate_bytes() const override;
@@ -90,7 +96,7 @@ class MemoryState final : public KvReader {
   /// For watchers: changes applied but not committed. Used on the worker's thread.
   bool watched = false;
   Revision changed_after;
-  std::vector<OwnedChange> changes;
+  std::vector<OwnedChange> unreported;
   /// Of commands that are applied but not committed.
   std::vector<std::unique_ptr<StoreEffect>> store_effects MR_GUARDED_BY(mutex);
 };

@@ -73,10 +73,16 @@ class ExpiryCursor final : public RecordCursor {
       const Result<bool> more = others_->next(out);
       if (!more) return more.status();
       if (*more && out.space == Space::kData) earliest_.offer(out);
-      if (*more) return true;
+      if (*more && out.space < Space::kExpiry) return true;
+      if (*more) first_later_ = {out.space, std::string(out.key), std::string(out.stored)};
       choose_source();
     }
-    return source_ == Source::kData ? next_of_data(out) : next_of_index(out);
+    if (source_ == Source::kLaterSpaces) return others_->next(out);
+    Result<bool> more = source_ == Source::kData ? next_of_data(out) : next_of_index(out);
+    if (!more || *more || !first_later_) return more;
+    source_ = Source::kLaterSpaces;
+    out = {first_later_->space, first_later_->key, first_later_->stored};
+    return true;
   }
 
   void pause() override {
@@ -86,7 +92,12 @@ class ExpiryCursor final : public RecordCursor {
   }
 
  private:
-  enum class Source : uint8_t { kOtherSpaces, kData, kIndex };
+  enum class Source : uint8_t { kOtherSpaces, kData, kIndex, kLaterSpaces };
+  struct OwnedRecord {
+    Space space;
+    std::string key;
+    std::string stored;
+  };
 
   void choose_source() {
     source_ = Source::kData;
@@ -147,6 +158,7 @@ class ExpiryCursor final : public RecordCursor {
   const size_t bytes_max_;
   rocksdb::ReadOptions options_;
   Source source_ = Source::kOtherSpaces;
+  std::optional<OwnedRecord> first_later_;  ///< It must follow the expiry rows.
 
   EarliestRows earliest_;  ///< Filled while the data rows pass.
   std::vector<EarliestRows::Row> sorted_;

@@ -376,7 +376,7 @@ void RocksEngine::tell_watchers(const RocksBatch& batch) {
       }
       const std::optional<StoredValue> stored = decode_stored(row.stored);
       MR_ASSERT(stored);
-      changes.push_back({stored->revision, key, stored->value, false});
+      changes.push_back({stored->revision, key, stored->value, false, {}, stored->expires_at});
       if (row.removed_at)
         changes.back().written = std::exchange(changes.back().revision, row.removed_at);
     }

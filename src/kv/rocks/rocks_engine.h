@@ -73,6 +73,13 @@ class RocksState final : public KvReader {
   RangeDescriptor descriptor() const override { return *committed_descriptor(); }
   Result<std::optional<KvValue>> get(std::string_view key, ReadTier tier) const override;
   Result<ScanPage> scan(const ScanRequest& request) const override;
+  Result<std::optional<KvValue>> get_at(uint64_t snapshot, std::string_view key,
+                                        ReadTier tier) const override;
+  Result<ScanPage> scan_snapshot(const ScanRequest& request) const;
+  Result<ChangesPage> changes(const ChangesRequest& request) const override;
+  Result<HistoryPage> inspect_history(std::string_view from) const override;
+  Result<uint64_t> history_bytes() const override;
+  Revision saved_through() const override;
   Result<Outcome> read(const Transaction& transaction, ReadTier tier) const override;
   Result<std::vector<ExpiredKey>> expired(WallTime now, size_t keys_max) const override;
   Result<uint64_t> approximate_bytes() const override;

@@ -36,9 +36,9 @@ std::vector<StatePosition> extents_of(const StatePosition& state) {
 TabletId tablet_of_row(const StatePosition& state, Space space, std::string_view row) {
   if (space == Space::kExpiry) row.remove_prefix(sizeof(WallTime));
   const auto behind = std::ranges::partition_point(state.further, [&](const Extent& extent) {
-    return space == Space::kIdempotency || space == Space::kTransactions
-               ? idempotency_bound(extent.start) <= row
-               : extent.start <= row;
+    return space == Space::kData || space == Space::kExpiry
+               ? extent.start <= row
+               : idempotency_bound(extent.start) <= row;
   });
   return behind == state.further.begin() ? state.tablet : std::prev(behind)->tablet;
 }

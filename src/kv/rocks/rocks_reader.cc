@@ -244,6 +244,7 @@ Result<std::optional<KvValue>> RocksState::get(std::string_view key, ReadTier ti
 }
 
 Result<ScanPage> RocksState::scan(const ScanRequest& whole) const {
+  if (whole.snapshot != 0) return scan_snapshot(whole);
   if (whole.tier == ReadTier::kCached && scans_for_the_pool > 0) {
     --scans_for_the_pool;
     return Status(StatusCode::kUnavailable, "scans have to skip too many deleted keys");

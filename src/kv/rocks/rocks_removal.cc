@@ -12,9 +12,13 @@
 namespace multiraft::kv {
 
 std::vector<KeySpan> erasable_spans(const StatePosition& extent, bool shared) {
-  if (shared)
-    return {span_of(extent, Space::kTransactions), span_of(extent, Space::kData),
-            span_of(extent, Space::kIdempotency)};
+  if (shared) {
+    std::vector<KeySpan> spans{span_of(extent, Space::kTransactions), span_of(extent, Space::kData),
+                               span_of(extent, Space::kIdempotency)};
+    // Each range tombstone slows down reads, and most ranges have no saved rows.
+    if (extent.position.descriptor.saved_through) spans.push_back(span_of(extent, Space::kHistory));
+    return spans;
+  }
   // Includes rows that other ranges have left there.
   const TabletPrefix begin(extent.tablet, uint8_t{0});
   const TabletPrefix end(extent.tablet, kSpaceEnd);

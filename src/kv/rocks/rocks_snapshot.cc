@@ -50,9 +50,12 @@ class RocksCursor final : public RecordCursor {
         if (status) status = check_->ended();
         rows_.reset();
         from_.clear();
-        ended_ = !status || space_ == Space::kIdempotency;
+        const bool has_history = static_cast<bool>(state_.position.descriptor.saved_through);
+        ended_ = !status || space_ == (has_history ? Space::kHistory : Space::kIdempotency);
         MR_RETURN_IF_ERROR(status);
-        if (!ended_) space_ = static_cast<Space>(static_cast<uint8_t>(space_) + 1);
+        space_ = space_ >= Space::kIdempotency
+                     ? Space::kHistory
+                     : static_cast<Space>(static_cast<uint8_t>(space_) + 1);
         continue;
       }
       out = rows_->row();

@@ -49,13 +49,13 @@ struct Wanted {
   bool needs_disk() const { return !cold.empty() || range || !counts.empty() || !index.empty(); }
 };
 
-/// Calls `want` for each key whose row the command needs.
+/// Calls `want` for each key whose row the command needs, or must save.
 template <class Want>
-void for_each_key(const CommandView& command, const Want& want) {
+void for_each_key(const CommandView& command, const Pins& pins, const Want& want) {
   switch (command.kind) {
     case CommandKind::kPut:
       if (command.options.ttl_seconds > 0 ||
-          command.options.condition.kind != Condition::Kind::kNone) {
+          command.options.condition.kind != Condition::Kind::kNone || pins.contains(command.key)) {
         want(command.key);
       }
       return;
@@ -69,7 +69,7 @@ void for_each_key(const CommandView& command, const Want& want) {
       }
       for (const auto* branch : {&command.transaction.then, &command.transaction.otherwise}) {
         for (const Operation& operation : *branch) {
-          if (!operation.is_blind()) want(operation.key);
+          if (!operation.is_blind() || pins.contains(operation.key)) want(operation.key);
         }
       }
       return;
@@ -89,6 +89,7 @@ void for_each_key(const CommandView& command, const Want& want) {
     case CommandKind::kCancelMerge:
     case CommandKind::kThaw:
     case CommandKind::kStore:
+    case CommandKind::kPin:
       return;
   }
 }
@@ -239,6 +240,7 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
   const size_t first_row = batch.rows.size();
   const size_t bytes_before = batch.rows.bytes();
   const Revision after = descriptor_.revision_at(before);
+  if (commands.empty()) drop_pins_if_recovered(before, last_index, descriptor_);
   if (!commands.empty()) (void)find_neighbour(commands.front());
   const std::optional<StatePosition> neighbour = std::exchange(neighbour_, std::nullopt);
   RocksRows rows(*state_, batch, prefetched_, layout_, neighbour, idempotency_);
@@ -278,8 +280,12 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
   const RangeDescriptor& before_it = state_->applied.position.descriptor;
   const bool reshaped = descriptor_.version != before_it.version ||
                         descriptor_.base != before_it.base || descriptor_.kind != before_it.kind ||
-                        descriptor_.restore != before_it.restore;
-  const bool has_new_floor = descriptor_.ticket_floor != before_it.ticket_floor;
+                        descriptor_.restore != before_it.restore ||
+                        descriptor_.pins != before_it.pins;
+  // These two change too often to give readers a new descriptor each time.
+  const bool has_new_floor = descriptor_.ticket_floor != before_it.ticket_floor ||
+                             descriptor_.saved_through != before_it.saved_through;
+  state_->applied.position.descriptor.saved_through = descriptor_.saved_through;
   state_->applied.position.descriptor.ticket_floor = descriptor_.ticket_floor;
   if (reshaped) {
     state_->applied.position.descriptor = descriptor_;
@@ -416,7 +422,7 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
   while (covered < commands.size() && !wanted.enough() && !is_merge_step(commands[covered].data) &&
          !is_store_command(commands[covered].data)) {
     if (decode_command(commands[covered++].data, view) != ResultCode::kApplied) continue;
-    for_each_key(view, [&](std::string_view key) {
+    for_each_key(view, descriptor_.pins, [&](std::string_view key) {
       if (const auto [it, is_new] = sizes.try_emplace(key); is_new) it->second = want(key, wanted);
     });
     want_counts(view, wanted);
@@ -427,6 +433,11 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     wanted.answers.add(view, [&](std::string_view key) { return sizes[key]; });
     if (view.kind == CommandKind::kStep) {
       wanted.answers.add_effects(effect_bytes(*state_->locks, commands[covered - 1].data));
+    }
+    if (view.kind == CommandKind::kDeleteRange && descriptor_.pins.overlaps(view.key, view.end)) {
+      const std::string_view end = view.end.empty() ? keyspace_end() : view.end;
+      wanted.counts.push_back({std::string(view.key), std::string(end), kErasedPieceKeysMax});
+      break;
     }
     if (view.kind == CommandKind::kDeleteRange) wanted.range.emplace(view.key, view.end);
     // The state is read at this command, so nothing may be applied together with it.

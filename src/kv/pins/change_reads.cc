@@ -1,0 +1,97 @@
+// Each saved row is a change. Its new value is in the key's next saved row, or is the current one.
+
+#include <algorithm>
+#include <utility>
+
+#include "base/small_limits.h"
+#include "kv/applier.h"
+#include "kv/pins/saved_cursor.h"
+#include "kv/read_allowance.h"
+
+namespace multiraft::kv {
+namespace {
+
+/// What a change takes in a page besides its key and value. A key without one counts as much.
+constexpr size_t kSavedChangeBytes = 64;
+
+/// Finds the current rows of ascending keys. Keys that have changed are often neighbours.
+class CurrentRows {
+ public:
+  CurrentRows(HistoryView& view, const ChangesRequest& request)
+      : view_(view), rows_(view.rows(Space::kData, request.start, request.end, false)) {}
+
+  Result<std::string_view> find(std::string_view key) {
+    if (misses_ > kMissesMax) return view_.find(key);
+    for (int steps = 0; rows_->valid() && rows_->row() < key && steps < kStepsMax; ++steps) {
+      rows_->step();
+    }
+    const bool is_near = rows_->valid() && rows_->row() >= key;
+    misses_ = std::max(misses_ + (is_near ? -1 : 1), 0);
+    if (!is_near) rows_->seek(key);
+    if (rows_->valid()) return rows_->row() == key ? rows_->stored() : std::string_view();
+    MR_RETURN_IF_ERROR(rows_->status());
+    return std::string_view();
+  }
+
+ private:
+  static constexpr int kStepsMax = 4;
+  /// A lookup is cheaper than a seek, because it can use the filters of the table files.
+  static constexpr int kMissesMax = 8;
+
+  HistoryView& view_;
+  const std::unique_ptr<RowCursor> rows_;
+  int misses_ = 0;
+};
+
+}  // namespace
+
+Result<ChangesPage> read_changes(HistoryView& view, GroupId group, const ChangesRequest& request) {
+  const RangeDescriptor& range = view.descriptor();
+  if (!range.owns(request.start, request.end)) return not_owned_status(group);
+  if (view.revision() < std::max(request.after, request.through) ||
+      !range.pins.keeps_changes(request.start, request.end, request.after)) {
+    return pin_missing();
+  }
+  ChangesPage page{{}, request.through ? request.through : view.revision()};
+  if (range.saved_through <= request.after) return page;
+  SavedCursor saved(view, request.start, request.end);
+  CurrentRows current(view, request);
+  ReadAllowance allowance(ReadTier::kAny);
+  const size_t bytes_max =
+      std::min(request.bytes_max, limit_of("bytes per page of changes", limits::kMiB));
+  size_t bytes = 0;
+  std::string key;
+  saved.seek(saved_row(request.start, request.first_key_after) + '\0');
+  while (saved.valid()) {
+    if (!allowance.take(0)) return allowance.status();
+    const Revision revision = saved.replaced_at();
+    if (bytes >= bytes_max && revision > request.after && revision <= page.through) {
+      page.next = saved.key();
+      if (saved.key() == request.start) page.next_after = request.first_key_after;
+      if (!page.changes.empty() && page.changes.back().key == saved.key()) {
+        page.next_after = page.changes.back().revision;
+      }
+      return page;
+    }
+    key = saved.key();
+    bytes += kSavedChangeBytes + key.size();
+    if (revision <= request.after || revision > page.through) {
+      saved.skip_through(key, revision <= request.after ? request.after : kAfterAllRevisions);
+      continue;
+    }
+    saved.step();
+    if (!saved.valid()) MR_RETURN_IF_ERROR(saved.status());
+    const bool changes_again = saved.valid() && saved.key() == key;
+    const Result<std::optional<StoredValue>> value = value_in(
+        changes_again ? Result<std::string_view>(saved.rows().stored()) : current.find(key));
+    if (!value) return value.status();
+    const StoredValue now = value->value_or(StoredValue());
+    page.changes.push_back(
+        {key, revision, now.revision, now.expires_at, SharedBytes::copy_of(now.value)});
+    bytes += now.value.size();
+  }
+  MR_RETURN_IF_ERROR(saved.status());
+  return page;
+}
+
+}  // namespace multiraft::kv

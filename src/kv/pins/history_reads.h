@@ -1,0 +1,67 @@
+#pragma once
+// What can be read from the saved rows of a range, besides its keys at a snapshot.
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/limits.h"
+#include "kv/pins/pin.h"
+#include "multiraft/bytes.h"
+#include "multiraft/status.h"
+
+namespace multiraft::kv {
+
+/// The error of a read whose pin the replica does not have, or not for all of its keys.
+inline Status pin_missing() { return {StatusCode::kNotFound, "the range does not have this pin"}; }
+inline bool is_pin_missing(const Status& status) {
+  return status.code() == StatusCode::kNotFound && status.message() == pin_missing().message();
+}
+
+/// Requests the changes of [start, end) in (after, through], by key and then by revision.
+struct ChangesRequest {
+  std::string start;
+  std::string end;  ///< Empty: the end of the keyspace.
+  Revision after;
+  Revision through;  ///< 0: the revision of the state that is read.
+  /// If set, the changes of the key `start` up to here are skipped too.
+  Revision first_key_after{};
+  size_t bytes_max = limits::kMiB;
+};
+
+struct SavedChange {
+  std::string key;
+  Revision revision;  ///< Of the entry.
+  Revision etag;      ///< Of the new value; 0: the key was removed.
+  WallTime expires_at;
+  SharedBytes value;
+};
+
+/// It may be empty without being the last.
+struct ChangesPage {
+  std::vector<SavedChange> changes;
+  Revision through;
+  /// Set if there is more: `start` and `first_key_after` of the next request.
+  std::optional<std::string> next{};
+  Revision next_after{};
+};
+
+/// One step of a walk over all saved rows of a range.
+struct HistoryPage {
+  /// What one pin needs of the rows in this page.
+  struct Held {
+    uint64_t bytes = 0;
+    Revision oldest;  ///< The earliest change among them; 0: there is none.
+  };
+  Pins pins;                         ///< In the state that was read.
+  Revision saved_through;            ///< Likewise.
+  std::vector<Held> held;            ///< One for each of pins.parts().
+  uint64_t kept_bytes = 0;           ///< Of the rows that any pin needs.
+  std::vector<std::string> garbage;  ///< Rows that no pin will ever need; at most kTrimRowsMax.
+  std::optional<std::string> next;   ///< Set if there is more: `from` for the next page.
+};
+
+}  // namespace multiraft::kv

@@ -1,0 +1,162 @@
+#include "kv/pins/pin.h"
+
+#include <algorithm>
+#include <iterator>
+#include <map>
+#include <tuple>
+#include <utility>
+
+#include "base/coverage.h"
+#include "base/limits.h"
+
+namespace multiraft::kv {
+namespace {
+
+using PinIdentity = std::tuple<bool, uint64_t, uint64_t>;
+
+PinIdentity identity_of(const Pin& pin) { return {pin.is_feed(), pin.id, pin.owner}; }
+
+bool is_part_before(const Pin& a, const Pin& b) {
+  return a.belongs_with(b) ? a.start < b.start : identity_of(a) < identity_of(b);
+}
+
+/// The adjacent parts from `first` on that cover the span; nothing if they leave a gap.
+std::span<const Pin> parts_covering(std::span<const Pin> parts, size_t first,
+                                    std::string_view end) {
+  for (size_t last = first;; ++last) {
+    const Pin& part = parts[last];
+    if (part.end.empty() || (!end.empty() && end <= part.end)) {
+      return parts.subspan(first, last + 1 - first);
+    }
+    if (last + 1 == parts.size()) return {};
+    const Pin& next = parts[last + 1];
+    if (!next.belongs_with(part) || next.kind != part.kind || next.start != part.end) return {};
+  }
+}
+
+}  // namespace
+
+Pins::Pins(std::vector<Pin> parts) {
+  if (parts.empty()) return;
+  std::ranges::sort(parts, is_part_before);
+  parts_ = std::make_shared<const std::vector<Pin>>(std::move(parts));
+}
+
+std::span<const Pin> Pins::covering(Pin::Kind kind, uint64_t id, std::string_view start,
+                                    std::string_view end) const {
+  const std::span<const Pin> all = parts();
+  for (size_t i = 0; i < all.size(); ++i) {
+    if (all[i].id == id && all[i].kind == kind && all[i].contains(start)) {
+      return parts_covering(all, i, end);
+    }
+  }
+  return {};
+}
+
+bool Pins::keeps_changes(std::string_view start, std::string_view end, Revision after) const {
+  const std::span<const Pin> all = parts();
+  const auto is_early_enough = [after](const Pin& part) { return part.revision <= after; };
+  for (size_t i = 0; i < all.size(); ++i) {
+    if (!all[i].is_feed() || !all[i].contains(start)) continue;
+    const std::span<const Pin> feed = parts_covering(all, i, end);
+    if (!feed.empty() && std::ranges::all_of(feed, is_early_enough)) return true;
+  }
+  return false;
+}
+
+bool Pins::overlaps(std::string_view start, std::string_view end) const {
+  return std::ranges::any_of(parts(), [&](const Pin& part) { return part.overlaps(start, end); });
+}
+
+bool Pins::contains(std::string_view key) const {
+  return std::ranges::any_of(parts(), [&](const Pin& part) { return part.contains(key); });
+}
+
+Pins Pins::within(std::string_view start, std::string_view end) const {
+  std::vector<Pin> kept;
+  for (const Pin& part : parts()) {
+    if (!part.overlaps(start, end)) continue;
+    Pin& clipped = kept.emplace_back(part);
+    if (clipped.start < start) clipped.start = start;
+    if (!end.empty() && (clipped.end.empty() || end < clipped.end)) clipped.end = end;
+  }
+  return Pins(std::move(kept));
+}
+
+Pins Pins::joined_with(const Pins& right) const {
+  std::vector<Pin> all(parts().begin(), parts().end());
+  std::ranges::copy(right.parts(), std::back_inserter(all));
+  std::map<PinIdentity, size_t> sizes;
+  size_t bytes = 0;
+  for (const Pin& part : all) {
+    sizes[identity_of(part)] += encoded_bytes(part);
+    bytes += encoded_bytes(part);
+  }
+  while (bytes > kPinBytesMax) {
+    MR_COVERAGE("kv: a merge drops a pin");
+    const auto largest =
+        std::ranges::max_element(sizes, {}, [](const auto& size) { return size.second; });
+    std::erase_if(all, [&](const Pin& part) { return identity_of(part) == largest->first; });
+    bytes -= largest->second;
+    sizes.erase(largest);
+  }
+  return Pins(std::move(all));
+}
+
+void Pins::encode(ByteWriter& out) const {
+  out.u32(static_cast<uint32_t>(parts().size()));
+  for (const Pin& part : parts()) encode_pin(part, out);
+}
+
+bool Pins::decode(ByteReader& in) {
+  std::vector<Pin> all;
+  for (uint32_t left = in.u32(); left > 0; --left) {
+    Pin part;
+    if (!decode_pin(in, part)) return false;
+    if (!all.empty()) {
+      const Pin& before = all.back();
+      const bool overlaps = before.belongs_with(part) && before.overlaps(part.start, part.end);
+      if (overlaps || !is_part_before(before, part)) return false;
+    }
+    all.push_back(std::move(part));
+  }
+  parts_ = all.empty() ? nullptr : std::make_shared<const std::vector<Pin>>(std::move(all));
+  return !in.failed();
+}
+
+bool operator==(const Pins& a, const Pins& b) {
+  return a.parts_ == b.parts_ || std::ranges::equal(a.parts(), b.parts());
+}
+
+size_t encoded_bytes(const Pin& pin) {
+  return 1 + 4 * sizeof(uint64_t) + 2 * sizeof(uint16_t) + pin.start.size() + pin.end.size();
+}
+
+void encode_pin(const Pin& pin, ByteWriter& out) {
+  out.u8(static_cast<uint8_t>(pin.kind));
+  out.u64(pin.id);
+  out.u64(pin.owner);
+  out.u64(pin.revision.value);
+  out.u64(pin.expires_at.value);
+  for (const std::string* key : {&pin.start, &pin.end}) {
+    out.u16(static_cast<uint16_t>(key->size()));
+    out.bytes(*key);
+  }
+}
+
+bool decode_pin(ByteReader& in, Pin& out) {
+  out.kind = static_cast<Pin::Kind>(in.u8());
+  out.id = in.u64();
+  out.owner = in.u64();
+  out.revision = Revision(in.u64());
+  out.expires_at = WallTime(in.u64());
+  out.start = in.bytes(in.u16());
+  out.end = in.bytes(in.u16());
+  // A bound may be the key after the longest one.
+  const bool has_bounds = std::max(out.start.size(), out.end.size()) <= limits::kKeyBytesMax + 1 &&
+                          (out.end.empty() || out.start < out.end);
+  return !in.failed() && has_bounds && out.id != 0 && out.kind >= Pin::Kind::kFeed &&
+         out.kind <= Pin::Kind::kSnapshot;
+}
+
+}  // namespace multiraft::kv

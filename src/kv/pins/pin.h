@@ -1,0 +1,95 @@
+#pragma once
+// A pin makes a range save the old rows of a span when they are overwritten or deleted
+// (pins/README.md). The pins of a range are part of its descriptor.
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/bytes.h"
+#include "kv/types.h"
+
+namespace multiraft::kv {
+
+/// One part of the pin of a snapshot or a feed. It lies within its range. Merges keep the parts of
+/// both ranges, so a range may have several parts with the same id, which never overlap.
+struct Pin {
+  /// The numbers are part of the formats.
+  enum class Kind : uint8_t {
+    kFeed = 1,  ///< Keeps every change after its revision.
+    /// A snapshot whose revision is not chosen yet. It keeps every change, and cannot be read.
+    kOpenSnapshot = 2,
+    kSnapshot = 3,  ///< Keeps the state at its revision.
+  };
+  Kind kind = Kind::kFeed;
+  uint64_t id = 0;     ///< The number of the feed, or a random one. Never 0.
+  uint64_t owner = 0;  ///< Identifies the user of a snapshot. 0: a feed, or an administrator.
+  Revision revision{};
+  WallTime expires_at{};  ///< For a snapshot.
+  std::string start{};
+  std::string end{};  ///< Empty: the end of the keyspace.
+
+  bool is_feed() const { return kind == Kind::kFeed; }
+  /// True if both are parts of the same snapshot or feed.
+  bool belongs_with(const Pin& other) const {
+    return id == other.id && owner == other.owner && is_feed() == other.is_feed();
+  }
+  bool contains(std::string_view key) const { return start <= key && (end.empty() || key < end); }
+  bool overlaps(std::string_view first, std::string_view behind) const {
+    return (behind.empty() || start < behind) && (end.empty() || first < end);
+  }
+  friend bool operator==(const Pin&, const Pin&) = default;
+};
+
+/// Per range. Feeds are limited by the registry instead.
+inline constexpr size_t kSnapshotsMax = 64;
+inline constexpr size_t kSnapshotsPerOwnerMax = 16;
+/// Every commit of a range writes its pins, so their encoded size is limited too.
+inline constexpr size_t kSnapshotBytesMax = size_t{64} << 10;
+inline constexpr size_t kSnapshotBytesPerOwnerMax = size_t{20} << 10;
+/// The limit for all parts. A merge that exceeds it drops the pins that take the most space.
+inline constexpr size_t kPinBytesMax = size_t{256} << 10;
+
+/// An immutable list of parts, in which those of one pin are adjacent and sorted by key. Copies
+/// share it.
+class Pins {
+ public:
+  Pins() = default;
+  explicit Pins(std::vector<Pin> parts);
+
+  bool empty() const { return parts_ == nullptr; }
+  std::span<const Pin> parts() const { return empty() ? std::span<const Pin>() : *parts_; }
+  /// The parts of the snapshot or feed that overlap the span, if they cover all of it. Otherwise
+  /// nothing. `kind` must match exactly.
+  std::span<const Pin> covering(Pin::Kind kind, uint64_t id, std::string_view start,
+                                std::string_view end) const;
+  /// True if one feed has kept all changes of the span after this revision.
+  bool keeps_changes(std::string_view start, std::string_view end, Revision after) const;
+  bool overlaps(std::string_view start, std::string_view end) const;
+  bool contains(std::string_view key) const;
+
+  /// The parts within the span, for one half of a split.
+  Pins within(std::string_view start, std::string_view end) const;
+  /// The parts of both sides of a merge.
+  Pins joined_with(const Pins& right) const;
+
+  void encode(ByteWriter& out) const;
+  /// Returns false if the list is malformed.
+  bool decode(ByteReader& in);
+
+  friend bool operator==(const Pins& a, const Pins& b);
+
+ private:
+  std::shared_ptr<const std::vector<Pin>> parts_;
+};
+
+size_t encoded_bytes(const Pin& pin);
+void encode_pin(const Pin& pin, ByteWriter& out);
+/// Returns false if the pin is malformed.
+bool decode_pin(ByteReader& in, Pin& out);
+
+}  // namespace multiraft::kv

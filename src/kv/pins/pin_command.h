@@ -1,0 +1,50 @@
+#pragma once
+// The commands that change the pins of a range and remove its saved rows (docs/formats/kv.md). They
+// need Feature::kPins. Each one may be repeated.
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kv/command.h"
+#include "kv/pins/pin.h"
+
+namespace multiraft::kv {
+
+inline constexpr size_t kTrimRowsMax = 1'000;
+
+/// The result is kNotInRange unless the range owns the span of `pin`, or the keys of `rows`.
+struct PinCommand {
+  /// The numbers are part of the format.
+  enum class Action : uint8_t {
+    /// Pins the keys of the span that this pin does not cover yet, at the revision of the entry.
+    /// kTooLarge: the range or the owner has too many snapshots.
+    kAdd = 1,
+    /// Moves the parts within the span to `pin.revision`. A feed never moves back. An open snapshot
+    /// becomes readable. kEnded: the pin does not cover the span, or cannot have that revision.
+    kAdvance = 2,
+    kRenew = 3,  ///< Sets the expiry time of a snapshot. kEnded: it does not cover the span.
+    /// Removes the parts that overlap the span. If `pin.expires_at` is set, it removes only those
+    /// that expire by then, so that it cannot undo a renewal.
+    kDrop = 4,
+    /// Removes `rows`, which KvReader::inspect_history() has found to be garbage. A `pin.revision`
+    /// says that no other saved rows remained at RangeDescriptor::saved_through of that value.
+    kTrim = 5,
+  };
+  Action action = Action::kAdd;
+  Pin pin{};                        ///< For kTrim, its span is that of the range, and its id is 1.
+  std::vector<std::string> rows{};  ///< At most kTrimRowsMax.
+  friend bool operator==(const PinCommand&, const PinCommand&) = default;
+};
+
+SharedBytes encode_pin_command(const PinCommand& command);
+/// nullopt if the payload is another command, or malformed.
+std::optional<PinCommand> decode_pin_command(std::string_view payload);
+
+inline bool is_pin_command(std::string_view payload) {
+  return payload.size() > 1 && payload[0] == kCommandVersion &&
+         payload[1] == static_cast<char>(CommandKind::kPin);
+}
+
+}  // namespace multiraft::kv

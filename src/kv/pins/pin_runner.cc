@@ -1,0 +1,170 @@
+#include "kv/pins/pin_runner.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "base/assert.h"
+#include "base/coverage.h"
+#include "base/small_limits.h"
+
+namespace multiraft::kv {
+namespace {
+
+using PinParts = std::vector<Pin>;
+
+bool lies_within(const Pin& part, const Pin& span) {
+  return span.start <= part.start &&
+         (span.end.empty() || (!part.end.empty() && part.end <= span.end));
+}
+
+/// The keys of `wanted` for which `parts` has no part of the same pin, as further parts.
+PinParts gaps_of(const Pin& wanted, const PinParts& parts) {
+  PinParts gaps;
+  Pin rest = wanted;
+  for (const Pin& part : parts) {
+    if (!part.belongs_with(wanted) || !part.overlaps(rest.start, rest.end)) continue;
+    if (rest.start < part.start) gaps.emplace_back(rest).end = part.start;
+    if (part.end.empty() || !rest.contains(part.end)) return gaps;
+    rest.start = part.end;
+  }
+  gaps.push_back(std::move(rest));
+  return gaps;
+}
+
+bool has_too_many(const Pin& added, const PinParts& parts) {
+  struct Use {
+    std::set<uint64_t> snapshots;
+    size_t bytes = 0;
+  };
+  Use all;
+  Use own;
+  size_t bytes = 0;
+  for (const Pin& part : parts) {
+    bytes += encoded_bytes(part);
+    if (part.is_feed()) continue;
+    for (Use* use : {&all, &own}) {
+      if (use == &own && (part.owner != added.owner || part.owner == 0)) continue;
+      use->snapshots.insert(part.id);
+      use->bytes += encoded_bytes(part);
+    }
+  }
+  if (bytes > kPinBytesMax) return true;
+  return !added.is_feed() &&
+         (all.snapshots.size() > limit_of("snapshots per range", kSnapshotsMax) ||
+          all.bytes > kSnapshotBytesMax || own.snapshots.size() > kSnapshotsPerOwnerMax ||
+          own.bytes > kSnapshotBytesPerOwnerMax);
+}
+
+ResultCode add_pin(Pin pin, Revision revision, PinParts& parts) {
+  pin.revision = revision;
+  const PinParts gaps = gaps_of(pin, parts);
+  if (gaps.empty()) return ResultCode::kApplied;
+  parts.insert(parts.end(), gaps.begin(), gaps.end());
+  if (!has_too_many(pin, parts)) return ResultCode::kApplied;
+  MR_COVERAGE("kv: too many pins");
+  parts.resize(parts.size() - gaps.size());
+  return ResultCode::kTooLarge;
+}
+
+/// Merges divide a feed into ever more parts. An acknowledgement gives them the same revision.
+void join_equal_parts(const Pin& feed, PinParts& parts) {
+  PinParts joined;
+  for (Pin& part : parts) {
+    Pin* const before = joined.empty() ? nullptr : &joined.back();
+    if (before != nullptr && part.belongs_with(feed) && before->belongs_with(feed) &&
+        before->end == part.start && before->revision == part.revision) {
+      before->end = std::move(part.end);
+    } else {
+      joined.push_back(std::move(part));
+    }
+  }
+  parts = std::move(joined);
+}
+
+ResultCode advance_feed_parts(const Pin& to, PinParts& parts) {
+  for (Pin& part : parts) {
+    // The revision says nothing about keys outside of the span.
+    if (part.belongs_with(to) && lies_within(part, to)) {
+      part.revision = std::max(part.revision, to.revision);
+    }
+  }
+  join_equal_parts(to, parts);
+  return gaps_of(to, parts).empty() ? ResultCode::kApplied : ResultCode::kEnded;
+}
+
+/// A part that is newer than the cut comes from a late copy of kAdd after a drop. It has not saved
+/// the rows in between, so it must never become readable.
+ResultCode fix_snapshot(const Pin& at, PinParts& parts) {
+  const auto is_concerned = [&](const Pin& part) {
+    return part.belongs_with(at) && part.overlaps(at.start, at.end);
+  };
+  const auto objects = [&](const Pin& part) {
+    if (!is_concerned(part)) return false;
+    if (part.kind == Pin::Kind::kSnapshot) return part.revision != at.revision;
+    return part.revision > at.revision || !lies_within(part, at);
+  };
+  if (!gaps_of(at, parts).empty() || std::ranges::any_of(parts, objects)) return ResultCode::kEnded;
+  for (Pin& part : parts) {
+    if (!is_concerned(part) || part.kind == Pin::Kind::kSnapshot) continue;
+    part.kind = Pin::Kind::kSnapshot;
+    part.revision = at.revision;
+    part.expires_at = at.expires_at;
+  }
+  return ResultCode::kApplied;
+}
+
+ResultCode renew_snapshot(const Pin& renewed, PinParts& parts) {
+  if (renewed.is_feed() || !gaps_of(renewed, parts).empty()) return ResultCode::kEnded;
+  for (Pin& part : parts) {
+    if (part.belongs_with(renewed)) part.expires_at = renewed.expires_at;
+  }
+  return ResultCode::kApplied;
+}
+
+ResultCode drop_pin(const Pin& dropped, PinParts& parts) {
+  std::erase_if(parts, [&](const Pin& part) {
+    return part.belongs_with(dropped) && part.overlaps(dropped.start, dropped.end) &&
+           (!dropped.expires_at || part.expires_at <= dropped.expires_at);
+  });
+  return ResultCode::kApplied;
+}
+
+/// Garbage stays garbage, because pins only move forward and a new one begins at its own entry. So
+/// the rows need no check here, however late the command is.
+void trim(const PinCommand& command, Revision revision, RangeDescriptor& range, RowStore& rows) {
+  for (const std::string& row : command.rows) rows.erase(Space::kHistory, row, revision);
+  const bool is_whole_range = command.pin.start == range.start && command.pin.end == range.end;
+  if (is_whole_range && range.pins.empty() && command.pin.revision == range.saved_through) {
+    range.saved_through = {};
+  }
+}
+
+}  // namespace
+
+ResultCode run_pin_command(const PinCommand& command, Revision revision,
+                           RangeDescriptor& descriptor, RowStore& rows) {
+  const Pin& pin = command.pin;
+  if (descriptor.kind != RangeDescriptor::Kind::kRange) return ResultCode::kBadCommand;
+  if (!descriptor.owns(pin.start, pin.end)) return ResultCode::kNotInRange;
+  if (command.action == PinCommand::Action::kTrim) {
+    trim(command, revision, descriptor, rows);
+    return ResultCode::kApplied;
+  }
+  PinParts parts(descriptor.pins.parts().begin(), descriptor.pins.parts().end());
+  ResultCode code = ResultCode::kEnded;
+  if (command.action == PinCommand::Action::kAdd) {
+    code = add_pin(pin, revision, parts);
+  } else if (command.action == PinCommand::Action::kRenew) {
+    code = renew_snapshot(pin, parts);
+  } else if (command.action == PinCommand::Action::kDrop) {
+    code = drop_pin(pin, parts);
+  } else if (pin.revision < revision) {
+    code = pin.is_feed() ? advance_feed_parts(pin, parts) : fix_snapshot(pin, parts);
+  }
+  descriptor.pins = Pins(std::move(parts));
+  return code;
+}
+
+}  // namespace multiraft::kv

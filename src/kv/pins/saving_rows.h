@@ -1,0 +1,69 @@
+#pragma once
+// Saves the row of a pinned key before an entry first changes it. Every command of a range with
+// pins writes through this class, so no kind of change can be forgotten.
+
+#include <absl/container/flat_hash_set.h>
+
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "kv/applier.h"
+
+namespace multiraft::kv {
+
+class SavingRows final : public RowStore {
+ public:
+  /// Both must outlive this object.
+  SavingRows(RowStore& rows, RangeDescriptor& descriptor) : rows_(rows), descriptor_(descriptor) {}
+
+  /// The following writes belong to this entry.
+  void begin_entry(LogIndex index);
+  /// An error if a row could not be read. The effects are then incomplete.
+  const Status& status() const { return status_; }
+
+  void put(Space space, std::string_view key, const ValueHead& head,
+           std::string_view value) override {
+    if (space == Space::kData) save(key);
+    rows_.put(space, key, head, value);
+  }
+  void erase(Space space, std::string_view key, Revision at) override {
+    if (space == Space::kData) save(key);
+    rows_.erase(space, key, at);
+  }
+  /// The span must not overlap a pin, because its rows would not be saved.
+  Status erase_range(std::string_view start, std::string_view end, Revision at) override;
+
+  Result<std::string_view> find(Space space, std::string_view key) override {
+    return rows_.find(space, key);
+  }
+  Status walk(std::string_view start, std::string_view end, VisitRow visit) override {
+    return rows_.walk(start, end, visit);
+  }
+  void report_at(Revision at) override { rows_.report_at(at); }
+  void count_erased(size_t value_bytes) override { rows_.count_erased(value_bytes); }
+  void forget_changes(Revision at) override { rows_.forget_changes(at); }
+  Result<RangeDescriptor> take_rows(const MergeStep& step) override {
+    return rows_.take_rows(step);
+  }
+  void note(const StateReport& report) override { rows_.note(report); }
+  Result<IdempotencyIndex*> idempotency_index() override { return rows_.idempotency_index(); }
+  TxnTable* transactions() override { return rows_.transactions(); }
+
+ private:
+  void save(std::string_view key);
+  /// False if this entry has changed the key before.
+  bool is_first_change(std::string_view key);
+
+  RowStore& rows_;
+  RangeDescriptor& descriptor_;
+  LogIndex index_;
+  Status status_;
+  std::string first_key_;  ///< Apart, because most entries change only one.
+  absl::flat_hash_set<std::string> other_keys_;
+  std::string row_;
+  std::string value_;
+};
+
+}  // namespace multiraft::kv
