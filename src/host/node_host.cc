@@ -70,6 +70,10 @@ class NodeHostImpl final : public NodeHost {
     on_owner(group, &Worker::read, Patience(), group, ReadMode::kLocal, std::move(done),
              /*is_inspection=*/true);
   }
+  std::optional<ReplicaGlance> glance(GroupId group) override {
+    return gate_->is_open_for(group) ? node_.owner_of(group).glance(group) : std::nullopt;
+  }
+  void resume_writes(GroupId group) override { node_.owner_of(group).resume_writes(group); }
   void serve_until(env::MonotonicTime until, const std::vector<GroupId>& barred) override {
     gate_->open_until(until, barred);
   }

@@ -20,6 +20,8 @@
 
 namespace multiraft::host {
 
+class WriteGate;
+
 /// Enough for the largest request.
 inline constexpr uint64_t kWorkerBufferBytesMin = 64 * limits::kMiB;
 
@@ -80,6 +82,8 @@ struct HostOptions {
   /// Whether a command is accepted even while the group's writes or the engine fall behind, because
   /// it is small and refusing it for long would lose data. Null: none is. Not called for group 0.
   std::function<bool(std::string_view command)> is_vital;
+  /// Must outlive the host. Null: all writes pass.
+  WriteGate* write_gate = nullptr;
   /// Frees disk space; see DiskGuard::Hooks::reclaim. May be null.
   std::function<void(bool low, std::atomic<bool>& cancelled)> reclaim_space;
   /// The time for commands that take it (StateMachine::takes_time()). Null: that of the machine.

@@ -30,6 +30,12 @@ bool RequestGate::passes(GroupId group) const {
   return !group || clock_.now().ns < passes_until_ns_.load(std::memory_order_acquire);
 }
 
+bool RequestGate::is_open_for(GroupId group) {
+  if (passes(group)) return true;
+  const MutexLock lock(mutex_);
+  return clock_.now() < until_ && !std::ranges::binary_search(barred_, group);
+}
+
 void RequestGate::wait(GroupId group, size_t bytes, env::MonotonicTime until, Waiter waiter) {
   Status verdict = gate_is_closed();
   {

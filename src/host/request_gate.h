@@ -26,6 +26,8 @@ class RequestGate {
 
   /// True if the request may go on. Otherwise it has to go through wait(). Takes no lock.
   bool passes(GroupId group) const;
+  /// True if a request would neither wait nor be refused.
+  bool is_open_for(GroupId group);
   /// Calls `waiter` once, now or later and on any thread: ok if the request may go on, else
   /// kUnavailable. `bytes`: the memory that it keeps meanwhile. It waits no longer than `until`.
   void wait(GroupId group, size_t bytes, env::MonotonicTime until, Waiter waiter);

@@ -56,6 +56,20 @@ struct ReadPermit {
   bool is_stuck = false;
 };
 
+/// A replica as it is now. The pointers are valid until the current task ends.
+struct ReplicaGlance {
+  ReplicaId replica;
+  Term term;
+  bool leads = false;
+  // -- Only for a leader.
+  bool has_committed_in_term = false;
+  bool hibernates = false;
+  LogIndex last, commit;
+  LogIndex applied;  ///< Of the state that readers see.
+  const raft::ConfState* members = nullptr;
+  StateMachine* state_machine = nullptr;
+};
+
 struct ReplicaStatus {
   GroupId group;
   raft::RaftStatus raft;

@@ -46,6 +46,23 @@ ReplicaStatus Replica::status() const {
   return status;
 }
 
+std::optional<ReplicaGlance> Replica::glance() const {
+  if (stopped() || retirement_ || restarting_) return std::nullopt;
+  ReplicaGlance glance;
+  glance.replica = replica();
+  glance.term = core_->term();
+  glance.leads = core_->role() == raft::Role::kLeader;
+  if (!glance.leads) return glance;
+  glance.has_committed_in_term = core_->committed_in_term();
+  glance.hibernates = core_->hibernates();
+  glance.last = core_->last_index();
+  glance.commit = core_->commit_index();
+  glance.applied = readable_index();
+  glance.members = &core_->conf_state();
+  glance.state_machine = state_machine_.get();
+  return glance;
+}
+
 ReplicaProgress Replica::progress() const {
   ReplicaProgress result;
   result.group = id();

@@ -53,6 +53,7 @@ class Replica {
   StateMachine& state_machine() { return *state_machine_; }
   ReplicaStatus status() const;
   ReplicaProgress progress() const;
+  std::optional<ReplicaGlance> glance() const;
   Result<std::vector<raft::Entry>> unapplied_entries() const;
   /// True if this replica serves nobody any more: it received an impossible message, or reached a
   /// command that this program does not know.
@@ -64,6 +65,8 @@ class Replica {
   void write(PendingWrite write);
   /// Takes back a forwarded write that was not applied. It waits for the next tick or leader.
   void write_again(PendingWrite write);
+  /// See NodeHost::resume_writes().
+  void resume_writes();
   /// The answer to a write that this replica has forwarded.
   void applied_at_leader(const WriteResult& result);
   void read(ReadMode mode, PendingRead read);
@@ -217,6 +220,8 @@ class Replica {
   /// True if each member of this group shares its node with a member of `offspring` in its role.
   bool is_beside(const Offspring& offspring) const;
   void propose_gathered();
+  /// Removes the waiting writes that the WriteGate stops, and returns those that wait for it.
+  std::vector<PendingWrite> take_gated();
   /// The writes to propose in this turn: as many as there is room for.
   std::vector<PendingWrite> take_proposals();
   raft::Payload payload_of(PendingWrite& write) const;

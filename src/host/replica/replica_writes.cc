@@ -7,6 +7,7 @@
 
 #include "base/coverage.h"
 #include "host/replica/replica.h"
+#include "host/write_gate.h"
 #include "raft/entry_checksum.h"
 
 namespace multiraft::host {
@@ -51,6 +52,10 @@ void Replica::write_again(PendingWrite write) {
   // believe the other leads would send a write back and forth at full speed.
   writes_.add(std::move(write));
   if (!scheduling.ticking) services_.activate(*this);
+}
+
+void Replica::resume_writes() {
+  if (writes_.waiting()) services_.activate(*this);
 }
 
 /// The leader would announce the commit only some ms later, and a client may wait for the state
@@ -163,7 +168,9 @@ void Replica::propose_gathered() {
   };
   // All of them wait, to keep their order. tick() comes back here.
   if (!options.knows_time() && std::ranges::any_of(writes_.all_waiting(), takes_time)) return;
+  std::vector<PendingWrite> gated = take_gated();
   std::vector<PendingWrite> writes = take_proposals();
+  for (PendingWrite& write : gated) writes_.add(std::move(write));
   if (writes.empty()) return;
   std::vector<raft::Payload> payloads;
   payloads.reserve(writes.size());
@@ -206,6 +213,23 @@ raft::Payload Replica::payload_of(PendingWrite& write) const {
   // The command is not read again, so a bit that flipped in memory is detected (trap 38).
   const uint32_t checksum = raft::payload_checksum(write.checksum, timed.view().substr(size));
   return {std::move(timed), checksum};
+}
+
+std::vector<PendingWrite> Replica::take_gated() {
+  std::vector<PendingWrite> gated;
+  WriteGate* const gate = services_.options().write_gate;
+  if (gate == nullptr || !gate->is_guarding(id())) return gated;
+  for (PendingWrite& write : writes_.take_waiting()) {
+    const WriteGate::Verdict verdict = gate->judge(id(), write.command.view());
+    if (verdict.refusal != 0) {
+      write.done({Status::ok(), {verdict.refusal, {}}, readable_index(), core_->term(), replica()});
+    } else if (verdict.waits) {
+      gated.push_back(std::move(write));
+    } else {
+      writes_.add(std::move(write));
+    }
+  }
+  return gated;
 }
 
 std::vector<PendingWrite> Replica::take_proposals() {

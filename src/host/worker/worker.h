@@ -69,6 +69,8 @@ class Worker final : public ReplicaContext, public transport::Receiver {
   void barrier(GroupId group, Callback<void(Status)> done);
   void transfer_leadership(GroupId group, ReplicaId to);
   Result<ReplicaStatus> status(GroupId group) const;
+  std::optional<ReplicaGlance> glance(GroupId group) const;
+  void resume_writes(GroupId group);
   Result<std::vector<raft::Entry>> unapplied_entries(GroupId group) const;
   /// `through`: 0 at the first call, then the index that was applied at that call.
   void compact(GroupId group, LogIndex through, env::MonotonicTime deadline,

@@ -121,6 +121,15 @@ Result<ReplicaStatus> Worker::status(GroupId group) const {
   return replica->status();
 }
 
+std::optional<ReplicaGlance> Worker::glance(GroupId group) const {
+  Replica* const replica = replicas_.find(group);
+  return replica ? replica->glance() : std::nullopt;
+}
+
+void Worker::resume_writes(GroupId group) {
+  if (Replica* const replica = replicas_.find(group)) replica->resume_writes();
+}
+
 Result<std::vector<raft::Entry>> Worker::unapplied_entries(GroupId group) const {
   const Replica* const replica = replicas_.find(group);
   if (!replica) return no_replica(StatusCode::kNotFound);
