@@ -1,6 +1,6 @@
 mr_module(keyspace
   PUBLIC group_router.h host_peers.h member_choice.h peers.h remote_ranges.h retry.h router.h
-         watch/watches.h txn/transactions.h
+         watch/watches.h txn/transactions.h history/feeds.h history/snapshots.h
   SOURCES member_choice.cc batch.cc local_ranges.cc range_caller.cc remote_ranges.cc router.cc
           span_walk.cc split.cc range_codec.cc host_peers.cc answer_pacer.cc
           exactly_once.cc group_router.cc peer_server.cc
@@ -8,6 +8,9 @@ mr_module(keyspace
           watch/polled_parts.cc watch/watches.cc watch/held_answers.cc
           txn/attempt.cc txn/coordinator.cc txn/cut.cc txn/ending.cc txn/questions.cc
           txn/forgets.cc txn/sweeper.cc txn/transactions.cc
+          history/cut_messages.cc history/cut_round.cc history/cuts.cc history/feed_pins.cc
+          history/feeds.cc history/pin_calls.cc history/snapshot_id.cc history/snapshots.cc
+          watch/merged_catch_up.cc watch/merged_checkpoints.cc
   DEPS mr_service mr_kv mr_env mr_base)
 
 mr_test(keyspace_test

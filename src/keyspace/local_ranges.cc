@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "kv/pins/pin_command.h"
 
 namespace multiraft::keyspace {
 namespace {
@@ -76,7 +77,8 @@ class IdempotencyLookup : public std::enable_shared_from_this<IdempotencyLookup>
 };
 
 bool is_for_span(const RangeRequest& request) {
-  return request.kind == RangeRequest::Kind::kScan || request.kind == RangeRequest::Kind::kErase;
+  return request.kind == RangeRequest::Kind::kScan || request.kind == RangeRequest::Kind::kErase ||
+         request.kind == RangeRequest::Kind::kPin || request.kind == RangeRequest::Kind::kChanges;
 }
 
 }  // namespace
@@ -128,6 +130,28 @@ std::string border_within(const service::KeyRange& range, const RangeRequest& re
 service::ScanQuery span_up_to(const std::string& border, service::ScanQuery span) {
   if (!border.empty()) (span.reverse ? span.start : span.end) = border;
   return span;
+}
+
+SharedBytes pin_command_within(const service::KeyRange& range, const RangeRequest& request) {
+  std::optional<kv::PinCommand> command = kv::decode_pin_command(request.command);
+  MR_ASSERT(command.has_value());
+  service::ScanQuery part = span_up_to(border_within(range, request), request.span);
+  command->pin.start = std::move(part.start);
+  command->pin.end = std::move(part.end);
+  return kv::encode_pin_command(*command);
+}
+
+void read_changes_within(service::Service& service, const Caller& caller,
+                         const service::KeyRange& range, const RangeRequest& request,
+                         Callback<void(service::Reply<service::ChangesAnswer>)> done) {
+  service::RangeHistory* const history = service.range_history();
+  if (history == nullptr) return done({service::snapshot_expired()});
+  service::ScanQuery part = span_up_to(border_within(range, request), request.span);
+  const RangeRequest::Changes& changes = request.changes;
+  history->read_changes(caller, range.id,
+                        {std::move(part.start), std::move(part.end), changes.after, changes.through,
+                         changes.first_key_after, changes.bytes_max},
+                        request.options, std::move(done));
 }
 
 void look_up_idempotency_key(service::Service& service, const Caller& caller,

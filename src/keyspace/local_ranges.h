@@ -33,6 +33,12 @@ void look_up_idempotency_key(service::Service& service, const Caller& caller,
                              const service::KeyRange& range, const RangeRequest& request,
                              Callback<void(service::Reply<service::WriteAnswer>)> done);
 
+// -- For the part of the request's span that lies in the range.
+SharedBytes pin_command_within(const service::KeyRange& range, const RangeRequest& request);
+void read_changes_within(service::Service& service, const Caller& caller,
+                         const service::KeyRange& range, const RangeRequest& request,
+                         Callback<void(service::Reply<service::ChangesAnswer>)> done);
+
 /// Passes the request to the service. `done` takes a service::Reply of any RangeAnswer; as a
 /// template parameter it needs no allocation. The other arguments must live until it is called.
 template <class Done>
@@ -61,6 +67,10 @@ void execute_here(service::Service& service, const Caller& caller, const service
       if (request.stamp) command = kv::with_stamp(command, *request.stamp);
       return service.write(caller, range.id, std::move(command), std::move(done));
     }
+    case RangeRequest::Kind::kPin:
+      return service.write(caller, range.id, pin_command_within(range, request), std::move(done));
+    case RangeRequest::Kind::kChanges:
+      return read_changes_within(service, caller, range, request, std::move(done));
     case RangeRequest::Kind::kSplit:
       if (range.start == request.key) {
         return done(service::Reply<service::Done>{service::Done(), {}});

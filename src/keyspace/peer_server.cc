@@ -33,8 +33,9 @@ void PeerServer::serve(NodeId from, const SharedBytes& request, host::PeerPatien
   Result<RangeRequest> decoded = decode_request(request);
   if (!decoded) return done(decoded.status());
   const admission::Deadline deadline = deadline_of(patience, ranges_.clock.now());
-  const bool reads =
-      decoded->kind == RangeRequest::Kind::kRead || decoded->kind == RangeRequest::Kind::kScan;
+  const bool reads = decoded->kind == RangeRequest::Kind::kRead ||
+                     decoded->kind == RangeRequest::Kind::kScan ||
+                     decoded->kind == RangeRequest::Kind::kChanges;
   Forwarded forwarded{from, ranges_.accounts->for_peer(deadline, decoded->tenant),
                       reads ? request : SharedBytes(), std::move(done)};
   if (const Status admitted = admit(*decoded, forwarded.account); !admitted) {
@@ -57,6 +58,7 @@ Status PeerServer::admit(const RangeRequest& request, const admission::Account& 
   const bool is_exempt = is_small_write || request.kind == RangeRequest::Kind::kStep ||
                          request.kind == RangeRequest::Kind::kErase ||
                          request.kind == RangeRequest::Kind::kSplit ||
+                         request.kind == RangeRequest::Kind::kPin ||
                          &account.tenant() == &ranges_.accounts->background().tenant();
   return parent == nullptr || is_exempt ? Status::ok() : parent->admit(account.tenant());
 }

@@ -23,14 +23,16 @@ constexpr int64_t kReturnTripNs = 500 * env::kMillisecond;
 
 bool changes_something(const RangeRequest& request) {
   if (request.kind == Kind::kTransaction) return request.writes || !request.token.empty();
-  return request.kind != Kind::kRead && request.kind != Kind::kScan;
+  return request.kind != Kind::kRead && request.kind != Kind::kScan &&
+         request.kind != Kind::kChanges;
 }
 
 /// True if a second execution has no effect of its own. An idempotency key alone is not enough,
 /// because the group may have forgotten it by the time that the request is resent.
 bool is_idempotent(const RangeRequest& request) {
   if (request.kind == Kind::kTransaction && !request.writes) return true;
-  return request.kind == Kind::kSplit || request.is_stamped() || !changes_something(request);
+  return request.kind == Kind::kSplit || request.kind == Kind::kPin || request.is_stamped() ||
+         !changes_something(request);
 }
 
 bool is_forgotten(const RangeReply& reply) {
@@ -55,6 +57,7 @@ bool charge_answer(const std::shared_ptr<MemoryBudget>& budget, RangeAnswer& ans
     return charge != nullptr;
   };
   if (auto* read = std::get_if<service::ReadAnswer>(&answer)) return take(read->charge);
+  if (auto* changes = std::get_if<service::ChangesAnswer>(&answer)) return take(changes->charge);
   auto* scanned = std::get_if<service::ScanAnswer>(&answer);
   return scanned == nullptr || take(scanned->charge);
 }
@@ -360,7 +363,7 @@ void RangeCaller::leave_silent_nodes() {
 
 bool RangeCaller::may_resend(const Call& call, const service::Error& error) {
   return error.code == StatusCode::kUnknownOutcome && error.reason.empty() &&
-         call.request.is_stamped();
+         (call.request.is_stamped() || call.request.kind == Kind::kPin);
 }
 
 /// The group has lost its leader while it had the request.

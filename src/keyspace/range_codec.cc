@@ -8,6 +8,7 @@
 #include "base/field_codec.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
+#include "kv/pins/pin_command.h"
 #include "kv/txn/step.h"
 
 namespace multiraft::keyspace {
@@ -26,6 +27,8 @@ constexpr int64_t kAnyStaleness = -1;
 constexpr size_t kUsualHeadBytes = 128;
 /// Begins a request that has an envelope. No kind of request or question has this number.
 constexpr uint8_t kEnvelopeOperation = 25;
+/// Precedes the envelope of a read at a snapshot, and is followed by the snapshot's number.
+constexpr uint8_t kSnapshotOperation = 28;
 constexpr size_t kTenantBytesMax = 256;
 
 /// Returns the end of the copy. With g++ 12, std::ranges::copy would copy one byte at a time.
@@ -88,7 +91,7 @@ bool open_envelope(const Envelope& envelope, RangeRequest& request) {
     request.stamp = kv::Stamp{envelope.first_attempt, envelope.fingerprint};
     if (request.kind != Kind::kErase || request.token.empty()) return false;
   }
-  return !request.group || (request.kind != Kind::kSplit && request.kind != Kind::kStep);
+  return !request.group || (request.kind < Kind::kSplit && request.options.snapshot == 0);
 }
 
 /// What lies between the kind and the command or key, which take the rest of the message.
@@ -109,11 +112,21 @@ void request_fields(Io& io, T& request) {
     io.require(request.token.size() <= limits::kIdempotencyKeyBytesMax);
     io.require(std::max(span.start.size(), span.end.size()) <= limits::kKeyBytesMax);
     io.require(span.end.empty() || span.start < span.end);
+  } else if (request.kind == Kind::kPin || request.kind == Kind::kChanges) {
+    io(span.start, span.end);
+    io.require(std::max(span.start.size(), span.end.size()) <= kCursorBytesMax);
+    io.require(span.end.empty() || span.start < span.end);
+  }
+  if (request.kind == Kind::kChanges) {
+    auto& changes = request.changes;
+    option_fields(io, request.options);
+    io(changes.after, changes.through, changes.first_key_after, changes.bytes_max);
   }
 }
 
 bool ends_with_command(Kind kind) {
-  return kind == Kind::kWrite || kind == Kind::kTransaction || kind == Kind::kStep;
+  return kind == Kind::kWrite || kind == Kind::kTransaction || kind == Kind::kStep ||
+         kind == Kind::kPin;
 }
 
 bool ends_with_key(Kind kind) { return kind == Kind::kRead || kind == Kind::kSplit; }
@@ -126,6 +139,11 @@ void read_command(ByteReader& in, const SharedBytes& bytes, RangeRequest& reques
     const std::optional<kv::Step> step = kv::decode_step(request.command);
     if (!step || step->time) return in.fail();
     request.key = step->key();
+    return;
+  }
+  if (request.kind == Kind::kPin) {
+    const std::optional<kv::PinCommand> pin = kv::decode_pin_command(request.command);
+    if (!pin || pin->action == kv::PinCommand::Action::kTrim) in.fail();
     return;
   }
   const ClientCommand command(request.command);
@@ -192,8 +210,32 @@ SharedBytes with_page(std::string& head, const kv::ScanPage& page) {
   });
 }
 
+SharedBytes with_changes(std::string& head, const kv::ChangesPage& page) {
+  ByteWriter out(head);
+  FieldEncoder io(out);
+  io(page.through, page.next, page.next_after);
+  for (const kv::SavedChange& each : page.changes) {
+    io(each.key, each.revision, each.etag, each.expires_at, each.value.view());
+  }
+  return SharedBytes::copy_of(head);
+}
+
+service::ChangesAnswer read_saved_changes(FieldDecoder& io, const SharedBytes& bytes) {
+  kv::ChangesPage page;
+  io(page.through, page.next, page.next_after);
+  io.require(!page.next || kv::valid_key(*page.next));
+  while (io.in.remaining() > 0) {
+    kv::SavedChange& each = page.changes.emplace_back();
+    io(each.key, each.revision, each.etag, each.expires_at);
+    io.require(kv::valid_key(each.key));
+    each.value = shared_part(bytes, io.in.sized());
+  }
+  return {std::move(page), nullptr};
+}
+
 RangeAnswer read_answer(FieldDecoder& io, const SharedBytes& bytes, Kind kind) {
   if (kind == Kind::kSplit) return service::Done();
+  if (kind == Kind::kChanges) return read_saved_changes(io, bytes);
   if (kind == Kind::kRead) {
     service::ReadAnswer read;
     bool exists = false;
@@ -233,6 +275,7 @@ SharedBytes encode_request(const RangeRequest& request, std::string_view tenant)
   FieldEncoder io(out);
   const kv::Stamp stamp = request.stamp.value_or(kv::Stamp());
   const Envelope envelope{request.group, tenant, stamp.first_attempt, stamp.fingerprint};
+  if (request.options.snapshot != 0) io(kSnapshotOperation, request.options.snapshot);
   if (!envelope.is_empty()) {
     io(kEnvelopeOperation);
     envelope_fields(io, envelope);
@@ -248,11 +291,18 @@ Result<RangeRequest> decode_request(const SharedBytes& bytes) {
   FieldDecoder io(in);
   RangeRequest request;
   Envelope envelope;
-  if (bytes.view().starts_with(static_cast<char>(kEnvelopeOperation))) {
-    in.u8();
-    envelope_fields(io, envelope);
+  uint8_t operation = in.u8();
+  if (operation == kSnapshotOperation) {
+    io(request.options.snapshot, operation);
+    io.require(request.options.snapshot != 0);
   }
-  request.kind = static_cast<Kind>(in.u8());
+  if (operation == kEnvelopeOperation) {
+    envelope_fields(io, envelope);
+    operation = in.u8();
+  }
+  request.kind = static_cast<Kind>(operation);
+  io.require(request.options.snapshot == 0 || request.kind == Kind::kRead ||
+             request.kind == Kind::kScan);
   request_fields(io, request);
   if (ends_with_command(request.kind)) {
     read_command(in, bytes, request);
@@ -260,7 +310,8 @@ Result<RangeRequest> decode_request(const SharedBytes& bytes) {
     request.key = take_rest(in);
     io.require(kv::valid_key(request.key));
   } else {
-    io.require(request.kind == Kind::kScan || request.kind == Kind::kErase);
+    io.require(request.kind == Kind::kScan || request.kind == Kind::kErase ||
+               request.kind == Kind::kChanges);
   }
   io.require(open_envelope(envelope, request));
   if (!in.complete()) return Status(StatusCode::kInvalidArgument, "a malformed request for keys");
@@ -275,6 +326,8 @@ size_t value_bytes(const RangeAnswer& answer) {
     for (const kv::KvItem& item : scanned->page.items) bytes += item.key.size() + item.value.size();
   } else if (const auto* written = std::get_if<service::WriteAnswer>(&answer)) {
     for (const kv::OperationResult& result : written->outcome.results) bytes += result.value.size();
+  } else if (const auto* changes = std::get_if<service::ChangesAnswer>(&answer)) {
+    bytes = service::bytes_of(changes->page);
   }
   return bytes;
 }
@@ -299,6 +352,8 @@ SharedBytes encode_reply(const RangeReply& reply) {
     return joined(head, *read->value);
   } else if (const auto* scanned = std::get_if<service::ScanAnswer>(&reply.value())) {
     return with_page(head, scanned->page);
+  } else if (const auto* changes = std::get_if<service::ChangesAnswer>(&reply.value())) {
+    return with_changes(head, changes->page);
   }
   return SharedBytes::copy_of(head);
 }

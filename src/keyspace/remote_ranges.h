@@ -9,6 +9,7 @@
 
 #include "kv/command.h"
 #include "kv/counter.h"
+#include "service/history/range_history.h"
 #include "service/service.h"
 
 namespace multiraft::keyspace {
@@ -53,6 +54,9 @@ struct RangeRequest {
     kErase = 5,        ///< The keys of `span`, with `token`.
     kSplit = 6,        ///< Makes `key` a border.
     kStep = 22,  ///< `command`, a step of a transaction across ranges, for the range of `key`.
+    // -- These need Feature::kPins, and so does ReadOptions::snapshot.
+    kPin = 26,      ///< `command`, a kv::PinCommand, for the keys of `span`.
+    kChanges = 27,  ///< `span`, with `changes` and `options`: one page from the saved rows.
   };
   Kind kind = Kind::kRead;
   std::string key{};
@@ -68,6 +72,14 @@ struct RangeRequest {
   GroupId group{};                   ///< An explicit group; 0: the sharded keyspace.
   std::optional<kv::Stamp> stamp{};  ///< For kErase. Other kinds have it in their command.
   std::string tenant{};              ///< In a request from another node: whose it is.
+  /// See kv::ChangesRequest.
+  struct Changes {
+    kv::Revision after{};
+    kv::Revision through{};
+    kv::Revision first_key_after{};
+    uint64_t bytes_max = 0;
+  };
+  Changes changes{};
 
   /// True if the group would refuse this request rather than apply it twice.
   bool is_stamped() const { return stamp || (kind != Kind::kStep && kv::is_stamped(command)); }
@@ -89,9 +101,9 @@ class ClientCommand {
   bool is_valid_ = false;
 };
 
-/// WriteAnswer for kWrite, kTransaction, kErase and kStep; Done for kSplit.
-using RangeAnswer =
-    std::variant<service::Done, service::WriteAnswer, service::ReadAnswer, service::ScanAnswer>;
+/// WriteAnswer for kWrite, kTransaction, kErase, kStep and kPin; Done for kSplit.
+using RangeAnswer = std::variant<service::Done, service::WriteAnswer, service::ReadAnswer,
+                                 service::ScanAnswer, service::ChangesAnswer>;
 struct RangeReply : Routed<RangeAnswer> {
   /// Where the range ended within the span, in the direction of the request. Empty: it had all.
   std::string border;

@@ -8,6 +8,11 @@
 #include "admission/write_windows.h"
 #include "base/cluster_version.h"
 #include "keyspace/exactly_once.h"
+#include "keyspace/history/cut_messages.h"
+#include "keyspace/history/cut_round.h"
+#include "keyspace/history/cuts.h"
+#include "keyspace/history/feeds.h"
+#include "keyspace/history/snapshots.h"
 #include "keyspace/peer_server.h"
 #include "keyspace/txn/questions.h"
 #include "keyspace/txn/sweeper.h"
@@ -24,7 +29,10 @@ Router::Router(service::Service& service, Peers& peers, env::Executor& executor,
       ranges_(std::make_unique<RangeCaller>(context_, options)),
       groups_(*ranges_),
       server_(std::make_unique<PeerServer>(*ranges_)),
-      watches_(std::make_unique<Watches>(context_, options.random, ranges_.get())),
+      cuts_(std::make_unique<Cuts>(*ranges_)),
+      watches_(std::make_unique<Watches>(context_, options.random, ranges_.get(), cuts_.get())),
+      snapshots_(std::make_unique<Snapshots>(*ranges_, *cuts_)),
+      feeds_(std::make_unique<Feeds>(*ranges_)),
       own_scheduler_(options.scheduler == nullptr
                          ? std::make_unique<admission::Scheduler>(executor, clock)
                          : nullptr) {}
@@ -80,8 +88,9 @@ void Router::start_sweeper(Task on_look) {
 
 void Router::serve(NodeId from, const SharedBytes& request,
                    Callback<void(Result<SharedBytes>)> done, host::PeerPatience patience) {
-  if (request.view().starts_with(static_cast<char>(kPollOperation))) {
-    return watches_->serve(from, request, std::move(done));
+  if (is_poll(request.view())) return watches_->serve(from, request, std::move(done));
+  if (request.view().starts_with(static_cast<char>(kCutOperation))) {
+    return serve_cut_round(service(), request, std::move(done));
   }
   if (Transactions* shared = ranges_->options.transactions; shared && is_question(request)) {
     return done(answer_question(*shared, wall_time_of(clock()), request));
@@ -98,5 +107,7 @@ void Router::stop() {
 
 uint64_t Router::forwards() const { return ranges_->forwards.value(); }
 uint64_t Router::retries() const { return ranges_->retries.value(); }
+uint64_t Router::cuts() const { return cuts_->successes.value(); }
+uint64_t Router::failed_cuts() const { return cuts_->failures.value(); }
 
 }  // namespace multiraft::keyspace

@@ -53,8 +53,11 @@ struct RangeCut;
 
 namespace multiraft::keyspace {
 
+class Cuts;
+class Feeds;
 class PeerServer;
 class RangeCaller;
+class Snapshots;
 class Sweeper;
 class Transactions;
 struct LockReport;
@@ -174,6 +177,10 @@ class Router {
   GroupRouter& groups() { return groups_; }
   /// Streams of changes (watch/watches.h).
   Watches& watches() const { return *watches_; }
+  /// States of a span at one instant (history/snapshots.h).
+  Snapshots& snapshots() const { return *snapshots_; }
+  /// Spans whose changes are kept (history/feeds.h).
+  Feeds& feeds() const { return *feeds_; }
 
   // -- For the node.
 
@@ -206,6 +213,9 @@ class Router {
   // -- Counters of requests, or parts of them. Any thread.
   uint64_t forwards() const;
   uint64_t retries() const;
+  /// Attempts at a cut for a snapshot or a checkpoint that have succeeded, and that have failed.
+  uint64_t cuts() const;
+  uint64_t failed_cuts() const;
   /// The size of the large responses that are on their way to other nodes. Any thread.
   uint64_t peer_response_bytes() const;
 
@@ -216,7 +226,10 @@ class Router {
   const std::unique_ptr<RangeCaller> ranges_;
   GroupRouter groups_;
   const std::unique_ptr<PeerServer> server_;
+  const std::unique_ptr<Cuts> cuts_;
   const std::unique_ptr<Watches> watches_;
+  const std::unique_ptr<Snapshots> snapshots_;
+  const std::unique_ptr<Feeds> feeds_;
   const std::unique_ptr<admission::Scheduler> own_scheduler_;
   std::unique_ptr<Sweeper> sweeper_;
 };

@@ -1,9 +1,12 @@
 // Scans, counts and removals: a span of keys, one range after the other.
 
+#include "keyspace/span_walk.h"
+
 #include <memory>
 #include <utility>
 
 #include "keyspace/exactly_once.h"
+#include "keyspace/history/pin_calls.h"
 
 namespace multiraft::keyspace {
 namespace {
@@ -19,10 +22,10 @@ class SpanWalk : public std::enable_shared_from_this<SpanWalk> {
       : scope_(std::move(scope)), request_(std::move(request)), on_reply_(std::move(on_reply)) {}
 
   void next() {
-    call_once(scope_.ranges, scope_.caller, request_,
-              [self = shared_from_this()](RangeReply reply) {
-                self->on_reply_(*self, std::move(reply));
-              });
+    const auto call = request_.options.snapshot != 0 ? &read_pinned : &call_once;
+    call(scope_.ranges, scope_.caller, request_, [self = shared_from_this()](RangeReply reply) {
+      self->on_reply_(*self, std::move(reply));
+    });
   }
   void go_on_at(std::string border) {
     has_advanced_ = true;
@@ -44,6 +47,11 @@ void Router::scan(const Caller& caller, service::ScanQuery query,
                   const service::ReadOptions& options, Done<service::ScanAnswer> done) {
   const auth::Interval keys{auth::Role::kReader, query.start, query.end};
   if (auto refused = service::authorize(caller, kFirstRangeGroup, keys)) return done({{*refused}});
+  scan_span(*ranges_, caller, std::move(query), options, std::move(done));
+}
+
+void scan_span(RangeCaller& ranges, const Caller& caller, service::ScanQuery query,
+               const service::ReadOptions& options, Router::Done<service::ScanAnswer> done) {
   if (query.count_only) query.reverse = false;
   auto on_reply = [counts = query.count_only, count = uint64_t{0},
                    last = Routed<service::ScanAnswer>(),
@@ -65,7 +73,7 @@ void Router::scan(const Caller& caller, service::ScanQuery query,
     if (page.next && page.items.empty()) return walk.go_on_at(*page.next);
     done(std::move(last));
   };
-  RequestScope scope{*ranges_, service::authorized(caller)};
+  RequestScope scope{ranges, service::authorized(caller)};
   RangeRequest part{
       .kind = RangeRequest::Kind::kScan, .span = std::move(query), .options = options};
   std::make_shared<SpanWalk>(std::move(scope), std::move(part), std::move(on_reply))->next();
@@ -96,8 +104,9 @@ void Router::erase(const Caller& caller, std::string start, std::string end, std
     }
     const kv::Outcome& outcome = outcome_of(reply);
     all_replayed = all_replayed && outcome.replayed;
-    // The boundaries may have changed since the first attempt, which says where its part ended.
-    if (outcome.replayed && !outcome.results.empty()) {
+    // A pinned span is deleted in pieces. And the boundaries may have changed since the first
+    // attempt, which says where its part ended.
+    if (!outcome.results.empty()) {
       const std::string_view part_end = outcome.results.front().value;
       reply.border = part_end == end ? std::string_view() : part_end;
     }

@@ -5,6 +5,7 @@ mr_module(service
          registry_ranges.h health/problem.h health/health.h health/health_monitor.h
          service.h watch/change_history.h watch/watch.h watch/watch_feed.h
          txn/kept_views.h txn/lock_budget.h txn/lock_queue.h
+         history/range_history.h history/write_holds.h
   SOURCES event_watch.cc group_backup.cc group_finder.cc group_metrics.cc index_wait.cc
           leader_gauge.cc leader_transfer.cc node_administration.cc node_backups.cc node_data.cc
           node_directory.cc
@@ -17,7 +18,7 @@ mr_module(service
           watch/contact_probe.cc authorization.cc store_roles.cc admitted_write.cc restore_gate.cc
           fresh_health.cc node_writes.cc
           txn/kept_views.cc txn/lock_queue.cc txn/lock_wait.cc txn/node_locks.cc node_borders.cc
-          forgotten_stores.cc patience.cc requester.cc
+          forgotten_stores.cc patience.cc requester.cc history/cut_stage.cc history/write_holds.cc
   DEPS mr_admission mr_auth mr_cluster mr_registry mr_host mr_nodes mr_kv mr_env mr_base)
 
 mr_test(service_test

@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "auth/user_table.h"
+#include "kv/snapshot_format.h"
 
 namespace multiraft::service {
 namespace {
@@ -94,6 +95,10 @@ Refusal authorize_command(const Caller& caller, GroupId group, std::string_view 
       return authorize(caller, group, view.transaction);
   }
   return authorize(caller, auth::Role::kAdmin);
+}
+
+uint64_t snapshot_owner_of(const Caller& caller) {
+  return caller.user && is_restricted(caller) ? kv::crc64(caller.user->name) | 1 : 0;
 }
 
 Caller authorized(Caller caller) {

@@ -32,6 +32,9 @@ Refusal authorize(const Caller& caller, GroupId group, const kv::Transaction& tr
 /// Commands other than puts, deletes and transactions demand an admin.
 Refusal authorize_command(const Caller& caller, GroupId group, std::string_view command);
 
+/// The kv::Pin::owner of the snapshots that this caller creates; 0 for an administrator.
+uint64_t snapshot_owner_of(const Caller& caller);
+
 /// The caller for the parts of a request that was allowed as a whole.
 Caller authorized(Caller caller);
 

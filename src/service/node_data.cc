@@ -11,6 +11,7 @@
 #include "kv/reader_of.h"
 #include "kv/txn/step.h"
 #include "service/authorization.h"
+#include "service/history/cut_stage.h"
 #include "service/index_wait.h"
 #include "service/node_service.h"
 #include "service/patience.h"
@@ -201,6 +202,9 @@ void NodeService::answer(GroupId group, const Position& position, Result<T> valu
   if (value.status().code() == StatusCode::kConflict) {
     return refuse_moved(group, position, std::move(done));
   }
+  if (kv::is_pin_missing(value.status())) {
+    return reply_on(executor_, std::move(done), {snapshot_expired(), position});
+  }
   Error error =
       is_closed_keys_status(value.status()) ? restoring_error(context_) : to_error(value.status());
   reply_on(executor_, std::move(done), {std::move(error), position});
@@ -292,9 +296,9 @@ void NodeService::read_key(Account account, GroupId group, std::string key,
            }
            const bool waits = permit.status && heeds_locks(group, options) && !is_free(permit, key);
            const std::string awaited = waits ? key : std::string();
-           auto fetch = [this, group, key = std::move(key)](
+           auto fetch = [this, group, snapshot = options.snapshot, key = std::move(key)](
                             const Account& payer, const kv::KvReader& reader, kv::ReadTier tier) {
-             return fetch_key(payer, group, key, reader, tier);
+             return fetch_key(payer, group, key, snapshot, reader, tier);
            };
            auto read =
                reading(account, group, options, Effort::kOneKey, std::move(fetch), std::move(done));
@@ -305,10 +309,11 @@ void NodeService::read_key(Account account, GroupId group, std::string key,
 }
 
 Result<ReadAnswer> NodeService::fetch_key(const Account& account, GroupId group,
-                                          std::string_view key, const kv::KvReader& reader,
-                                          kv::ReadTier tier) const {
+                                          std::string_view key, uint64_t snapshot,
+                                          const kv::KvReader& reader, kv::ReadTier tier) const {
   if (account.memory()->exhausted()) return admission::no_memory();
-  Result<std::optional<kv::KvValue>> found = reader.get(key, tier);
+  Result<std::optional<kv::KvValue>> found =
+      snapshot != 0 ? reader.get_at(snapshot, key, tier) : reader.get(key, tier);
   if (!found) return found.status();
   std::optional<kv::KvValue>& stored = *found;
   count_read(group, key, key.size() + (stored ? stored->value.size() : 0));
@@ -367,11 +372,13 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
   auto is_closed = [start = query.start, end = query.end](const kv::RestoreMark& mark) {
     return mark.closes_span(start, end);
   };
-  const bool cheap = !query.count_only && query.items_max <= kScanItemsOnWorker;
+  // Nothing limits the deleted rows between the saved rows of a snapshot.
+  const bool cheap =
+      options.snapshot == 0 && !query.count_only && query.items_max <= kScanItemsOnWorker;
   std::optional<std::pair<std::string, std::string>> awaited;
   const bool ends_at_lock = heeds_locks(group, options) && !query.count_only;
   if (heeds_locks(group, options)) awaited = awaited_by(query);
-  auto fetch = [this, group, ends_at_lock, query = std::move(query)](
+  auto fetch = [this, group, ends_at_lock, snapshot = options.snapshot, query = std::move(query)](
                    const Account& account, const kv::KvReader& reader,
                    kv::ReadTier tier) -> Result<ScanAnswer> {
     // Reserve memory before reading, because the size of the page is unknown.
@@ -387,6 +394,7 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
     request.count_only = query.count_only;
     request.tier = tier;
     request.ends_at_lock = ends_at_lock;
+    request.snapshot = snapshot;
     Result<kv::ScanPage> page = reader.scan(request);
     if (!page) return page.status();
     // A restore may have begun while this read was waiting.
@@ -459,6 +467,35 @@ void NodeService::read_transaction(const Caller& caller, GroupId group, SharedBy
                            [charge, done = std::move(done)](Reply<WriteAnswer> reply) mutable {
                              done(std::move(reply));
                            }));
+}
+
+// -- Cuts and feeds.
+
+void NodeService::take_part(CutRequest request, Callback<void(std::vector<RangeReport>)> done) {
+  run_cut_stage(context_, executor_, std::move(request), std::move(done));
+}
+
+void NodeService::read_changes(const Caller& caller, GroupId range, kv::ChangesRequest request,
+                               const ReadOptions& options,
+                               Callback<void(Reply<ChangesAnswer>)> done) {
+  if (Refusal refused =
+          authorize(caller, range, {auth::Role::kReader, request.start, request.end})) {
+    return done({*refused});
+  }
+  auto fetch = [request = std::move(request)](const Account& account, const kv::KvReader& reader,
+                                              kv::ReadTier) -> Result<ChangesAnswer> {
+    if (account.memory()->exhausted()) return admission::no_memory();
+    Result<kv::ChangesPage> page = reader.changes(request);
+    if (!page) return page.status();
+    const size_t bytes = bytes_of(*page);
+    admission::Meter::count(bytes);
+    Result<admission::Charge> charge = account.charge(bytes);
+    if (!charge) return charge.status();
+    return ChangesAnswer{std::move(*page), std::move(*charge)};
+  };
+  permit(patience_of(caller.account), range, options,
+         reading(caller.account, range, options, Effort::kPoolOnly, std::move(fetch),
+                 std::move(done)));
 }
 
 }  // namespace multiraft::service

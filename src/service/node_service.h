@@ -18,6 +18,7 @@
 #include "nodes/report_table.h"
 #include "service/group_finder.h"
 #include "service/health/health_monitor.h"
+#include "service/history/range_history.h"
 #include "service/leader_gauge.h"
 #include "service/node_administration.h"
 #include "service/registry_ranges.h"
@@ -28,6 +29,7 @@ namespace multiraft::service {
 
 class KeptViews;
 class LockQueue;
+class WriteHolds;
 
 /// Shared by the services of all workers; must outlive them.
 struct NodeServiceContext {
@@ -72,7 +74,8 @@ struct NodeServiceContext {
   std::function<void(GroupInfo&)> describe_store = [](GroupInfo&) {};
   std::vector<std::shared_ptr<LockQueue>> lock_queues;  ///< One per worker of the host.
   std::shared_ptr<KeptViews> kept_views;
-  std::atomic<bool> ready{false};  ///< Set by the controller, forever.
+  std::shared_ptr<WriteHolds> holds;  ///< The host's WriteGate. Null: the node makes no cuts.
+  std::atomic<bool> ready{false};     ///< Set by the controller, forever.
   std::atomic<bool> draining{false};
   /// The node was started to restore a backup, and the registry may not have recorded that yet.
   std::atomic<bool> expects_restore{false};
@@ -90,7 +93,7 @@ struct NodeServiceContext {
                     const host::Patience& patience = {}) const;
 };
 
-class NodeService final : public Service {
+class NodeService final : public Service, RangeHistory {
  public:
   NodeService(const NodeServiceContext& context, env::Executor& executor)
       : context_(context), executor_(executor), ranges_(context.controller, context.clock) {}
@@ -100,6 +103,7 @@ class NodeService final : public Service {
   std::string history_of(GroupId group) const override;
   const RangeDirectory& ranges() const override { return ranges_; }
   Administration& administration() override { return administration_; }
+  RangeHistory* range_history() override { return context_.holds ? this : nullptr; }
   std::vector<MemberAddress> members_of(GroupId group) const override;
   void write(const Caller& caller, GroupId group, SharedBytes command,
              Callback<void(Reply<WriteAnswer>)> done) override;
@@ -139,6 +143,10 @@ class NodeService final : public Service {
   using PermitDone = Callback<void(host::ReadPermit)>;
   /// Where a read runs first, and in which queue of the worker it waits.
   enum class Effort : uint8_t { kOneKey, kSomeKeys, kPoolOnly };
+
+  void take_part(CutRequest request, Callback<void(std::vector<RangeReport>)> done) override;
+  void read_changes(const Caller& caller, GroupId range, kv::ChangesRequest request,
+                    const ReadOptions& options, Callback<void(Reply<ChangesAnswer>)> done) override;
 
   /// The parts of write() and read() that follow the checks of the request.
   void propose(const Account& account, GroupId group, SharedBytes command, WriteDone done);
@@ -182,7 +190,8 @@ class NodeService final : public Service {
                    Callback<void(Reply<T>)> done);
   /// Any thread.
   Result<ReadAnswer> fetch_key(const Account& account, GroupId group, std::string_view key,
-                               const kv::KvReader& reader, kv::ReadTier tier) const;
+                               uint64_t snapshot, const kv::KvReader& reader,
+                               kv::ReadTier tier) const;
   /// Reports a read to the meter of this thread, and to the statistics of a range. Any thread.
   void count_read(GroupId group, std::string_view key, size_t bytes) const;
   /// Refuses a request for keys that the range has given away, after learning who has them now. Any

@@ -69,10 +69,25 @@ inline constexpr std::string_view kAtLeader = "at_leader";
 /// one. Nothing was applied. Clients do not see this reason.
 inline constexpr std::string_view kNoLeader = "no_leader";
 
+/// With kNotFound: the snapshot has expired, was released, or was dropped to free its space.
+inline constexpr std::string_view kSnapshotExpired = "snapshot_expired";
+/// With kOverloaded: a range has as many snapshots as it, or this user, may have.
+inline constexpr std::string_view kTooManyPins = "pins";
+/// With kOverloaded: cuts have delayed the writes of a range for as long as they may.
+inline constexpr std::string_view kTooManyHolds = "holds";
+
 /// The borders of the range have changed since the request was sent.
 inline Error range_moved() {
   return {
       StatusCode::kUnavailable, "the range no longer holds these keys: try again", {}, kRangeMoved};
+}
+
+inline Error snapshot_expired() {
+  return {StatusCode::kNotFound,
+          "the snapshot has expired, was released, or held too much history: create a new one, and "
+          "renew it before its ttl ends",
+          {},
+          kSnapshotExpired};
 }
 
 /// Where an answer comes from, for the Multiraft-* headers. Unknown fields are zero.
@@ -120,6 +135,9 @@ struct ReadOptions {
   std::optional<int64_t> staleness_ns_max;
   /// Wait until the entry at this index is applied here.
   LogIndex min_index;
+  /// If set, the keys are read at the snapshot with this kv::Pin::id, without waiting for locks.
+  /// kSnapshotExpired if the state that is read does not have it.
+  uint64_t snapshot = 0;
 };
 
 /// The keys in [start, end), in byte order. An empty `end` is the end of the keyspace.
@@ -231,6 +249,7 @@ struct ReadinessCheck {
 };
 
 class Administration;
+class RangeHistory;
 
 class Service {
  public:
@@ -238,6 +257,8 @@ class Service {
 
   /// Requests of operators.
   virtual Administration& administration() = 0;
+  /// The part of this node in cuts and feeds. Null if the service has no such replicas.
+  virtual RangeHistory* range_history() { return nullptr; }
 
   virtual NodeId node() const = 0;
   /// 0 until this node has founded or joined a cluster. It does not change afterwards.

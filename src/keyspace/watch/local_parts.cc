@@ -79,6 +79,13 @@ void LocalParts::report_positions() {
   for (auto& [id, part] : parts_) make_ready(id, part);
 }
 
+void LocalParts::report_position(PartId id) {
+  const auto found = parts_.find(id);
+  if (found == parts_.end()) return;
+  must_report_ = true;
+  make_ready(id, found->second);
+}
+
 bool LocalParts::next(size_t bytes_max, WatchUpdates& updates) {
   updates.parts = std::exchange(verdicts_, {});
   bool is_worth_sending = std::exchange(must_report_, false) || !updates.parts.empty();

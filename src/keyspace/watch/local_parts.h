@@ -29,6 +29,7 @@ class LocalParts final : public PartSource {
   void remove(PartId id) override;
   bool next(size_t bytes_max, WatchUpdates& updates) override;
   void report_positions() override;
+  void report_position(PartId id) override;
 
  private:
   struct Part {

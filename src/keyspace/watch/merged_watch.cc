@@ -17,16 +17,18 @@ namespace {
 /// change, or most of the stream would be positions.
 constexpr size_t kPartsReportedAtOnceMax = 32;
 constexpr int64_t kReportIntervalNs = 100 * env::kMillisecond;
-
-service::Error history_is_gone() {
-  return {StatusCode::kNotFound, "no member has these changes any more", {}, kCompacted};
-}
+/// The interval is longer by that much for each so many parts.
+constexpr size_t kPartsPerReportInterval = 1'024;
 
 service::Error watch_unavailable(std::string detail) {
   return {StatusCode::kUnavailable, std::move(detail)};
 }
 
 }  // namespace
+
+service::Error MergedWatch::history_is_gone() {
+  return {StatusCode::kNotFound, "no member has these changes any more", {}, kCompacted};
+}
 
 MergedWatch::MergedWatch(std::shared_ptr<WatchHub> hub, const Caller& caller, Task wake,
                          Watches::Done done)
@@ -47,6 +49,7 @@ void MergedWatch::start(WatchSpec spec) {
   if (hub_->is_stopped) return stop();
   group_ = spec.group;
   ranges_max_ = spec.ranges_max;
+  if (spec.checkpoint_ns != 0) make_checkpoints(spec.checkpoint_ns, spec.start, spec.end);
   if (spec.from.empty()) add_part(spec.start, spec.end, std::nullopt, false);
   for (auto from = spec.from.begin(); from != spec.from.end() && !error_; ++from) {
     const auto next = std::next(from);
@@ -259,9 +262,11 @@ void MergedWatch::interrupted(PartAt at) {
 // -- Reading.
 
 std::optional<service::Error> MergedWatch::next(size_t bytes_max, ChangeBatch& batch) {
+  if (!error_ && checkpoints_ && checkpoints_->is_frozen) return std::nullopt;
   read_sources(std::max<size_t>(bytes_max, 1), batch);
   if (error_) take_last_positions();
-  batch.progress = is_progress_due();
+  if (checkpoints_ && !error_) advance_checkpoint(batch);
+  batch.progress = is_progress_due() || batch.checkpoint;
   return error_;
 }
 
@@ -287,9 +292,7 @@ void MergedWatch::take_last_positions() {
 
 WatchPosition MergedWatch::position() const {
   WatchPosition position;
-  for (const auto& [start, part] : parts_) {
-    position.emplace_hint(position.end(), start, part.position.value_or(kv::Revision()));
-  }
+  for (const auto& [start, part] : parts_) add_position(start, part, position);
   return position;
 }
 
@@ -301,6 +304,11 @@ void MergedWatch::report_position() {
 void MergedWatch::read_sources(size_t bytes_max, ChangeBatch& batch) {
   size_t bytes = 0;
   const auto is_full = [&] { return error_ || (bytes_max > 0 && bytes >= bytes_max); };
+  // At most one page per call, so that the parts that have caught up are not starved.
+  if (!pages_.empty() && !error_) {
+    bytes = std::min(take_page(batch), bytes_max / 2);
+    if (!pages_.empty()) wake_soon();
+  }
   for (size_t turns = sources_.size(); turns > 0 && !is_full(); --turns) {
     auto turn = sources_.upper_bound(last_read_);
     if (turn == sources_.end()) turn = sources_.begin();
@@ -311,7 +319,7 @@ void MergedWatch::read_sources(size_t bytes_max, ChangeBatch& batch) {
       WatchUpdates updates;
       works = source.parts->next(bytes_max - std::min(bytes, bytes_max), updates);
       if (updates.parts.empty()) break;
-      for (const PartUpdate& part : updates.parts) bytes += take(part, batch);
+      for (PartUpdate& part : updates.parts) bytes += take(part, batch);
       batch.owners.insert(batch.owners.end(), updates.owners.begin(), updates.owners.end());
     }
     if (!works) leave(node);
@@ -319,9 +327,16 @@ void MergedWatch::read_sources(size_t bytes_max, ChangeBatch& batch) {
     hub_->release(*this, node);
     sources_.erase(turn);
   }
+  ask_for_pages(bytes_max > 0);
 }
 
-size_t MergedWatch::take(const PartUpdate& update, ChangeBatch& batch) {
+void MergedWatch::mark_open(Part& part) {
+  if (std::exchange(part.was_open, true)) return;
+  MR_ASSERT(never_open_ > 0);
+  --never_open_;
+}
+
+size_t MergedWatch::take(PartUpdate& update, ChangeBatch& batch) {
   const auto found = attempts_.find(update.id);
   // Updates of an attempt that has ended, for example by a join, can be dropped. They have not
   // moved the position, so the next attempt gets the same changes.
@@ -332,13 +347,14 @@ size_t MergedWatch::take(const PartUpdate& update, ChangeBatch& batch) {
     case PartUpdate::Kind::kOpened:
       part.is_open = true;
       if (!part.position) part.position = update.through;
-      if (!std::exchange(part.was_open, true)) {
-        MR_ASSERT(never_open_ > 0);
-        --never_open_;
-      }
+      mark_open(part);
       return 0;
     case PartUpdate::Kind::kNoHistory:
-      ++part.without_history;
+      if (++part.without_history == 1 && checkpoints_ && part.position) {
+        end_attempt(part);
+        want_page(at);
+        return 0;
+      }
       [[fallthrough]];
     case PartUpdate::Kind::kRefused:
       interrupted(at);
@@ -348,6 +364,7 @@ size_t MergedWatch::take(const PartUpdate& update, ChangeBatch& batch) {
     case PartUpdate::Kind::kEnded:
       break;
   }
+  const bool has_stopped = stop_at_target(at, update);
   size_t bytes = 0;
   for (const kv::Change& change : update.changes) bytes += change.key.size() + change.value.size();
   batch.changes.insert(batch.changes.end(), update.changes.begin(), update.changes.end());
@@ -362,7 +379,11 @@ size_t MergedWatch::take(const PartUpdate& update, ChangeBatch& batch) {
   has_unreported_updates_ = true;
   if (advances || update.kind != PartUpdate::Kind::kEnded) part.retry.progress();
   part.is_caught_up = update.kind == PartUpdate::Kind::kCaughtUp && update.through == part.position;
-  if (update.kind == PartUpdate::Kind::kEnded) {
+  if (has_stopped) {
+    sources_.at(part.node).parts->remove(part.attempt);
+    end_attempt(part);
+    checkpoints_->closed.push_back(at);
+  } else if (update.kind == PartUpdate::Kind::kEnded) {
     interrupted(at);
   } else if (part.is_caught_up) {
     join_with_next(at);
@@ -414,7 +435,8 @@ bool MergedWatch::is_progress_due() {
                   }));
       return false;
     }
-    next_report_ = now + kReportIntervalNs;
+    next_report_ =
+        now + kReportIntervalNs * static_cast<int64_t>(1 + parts_.size() / kPartsPerReportInterval);
   }
   has_unreported_updates_ = false;
   return true;

@@ -8,16 +8,23 @@
 //      +------ after a pause: no member is left <--------------------------------+
 //
 // A part is always opened at its position, so no change is lost or repeated on the way.
+//
+// merged_checkpoints.cc and merged_catch_up.cc have what only a watch with checkpoints does.
 
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "base/lifetime.h"
+#include "keyspace/history/cuts.h"
 #include "keyspace/member_choice.h"
 #include "keyspace/retry.h"
+#include "keyspace/watch/position_span.h"
 #include "keyspace/watch/watch_hub.h"
 #include "keyspace/watch/watches.h"
 
@@ -42,11 +49,18 @@ class MergedWatch final : public ChangeStream {
   void stop();
 
  private:
+  /// A part is reading saved rows. Its keys before `key` have been delivered up to `through`.
+  struct Progress {
+    std::string key;
+    kv::Revision key_through;  ///< For `key` itself, unless it is 0.
+    kv::Revision through;
+  };
   struct Part {
     std::string end;
     std::optional<kv::Revision> position;  ///< nullopt: from now on, and it was never open.
     bool was_open = false;
     bool is_mid_entry = false;  ///< Some changes of the entry after `position` were delivered.
+    std::optional<Progress> progress;
     std::shared_ptr<const MemoryCharge> charge;
     // -- The current round over the members of its range.
     GroupId range;
@@ -55,7 +69,7 @@ class MergedWatch final : public ChangeStream {
     size_t without_history = 0;
     Retry retry;
     // -- The current attempt.
-    PartId attempt = 0;  ///< 0: there is none, and a timer will go on.
+    PartId attempt = 0;  ///< 0: there is none; it waits for a timer, a page or a checkpoint.
     NodeId node;
     bool is_open = false;
     bool is_caught_up = false;
@@ -66,6 +80,25 @@ class MergedWatch final : public ChangeStream {
     std::unique_ptr<PartSource> parts;
     size_t attempts = 0;
   };
+
+  struct Checkpoints {
+    int64_t interval_ns = 0;
+    std::shared_ptr<CutPlan> plan;
+    bool is_wanted = true;  ///< There was none yet, or changes have followed the last one.
+    env::MonotonicTime cut_at{INT64_MIN};
+    std::optional<env::MonotonicTime> alarm;
+    bool is_cutting = false;
+    bool is_frozen = false;  ///< Nothing is read until the attempt at a cut ends.
+    // -- While the parts are delivered up to a cut.
+    std::optional<Cut> target;
+    std::string reached_until;   ///< The parts before the one with this key have reached it.
+    std::vector<PartAt> closed;  ///< Their next changes are beyond it.
+    env::MonotonicTime advanced_at;
+    env::MonotonicTime nudge_at;
+    int64_t nudge_ns = 0;
+  };
+
+  static service::Error history_is_gone();
 
   // -- Finding a member.
   /// Returns parts_.end() if the watch has failed.
@@ -86,12 +119,35 @@ class MergedWatch final : public ChangeStream {
   // -- Reading.
   void read_sources(size_t bytes_max, ChangeBatch& batch);
   /// Returns the size of the changes.
-  size_t take(const PartUpdate& update, ChangeBatch& batch);
+  size_t take(PartUpdate& update, ChangeBatch& batch);
+  void mark_open(Part& part);
   void leave(NodeId node);
   void join_with_next(PartAt left);
   void take_last_positions();
   bool is_progress_due();
   void answer_if_open();
+
+  // -- Checkpoints.
+  void make_checkpoints(int64_t interval_ns, std::string start, std::string end);
+  void advance_checkpoint(ChangeBatch& batch);
+  void begin_cut();
+  void wake_at(env::MonotonicTime time);
+  /// nullopt unless the parts are being delivered up to a cut.
+  std::optional<RevisionRange> target_of(PartAt at) const;
+  bool has_reached_target();
+  void nudge_parts(env::MonotonicTime now);
+  /// Removes the changes beyond the target from the update. Returns true if there were any.
+  bool stop_at_target(PartAt at, PartUpdate& update);
+  void end_target();
+
+  // -- Reading saved rows.
+  void want_page(PartAt at);
+  void ask_for_pages(bool with_changes);
+  void ask_for_page(PartAt at, size_t bytes_max);
+  /// Returns the size of the changes.
+  size_t take_page(ChangeBatch& batch);
+  void page_failed(PartAt at, const service::Error& error);
+  static void add_position(const std::string& start, const Part& part, WatchPosition& position);
 
   const std::shared_ptr<WatchHub> hub_;
   const uint64_t number_;
@@ -114,6 +170,10 @@ class MergedWatch final : public ChangeStream {
   bool will_report_ = false;
   bool will_wake_ = false;
   bool is_checking_leader_ = false;
+  std::optional<Checkpoints> checkpoints_;
+  std::deque<PartAt> catch_ups_;  ///< They want their next page.
+  std::deque<std::pair<PartAt, RangeReply>> pages_;
+  size_t open_pages_ = 0;  ///< Requested, or in `pages_`.
   std::optional<service::Error> error_;
   service::KeyRange failed_range_;
   Lifetime lifetime_;

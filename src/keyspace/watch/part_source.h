@@ -64,6 +64,8 @@ class PartSource {
   virtual bool next(size_t bytes_max, WatchUpdates& updates) = 0;
   /// Lets the following next() say how far each part is, if that needs no waiting.
   virtual void report_positions() {}
+  /// Makes the source say soon how far one part is, on any node. Needs Feature::kPins.
+  virtual void report_position(PartId id) = 0;
 };
 
 }  // namespace multiraft::keyspace

@@ -6,11 +6,19 @@ namespace multiraft::keyspace {
 namespace {
 
 constexpr size_t kChangeBytesMin = 17;
+/// Added to the kind of a put that has an expiry time.
+constexpr uint8_t kExpiringChange = 4;
 
 template <class Io, MaybeConst<kv::Change> T>
 void change_fields(Io& io, T& change) {
   uint8_t kind = change.written ? 2 : change.removed ? 1 : 0;
+  if (change.expires_at) kind |= kExpiringChange;
   io(change.revision, kind);
+  if ((kind & ~2) == kExpiringChange) {
+    kind ^= kExpiringChange;
+    io(change.expires_at);
+    io.require(static_cast<bool>(change.expires_at));
+  }
   if (kind == 2) io(change.written);
   io(change.key, change.value);
   io.require(kind < 2 || change.written);
@@ -30,9 +38,11 @@ void fields(Io& io, T& part) {
 
 template <class Io, MaybeConst<Poll> T>
 void fields(Io& io, T& poll) {
-  uint8_t operation = kPollOperation;
+  uint8_t operation = poll.is_extended ? kExtendedPollOperation : kPollOperation;
   io(operation, poll.session, poll.sequence, poll.bytes_max, poll.removed, poll.added);
-  io.require(operation == kPollOperation);
+  if constexpr (Io::kDecodes) poll.is_extended = operation == kExtendedPollOperation;
+  if (poll.is_extended) io(poll.reported);
+  io.require(poll.is_extended || operation == kPollOperation);
 }
 
 template <class Io, MaybeConst<PartUpdate> T>
@@ -44,6 +54,11 @@ void fields(Io& io, T& part) {
     part.changes.resize(io.in.failed() ? 0 : count);
   }
   for (auto& change : part.changes) change_fields(io, change);
+}
+
+bool is_poll(std::string_view request) {
+  return request.starts_with(static_cast<char>(kPollOperation)) ||
+         request.starts_with(static_cast<char>(kExtendedPollOperation));
 }
 
 SharedBytes encode_poll(const Poll& poll) { return SharedBytes::copy_of(encode_fields(poll)); }

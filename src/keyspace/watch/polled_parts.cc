@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/cluster_version.h"
 #include "base/limits.h"
 #include "base/small_limits.h"
 #include "keyspace/watch/poll_messages.h"
@@ -60,8 +61,8 @@ bool PolledParts::next(size_t bytes_max, WatchUpdates& updates) {
   // one at once.
   const uint64_t open = sent_ - handed_out_;
   MR_ASSERT(open <= 2);
-  const bool has_more_to_say =
-      !added_.empty() || !removed_.empty() || (bytes_max > 0 && !asks_for_changes_);
+  const bool has_more_to_say = !added_.empty() || !removed_.empty() || !reported_.empty() ||
+                               (bytes_max > 0 && !asks_for_changes_);
   if (open == 0 || (open == 1 && has_more_to_say)) poll(bytes_max);
   return true;
 }
@@ -74,6 +75,9 @@ void PolledParts::poll(size_t bytes_max) {
   }
   const uint32_t poll_bytes = reserved_ ? kPollBytes : kUnreservedPollBytes;
   Poll poll{session_, ++sent_, asks_for_changes_ ? poll_bytes : 0, std::exchange(removed_, {}), {}};
+  poll.is_extended = has_feature(hub_.peers.cluster_version(), Feature::kPins);
+  poll.reported.assign(reported_.begin(), reported_.end());
+  reported_.clear();
   for (; !added_.empty() && poll.added.size() < limit_of("parts per poll", kAddedPerPollMax);
        added_.pop_front()) {
     poll.added.push_back(std::move(added_.front()));

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <set>
 #include <vector>
 
 #include "base/lifetime.h"
@@ -23,6 +24,7 @@ class PolledParts final : public PartSource {
 
   void add(PartRequest part) override { added_.push_back(std::move(part)); }
   void remove(PartId id) override { removed_.push_back(id); }
+  void report_position(PartId id) override { reported_.insert(id); }
   bool next(size_t bytes_max, WatchUpdates& updates) override;
 
  private:
@@ -36,6 +38,7 @@ class PolledParts final : public PartSource {
   Task wake_;
   std::deque<PartRequest> added_;  ///< Not sent yet, like `removed_`.
   std::vector<PartId> removed_;
+  std::set<PartId> reported_;
   uint64_t sent_ = 0;              ///< Sequence number of the last poll.
   uint64_t handed_out_ = 0;        ///< That of the last answer that next() has returned.
   bool asks_for_changes_ = false;  ///< The last poll does.

@@ -34,6 +34,7 @@ struct WatchHub : RouterContext, std::enable_shared_from_this<WatchHub> {
   /// are ordered by it and not by address, so that a simulation can be repeated.
   uint64_t next_number;
   RangeCaller* ranges = nullptr;
+  Cuts* cuts = nullptr;
   HeldAnswers answers;
   std::map<uint64_t, MergedWatch*> watches;
   std::map<uint64_t, std::unique_ptr<MergedWatch>> opening;  ///< Not handed to their callers yet.

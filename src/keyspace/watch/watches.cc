@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/lifetime.h"
+#include "keyspace/history/pin_calls.h"
 #include "keyspace/watch/local_parts.h"
 #include "keyspace/watch/merged_watch.h"
 #include "keyspace/watch/poll_server.h"
@@ -45,10 +46,11 @@ void WatchHub::look_for_silence() {
   after(kSilenceLookNs, if_alive(weak_from_this(), [this] { look_for_silence(); }));
 }
 
-Watches::Watches(const RouterContext& context, uint64_t random, RangeCaller* ranges)
+Watches::Watches(const RouterContext& context, uint64_t random, RangeCaller* ranges, Cuts* cuts)
     : hub_(std::make_shared<WatchHub>(context, random)),
       server_(std::make_unique<PollServer>(*hub_)) {
   hub_->ranges = ranges;
+  hub_->cuts = cuts;
 }
 
 Watches::~Watches() {
@@ -60,6 +62,14 @@ void Watches::open(const Caller& caller, WatchSpec spec, Task wake, Done done) {
   const auth::Interval keys{auth::Role::kReader, spec.start, spec.end};
   if (auto refused = service::authorize(caller, spec.group ? spec.group : kFirstRangeGroup, keys)) {
     return done({{*refused}});
+  }
+  if (spec.checkpoint_ns != 0) {
+    if (auto refused = pins_upgrade_error(hub_->peers)) return done({{*refused}});
+    if (spec.group || hub_->cuts == nullptr || (!spec.end.empty() && spec.end <= spec.start)) {
+      return done({{service::Error{StatusCode::kInvalidArgument,
+                                   "checkpoints need a span of the sharded keyspace whose start is "
+                                   "below its end"}}});
+    }
   }
   auto watch = std::make_unique<MergedWatch>(hub_, service::authorized(caller), std::move(wake),
                                              std::move(done));

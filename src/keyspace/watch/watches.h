@@ -36,6 +36,8 @@ inline constexpr std::string_view kCompacted = "compacted";
 /// kConflict: the keys are in more than WatchSpec::ranges_max ranges.
 inline constexpr std::string_view kTooManyRanges = "too_many_ranges";
 
+inline constexpr int64_t kCheckpointNsMin = 100 * env::kMillisecond;
+
 struct WatchSpec {
   /// The keys in [start, end). An empty `end` is the end of the keyspace.
   std::string start;
@@ -44,6 +46,10 @@ struct WatchSpec {
   WatchPosition from;
   size_t ranges_max = SIZE_MAX;
   GroupId group;  ///< An explicit group, instead of the sharded keyspace.
+  /// If set, the stream has a checkpoint soon after its start, and then at this interval if keys
+  /// have changed. It also reads the changes that a feed has kept. Only for the sharded keyspace,
+  /// and with Feature::kPins.
+  int64_t checkpoint_ns = 0;
 };
 
 struct ChangeBatch {
@@ -54,6 +60,9 @@ struct ChangeBatch {
   /// ChangeStream::position() covers exactly the changes so far. Follows changes within a tenth of
   /// a second, and comes at least every ten seconds.
   bool progress = false;
+  /// Set, together with `progress`, if the changes so far lead to the state that the keys had at
+  /// one instant. This is its time, by the clock of this node.
+  std::optional<kv::WallTime> checkpoint;
 };
 
 /// Reads only as fast as next() is called. A slow reader costs no memory, and keeps its stream for
@@ -79,8 +88,9 @@ class Watches {
 
   /// Watched ranges and answers of other nodes are counted in the budget. `random` must differ
   /// between workers, nodes and processes. Without `ranges`, a caller cannot limit its wait for a
-  /// leader.
-  Watches(const RouterContext& context, uint64_t random, RangeCaller* ranges = nullptr);
+  /// leader. Checkpoints need both `ranges` and `cuts`.
+  Watches(const RouterContext& context, uint64_t random, RangeCaller* ranges = nullptr,
+          Cuts* cuts = nullptr);
   ~Watches();
 
   /// `done` comes once all ranges are being watched, so that no later write is missed. Then `wake`

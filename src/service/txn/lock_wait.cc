@@ -55,8 +55,9 @@ void check_locks(AwaitedLocks wait, host::ReadPermit permit) {
 }  // namespace
 
 bool heeds_locks(GroupId group, const ReadOptions& options) {
-  return is_range_group(group) && (options.consistency != Consistency::kLocal ||
-                                   options.staleness_ns_max || options.min_index);
+  return is_range_group(group) && options.snapshot == 0 &&
+         (options.consistency != Consistency::kLocal || options.staleness_ns_max ||
+          options.min_index);
 }
 
 std::optional<std::pair<std::string, std::string>> awaited_by(const ScanQuery& query) {

@@ -16,7 +16,9 @@ struct Head {
   uint32_t value_bytes = 0;
   uint16_t key_bytes = 0;
   uint8_t removed = 0;
-  uint8_t has_written = 0;  ///< Change::written follows the value.
+  // -- These fields of the change follow the value if they are set.
+  uint8_t has_written : 1 = 0;
+  uint8_t has_expiry : 1 = 0;
 };
 static_assert(sizeof(Head) == 16);
 static_assert(limits::kKeyBytesMax <= UINT16_MAX && limits::kValueBytesMax <= UINT32_MAX);
@@ -80,7 +82,9 @@ ChangeHistory::Block::Block(HistoryBudget& the_budget, size_t the_capacity, Offs
 
 void ChangeHistory::add(const kv::Change& change) {
   const size_t written_bytes = change.written ? sizeof change.written.value : 0;
-  const size_t bytes = sizeof(Head) + change.key.size() + change.value.size() + written_bytes;
+  const size_t expiry_bytes = change.expires_at ? sizeof change.expires_at.value : 0;
+  const size_t bytes =
+      sizeof(Head) + change.key.size() + change.value.size() + written_bytes + expiry_bytes;
   if (tail_ == nullptr) tail_ = last_.lock();
   if (tail_ == nullptr || tail_->capacity - tail_->written.bytes < bytes) {
     tail_ = std::make_shared<Block>(*budget_, std::max(bytes, next_block_bytes_), next_offset_);
@@ -88,14 +92,20 @@ void ChangeHistory::add(const kv::Change& change) {
   Block& tail = *tail_;
   if (unpublished_.empty() || unpublished_.back() != tail_) unpublished_.push_back(tail_);
   char* to = tail.data.get() + tail.written.bytes;
-  const Head head{change.revision.value, static_cast<uint32_t>(change.value.size()),
-                  static_cast<uint16_t>(change.key.size()), change.removed, written_bytes > 0};
+  const Head head{change.revision.value,
+                  static_cast<uint32_t>(change.value.size()),
+                  static_cast<uint16_t>(change.key.size()),
+                  change.removed,
+                  written_bytes > 0,
+                  expiry_bytes > 0};
   std::memcpy(to, &head, sizeof head);
   std::memcpy(to + sizeof head, change.key.data(), change.key.size());
   if (!change.value.empty()) {
     std::memcpy(to + sizeof head + change.key.size(), change.value.data(), change.value.size());
   }
-  if (change.written) std::memcpy(to + bytes - written_bytes, &change.written.value, written_bytes);
+  char* const expiry = to + bytes - expiry_bytes;
+  if (change.written) std::memcpy(expiry - written_bytes, &change.written.value, written_bytes);
+  if (change.expires_at) std::memcpy(expiry, &change.expires_at.value, expiry_bytes);
   next_offset_ += bytes;
   tail.written.bytes += bytes;
   tail.written.changes += 1;
@@ -212,6 +222,11 @@ bool ChangeHistory::next(std::string_view& bytes, kv::Change& change) {
   if (head.has_written != 0) {
     std::memcpy(&change.written.value, bytes.data(), sizeof change.written.value);
     bytes.remove_prefix(sizeof change.written.value);
+  }
+  change.expires_at = {};
+  if (head.has_expiry != 0) {
+    std::memcpy(&change.expires_at.value, bytes.data(), sizeof change.expires_at.value);
+    bytes.remove_prefix(sizeof change.expires_at.value);
   }
   return true;
 }

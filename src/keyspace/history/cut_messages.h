@@ -1,0 +1,28 @@
+#pragma once
+// The messages with which one node runs a round of a cut on another (docs/formats/watch.md). They
+// need Feature::kPins.
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <vector>
+
+#include "multiraft/bytes.h"
+#include "service/history/range_history.h"
+
+namespace multiraft::keyspace {
+
+/// The first byte of a request.
+inline constexpr uint8_t kCutOperation = 29;
+/// The longest hold, which only an administrator gets.
+inline constexpr int64_t kHoldNsMax = 2 * env::kSecond;
+
+SharedBytes encode_cut_request(const service::CutRequest& request);
+/// nullopt if it is malformed.
+std::optional<service::CutRequest> decode_cut_request(std::string_view bytes);
+
+SharedBytes encode_cut_reports(const std::vector<service::RangeReport>& reports);
+/// nullopt if they are malformed.
+std::optional<std::vector<service::RangeReport>> decode_cut_reports(std::string_view bytes);
+
+}  // namespace multiraft::keyspace

@@ -1,0 +1,134 @@
+#include "keyspace/history/cut_round.h"
+
+#include <algorithm>
+#include <iterator>
+#include <memory>
+#include <tuple>
+#include <utility>
+
+#include "keyspace/history/cut_messages.h"
+
+namespace multiraft::keyspace {
+namespace {
+
+/// How long a node may take besides the wait that the request allows.
+constexpr int64_t kCutRoundTripNs = env::kSecond;
+constexpr size_t kRangesListedAtOnce = 64;
+
+class Gathering {
+ public:
+  Gathering(size_t nodes, Callback<bool(const RangeReports&)> is_enough,
+            Callback<void(RangeReports)> done)
+      : open_(nodes), is_enough_(std::move(is_enough)), done_(std::move(done)) {}
+
+  void take(RangeReports reports) {
+    if (!done_) return;
+    const bool has_news = !reports.empty();
+    std::ranges::move(reports, std::back_inserter(reports_));
+    if (--open_ > 0 && !(has_news && is_enough_ && is_enough_(reports_))) return;
+    is_enough_ = nullptr;
+    std::exchange(done_, nullptr)(std::move(reports_));
+  }
+
+ private:
+  size_t open_;
+  Callback<bool(const RangeReports&)> is_enough_;
+  Callback<void(RangeReports)> done_;
+  RangeReports reports_;
+};
+
+}  // namespace
+
+std::vector<service::KeyRange> ranges_of_span(const service::RangeDirectory& directory,
+                                              const std::string& start, const std::string& end) {
+  std::vector<service::KeyRange> all;
+  for (std::string from = start;; from = all.back().end) {
+    std::vector<service::KeyRange> page = directory.list(from, kRangesListedAtOnce);
+    if (page.empty()) return all;
+    for (service::KeyRange& range : page) {
+      const bool is_last = range.end.empty() || (!end.empty() && end <= range.end);
+      all.push_back(std::move(range));
+      if (is_last) return all;
+    }
+  }
+}
+
+RangesByNode replicas_of_span(const service::Service& service, const std::string& start,
+                              const std::string& end) {
+  RangesByNode nodes;
+  for (const service::KeyRange& range : ranges_of_span(service.ranges(), start, end)) {
+    for (const service::MemberAddress& member : service.members_of(range.id)) {
+      nodes[member.node].push_back({range.id});
+    }
+  }
+  return nodes;
+}
+
+std::vector<const service::RangeReport*> leaders_among(const RangeReports& reports) {
+  std::vector<const service::RangeReport*> all;
+  for (const service::RangeReport& report : reports) {
+    if (report.state != service::RangeReport::State::kFollows) all.push_back(&report);
+  }
+  std::ranges::stable_sort(all, [](const auto* a, const auto* b) { return a->start < b->start; });
+  std::vector<const service::RangeReport*> leaders;
+  for (const service::RangeReport* next : all) {
+    const service::RangeReport* const last = leaders.empty() ? nullptr : leaders.back();
+    if (last == nullptr || (!last->end.empty() && last->end <= next->start)) {
+      leaders.push_back(next);
+    } else if (std::tie(next->version, next->term) > std::tie(last->version, last->term)) {
+      leaders.back() = next;
+    }
+  }
+  return leaders;
+}
+
+std::optional<std::string> first_gap(const std::vector<const service::RangeReport*>& leaders,
+                                     const std::string& start, const std::string& end) {
+  const std::string* next = &start;
+  for (const service::RangeReport* leader : leaders) {
+    if (leader->start != *next) break;
+    if (leader->end == end) return std::nullopt;
+    next = &leader->end;
+  }
+  return *next;
+}
+
+void run_cut_round(RangeCaller& ranges, const service::CutRequest& request, RangesByNode nodes,
+                   Callback<bool(const RangeReports&)> is_enough,
+                   Callback<void(RangeReports)> done) {
+  service::RangeHistory* const here = ranges.service.range_history();
+  std::erase_if(nodes, [&](const auto& each) {
+    const bool is_here = each.first == ranges.service.node();
+    return ranges.is_stopped() || (is_here ? here == nullptr : ranges.peers.is_silent(each.first));
+  });
+  if (nodes.empty()) return ranges.later(0, [done = std::move(done)]() mutable { done({}); });
+  const auto all = std::make_shared<Gathering>(nodes.size(), std::move(is_enough), std::move(done));
+  for (auto& node : nodes) {
+    service::CutRequest part = request;
+    part.ranges = std::move(node.second);
+    if (node.first == ranges.service.node()) {
+      here->take_part(std::move(part), [all](RangeReports own) { all->take(std::move(own)); });
+      continue;
+    }
+    ranges.peers.ask(node.first, encode_cut_request(part), request.hold_ns + kCutRoundTripNs,
+                     [all](const Result<SharedBytes>& answer) {
+                       std::optional<RangeReports> reports;
+                       if (answer) reports = decode_cut_reports(answer->view());
+                       all->take(std::move(reports).value_or(RangeReports()));
+                     });
+  }
+}
+
+void serve_cut_round(service::Service& service, const SharedBytes& request,
+                     Callback<void(Result<SharedBytes>)> done) {
+  std::optional<service::CutRequest> decoded = decode_cut_request(request.view());
+  if (!decoded || service.range_history() == nullptr) {
+    return done(Status(StatusCode::kInvalidArgument, "the request for a cut is malformed"));
+  }
+  service.range_history()->take_part(std::move(*decoded),
+                                     [done = std::move(done)](const RangeReports& reports) mutable {
+                                       done(encode_cut_reports(reports));
+                                     });
+}
+
+}  // namespace multiraft::keyspace

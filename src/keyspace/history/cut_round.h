@@ -1,0 +1,42 @@
+#pragma once
+// Sends one round of a cut to several nodes, with one message for each, and collects their reports.
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "keyspace/range_caller.h"
+#include "service/history/range_history.h"
+
+namespace multiraft::keyspace {
+
+using RangeReports = std::vector<service::RangeReport>;
+using RangesByNode = std::map<NodeId, std::vector<service::CutRequest::Range>>;
+
+/// The ranges that have keys of the span, as far as this node knows.
+std::vector<service::KeyRange> ranges_of_span(const service::RangeDirectory& directory,
+                                              const std::string& start, const std::string& end);
+/// The same for each node that has a replica.
+RangesByNode replicas_of_span(const service::Service& service, const std::string& start,
+                              const std::string& end);
+
+/// The reports of leaders, sorted by key. Of two that overlap, it takes the one with newer
+/// boundaries or the higher term.
+std::vector<const service::RangeReport*> leaders_among(const RangeReports& reports);
+/// The first key of the span for which none of these leaders has reported; nullopt if there is
+/// none.
+std::optional<std::string> first_gap(const std::vector<const service::RangeReport*>& leaders,
+                                     const std::string& start, const std::string& end);
+
+/// `done` gets the reports once all nodes have responded or failed, or as soon as `is_enough` holds
+/// for them. It comes once, after this returns. The ranges of `request` must be empty.
+void run_cut_round(RangeCaller& ranges, const service::CutRequest& request, RangesByNode nodes,
+                   Callback<bool(const RangeReports&)> is_enough,
+                   Callback<void(RangeReports)> done);
+
+/// Answers a round that another node has sent.
+void serve_cut_round(service::Service& service, const SharedBytes& request,
+                     Callback<void(Result<SharedBytes>)> done);
+
+}  // namespace multiraft::keyspace

@@ -1,0 +1,270 @@
+#include "keyspace/history/cuts.h"
+
+#include <absl/container/flat_hash_map.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "base/coverage.h"
+#include "keyspace/history/cut_round.h"
+#include "keyspace/txn/questions.h"
+
+namespace multiraft::keyspace {
+namespace {
+
+using Stage = service::CutRequest::Stage;
+using ReportState = service::RangeReport::State;
+
+/// Beyond this many failures, the limit for holds has reached every maximum.
+constexpr int kHoldDoublingsMax = 8;
+
+/// One attempt:
+///
+///   survey --> hold --> check        Idle ranges are not held.
+///      '--> drain <--'               Only if transactions have locks in the span.
+///
+/// Take the moment just before the check is sent. The check shows for each range that its part of
+/// the span has not changed from before that moment until after it, and that no lock remains. A
+/// transaction that had committed by then had all of its locks, so it was finished everywhere.
+class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
+ public:
+  CutAttempt(Cuts& cuts, const Caller& caller, std::shared_ptr<CutPlan> plan,
+             Router::Done<Cut> done)
+      : cuts_(cuts),
+        ranges_(cuts.ranges),
+        plan_(std::move(plan)),
+        done_(std::move(done)),
+        hold_ns_(std::min(plan_->hold_ns_max,
+                          cuts.first_hold_ns << std::min(plan_->failures, kHoldDoublingsMax))) {
+    request_.attempt = ranges_.new_number();
+    request_.start = plan_->start;
+    request_.end = plan_->end;
+    request_.tenant = ranges_.accounts->name_for_peer(caller.account);
+    request_.is_checkpoint = plan_->is_checkpoint;
+  }
+
+  /// Nothing is held before every range is known to have a leader.
+  void start() {
+    replicas_ = replicas_of_span(ranges_.service, plan_->start, plan_->end);
+    // After a failure all nodes are heard, because a former leader may always respond first.
+    auto is_enough = [plan = plan_](const RangeReports& reports) {
+      return plan->failures == 0 && !first_gap(leaders_among(reports), plan->start, plan->end);
+    };
+    send(Stage::kSurvey, replicas_, std::move(is_enough), &CutAttempt::surveyed);
+  }
+
+ private:
+  struct Leader {
+    service::RangeReport report;
+    bool is_held = false;
+  };
+  using Continuation = void (CutAttempt::*)(const RangeReports&);
+
+  void send(Stage stage, RangesByNode nodes, Callback<bool(const RangeReports&)> is_enough,
+            Continuation then) {
+    request_.stage = stage;
+    run_cut_round(ranges_, request_, std::move(nodes), std::move(is_enough),
+                  [self = shared_from_this(), then](const RangeReports& reports) {
+                    ((*self).*then)(reports);
+                  });
+  }
+
+  void surveyed(const RangeReports& reports) {
+    const std::vector<const service::RangeReport*> leaders = leaders_among(reports);
+    if (const std::optional<std::string> gap = first_gap(leaders, plan_->start, plan_->end)) {
+      const service::KeyRange range =
+          ranges_.service.ranges().find(*gap).value_or(service::KeyRange());
+      return fail(range.id, "has no leader that responds, or is being split or merged");
+    }
+    bool has_locks = false;
+    for (const service::RangeReport* report : leaders) {
+      if (report->state > ReportState::kLocked) return fail(*report);
+      has_locks |= report->state == ReportState::kLocked;
+      const bool is_held = report->state != ReportState::kIdle || plan_->failures > 0;
+      leaders_.push_back({*report, is_held});
+      index_of_[report->range] = leaders_.size() - 1;
+    }
+    if (leaders_.size() == 1 && !has_locks && plan_->failures == 0) {
+      // Every state of one range is an instant.
+      leaders_.front().report.revision = {};
+      leaders_.front().is_held = false;
+    }
+    holds_began_ = ranges_.clock.now();
+    if (std::ranges::none_of(leaders_, &Leader::is_held)) return check();
+    hold(has_locks ? Stage::kDrain : Stage::kHold);
+  }
+
+  RangesByNode held_ranges() const {
+    RangesByNode nodes;
+    for (const Leader& each : leaders_) {
+      if (each.is_held) nodes[each.report.replica.node()].push_back({each.report.range});
+    }
+    return nodes;
+  }
+
+  void hold(Stage stage) {
+    has_drained_ |= stage == Stage::kDrain;
+    request_.hold_ns = hold_ns_ - (ranges_.clock.now() - holds_began_);
+    if (request_.hold_ns <= 0) return fail({}, "the ranges respond too slowly");
+    has_held_ = true;
+    send(stage, held_ranges(), nullptr, &CutAttempt::held);
+  }
+
+  void held(const RangeReports& reports) {
+    bool has_locks = false;
+    for (const service::RangeReport& report : reports) {
+      Leader* const leader = leader_of(report);
+      if (leader == nullptr) return fail(report.range, "has changed its leader or its boundaries");
+      if (report.state > ReportState::kLocked) return fail(report);
+      has_locks |= report.state == ReportState::kLocked;
+      leader->report = report;
+    }
+    if (std::cmp_not_equal(reports.size(), std::ranges::count_if(leaders_, &Leader::is_held))) {
+      return fail({}, "the leader of a range does not respond");
+    }
+    // Decide steps have passed during a drain, so its revisions are outdated.
+    if (request_.stage == Stage::kDrain) return hold(Stage::kHold);
+    if (!has_locks) return check();
+    MR_COVERAGE("cut: a hold finds locks");
+    has_drained_ ? fail({}, "transactions keep its keys locked") : hold(Stage::kDrain);
+  }
+
+  /// Null unless the report is from the replica that led in the survey, and it still leads the same
+  /// keys.
+  Leader* leader_of(const service::RangeReport& report) {
+    const auto found = index_of_.find(report.range);
+    if (found == index_of_.end() || report.state == ReportState::kFollows) return nullptr;
+    const service::RangeReport& known = leaders_[found->second].report;
+    const bool is_same = known.replica == report.replica && known.term == report.term &&
+                         known.version == report.version;
+    return is_same ? &leaders_[found->second] : nullptr;
+  }
+
+  void check() {
+    for (auto& [node, asked] : replicas_) {
+      for (service::CutRequest::Range& range : asked) {
+        const auto found = index_of_.find(range.id);
+        if (found == index_of_.end()) continue;
+        const service::RangeReport& report = leaders_[found->second].report;
+        if (report.replica.node() == node)
+          range = {range.id, true, report.version, report.revision};
+      }
+    }
+    request_.hold_ns = hold_ns_;
+    time_ = wall_time_of(ranges_.clock);
+    if (plan_->on_last_round) plan_->on_last_round();
+    auto is_enough = [self = shared_from_this()](const RangeReports& reports) {
+      return self->first_unconfirmed(reports) == nullptr;
+    };
+    send(Stage::kCheck, std::move(replicas_), std::move(is_enough), &CutAttempt::checked);
+  }
+
+  /// Takes the reports that have arrived since the last call. A leader is confirmed as in a read
+  /// index: if a majority is in no later term, no other leader had committed anything when the
+  /// check was sent.
+  const Leader* first_unconfirmed(const RangeReports& reports) {
+    witnesses_.resize(leaders_.size());
+    for (; reports_taken_ < reports.size(); ++reports_taken_) {
+      const service::RangeReport& report = reports[reports_taken_];
+      const auto found = index_of_.find(report.range);
+      if (found == index_of_.end()) continue;
+      if (report.term <= leaders_[found->second].report.term) {
+        witnesses_[found->second].push_back(report.replica);
+      }
+      if (Leader* const leader = leader_of(report)) leader->report = report;
+    }
+    for (size_t i = 0; i < leaders_.size(); ++i) {
+      const auto has_majority = [&](const std::vector<ReplicaId>& voters) {
+        const auto is_witness = [&](ReplicaId id) {
+          return std::ranges::count(witnesses_[i], id) > 0;
+        };
+        return std::cmp_greater(2 * std::ranges::count_if(voters, is_witness), voters.size());
+      };
+      // Only a check that has succeeded names the voters.
+      const service::RangeReport& report = leaders_[i].report;
+      if (!has_majority(report.voters)) return &leaders_[i];
+      if (!report.outgoing_voters.empty() && !has_majority(report.outgoing_voters)) {
+        return &leaders_[i];
+      }
+    }
+    return nullptr;
+  }
+
+  void checked(const RangeReports& reports) {
+    has_held_ = false;  // The check has ended the holds.
+    if (const Leader* const leader = first_unconfirmed(reports)) return fail(leader->report);
+    Cut cut{{}, time_};
+    for (const Leader& each : leaders_) {
+      cut.position.emplace_hint(cut.position.end(), each.report.start, each.report.revision);
+    }
+    if (std::ranges::any_of(leaders_, &Leader::is_held)) {
+      const int64_t took_ns = ranges_.clock.now() - holds_began_;
+      cuts_.first_hold_ns = std::clamp(std::max(2 * took_ns, cuts_.first_hold_ns * 3 / 4),
+                                       kFirstHoldNs, kUserHoldNsMax);
+    }
+    plan_->failures = 0;
+    cuts_.successes.add();
+    done_({{std::move(cut)}});
+  }
+
+  void fail(const service::RangeReport& report) {
+    if (report.state == ReportState::kNoBudget) {
+      return fail({StatusCode::kOverloaded,
+                   "snapshots and checkpoints have delayed the writes of range " +
+                       to_string(report.range) +
+                       " for as long as they may: take snapshots less often, or of fewer keys",
+                   {},
+                   service::kTooManyHolds});
+    }
+    std::string_view why = "keeps changing, or a majority of its voters does not respond";
+    if (report.state == ReportState::kClosed) why = "is being restored from a backup";
+    if (report.state == ReportState::kLocked || report.state == ReportState::kStuck) {
+      why = "has keys that transactions keep locked";
+    }
+    fail(report.range, why);
+  }
+
+  void fail(GroupId range, std::string_view why) {
+    const std::string subject = range ? "range " + to_string(range) + " " : std::string();
+    fail({StatusCode::kUnavailable, "no consistent state of the keys was found, because " +
+                                        subject + std::string(why) + ": try again"});
+  }
+
+  void fail(service::Error error) {
+    MR_COVERAGE("cut: an attempt fails");
+    if (has_held_) {
+      request_.stage = Stage::kRelease;
+      request_.hold_ns = 0;
+      run_cut_round(ranges_, request_, held_ranges(), nullptr, [](const RangeReports&) {});
+    }
+    ++plan_->failures;
+    cuts_.failures.add();
+    done_({{std::move(error)}});
+  }
+
+  Cuts& cuts_;
+  RangeCaller& ranges_;
+  const std::shared_ptr<CutPlan> plan_;
+  Router::Done<Cut> done_;
+  const int64_t hold_ns_;
+  service::CutRequest request_;
+  RangesByNode replicas_;
+  std::vector<Leader> leaders_;  ///< Sorted by key.
+  absl::flat_hash_map<GroupId, size_t> index_of_;
+  env::MonotonicTime holds_began_;
+  bool has_held_ = false;
+  bool has_drained_ = false;
+  // -- The check.
+  kv::WallTime time_;
+  size_t reports_taken_ = 0;
+  std::vector<std::vector<ReplicaId>> witnesses_;  ///< For each leader.
+};
+
+}  // namespace
+
+void Cuts::attempt(const Caller& caller, std::shared_ptr<CutPlan> plan, Router::Done<Cut> done) {
+  std::make_shared<CutAttempt>(*this, caller, std::move(plan), std::move(done))->start();
+}
+
+}  // namespace multiraft::keyspace

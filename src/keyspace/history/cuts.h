@@ -1,0 +1,51 @@
+#pragma once
+// Finds a position that was the state of a span at one instant (README.md). One per router.
+
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "base/counter.h"
+#include "keyspace/range_caller.h"
+#include "keyspace/watch/watches.h"
+
+namespace multiraft::keyspace {
+
+inline constexpr int64_t kFirstHoldNs = 20 * env::kMillisecond;
+inline constexpr int64_t kUserHoldNsMax = 320 * env::kMillisecond;
+
+struct Cut {
+  WatchPosition position;
+  kv::WallTime time;
+};
+
+/// A span, and what earlier attempts at a cut of it have learned.
+struct CutPlan {
+  std::string start;
+  std::string end;  ///< Empty: the end of the keyspace.
+  bool is_checkpoint = false;
+  int64_t hold_ns_max = kUserHoldNsMax;
+  int failures = 0;  ///< Since the last success.
+  /// Called just before the last round of an attempt. The position will include everything that
+  /// any replica has applied until then. May be null.
+  Task on_last_round = nullptr;
+};
+
+class Cuts {
+ public:
+  explicit Cuts(RangeCaller& the_ranges) : ranges(the_ranges) {}
+
+  /// Makes one attempt, and updates the plan. The cut includes every write that was acknowledged
+  /// before the call. kUnavailable: another attempt may succeed. kOverloaded with
+  /// service::kTooManyHolds.
+  void attempt(const Caller& caller, std::shared_ptr<CutPlan> plan, Router::Done<Cut> done);
+
+  RangeCaller& ranges;
+  Counter successes;
+  Counter failures;
+  /// The limit for the first hold of a cut. It follows the time that recent cuts have needed, so
+  /// that distant nodes do not fail the same short attempts every time.
+  int64_t first_hold_ns = kFirstHoldNs;
+};
+
+}  // namespace multiraft::keyspace

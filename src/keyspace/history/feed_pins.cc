@@ -1,0 +1,122 @@
+#include "keyspace/history/feed_pins.h"
+
+#include <utility>
+#include <vector>
+
+#include "keyspace/history/cut_round.h"
+#include "keyspace/history/pin_calls.h"
+#include "keyspace/watch/position_span.h"
+
+namespace multiraft::keyspace {
+namespace {
+
+/// How long an acknowledgement waits for ranges without a leader, which is enough for a split.
+constexpr int64_t kAcknowledgementPatienceNs = env::kSecond;
+
+kv::Pin pin_of(const FeedSpan& feed) {
+  return {kv::Pin::Kind::kFeed, feed.number, 0, {}, {}, feed.start, feed.end};
+}
+
+service::Error feed_is_lost() {
+  return {StatusCode::kNotFound,
+          "the feed has lost changes, or the position is not one of this cluster: restart the "
+          "feed, and read its keys again from a snapshot",
+          {},
+          kCompacted};
+}
+
+void send_to_feed(RangeCaller& ranges, const Caller& caller, const kv::PinCommand& command,
+                  Router::Done<service::Done> done) {
+  send_pin_commands(
+      ranges, caller, for_each_range(ranges.service.ranges(), command),
+      [done = std::move(done)](Routed<kv::ResultCode> reply) mutable {
+        if (!reply.is_ok()) return done({{reply.error()}, std::move(reply.range)});
+        if (reply.value() == kv::ResultCode::kApplied) return done({{service::Done()}});
+        done({{service::Error{StatusCode::kOverloaded,
+                              "range " + to_string(reply.range.id) +
+                                  " has no room for another feed: delete feeds of these keys",
+                              {},
+                              service::kTooManyPins}}});
+      });
+}
+
+/// Asks the leaders what their pins hold, so that idle ranges get no log entry and stay asleep.
+class Acknowledgement : public std::enable_shared_from_this<Acknowledgement> {
+ public:
+  Acknowledgement(RangeCaller& ranges, const Caller& caller, FeedSpan feed, WatchPosition position,
+                  Router::Done<service::Done> done)
+      : ranges_(ranges),
+        caller_(caller),
+        feed_(std::move(feed)),
+        position_(std::move(position)),
+        done_(std::move(done)) {}
+
+  void survey() {
+    (void)retry_.has_time(ranges_.clock.now());
+    const service::CutRequest request{.start = feed_.start, .end = feed_.end, .feed = feed_.number};
+    auto is_enough = [self = shared_from_this()](const RangeReports& reports) {
+      return !first_gap(leaders_among(reports), self->feed_.start, self->feed_.end);
+    };
+    run_cut_round(ranges_, request, replicas_of_span(ranges_.service, feed_.start, feed_.end),
+                  std::move(is_enough), [self = shared_from_this()](const RangeReports& reports) {
+                    self->take(reports);
+                  });
+  }
+
+ private:
+  void take(const RangeReports& reports) {
+    const std::vector<const service::RangeReport*> leaders = leaders_among(reports);
+    const bool has_gap = first_gap(leaders, feed_.start, feed_.end).has_value();
+    if (has_gap && ranges_.pause(retry_, [self = shared_from_this()] { self->survey(); })) return;
+    std::vector<kv::PinCommand> commands;
+    for (const service::RangeReport* range : leaders) {
+      kv::Pin part = pin_of({feed_.number, range->start, range->end});
+      part.revision = revisions_within(position_, part.start, part.end).lowest;
+      // A new leader may not have applied the pin yet, so only the log may say that it is missing.
+      if (!range->pinned_at || (range->may_release && part.revision > range->pinned_at)) {
+        commands.push_back({kv::PinCommand::Action::kAdvance, std::move(part)});
+      }
+    }
+    send_pin_commands(ranges_, caller_, std::move(commands),
+                      [self = shared_from_this(), has_gap](Routed<kv::ResultCode> reply) {
+                        self->finish(std::move(reply), has_gap);
+                      });
+  }
+
+  void finish(Routed<kv::ResultCode> reply, bool has_gap) {
+    if (!reply.is_ok()) return done_({{reply.error()}, std::move(reply.range)});
+    if (reply.value() != kv::ResultCode::kApplied) return done_({{feed_is_lost()}});
+    if (!has_gap) return done_({{service::Done()}});
+    done_(
+        {{service::Error{StatusCode::kUnavailable,
+                         "a range of the feed has no leader that responds, so only the others have "
+                         "taken the acknowledgement: try again"}}});
+  }
+
+  RangeCaller& ranges_;
+  const Caller caller_;
+  const FeedSpan feed_;
+  const WatchPosition position_;
+  Router::Done<service::Done> done_;
+  Retry retry_{kAcknowledgementPatienceNs};
+};
+
+}  // namespace
+
+void pin_feed(RangeCaller& ranges, const Caller& caller, const FeedSpan& feed,
+              Router::Done<service::Done> done) {
+  send_to_feed(ranges, caller, {kv::PinCommand::Action::kAdd, pin_of(feed)}, std::move(done));
+}
+
+void unpin_feed(RangeCaller& ranges, const Caller& caller, const FeedSpan& feed,
+                Router::Done<service::Done> done) {
+  send_to_feed(ranges, caller, {kv::PinCommand::Action::kDrop, pin_of(feed)}, std::move(done));
+}
+
+void advance_feed(RangeCaller& ranges, const Caller& caller, const FeedSpan& feed,
+                  WatchPosition position, Router::Done<service::Done> done) {
+  std::make_shared<Acknowledgement>(ranges, caller, feed, std::move(position), std::move(done))
+      ->survey();
+}
+
+}  // namespace multiraft::keyspace

@@ -1,0 +1,144 @@
+// The part of MergedWatch that reads the changes that a feed has kept, if a member no longer has
+// them in memory. They come in the order of their keys, so a part that has read some of its keys
+// has a position with several revisions. After the last page it continues from memory.
+
+#include <utility>
+
+#include "base/assert.h"
+#include "base/coverage.h"
+#include "keyspace/history/pin_calls.h"
+#include "keyspace/watch/merged_watch.h"
+#include "keyspace/watch/position_span.h"
+
+namespace multiraft::keyspace {
+namespace {
+
+constexpr size_t kCatchUpPageBytes = 512 * limits::kKiB;
+/// Pages that a watch has asked for, and that its client has not taken yet.
+constexpr size_t kCatchUpPagesMax = 4;
+
+}  // namespace
+
+void MergedWatch::want_page(PartAt at) {
+  catch_ups_.push_back(at);
+  wake_soon();
+}
+
+void MergedWatch::ask_for_pages(bool with_changes) {
+  for (size_t turns = catch_ups_.size(); turns > 0 && open_pages_ < kCatchUpPagesMax && !error_;
+       --turns) {
+    const PartAt at = catch_ups_.front();
+    catch_ups_.pop_front();
+    const Part& part = at->second;
+    const std::optional<RevisionRange> target = target_of(at);
+    if (!with_changes && part.was_open) {
+      catch_ups_.push_back(at);
+    } else if (target && part.position >= target->highest && !part.progress) {
+      checkpoints_->closed.push_back(at);
+    } else {
+      ask_for_page(at, with_changes ? kCatchUpPageBytes : 0);
+    }
+  }
+}
+
+/// A page of no bytes only shows that the changes are there, which a watch must know before it
+/// opens.
+void MergedWatch::ask_for_page(PartAt at, size_t bytes_max) {
+  const Part& part = at->second;
+  RangeRequest request{.kind = RangeRequest::Kind::kChanges, .span = {at->first, part.end}};
+  request.changes = {.after = part.position.value_or(kv::Revision()), .bytes_max = bytes_max};
+  if (part.progress) {
+    request.span.start = part.progress->key;
+    request.changes.first_key_after = part.progress->key_through;
+    request.changes.through = part.progress->through;
+  } else if (const auto target = target_of(at); target && target->lowest == target->highest) {
+    request.changes.through = target->lowest;
+  }
+  ++open_pages_;
+  RangeCaller::Done keep = if_alive(lifetime_, [this, at](RangeReply reply) {
+    pages_.emplace_back(at, std::move(reply));
+    if (!hub_->is_stopped) wake_soon();
+  });
+  // A replica that is cut off would offer the same old revision for ever.
+  if (request.changes.through)
+    return read_pinned(*hub_->ranges, caller_, std::move(request), std::move(keep));
+  hub_->ranges->call(caller_, std::move(request), RangeCaller::Repeat::kAll, std::move(keep));
+}
+
+size_t MergedWatch::take_page(ChangeBatch& batch) {
+  const PartAt at = pages_.front().first;
+  RangeReply reply = std::move(pages_.front().second);
+  pages_.pop_front();
+  --open_pages_;
+  if (!reply.is_ok()) {
+    page_failed(at, reply.error());
+    return 0;
+  }
+  Part& part = at->second;
+  const auto answer = std::make_shared<const service::ChangesAnswer>(
+      std::get<service::ChangesAnswer>(std::get<RangeAnswer>(std::move(reply.result))));
+  const kv::ChangesPage& page = answer->page;
+  if (!part.progress && !reply.border.empty()) {
+    // The revision of the page says nothing about the keys of another range.
+    const auto rest = add_part(reply.border, part.end, part.position, part.was_open);
+    if (error_) return 0;
+    part.end = std::exchange(reply.border, {});
+    later(0, &MergedWatch::look_up, rest);
+  }
+  if (const auto target = target_of(at); target && page.through > target->lowest) {
+    if (!part.progress && (target->lowest == target->highest || part.position >= target->highest)) {
+      want_page(at);  // The page was requested before the cut, and goes too far.
+      return 0;
+    }
+    end_target();
+  }
+  MR_COVERAGE("watch: reads saved rows");
+  MR_ASSERT_MSG(!done_ || page.changes.empty(), "changes are read before the watch is open");
+  mark_open(part);
+  for (const kv::SavedChange& each : page.changes) {
+    const kv::Revision written = each.etag == each.revision ? kv::Revision() : each.etag;
+    batch.changes.push_back(
+        {each.revision, each.key, each.value, !each.etag, written, each.expires_at});
+  }
+  if (!page.changes.empty()) batch.owners.push_back(answer);
+  has_unreported_updates_ = true;
+  checkpoints_->advanced_at = hub_->clock.now();
+  if (page.next || !reply.border.empty()) {
+    part.retry.progress();
+    part.progress = {page.next.value_or(reply.border), page.next_after, page.through};
+    want_page(at);
+  } else {
+    if (page.through > part.position) part.retry.progress();
+    part.progress.reset();
+    part.position = page.through;
+    part.without_history = 0;
+    pause(at);
+  }
+  return service::bytes_of(page);
+}
+
+void MergedWatch::page_failed(PartAt at, const service::Error& error) {
+  Part& part = at->second;
+  const bool is_gone = error.reason == service::kSnapshotExpired;
+  if (!part.progress) {
+    // Other members may still have the changes in memory. If it is not known whether a feed has
+    // them, the history must not count as gone.
+    if (!is_gone) part.without_history = 0;
+    return later(0, &MergedWatch::ask_next, at);
+  }
+  const std::optional<int64_t> pause_ns = part.retry.next_pause_ns(hub_->clock.now());
+  if (!is_gone && pause_ns) return later(*pause_ns, &MergedWatch::want_page, at);
+  fail(is_gone ? history_is_gone() : error);
+}
+
+void MergedWatch::add_position(const std::string& start, const Part& part,
+                               WatchPosition& position) {
+  const kv::Revision before = part.position.value_or(kv::Revision());
+  position.emplace_hint(position.end(), start, part.progress ? part.progress->through : before);
+  if (!part.progress) return;
+  const std::string& key = part.progress->key;
+  position[key] = std::max(before, part.progress->key_through);
+  if (part.progress->key_through > before && key + '\0' != part.end) position[key + '\0'] = before;
+}
+
+}  // namespace multiraft::keyspace

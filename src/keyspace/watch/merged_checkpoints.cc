@@ -1,0 +1,147 @@
+// The part of MergedWatch that makes checkpoints. It makes a cut, and then delivers each part up to
+// exactly that position. A part that has a later change is closed, and is opened again at its
+// position after the checkpoint, so nothing has to be buffered.
+
+#include <algorithm>
+#include <utility>
+
+#include "base/coverage.h"
+#include "keyspace/watch/merged_watch.h"
+#include "keyspace/watch/position_span.h"
+
+namespace multiraft::keyspace {
+namespace {
+
+constexpr int64_t kFirstCutRetryNs = 10 * env::kMillisecond;
+constexpr int kCutRetryDoublingsMax = 7;
+constexpr int64_t kFirstNudgeNs = 2 * env::kMillisecond;
+constexpr int64_t kNudgeNsMax = 250 * env::kMillisecond;
+/// Closed parts do not wait longer than this for a part that delivers nothing.
+constexpr int64_t kTargetPatienceNs = 3 * env::kSecond;
+
+}  // namespace
+
+void MergedWatch::make_checkpoints(int64_t interval_ns, std::string start, std::string end) {
+  checkpoints_.emplace();
+  checkpoints_->interval_ns = std::max(interval_ns, kCheckpointNsMin);
+  checkpoints_->plan = std::make_shared<CutPlan>(CutPlan{std::move(start), std::move(end), true});
+  // The position of the cut covers what was read until now, but perhaps not what is read later.
+  checkpoints_->plan->on_last_round =
+      if_alive(lifetime_, [this] { checkpoints_->is_frozen = true; });
+}
+
+void MergedWatch::wake_at(env::MonotonicTime time) {
+  if (hub_->is_stopped || (checkpoints_->alarm && *checkpoints_->alarm <= time)) return;
+  checkpoints_->alarm = time;
+  hub_->executor.run_at(time, if_alive(lifetime_, [this, time] {
+                          if (checkpoints_->alarm == time) checkpoints_->alarm.reset();
+                          wake_soon();
+                        }));
+}
+
+/// Only a reader gets here, so a client that does not read causes no cuts.
+void MergedWatch::advance_checkpoint(ChangeBatch& batch) {
+  Checkpoints& state = *checkpoints_;
+  const env::MonotonicTime now = hub_->clock.now();
+  if (!batch.changes.empty()) {
+    state.is_wanted = true;
+    state.advanced_at = now;
+  }
+  if (state.target && has_reached_target()) {
+    batch.checkpoint = state.target->time;
+    state.is_wanted = false;
+    end_target();
+  } else if (state.target && now - state.advanced_at > kTargetPatienceNs) {
+    MR_COVERAGE("checkpoint: a part does not reach its target");
+    end_target();
+  }
+  if (state.target) {
+    if (now >= state.nudge_at) nudge_parts(now);
+    wake_at(state.nudge_at);
+  } else if (state.is_wanted && !state.is_cutting) {
+    now >= state.cut_at ? begin_cut() : wake_at(state.cut_at);
+  }
+}
+
+void MergedWatch::begin_cut() {
+  checkpoints_->is_cutting = true;
+  const env::MonotonicTime began = hub_->clock.now();
+  hub_->cuts->attempt(
+      caller_, checkpoints_->plan, if_alive(lifetime_, [this, began](Routed<Cut> reply) {
+        if (hub_->is_stopped) return;
+        Checkpoints& state = *checkpoints_;
+        const env::MonotonicTime now = hub_->clock.now();
+        state.is_cutting = state.is_frozen = false;
+        if (reply.is_ok()) {
+          state.target = std::get<Cut>(std::move(reply.result));
+          state.reached_until = state.plan->start;
+          state.cut_at = began + state.interval_ns;
+          state.advanced_at = state.nudge_at = now;
+          state.nudge_ns = kFirstNudgeNs;
+        } else {
+          state.cut_at =
+              now + (kFirstCutRetryNs << std::min(state.plan->failures - 1, kCutRetryDoublingsMax));
+        }
+        wake_soon();
+      }));
+}
+
+std::optional<RevisionRange> MergedWatch::target_of(PartAt at) const {
+  if (!checkpoints_ || !checkpoints_->target) return std::nullopt;
+  return revisions_within(checkpoints_->target->position, at->first, at->second.end);
+}
+
+/// Positions only grow, so each part is passed once.
+bool MergedWatch::has_reached_target() {
+  std::string& until = checkpoints_->reached_until;
+  for (auto at = std::prev(parts_.upper_bound(until)); at != parts_.end(); ++at) {
+    if (at->second.position >= target_of(at)->highest) continue;
+    until = at->first;
+    return false;
+  }
+  return true;
+}
+
+/// A part reports entries that change none of its keys only every few seconds, unless it is asked.
+void MergedWatch::nudge_parts(env::MonotonicTime now) {
+  Checkpoints& state = *checkpoints_;
+  for (auto at = std::prev(parts_.upper_bound(state.reached_until)); at != parts_.end(); ++at) {
+    const Part& part = at->second;
+    if (!part.is_open || part.position >= target_of(at)->highest) continue;
+    sources_.at(part.node).parts->report_position(part.attempt);
+    wake_soon();
+  }
+  state.nudge_at = now + state.nudge_ns;
+  state.nudge_ns = std::min(2 * state.nudge_ns, kNudgeNsMax);
+}
+
+bool MergedWatch::stop_at_target(PartAt at, PartUpdate& update) {
+  const std::optional<RevisionRange> target = update.changes.empty() ? std::nullopt : target_of(at);
+  if (!target) return false;
+  for (auto change = update.changes.begin(); change != update.changes.end(); ++change) {
+    if (change->revision <= target->lowest) continue;
+    if (change->revision > target->highest) {
+      update.changes.erase(change, update.changes.end());
+      update.through = target->highest;
+      update.kind = PartUpdate::Kind::kChanges;
+      return true;
+    }
+    const std::string key(change->key);
+    if (change->revision >
+        revisions_within(checkpoints_->target->position, key, key + '\0').lowest) {
+      // The ranges of the cut have merged since, and one position cannot stop at both revisions.
+      MR_COVERAGE("checkpoint: a part has two targets");
+      end_target();
+      return false;
+    }
+  }
+  return false;
+}
+
+void MergedWatch::end_target() {
+  checkpoints_->target.reset();
+  for (const PartAt at : std::exchange(checkpoints_->closed, {}))
+    later(0, &MergedWatch::look_up, at);
+}
+
+}  // namespace multiraft::keyspace

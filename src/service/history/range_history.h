@@ -1,0 +1,96 @@
+#pragma once
+// What the replicas of one node contribute to cuts and feeds (keyspace/history/README.md). It
+// follows the rules of Service for threads and callbacks.
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "service/service.h"
+
+namespace multiraft::service {
+
+/// One round of a cut, for all ranges of a span that have a replica on a node.
+struct CutRequest {
+  /// The numbers are sent between nodes.
+  enum class Stage : uint8_t {
+    kSurvey,  ///< Only describes the ranges. It delays nothing and does not wait.
+    /// Holds writes, except those that end transactions, and waits until no lock is left.
+    kDrain,
+    kHold,  ///< Holds all writes, and waits until the earlier ones are applied.
+    /// Confirms that the span has not changed after Range::since, and ends the hold.
+    kCheck,
+    kRelease,  ///< Ends the hold, and reports nothing.
+  };
+  struct Range {
+    static constexpr size_t kEncodedBytesMin = 25;
+    GroupId id;
+    /// For kCheck: this node has reported as its leader. Otherwise only its term is of interest.
+    bool leads = false;
+    uint64_t version = 0;  ///< For kCheck.
+    kv::Revision since{};  ///< For kCheck. 0: earlier changes do not matter.
+  };
+
+  Stage stage = Stage::kSurvey;
+  uint64_t attempt = 0;  ///< Names its holds.
+  std::string start;
+  std::string end;             ///< Empty: the end of the keyspace.
+  std::string tenant{};        ///< Whose share of the time for holds is used.
+  bool is_checkpoint = false;  ///< It leaves half of that share to snapshots.
+  int64_t hold_ns = 0;         ///< How long a hold lasts at most, and how long a stage may wait.
+  uint64_t feed = 0;           ///< For kSurvey: also describes the pins of this feed.
+  std::vector<Range> ranges{};
+};
+
+struct RangeReport {
+  static constexpr size_t kEncodedBytesMin = 25;
+  /// The numbers are sent between nodes.
+  enum class State : uint8_t {
+    kFollows,  ///< The replica does not lead. The report ends after this field.
+    kIdle,     ///< It hibernates without locks, so it needs no hold.
+    kReady,
+    kLocked,    ///< Transactions are changing keys of the span.
+    kStuck,     ///< One of them has held its locks for too long.
+    kClosed,    ///< A restore has closed keys of the span.
+    kNoBudget,  ///< Holds have delayed its writes for as long as they may.
+    kChanged,   ///< The span or the range has changed, or the stage took too long.
+  };
+
+  GroupId range;
+  ReplicaId replica;
+  Term term;
+  State state = State::kFollows;
+  uint64_t version = 0;
+  std::string start{};  ///< The part of the span that the range owns.
+  std::string end{};
+  kv::Revision revision{};
+  // -- For kCheck. A majority of each set must confirm the term.
+  std::vector<ReplicaId> voters{};
+  std::vector<ReplicaId> outgoing_voters{};
+  // -- For CutRequest::feed.
+  kv::Revision pinned_at{};  ///< The lowest revision of its parts; 0: the feed is lost.
+  bool may_release = false;  ///< An acknowledgement could free saved rows, or join parts.
+};
+
+struct ChangesAnswer {
+  kv::ChangesPage page;
+  std::shared_ptr<const MemoryCharge> charge;  ///< Counts the page while it is in use.
+};
+
+/// The memory of a page.
+size_t bytes_of(const kv::ChangesPage& page);
+
+class RangeHistory {
+ public:
+  virtual ~RangeHistory() = default;
+
+  /// Ranges without a usable replica here get no report.
+  virtual void take_part(CutRequest request, Callback<void(std::vector<RangeReport>)> done) = 0;
+  /// Reads one page of the changes that a feed has kept. kSnapshotExpired if none has.
+  virtual void read_changes(const Caller& caller, GroupId range, kv::ChangesRequest request,
+                            const ReadOptions& options,
+                            Callback<void(Reply<ChangesAnswer>)> done) = 0;
+};
+
+}  // namespace multiraft::service
