@@ -15,6 +15,7 @@
 #include "kv/txn/step.h"
 #include "nodes/node_table.h"
 #include "service/admitted_write.h"
+#include "service/history/write_holds.h"
 #include "service/txn/kept_views.h"
 #include "service/txn/lock_queue.h"
 #include "upkeep/expiry_sweeper.h"
@@ -83,6 +84,7 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine) 
     if (age_s >= nodes::SelfReport::kOldLockSeconds) report.old_lock_s = age_s;
     report.set_aside_copies = node_.controller().set_aside().count();
     report.initial_group = usage_probe_.usage();
+    report.history = pin_keeper_.report();
   };
   options.serve_keys = std::bind_front(&KvNode::serve_keys, this);
   options.serve_pace = [this](NodeId from, std::string_view notice) -> Result<SharedBytes> {
@@ -90,7 +92,8 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine) 
     return pace_exchange_->serve(from, notice);
   };
   options.replica_events = {std::bind_front(&etcd::Stores::on_leadership, stores_.get()),
-                            std::bind_front(&etcd::Stores::on_applied, stores_.get())};
+                            std::bind_front(&etcd::Stores::on_applied, stores_.get()),
+                            std::bind_front(&upkeep::PinKeeper::on_progress, &pin_keeper_)};
   const uint64_t buffer_bytes = options.host.buffer_bytes;
   const int64_t election_ns = options.host.election_ns;
   const int64_t request_timeout_ns = options.host.request_timeout_ns;
@@ -112,6 +115,8 @@ void KvNode::connect_engine(NodeOptions& options) {
   host.engines = {engine_.get()};
   host.increases_state_size = [](GroupId, std::string_view command) { return kv::grows(command); };
   host.is_vital = &is_vital_command;
+  context_.holds = std::make_shared<service::WriteHolds>(env_.clock());
+  host.write_gate = context_.holds.get();
   host.is_awaited = [this](GroupId group, StateMachine&) {
     return watch_feed_.is_watched(group) || stores_->service_of(group) != nullptr;
   };
@@ -174,6 +179,10 @@ void KvNode::start_upkeep() {
   upkeep::RangeSizerOptions sizer = options_.sizer;
   sizer.node = options_.id;
   ranges_.start(std::move(sizer), host, node_.controller());
+  pin_keeper_.start(
+      {options_.id, options_.history_bytes_max, [this] { return node_.controller().view(); },
+       &node_.reports(), &node_.cluster_clock(), &env_.event_log()},
+      host);
   comparer_.start(host, env_.clock());
   usage_probe_.start(host, env_.clock(), watch_feed_);
 }
@@ -191,6 +200,7 @@ void KvNode::stop_upkeep() {
   sweeper_.reset();
   balancer_.reset();
   ranges_.stop();
+  pin_keeper_.stop();
   comparer_.stop();
   usage_probe_.stop();
 }
@@ -328,6 +338,11 @@ KvNodeStats KvNode::stats() const {
   stats.led_ranges = ranges_.metrics();
   stats.transactions = transactions_.stats(
       kv::WallTime(static_cast<uint64_t>(context_.clock->wall_ns() / env::kMillisecond)));
+  stats.pins = pin_keeper_.metrics();
+  for (const auto& router : routers_) {
+    stats.cuts += router->cuts();
+    stats.failed_cuts += router->failed_cuts();
+  }
   stats.states_equal = comparer_.equal();
   stats.states_different = comparer_.different();
   node_.controller().view()->for_each_group([&](const registry::GroupRecord& group) {

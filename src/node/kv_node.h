@@ -29,6 +29,7 @@
 #include "service/node_service.h"
 #include "service/watch/watch_feed.h"
 #include "upkeep/feed_tap.h"
+#include "upkeep/pins/pin_keeper.h"
 #include "upkeep/range_upkeep.h"
 #include "upkeep/state_comparer.h"
 
@@ -65,6 +66,7 @@ struct KvNodeOptions {
   size_t held_bytes_per_worker_max = 256 * limits::kMiB;
   size_t held_bytes_max = SIZE_MAX;
   size_t lock_bytes_max = 64 * limits::kMiB;  ///< For the locks of transactions in all replicas.
+  uint64_t history_bytes_max = 1'024 * limits::kMiB;  ///< For the saved rows of one range.
   size_t read_threads_max = 16;  ///< Reads of clients that may wait for the disk at a time.
   keyspace::RouterOptions router;
   etcd::StoresOptions stores;
@@ -85,6 +87,9 @@ struct KvNodeStats {
   uint64_t states_different = 0;
   uint64_t groups_differing = 0;  ///< In the whole cluster.
   keyspace::TransactionStats transactions;
+  upkeep::PinMetrics pins;
+  uint64_t cuts = 0;
+  uint64_t failed_cuts = 0;
 };
 
 /// What the work in progress holds at present, on all workers.
@@ -163,6 +168,7 @@ class KvNode {
   UsageProbe usage_probe_;
   upkeep::RangeUpkeep ranges_;
   upkeep::FeedTap feed_tap_{ranges_.meter(), comparer_, watch_feed_};
+  upkeep::PinKeeper pin_keeper_;
   mutable keyspace::Transactions transactions_;
   const std::unique_ptr<etcd::Stores> stores_;
   std::unique_ptr<kv::KvEngine> engine_;  ///< After the objects it reports to.

@@ -57,6 +57,22 @@ TEST(SelfReport, NewerFields_AreAppendedToTheFieldsOfOlderNodes) {
   EXPECT_EQ(decode_self_report(encode(report)), report);
 }
 
+TEST(SelfReport, History_FollowsAllFieldsThatOlderNodesRead) {
+  using std::string_literals::operator""s;
+  SelfReport report = sample_report();
+  report.history = {1, {{2, 3, 4, true, 5}}, {{NodeId(6), 7, 8}}};
+  const std::string golden =
+      "\1\0\0\0\0\0\0\0"
+      "\1\0\0\0\2\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\4\0\0\0\0\0\0\0\1\1\5\0\0\0\0\0\0\0"
+      "\1\0\0\0\6\0\0\0\0\0\0\0\7\0\0\0\0\0\0\0\10\0\0\0\0\0\0\0"s;
+  const std::string older_fields = encode(sample_report()) + std::string(35, '\0');
+  EXPECT_EQ(encode(report), older_fields + golden);
+  EXPECT_EQ(decode_self_report(older_fields + golden), report);
+  for (size_t size = 1; size < golden.size(); ++size) {
+    EXPECT_FALSE(decode_self_report(older_fields + golden.substr(0, size))) << size;
+  }
+}
+
 TEST(SelfReport, FullList_SaysNothingOfLaterGroups) {
   SelfReport report;
   for (uint64_t i = 1; i <= SelfReport::kLeaderlessMax; ++i) report.leaderless.emplace_back(2 * i);

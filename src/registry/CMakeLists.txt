@@ -17,4 +17,5 @@ mr_test(registry_test
           registry_placement_test.cc registry_ranges_test.cc registry_recovery_test.cc registry_test.cc
           registry_comparisons_test.cc registry_users_test.cc registry_stores_test.cc
           registry_keys_test.cc registry_zones_test.cc registry_requesters_test.cc
+          registry_feeds_test.cc
   DEPS mr_registry mr_env_sim absl::strings rapidcheck rapidcheck_gtest)

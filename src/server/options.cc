@@ -134,6 +134,9 @@ ABSL_FLAG(uint32_t, log_segment_mb, 0,
           "size of a log file in MiB, 13 to 1024 (less means 13); 0: based on the disk size");
 ABSL_FLAG(uint32_t, range_max_mb, 128,
           "MiB of compressed data above which a range is split automatically; 0: never");
+ABSL_FLAG(uint32_t, history_max_mb, 1024,
+          "MiB of old values that one range keeps for snapshots and feeds, before it drops the "
+          "oldest of them; 0: only the disk limits them");
 ABSL_FLAG(uint32_t, split_ops, 10000,
           "reads and writes per second at which a range is split automatically; 0: never");
 ABSL_FLAG(std::string, placement, "on", "balance ranges and replace dead nodes: on or off");
@@ -460,6 +463,7 @@ Status check(ServerOptions& o) {
   o.log_keep_entries = absl::GetFlag(FLAGS_log_keep_entries);
   MR_RETURN_IF_ERROR(read_size(FLAGS_engine_table_kb, 4, 262'144, o.engine_table_bytes, kKiB));
   MR_RETURN_IF_ERROR(read_limit(FLAGS_range_max_mb, o.range_bytes_max));
+  MR_RETURN_IF_ERROR(read_limit(FLAGS_history_max_mb, o.history_bytes_max));
   o.split_ops_per_s = absl::GetFlag(FLAGS_split_ops);
   MR_RETURN_IF_ERROR(read_placement(o));
   MR_RETURN_IF_ERROR(read_size(FLAGS_log_keep_mb, 0, 1'048'576, o.log_keep_bytes, kMiB));

@@ -65,9 +65,10 @@ struct ServerOptions {
   bool lease_reads = false;        ///< Reads use the lease unless they ask for something else.
   uint64_t snapshot_bytes_per_second = 0;  ///< 0: no limit.
   uint64_t memory_bytes = 0;               ///< What the node plans with. 0: all that it may use.
-  uint64_t cache_bytes = 0;      ///< Size of the engine's block cache. 0: depends on the memory.
-  uint64_t range_bytes_max = 0;  ///< 0: ranges are not split by size.
-  uint64_t split_ops_per_s = 0;  ///< 0: ranges are not split by load.
+  uint64_t cache_bytes = 0;        ///< Size of the engine's block cache. 0: depends on the memory.
+  uint64_t range_bytes_max = 0;    ///< 0: ranges are not split by size.
+  uint64_t split_ops_per_s = 0;    ///< 0: ranges are not split by load.
+  uint64_t history_bytes_max = 0;  ///< For the saved rows of one range. 0: no limit.
   bool placement = true;
   bool repair_groups = false;
   bool merge = false;

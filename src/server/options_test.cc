@@ -155,6 +155,7 @@ TEST_F(Options, Mistake_IsNamed) {
       {"-cache_mb=8192", "memory of 1024 MiB"},
       {"-cache_mb=268435456", "268435456 bytes, write 256"},
       {"-range_max_mb=134217728", "134217728 bytes, write 128"},
+      {"-history_max_mb=1073741824", "1073741824 bytes, write 1024"},
       {"-snapshot_mb_per_s=67108864", "67108864 bytes, write 64"},
       {"-move_mb_per_s=67108864", "67108864 bytes, write 64"},
       {"-log_keep_mb=67108864", "67108864 bytes, write 64"},

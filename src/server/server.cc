@@ -173,6 +173,8 @@ node::KvNodeOptions ServerImpl::kv_node_options() {
   options.watch_history.bytes_per_node = memory_.bytes(Budget::kWatchHistory);
   options.sizer.limits = {options_.range_bytes_max, options_.split_ops_per_s};
   options.sizer.thread_busy_ns = env::thread_busy_ns;
+  options.history_bytes_max =
+      options_.history_bytes_max != 0 ? options_.history_bytes_max : UINT64_MAX;
   options.balance_interval_ns = options_.balance_leaders_s * env::kSecond;
   options.compare_interval_ns = options_.compare_interval_ns;
   options.held_bytes_max = memory_.bytes(Budget::kRequests);

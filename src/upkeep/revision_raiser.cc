@@ -6,6 +6,7 @@
 #include "kv/command.h"
 #include "kv/reader_of.h"
 #include "kv/revision_floor.h"
+#include "upkeep/pins/history_use.h"
 
 namespace multiraft::upkeep {
 namespace {
@@ -61,32 +62,35 @@ void RevisionRaiser::read(GroupId group) {
              [then = std::move(then)](const host::ReadPermit& permit) mutable {
                if (!permit.status) return then(Found{permit.status});
                const kv::RangeDescriptor range = kv::reader_of(*permit.state_machine)->descriptor();
-               then(Found{Status::ok(), range.kind == kv::RangeDescriptor::Kind::kStore,
-                          range.revision_at(permit.applied_index), range.last_child});
+               then(Found{Status::ok(), range.revision_at(permit.applied_index), range});
              });
 }
 
 void RevisionRaiser::raise(GroupId group, const Found& found) {
   if (!found.status) return end_group(group, found.status);
   // If the nodes were given different times, they would otherwise outbid each other forever.
-  if (found.is_store || loaded_.contains(group) ||
+  if (found.range.kind == kv::RangeDescriptor::Kind::kStore || loaded_.contains(group) ||
       kv::follows_copy_floor(found.revision, options_.restored_ms)) {
     done_.insert(group);
-    if (found.last_child) children_.insert(found.last_child);
+    if (found.range.last_child) children_.insert(found.range.last_child);
     return end_group(group, Status::ok());
   }
+  // A consumer may have seen writes that the copies lack, and must not continue from its position.
+  // The pins go first, one per round, because a raised group is not looked at again.
+  const kv::Pins& pins = found.range.pins;
   const kv::Revision floor = kv::copy_floor(found.revision, options_.restored_ms);
-  auto loaded = [this, group](const host::WriteResult& result) {
+  SharedBytes command = pins.empty() ? kv::encode_load({std::min(floor, kv::kLoadFloorMax)})
+                                     : encode_pin_drop(PinName::of(pins.parts()[0]), found.range);
+  auto written = [this, group, is_load = pins.empty()](const host::WriteResult& result) {
     if (!result.status) return end_group(group, result.status);
     if (result.result.code != static_cast<uint64_t>(kv::ResultCode::kApplied)) {
       return end_group(group, {StatusCode::kUnavailable, "the range is being merged"});
     }
     // The next round reads it again, to see whether it has split just before.
-    loaded_.insert(group);
+    if (is_load) loaded_.insert(group);
     end_group(group, Status::ok());
   };
-  host_.write(group, kv::encode_load({std::min(floor, kv::kLoadFloorMax)}), executor_,
-              if_alive(*lifetime_, std::move(loaded)));
+  host_.write(group, std::move(command), executor_, if_alive(*lifetime_, std::move(written)));
 }
 
 void RevisionRaiser::end_group(GroupId group, const Status& status) {

@@ -1,7 +1,8 @@
 #pragma once
 // After the state directories of a cluster were replaced by copies, raises the revisions of the
 // ranges and explicit groups that have a replica on this node above all that were issued before.
-// That also ends their watch histories. Stores count revisions of their own, and are left out.
+// That also ends their watch histories, and it drops their pins. Stores count revisions of their
+// own, and are left out.
 //
 // Every node runs one, and serves no keys until it has finished. It keeps nothing on disk: after a
 // crash it starts again, and finds the groups that are raised already (kv/revision_floor.h).
@@ -15,6 +16,7 @@
 
 #include "base/lifetime.h"
 #include "host/node_host.h"
+#include "kv/range_descriptor.h"
 #include "kv/types.h"
 
 namespace multiraft::upkeep {
@@ -41,9 +43,8 @@ class RevisionRaiser {
  private:
   struct Found {
     Status status;
-    bool is_store = false;
     kv::Revision revision{};
-    GroupId last_child{};
+    kv::RangeDescriptor range{};
   };
   struct Round {
     std::vector<GroupId> left;

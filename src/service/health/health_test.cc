@@ -78,6 +78,32 @@ TEST_F(HealthTest, AllIsWell_ToleratesOneFailure) {
   for (uint64_t node = 1; node <= 3; ++node) EXPECT_THAT(stop(node).reasons, IsEmpty());
 }
 
+TEST_F(HealthTest, Feed_AddsUpTheReportsOfAllLeaders) {
+  apply_(registry::PutFeed{"billing"});
+  const uint64_t number = apply_.view().feeds()->at(0).number;
+  said_[1].history.feeds = {{number, 100, 7}, {number + 1, 5, 5, true, 1}};
+  said_[2].history.feeds = {{number, 20, 9}};
+  EXPECT_THAT(reasons(), IsEmpty());
+  EXPECT_EQ(assess().feeds.at(0).history_bytes, 120u);
+  said_[1].history.feeds[0].is_lagging = true;
+  EXPECT_EQ(assess().problems.at(0).code.name(), "feed_lagging");
+  EXPECT_THAT(reasons(), ElementsAre(HasSubstr("billing (9 s behind)")));
+}
+
+TEST_F(HealthTest, LostFeed_IsReportedUntilItIsPinnedAgain_EvenByAnOldReport) {
+  apply_(registry::PutFeed{"billing"});
+  const registry::FeedPinned pinned{apply_.view().feeds()->at(0).number};
+  said_[2].history.feeds = {{.number = pinned.number, .lost_after = 0}};
+  EXPECT_THAT(reasons(), ElementsAre(HasSubstr("creation was interrupted: billing")));
+  apply_(pinned);
+  EXPECT_THAT(reasons(), IsEmpty());
+  said_[2].history.feeds[0].lost_after = 1;
+  EXPECT_EQ(assess().status(), "degraded");
+  EXPECT_THAT(reasons(), ElementsAre(HasSubstr("get 410: billing")));
+  apply_(pinned);
+  EXPECT_THAT(reasons(), IsEmpty());
+}
+
 TEST_F(HealthTest, OneNodeIsDead_IsDegraded) {
   nodes_[2].dead = true;
   EXPECT_EQ(assess().status(), "degraded");

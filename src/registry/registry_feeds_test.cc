@@ -1,0 +1,147 @@
+#include <absl/strings/escaping.h>
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "base/limits.h"
+#include "registry/codec.h"
+#include "registry/testing/commands.h"
+
+namespace multiraft::registry {
+namespace {
+
+class RegistryFeeds : public ::testing::Test {
+ protected:
+  void SetUp() override { apply_(testing::bootstrap()); }
+
+  FeedRecord feed(const std::string& name) const {
+    const FeedRecord* const found = find_feed(*apply_.view().feeds(), name);
+    return found != nullptr ? *found : FeedRecord();
+  }
+  std::string state(RegistryWriter::Purpose purpose = RegistryWriter::Purpose::kSnapshot) {
+    RegistryWriter writer(apply_.registry.share(), purpose);
+    std::string all;
+    std::string piece;
+    for (writer.next(1, piece); !piece.empty(); writer.next(1, piece)) all += piece;
+    return all;
+  }
+  static std::string hex_of(const RegistryCommand& command) {
+    return absl::BytesToHexString(std::string(encode_command(command).view()));
+  }
+
+  testing::Applied apply_;
+};
+
+TEST_F(RegistryFeeds, RepeatedCreation_ChangesOnlyTheUser) {
+  ASSERT_TRUE(apply_(PutFeed{"billing", "a", "b", "shop", 5}).changed);
+  FeedRecord expected = feed("billing");
+  EXPECT_FALSE(apply_(PutFeed{"billing", "a", "b", "shop", 6}).changed);
+  EXPECT_EQ(apply_(PutFeed{"billing", "a", "", "shop"}).code, RegistryCode::kConflict);
+  EXPECT_TRUE(apply_(PutFeed{"billing", "a", "b", "", 7}).changed);
+  expected.user.clear();
+  EXPECT_EQ(feed("billing"), expected);
+}
+
+TEST_F(RegistryFeeds, Creation_EndsWithThePinning_OrAfterAMinute) {
+  apply_(PutFeed{"f", "", "", "", 1'000});
+  EXPECT_TRUE(feed("f").is_being_created(0));
+  EXPECT_TRUE(feed("f").is_being_created(60'999));
+  EXPECT_FALSE(feed("f").is_being_created(61'000));
+  apply_(FeedPinned{feed("f").number});
+  EXPECT_FALSE(feed("f").is_being_created(1'000));
+}
+
+TEST_F(RegistryFeeds, Number_IsNotReusedWithTheName) {
+  apply_(PutFeed{"f"});
+  const uint64_t first = feed("f").number;
+  EXPECT_EQ(first, apply_.view().lasting_version());
+  EXPECT_TRUE(apply_(DeleteFeed{"f"}).changed);
+  EXPECT_EQ(apply_(DeleteFeed{"f"}).code, RegistryCode::kNotFound);
+  apply_(PutFeed{"f"});
+  EXPECT_GT(feed("f").number, first);
+  EXPECT_EQ(apply_(FeedPinned{first}).code, RegistryCode::kNotFound);
+}
+
+TEST_F(RegistryFeeds, RestoredRegistry_KeepsItsFeeds_AndHasPassedThoseThatItMissed) {
+  apply_(PutFeed{"kept"});
+  const FeedRecord kept = feed("kept");
+  const RestoreRegistry restore{NodeId(1), testing::uuid_of(1),
+                                restored_replica(apply_.view(), NodeId(1)), state()};
+  apply_.index += 1'000'000;
+  apply_(PutFeed{"missed"});
+  const uint64_t missed = feed("missed").number;
+  apply_ = {};
+  ASSERT_TRUE(apply_(restore).is_ok());
+  EXPECT_THAT(*apply_.view().feeds(), ::testing::ElementsAre(kept));
+  EXPECT_GT(apply_.view().lasting_version(), missed);
+  apply_(PutFeed{"new"});
+  EXPECT_GT(feed("new").number, missed);
+}
+
+TEST_F(RegistryFeeds, BadNameSpanOrUser_IsRefused) {
+  const std::string too_long(limits::kKeyBytesMax + 1, 'k');
+  for (const PutFeed& command :
+       {PutFeed{""}, PutFeed{".f"}, PutFeed{"a/b"}, PutFeed{std::string(65, 'f')},
+        PutFeed{"f", "b", "b"}, PutFeed{"f", too_long}, PutFeed{"f", "", too_long},
+        PutFeed{"f", "", "", "no name"}}) {
+    EXPECT_EQ(apply_(command).code, RegistryCode::kInvalid) << command.name;
+  }
+  EXPECT_TRUE(apply_(PutFeed{"9a._-Z" + std::string(58, 'f'), "", "", "admin"}).is_ok());
+}
+
+TEST_F(RegistryFeeds, NumberOfFeeds_IsLimited) {
+  for (size_t i = 0; i < kFeedsMax; ++i) ASSERT_TRUE(apply_(PutFeed{std::to_string(i)}).is_ok());
+  EXPECT_EQ(apply_(PutFeed{"more"}).code, RegistryCode::kExhausted);
+  EXPECT_TRUE(apply_(PutFeed{"0", "", "", "shop"}).changed);
+}
+
+TEST_F(RegistryFeeds, SizeOfAllBoundaries_IsLimited) {
+  const std::string start(limits::kKeyBytesMax, 'k');
+  for (size_t i = 0; i < kFeedSpanBytesMax / start.size(); ++i) {
+    ASSERT_TRUE(apply_(PutFeed{std::to_string(i), start}).is_ok());
+  }
+  EXPECT_EQ(apply_(PutFeed{"more", "k"}).code, RegistryCode::kExhausted);
+}
+
+TEST_F(RegistryFeeds, OlderCluster_OrRemovedUser_CannotCreateOne) {
+  const CheckedCommand checked{{"ann"}, std::string(encode_command(PutFeed{"f"}).view())};
+  EXPECT_EQ(apply_(checked).code, RegistryCode::kDenied);
+  apply_ = {};
+  apply_(testing::bootstrap(1, 1, {1, 4}));
+  EXPECT_EQ(apply_(PutFeed{"f"}).code, RegistryCode::kConflict);
+}
+
+TEST_F(RegistryFeeds, Commands_HaveTheDocumentedBytes) {
+  EXPECT_EQ(hex_of(PutFeed{"f", "a", "b", "u", 9}),
+            "0135"
+            "0100000066010000006101000000620100000075"
+            "0900000000000000");
+  EXPECT_EQ(hex_of(DeleteFeed{"f"}), "01360100000066");
+  EXPECT_EQ(hex_of(FeedPinned{7}), "01370700000000000000");
+}
+
+TEST_F(RegistryFeeds, Snapshot_EndsWithTheFeeds_AndABackupHasNone) {
+  const size_t bytes_without = state().size();
+  apply_(PutFeed{"f", "a", "b", "u", 9});
+  apply_(FeedPinned{3});
+  EXPECT_EQ(absl::BytesToHexString(state().substr(bytes_without)),
+            "01000000"
+            "01000000660300000000000000"
+            "010000006101000000620100000075"
+            "09000000000000000100000000000000");
+  EXPECT_EQ(*RegistryReader::read(state())->feeds(), *apply_.view().feeds());
+  apply_(SetNodeLabels{NodeId(1), testing::uuid_of(1), "zone=a"});
+  EXPECT_TRUE(RegistryReader::read(state(RegistryWriter::Purpose::kBackup))->feeds()->empty());
+}
+
+TEST_F(RegistryFeeds, SnapshotWithImpossibleFeeds_IsRefused) {
+  for (const FeedTable& feeds : {FeedTable{}, FeedTable{{"f", 0}}, FeedTable{{"/", 1}},
+                                 FeedTable{{"b", 1}, {"a", 2}}, FeedTable{{"a", 1}, {"b", 1}}}) {
+    EXPECT_FALSE(RegistryReader::read(state() + encode_fields(feeds)));
+  }
+  EXPECT_TRUE(RegistryReader::read(state() + encode_fields(FeedTable{{"a", 2}, {"b", 1}})));
+}
+
+}  // namespace
+}  // namespace multiraft::registry

@@ -1,0 +1,66 @@
+#include "upkeep/pins/history_survey.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "base/sorted_ids.h"
+
+namespace multiraft::upkeep {
+
+void HistorySurvey::add(GroupId id, const PinnedRange& range) {
+  for (const kv::Pin& pin : range.descriptor.pins.parts()) {
+    if (!pin.is_feed()) snapshots_.insert(PinName::of(pin));
+  }
+  for (const auto& [number, pinnings] : range.lost) {
+    std::optional<uint64_t>& lost_after = feeds_[number].lost_after;
+    lost_after = std::max(lost_after.value_or(0), pinnings);
+  }
+  if (range.use.bytes() == 0) return;
+  LedHistory history{id, {options_.node}, range.use.bytes(), {}};
+  if (const registry::GroupRecord* const record = view_.group(id)) {
+    for (const auto& member : record->members) {
+      if (!member.leaving) insert_id(history.members, member.replica.node());
+    }
+  }
+  // Several pins may fill a range together, and then the one that would go first is at risk too.
+  const uint64_t half = options_.range_bytes_max / 2;
+  const std::optional<PinName> first =
+      range.use.bytes() > half ? first_to_go(range.use.holders()) : std::nullopt;
+  for (const auto& [pin, held] : range.use.holders()) {
+    const kv::WallTime since = range.times.time_of(kv::Revision(held.oldest), now_);
+    history.holders[pin] = {held.bytes, since.value};
+    if (!pin.is_feed) continue;
+    nodes::HistoryReport::Feed& feed = feeds_[pin.id];
+    feed.bytes += held.bytes;
+    feed.lag_seconds = std::max(feed.lag_seconds, (now_.value - since.value) / 1'000);
+    feed.is_lagging |= held.bytes > half || pin == first;
+  }
+  histories_.push_back(std::move(history));
+}
+
+HistorySurvey::Result HistorySurvey::finish(uint64_t node_bytes_max) {
+  Result result;
+  result.report.node_bytes_max = node_bytes_max;
+  result.snapshots = snapshots_.size();
+  std::vector<std::shared_ptr<const nodes::ReportTable::Entry>> entries;  // They own the reports.
+  std::map<NodeId, const nodes::HistoryReport*> reports{{options_.node, &result.report}};
+  for (const registry::NodeRecord& node : view_.nodes()) {
+    if (auto entry = options_.reports->find(node.id)) {
+      reports.emplace(node.id, &entry->report.history);
+      entries.push_back(std::move(entry));
+    }
+  }
+  result.space = divide_space(options_.node, histories_, reports);
+  result.report.shares = result.space.shares;
+  for (const PinName& pin : result.space.endangered) {
+    if (pin.is_feed) feeds_[pin.id].is_lagging = true;
+  }
+  for (auto& [number, feed] : feeds_) {
+    feed.number = number;
+    result.report.feeds.push_back(feed);
+  }
+  return result;
+}
+
+}  // namespace multiraft::upkeep

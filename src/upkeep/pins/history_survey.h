@@ -1,0 +1,40 @@
+#pragma once
+// Adds up what the ranges that this node leads hold, for its report and for the limits of nodes.
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <vector>
+
+#include "upkeep/pins/node_space.h"
+#include "upkeep/pins/pin_keeper.h"
+#include "upkeep/pins/pinned_range.h"
+
+namespace multiraft::upkeep {
+
+/// For one round of the pin keeper. The arguments of the constructor must outlive it.
+class HistorySurvey {
+ public:
+  struct Result {
+    nodes::HistoryReport report;
+    SpaceVerdict space;
+    uint64_t snapshots = 0;
+  };
+
+  HistorySurvey(const PinKeeperOptions& options, const registry::RegistryView& view,
+                kv::WallTime now)
+      : options_(options), view_(view), now_(now) {}
+
+  void add(GroupId id, const PinnedRange& range);
+  Result finish(uint64_t node_bytes_max);
+
+ private:
+  const PinKeeperOptions& options_;
+  const registry::RegistryView& view_;
+  const kv::WallTime now_;
+  std::map<uint64_t, nodes::HistoryReport::Feed> feeds_;
+  std::set<PinName> snapshots_;
+  std::vector<LedHistory> histories_;
+};
+
+}  // namespace multiraft::upkeep

@@ -1,0 +1,72 @@
+#include "upkeep/pins/history_use.h"
+
+#include <vector>
+
+#include "base/assert.h"
+#include "kv/pins/pin_command.h"
+
+namespace multiraft::upkeep {
+
+SharedBytes encode_pin_drop(const PinName& name, const kv::RangeDescriptor& range,
+                            kv::WallTime expired_by) {
+  const kv::Pin::Kind kind = name.is_feed ? kv::Pin::Kind::kFeed : kv::Pin::Kind::kSnapshot;
+  return kv::encode_pin_command(
+      {kv::PinCommand::Action::kDrop,
+       {kind, name.id, name.owner, {}, expired_by, range.start, range.end}});
+}
+
+void Holding::add(const Holding& more) {
+  if (more.bytes == 0) return;
+  oldest = bytes == 0 ? more.oldest : std::min(oldest, more.oldest);
+  bytes += more.bytes;
+}
+
+void HistoryUse::add(const kv::HistoryPage& page) {
+  MR_ASSERT(page.held.size() == page.pins.parts().size());
+  if (!saved_through_) {
+    pins_ = page.pins;
+    saved_through_ = page.saved_through;
+  }
+  bytes_ += page.kept_bytes;
+  for (size_t i = 0; i < page.held.size(); ++i) {
+    const kv::HistoryPage::Held& held = page.held[i];
+    if (held.bytes > 0)
+      holders_[PinName::of(page.pins.parts()[i])].add({held.bytes, held.oldest.value});
+  }
+}
+
+void HistoryUse::follow(const kv::Pins& pins) {
+  if (holders_.empty()) return;
+  std::map<PinName, kv::Revision> lowest;
+  for (const kv::Pin& pin : pins.parts()) {
+    kv::Revision& revision = lowest.try_emplace(PinName::of(pin), pin.revision).first->second;
+    revision = std::min(revision, pin.revision);
+  }
+  std::vector<PinName> released;
+  for (auto& [name, held] : holders_) {
+    const auto found = lowest.find(name);
+    if (found == lowest.end() || found->second >= saved_through_) {
+      released.push_back(name);
+    } else {
+      held.oldest = std::max(held.oldest, found->second.value + 1);
+    }
+  }
+  for (const PinName& name : released) remove(name);
+}
+
+void HistoryUse::remove(const PinName& name) {
+  const auto removed = holders_.extract(name);
+  if (!removed) return;
+  bytes_ -= std::min(bytes_, removed.mapped().bytes);
+  for (const auto& [other, held] : holders_) bytes_ = std::max(bytes_, held.bytes);
+  // If the pin stays after all, the next pass must count it again.
+  pins_ = {};
+}
+
+bool HistoryUse::is_outdated(const kv::RangeDescriptor& range) const {
+  // Without pins, a complete pass ends by clearing `saved_through`.
+  return range.saved_through &&
+         (range.pins.empty() || range.saved_through != saved_through_ || range.pins != pins_);
+}
+
+}  // namespace multiraft::upkeep

@@ -1,0 +1,57 @@
+#pragma once
+// Looks after the pins and saved rows of the ranges that this node leads (upkeep/README.md). It
+// drops the pins of expired snapshots and deleted feeds, trims the rows that no pin needs, drops
+// pins that hold too much, and reports on the feeds. It keeps nothing on disk.
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+
+#include "env/env.h"
+#include "host/node_host.h"
+#include "nodes/report_table.h"
+#include "registry/view.h"
+
+namespace multiraft::upkeep {
+
+struct PinKeeperOptions {
+  NodeId node;
+  uint64_t range_bytes_max = 0;  ///< For the saved rows that the pins of one range need.
+  std::function<std::shared_ptr<const registry::RegistryView>()> registry;
+  const nodes::ReportTable* reports = nullptr;
+  const env::Clock* clock = nullptr;  ///< Tells the cluster's time.
+  env::EventLog* log = nullptr;
+};
+
+struct PinMetrics {
+  uint64_t saved_bytes = 0;  ///< That pins need in all replicas here, as their leaders report.
+  uint64_t snapshots = 0;    ///< With a pin in a range that this node leads.
+  // -- Pins that this node has dropped, one for each range.
+  uint64_t dropped_expired = 0;
+  uint64_t dropped_deleted = 0;
+  uint64_t dropped_for_space = 0;
+};
+
+/// One per node. Works on the first worker, and reads on the pool. Must outlive the host.
+class PinKeeper {
+ public:
+  PinKeeper();
+  ~PinKeeper();
+
+  /// What `options` refers to must exist until the host has stopped.
+  void start(PinKeeperOptions options, host::NodeHost& host);
+  /// Before the host stops, and not on one of its threads. Idempotent.
+  void stop();
+  /// On the first worker, also before start(). The keeper visits only replicas that have changed.
+  void on_progress(const host::ProgressChanges& changes);
+
+  // -- Any thread.
+  nodes::HistoryReport report() const;
+  PinMetrics metrics() const;
+
+ private:
+  class Work;
+  const std::unique_ptr<Work> work_;
+};
+
+}  // namespace multiraft::upkeep

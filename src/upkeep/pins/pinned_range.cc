@@ -1,0 +1,72 @@
+#include "upkeep/pins/pinned_range.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+namespace multiraft::upkeep {
+
+KnownFeeds KnownFeeds::of(const registry::RegistryView& view, kv::WallTime now) {
+  KnownFeeds feeds{view.feeds(), view.lasting_version(), {}, {}};
+  for (const registry::FeedRecord& feed : *feeds.records) {
+    feeds.all[feed.number] = feed.pinnings;
+    if (!feed.is_being_created(now.value)) feeds.created[feed.number] = feed.pinnings;
+  }
+  return feeds;
+}
+
+FeedPinnings KnownFeeds::missing_in(const kv::RangeDescriptor& range) const {
+  FeedPinnings missing;
+  for (const registry::FeedRecord& feed : *records) {
+    const std::string_view start = std::max(feed.start, range.start);
+    const bool ends_first = range.end.empty() || (!feed.end.empty() && feed.end < range.end);
+    const std::string_view end = ends_first ? feed.end : range.end;
+    if (!created.contains(feed.number) || (!end.empty() && end <= start)) continue;
+    if (range.pins.covering(kv::Pin::Kind::kFeed, feed.number, start, end).empty()) {
+      missing[feed.number] = feed.pinnings;
+    }
+  }
+  return missing;
+}
+
+void PinnedRange::update(kv::RangeDescriptor current, kv::WallTime now) {
+  if (current.version != descriptor.version || !current.saved_through) {
+    use = {};
+    condemned.reset();
+  }
+  descriptor = std::move(current);
+  times.note(descriptor.saved_through, now, descriptor.pins);
+  use.follow(descriptor.pins);
+}
+
+void PinnedRange::end_leadership() {
+  use = {};
+  lost.clear();
+  condemned.reset();
+}
+
+bool PinnedRange::is_settled(const KnownFeeds& feeds) const {
+  return use.bytes() == 0 && !use.is_outdated(descriptor) && lost.empty() && !condemned &&
+         std::ranges::all_of(descriptor.pins.parts(), [&feeds](const kv::Pin& pin) {
+           return pin.is_feed() && feeds.all.contains(pin.id);
+         });
+}
+
+std::optional<PinDrop> PinnedRange::next_drop(const KnownFeeds& feeds, kv::WallTime now,
+                                              uint64_t bytes_max) const {
+  for (const kv::Pin& pin : descriptor.pins.parts()) {
+    if (!pin.is_feed() && pin.expires_at <= now) {
+      return PinDrop{PinName::of(pin), PinDrop::Reason::kExpired};
+    }
+    // A higher number belongs to a feed of which the registry here has not heard yet.
+    if (pin.is_feed() && pin.id <= feeds.passed && !feeds.all.contains(pin.id)) {
+      return PinDrop{PinName::of(pin), PinDrop::Reason::kDeleted};
+    }
+  }
+  if (condemned) return PinDrop{*condemned, PinDrop::Reason::kNodeLimit};
+  const std::optional<PinName> oldest =
+      use.bytes() > bytes_max ? first_to_go(use.holders()) : std::nullopt;
+  return oldest ? std::optional(PinDrop{*oldest, PinDrop::Reason::kRangeLimit}) : std::nullopt;
+}
+
+}  // namespace multiraft::upkeep
