@@ -210,6 +210,33 @@ groups:
         annotations:
           summary: 'A key on {{ $labels.instance }} has been locked for {{ $value | humanizeDuration }}'
           description: 'The range with the first key of its transaction is probably down; multiraftctl range show lists the locks'
+      - alert: MultiraftFeedLagging
+        expr: >-
+          max without (instance, pod) (multiraft_health_problem{code="feed_lagging"}) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A feed has used half of the space for unacknowledged changes'
+          description: 'multiraftctl health names it; start its consumer before the feed is lost, see docs/use/feeds.md, "A lost feed"'
+      - alert: MultiraftFeedStalled
+        expr: >-
+          max without (instance, pod) (multiraft_feed_lag_seconds) > 900
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The feed {{ $labels.feed }} has not acknowledged a change for {{ $value | humanizeDuration }}'
+          description: 'Check its consumer, or delete the feed if nobody reads it any more'
+      - alert: MultiraftFeedLost
+        expr: >-
+          max without (instance, pod) (multiraft_feed_lost) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The feed {{ $labels.feed }} has lost changes'
+          description: 'Its consumer must start again without a position; see docs/use/feeds.md, "A lost feed"'
       - alert: MultiraftStoreNearQuota
         expr: >-
           max without (instance, pod) (multiraft_etcd_store_size_bytes / multiraft_etcd_store_quota_bytes) > 0.8
