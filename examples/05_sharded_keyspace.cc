@@ -69,7 +69,11 @@ int main() {
     rest = page.rest;
   }
 
+  // A snapshot keeps showing the keys of all ranges as they were at one instant.
+  const auto snapshot = require(last.snapshot());
   require(first.erase("order/1"));
+  require(require(snapshot->count()) == 3, "the snapshot still has the order");
+
   for (size_t seen = 0; seen < 2;) {
     for (const KeyChange& change : require(watch->next(/*timeout_ms=*/1'000))) {
       std::printf("%s %s\n", change.key.c_str(), change.value ? "was written" : "was erased");

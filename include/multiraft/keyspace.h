@@ -157,6 +157,97 @@ class KeyWatch {
   virtual KeyWatchPosition position() const = 0;
 };
 
+/// The state that a span of keys had at one instant. Thread-safe. It is renewed in the background,
+/// and the destructor releases it, which blocks like a call.
+///
+/// kNotFound: it has expired, or the cluster has dropped it to free its space. kInvalidArgument: a
+/// read names keys outside of span().
+class KeySnapshot {
+ public:
+  virtual ~KeySnapshot() = default;
+
+  virtual Result<std::optional<KeyValue>> get(std::string_view key) const = 0;
+  /// An empty start or end is that of span(). `options.consistency` has no effect.
+  virtual Result<KeyPage> scan(const KeySpan& span = {},
+                               const KeyScanOptions& options = {}) const = 0;
+  virtual Result<uint64_t> count(const KeySpan& span = {}) const = 0;
+
+  virtual const KeySpan& span() const = 0;
+  /// A watch or a feed of span() that begins here gets exactly the later changes.
+  virtual const KeyWatchPosition& position() const = 0;
+  /// The instant in milliseconds since 1970, by the clock of this node.
+  virtual uint64_t time_ms() const = 0;
+};
+
+struct KeySnapshotOptions {
+  /// From 3 to 86,400. The snapshot expires this long after its last renewal.
+  uint32_t ttl_seconds = 60;
+};
+
+struct KeyEvent {
+  enum class Kind : uint8_t {
+    kPut,
+    kErase,  ///< The key was erased or has expired.
+    /// Only in a feed: the events so far lead to the state that the keys had at `time_ms`.
+    kCheckpoint,
+    // -- Only in Keyspace::watch_events().
+    kSynced,        ///< The initial listing is complete.
+    kProgress,      ///< `position` has changed.
+    kConnected,     ///< All ranges are being watched.
+    kDisconnected,  ///< A range cannot be watched. The stream tries again, and misses nothing.
+  };
+  Kind kind = Kind::kPut;
+  std::string key{};                      ///< For kPut and kErase.
+  std::string value{};                    ///< For kPut.
+  uint64_t revision = 0;                  ///< For kPut and kErase.
+  std::optional<uint32_t> ttl_seconds{};  ///< For kPut; see KeyValue.
+  /// For kCheckpoint and kProgress. It covers exactly the changes before this event.
+  KeyWatchPosition position{};
+  uint64_t time_ms = 0;  ///< For kCheckpoint; see KeySnapshot::time_ms().
+};
+
+/// Delivers each change once, and those of one key in order, also after an outage of its ranges.
+/// Call next() from one thread at a time.
+class KeyEventStream {
+ public:
+  virtual ~KeyEventStream() = default;
+  /// Waits for events, and returns none after `timeout_ms`; later if a range does not respond. An
+  /// error ends the stream. kNotFound: the changes are no longer kept, so discard your copy of the
+  /// keys and start without a position.
+  virtual Result<std::vector<KeyEvent>> next(int64_t timeout_ms) = 0;
+};
+
+struct KeyWatchOptions {
+  /// Where to begin: a position of the same span and cluster. Empty: now.
+  KeyWatchPosition position{};
+  /// Instead of a position: begins with the keys of a new snapshot, as puts, and then kSynced.
+  bool initial = false;
+};
+
+/// The consumer of a feed. Its events are kPut, kErase and kCheckpoint.
+class KeyFeed : public KeyEventStream {
+ public:
+  /// Lets the cluster forget the changes up to a checkpoint's position, so store that position
+  /// first. Thread-safe. kNotFound: the feed is lost or deleted. May be retried after other errors.
+  virtual Status ack(const KeyWatchPosition& position) = 0;
+};
+
+struct KeyFeedOptions {
+  /// That of the last checkpoint that you have stored. Empty: the feed begins with the keys of a
+  /// new snapshot, as puts, and then a checkpoint.
+  KeyWatchPosition position{};
+  /// From 100 to 3,600,000: the interval of checkpoints while keys change.
+  int64_t checkpoint_ms = 5'000;
+};
+
+struct KeyFeedStatus {
+  std::string name;
+  KeySpan span;
+  bool is_lost = false;        ///< Changes were dropped, so its consumer must start again.
+  uint64_t history_bytes = 0;  ///< The space that its changes take in one replica of each range.
+  uint64_t lag_seconds = 0;    ///< The age of its oldest change that is not acknowledged.
+};
+
 /// Keys have 1 byte to 4 KiB, values up to 8 MiB. Thread-safe. All calls block, so never make them
 /// from callbacks or listeners.
 ///
@@ -164,7 +255,7 @@ class KeyWatch {
 /// was not. kUnsupported: the node runs without Options::keyspace. kCancelled: it has stopped.
 class Keyspace {
  public:
-  /// This object and its watches may outlive `host`.
+  /// This object and its watches, snapshots and feeds may outlive `host`.
   explicit Keyspace(NodeHost& host);
 
   /// The cluster's time, for KeyWriteOptions::first_attempt. 0 until all nodes are upgraded.
@@ -217,6 +308,29 @@ class Keyspace {
   /// since then are no longer kept.
   Result<std::unique_ptr<KeyWatch>> watch(const KeySpan& span,
                                           const KeyWatchPosition& from = {}) const;
+
+  /// Like watch(), but the stream says where it is, and continues after an outage. A change waits
+  /// for the position that covers it, which takes up to a tenth of a second.
+  Result<std::unique_ptr<KeyEventStream>> watch_events(const KeySpan& span,
+                                                       const KeyWatchOptions& options = {}) const;
+
+  // -- Snapshots and feeds. kUnsupported until all nodes are upgraded.
+
+  /// Contains every write that was acknowledged before the call, and no part of a transaction.
+  /// kOverloaded: its ranges have too many snapshots, or have had too many recently.
+  Result<std::unique_ptr<KeySnapshot>> snapshot(const KeySpan& span = {},
+                                                const KeySnapshotOptions& options = {}) const;
+  /// From now on the cluster keeps the changes of the span until they are acknowledged. The name
+  /// matches [A-Za-z0-9][A-Za-z0-9._-]{0,63}. May be repeated after any error. kConflict: the name
+  /// has another span, or there are too many feeds.
+  Status create_feed(std::string_view name, const KeySpan& span);
+  /// kNotFound: there is no such feed.
+  Status delete_feed(std::string_view name);
+  /// Sorted by name.
+  Result<std::vector<KeyFeedStatus>> feeds() const;
+  /// Consumes a feed. Each consumer needs a feed of its own. kNotFound: there is no such feed, or
+  /// the changes since the position are no longer kept.
+  Result<std::unique_ptr<KeyFeed>> feed(std::string_view name, const KeyFeedOptions& options = {});
 
   // -- Ranges. The cluster splits large and busy ones by itself.
 

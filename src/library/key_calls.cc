@@ -26,6 +26,19 @@ Status check_span(const KeySpan& span) {
   return Status::ok();
 }
 
+Status check_position(const KeySpan& span, const KeyWatchPosition& position) {
+  if (position.empty() || (position.begin()->first == span.start &&
+                           (span.end.empty() || position.rbegin()->first < span.end))) {
+    return Status::ok();
+  }
+  return {StatusCode::kInvalidArgument, "the position belongs to a watch of other keys"};
+}
+
+bool is_temporary(StatusCode code) {
+  return code == StatusCode::kUnavailable || code == StatusCode::kUnknownOutcome ||
+         code == StatusCode::kOverloaded || code == StatusCode::kNotLeader;
+}
+
 kv::Condition condition_for(uint64_t revision) {
   return {revision == 0 ? kv::Condition::Kind::kAbsent : kv::Condition::Kind::kRevision,
           kv::Revision(revision)};

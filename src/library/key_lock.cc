@@ -5,6 +5,7 @@
 
 #include "env/posix/process.h"
 #include "library/calling_thread.h"
+#include "library/key_calls.h"
 
 namespace multiraft {
 namespace {
@@ -26,12 +27,6 @@ Status lost() { return {StatusCode::kConflict, "the lock has expired or was rele
 
 Status taken() {
   return {StatusCode::kConflict, "another client holds the lock: try again later, or wait longer"};
-}
-
-bool is_temporary(StatusCode code) {
-  return code == StatusCode::kConflict || code == StatusCode::kUnavailable ||
-         code == StatusCode::kUnknownOutcome || code == StatusCode::kOverloaded ||
-         code == StatusCode::kNotLeader;
 }
 
 /// Returns when the key is absent or has changed, or after the timeout. False after an error.
@@ -69,9 +64,10 @@ Result<KeyLock> KeyLock::acquire(const Keyspace& keys, std::string_view key,
   for (library::RetryTimer timer(options.wait_ms);;) {
     const Status claimed = lock.claim();
     if (claimed) return lock;
-    if (!is_temporary(claimed.code()) || timer.left_ms() == 0) return claimed;
-    if (claimed.code() != StatusCode::kConflict ||
-        !await_change(keys, lock.key_, std::min(timer.left_ms(), kPollMs))) {
+    const bool is_taken = claimed.code() == StatusCode::kConflict;
+    if (!(is_taken || library::is_temporary(claimed.code())) || timer.left_ms() == 0)
+      return claimed;
+    if (!is_taken || !await_change(keys, lock.key_, std::min(timer.left_ms(), kPollMs))) {
       timer.pause();
     }
   }

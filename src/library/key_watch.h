@@ -1,5 +1,5 @@
 #pragma once
-// Lets a thread of the program wait for the changes of a merged watch, which lives on a worker.
+// A watch that returns changes as soon as they arrive, and ends at its first error.
 
 #include <memory>
 

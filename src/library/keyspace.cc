@@ -1,5 +1,4 @@
-// Checks the calls of multiraft::Keyspace, and passes them to the router of a worker. The calling
-// thread waits for the answer, so the worker may refer to its arguments.
+// Checks the calls of multiraft::Keyspace, and passes them to the router of a worker.
 
 #include "multiraft/keyspace.h"
 
@@ -12,26 +11,16 @@
 #include "kv/command.h"
 #include "kv/counter.h"
 #include "library/key_calls.h"
+#include "library/key_reads.h"
 #include "library/key_transaction.h"
 #include "library/key_watch.h"
-#include "library/keyspace_gate.h"
+#include "library/routed_call.h"
 
 namespace multiraft {
 namespace library {
 namespace {
 
 using keyspace::Router;
-using Gate = std::shared_ptr<KeyspaceGate>;
-
-constexpr size_t kScanItemsMax = 10'000;
-constexpr StatusCode kReads = StatusCode::kCancelled;
-constexpr StatusCode kWrites = StatusCode::kUnknownOutcome;
-
-Status invalid(std::string why) { return {StatusCode::kInvalidArgument, std::move(why)}; }
-
-Status no_keyspace() {
-  return {StatusCode::kUnsupported, "the node runs without multiraft::Options::keyspace"};
-}
 
 Status check_token(std::string_view token) {
   if (kv::valid_token(token)) return Status::ok();
@@ -49,41 +38,6 @@ Result<kv::WriteOptions> write_options(std::string_view key, const KeyWriteOptio
   if (given.if_revision) options.condition = condition_for(*given.if_revision);
   return options;
 }
-
-/// Calls `begin(router, done)` on a worker, and waits for the answer.
-template <class Answer, class Begin>
-Result<Answer> route(const Gate& gate, StatusCode if_interrupted, Begin begin) {
-  if (!gate) return no_keyspace();
-  return gate->call<Answer>(
-      gate->next_worker(), if_interrupted, [&](node::KvNode& node, uint32_t worker, auto done) {
-        begin(node.router(worker),
-              [done = std::move(done)](keyspace::Routed<Answer> reply) mutable {
-                if (!reply.is_ok()) return done(status_of_error(reply.error()));
-                done(std::get<Answer>(std::move(reply.result)));
-              });
-      });
-}
-
-/// Turns expiry times into the seconds that are left.
-class TtlClock {
- public:
-  /// A callback that reads the cluster's time and then calls `done`. At any earlier time, a key
-  /// that was just written would seem to have more than its whole time to live.
-  template <class Done>
-  auto before(const Router& router, Done done) {
-    return [this, &router, done = std::move(done)](auto reply) mutable {
-      now_ = kv::WallTime(static_cast<uint64_t>(router.clock().wall_ns() / env::kMillisecond));
-      done(std::move(reply));
-    };
-  }
-  std::optional<uint32_t> left(kv::WallTime expires_at) const {
-    if (!expires_at) return std::nullopt;
-    return static_cast<uint32_t>((std::max(expires_at, now_).value - now_.value + 999) / 1'000);
-  }
-
- private:
-  kv::WallTime now_;
-};
 
 KeyResult result_of(const kv::OperationResult& result, const TtlClock& clock) {
   return {result.found, std::string(result.value.view()), result.revision.value,
@@ -184,17 +138,7 @@ Result<uint64_t> Keyspace::cluster_id() const {
 }
 
 Result<std::optional<KeyValue>> Keyspace::get(std::string_view key, Consistency consistency) const {
-  MR_RETURN_IF_ERROR(library::check_key(key));
-  const auto answer = library::route<service::ReadAnswer>(
-      gate_, library::kReads, [&](keyspace::Router& router, auto done) {
-        router.read(router.local_caller(), std::string(key), library::read_mode(consistency),
-                    std::move(done));
-      });
-  if (!answer) return answer.status();
-  if (!answer->value) return std::optional<KeyValue>();
-  KeyValue item{std::string(key), std::string(answer->value->view()), answer->revision.value};
-  if (answer->expires_at) item.ttl_seconds = static_cast<uint32_t>(answer->expires_in_s);
-  return std::optional(std::move(item));
+  return library::get_key(gate_, {consistency}, key);
 }
 
 Result<std::vector<std::optional<KeyValue>>> Keyspace::get_many(
@@ -282,40 +226,11 @@ Result<KeyTransactionResult> Keyspace::retry(std::string_view retry_text) {
 }
 
 Result<KeyPage> Keyspace::scan(const KeySpan& span, const KeyScanOptions& options) const {
-  MR_RETURN_IF_ERROR(library::check_span(span));
-  if (options.limit == 0 || options.limit > library::kScanItemsMax) {
-    return library::invalid("the limit of a scan must be from 1 to 10,000");
-  }
-  const service::ScanQuery query{span.start, span.end, options.limit, options.reverse,
-                                 options.keys_only};
-  library::TtlClock clock;
-  auto answer = library::route<service::ScanAnswer>(
-      gate_, library::kReads, [&](keyspace::Router& router, auto done) {
-        router.scan(router.local_caller(), query, library::read_mode(options.consistency),
-                    clock.before(router, std::move(done)));
-      });
-  if (!answer) return answer.status();
-  KeyPage page;
-  for (kv::KvItem& item : answer->page.items) {
-    page.items.push_back({std::move(item.key), std::string(item.value.view()), item.revision.value,
-                          clock.left(item.expires_at)});
-  }
-  if (const std::optional<std::string>& next = answer->page.next) {
-    page.rest = options.reverse ? KeySpan{span.start, *next} : KeySpan{*next, span.end};
-  }
-  return page;
+  return library::scan_keys(gate_, {options.consistency}, span, options);
 }
 
 Result<uint64_t> Keyspace::count(const KeySpan& span, Consistency consistency) const {
-  MR_RETURN_IF_ERROR(library::check_span(span));
-  const service::ScanQuery query{
-      .start = span.start, .end = span.end, .items_max = 1, .count_only = true};
-  const auto answer = library::route<service::ScanAnswer>(
-      gate_, library::kReads, [&](keyspace::Router& router, auto done) {
-        router.scan(router.local_caller(), query, library::read_mode(consistency), std::move(done));
-      });
-  if (!answer) return answer.status();
-  return answer->page.count;
+  return library::count_keys(gate_, {consistency}, span);
 }
 
 Status Keyspace::erase_all(const KeySpan& span, const KeyEraseOptions& options) {

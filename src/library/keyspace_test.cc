@@ -6,10 +6,12 @@
 #include <gtest/gtest.h>
 
 #include <array>
+#include <atomic>
 #include <chrono>
 #include <filesystem>
 #include <functional>
 #include <future>
+#include <map>
 #include <thread>
 
 #include "base/limits.h"
@@ -54,6 +56,36 @@ std::vector<std::string> changes_of(KeyWatch& watch, size_t count) {
   }));
   std::sort(seen.begin(), seen.end());
   return seen;
+}
+
+/// The events up to the first one of the kind `last` for which `is_enough` holds.
+std::vector<KeyEvent> events_until(
+    KeyEventStream& stream, KeyEvent::Kind last,
+    const std::function<bool(const std::vector<KeyEvent>&)>& is_enough = nullptr) {
+  std::vector<KeyEvent> seen;
+  EXPECT_TRUE(comes_true([&] {
+    for (KeyEvent& event : value_of(stream.next(100))) {
+      seen.push_back(std::move(event));
+      if (seen.back().kind == last && (!is_enough || is_enough(seen))) return true;
+    }
+    return false;
+  }));
+  return seen;
+}
+
+/// The changes among the events, like changes_of(), but in their order.
+std::vector<std::string> changes_in(const std::vector<KeyEvent>& events) {
+  std::vector<std::string> changes;
+  for (const KeyEvent& event : events) {
+    if (event.kind == KeyEvent::Kind::kPut) changes.push_back(event.key + "=" + event.value);
+    if (event.kind == KeyEvent::Kind::kErase) changes.push_back(event.key + " erased");
+  }
+  return changes;
+}
+
+auto has_changes(size_t count) {
+  return
+      [count](const std::vector<KeyEvent>& events) { return changes_in(events).size() >= count; };
 }
 
 class KeyspaceTest : public ::testing::Test {
@@ -172,6 +204,149 @@ TEST_F(KeyspaceTest, NodeWithoutTheRanges_ServesBatchesScansAndWatches) {
   EXPECT_THAT(value_of(watch->next(0)), ::testing::IsEmpty());
 }
 
+TEST_F(KeyspaceTest, Snapshot_KeepsItsState_AndStartsAWatch) {
+  Keyspace keys = start_with_outsider();
+  for (const char* key : {"a", "b", "h", "x", "z"}) value_of(keys.put(key, "old"));
+  const std::unique_ptr<KeySnapshot> snapshot = value_of(keys.snapshot({"b", "y"}));
+  const std::unique_ptr<KeyWatch> watch = value_of(keys.watch({"b", "y"}, snapshot->position()));
+  value_of(keys.put("b", "new"));
+  value_of(keys.put("c", "new"));
+  value_of(keys.erase("x"));
+
+  EXPECT_EQ(value_of(snapshot->get("b")).value_or(KeyValue()).value, "old");
+  EXPECT_EQ(value_of(snapshot->get("c")), std::nullopt);
+  EXPECT_EQ(value_of(snapshot->count()), 3U);
+  EXPECT_EQ(value_of(snapshot->count({"c", ""})), 2U);
+  std::vector<std::string> found;
+  for (std::optional<KeySpan> rest = KeySpan(); rest;) {
+    const KeyPage page = value_of(snapshot->scan(*rest, {.limit = 1, .reverse = true}));
+    for (const KeyValue& item : page.items) found.push_back(item.key + "=" + item.value);
+    rest = page.rest;
+  }
+  EXPECT_THAT(found, ElementsAre("x=old", "h=old", "b=old"));
+  EXPECT_EQ(snapshot->get("a").status().code(), StatusCode::kInvalidArgument);
+  EXPECT_EQ(snapshot->count({"c", "z"}).status().code(), StatusCode::kInvalidArgument);
+  EXPECT_GT(snapshot->time_ms(), 0U);
+  EXPECT_THAT(changes_of(*watch, 3), ElementsAre("b=new", "c=new", "x erased"));
+}
+
+TEST_F(KeyspaceTest, Snapshot_OutlivesItsTimeToLive_ButNotItsNode) {
+  Keyspace keys = start_in_memory(1);
+  value_of(keys.put("clock", "v", {.ttl_seconds = 8}));
+  const std::unique_ptr<KeySnapshot> snapshot = value_of(keys.snapshot({}, {.ttl_seconds = 5}));
+  ASSERT_TRUE(comes_true([&] { return !value_of(keys.get("clock")); }));
+  EXPECT_EQ(value_of(snapshot->count()), 1U);
+  nodes_[0].reset();
+  EXPECT_EQ(snapshot->count().status().code(), StatusCode::kCancelled);
+}
+
+TEST_F(KeyspaceTest, SnapshotsThatAreDestroyed_MakeRoomForOthers) {
+  Keyspace keys = start_in_memory(1);
+  std::vector<std::unique_ptr<KeySnapshot>> held;
+  Status refusal;
+  while (refusal && held.size() < 100) {
+    auto snapshot = keys.snapshot();
+    refusal = snapshot.status();
+    if (snapshot) held.push_back(std::move(*snapshot));
+  }
+  ASSERT_EQ(refusal.code(), StatusCode::kOverloaded) << refusal.to_string();
+  held.pop_back();
+  EXPECT_TRUE(keys.snapshot());
+}
+
+TEST_F(KeyspaceTest, Feed_HasTheExactTotalAtEachCheckpoint_WhileTransfersRun) {
+  Keyspace keys = start_with_outsider();
+  for (const char* key : {"a", "h", "x"}) value_of(keys.put(key, "100"));
+  ASSERT_TRUE(keys.create_feed("bank", {}));
+  std::atomic<bool> is_done = false;
+  std::thread transfers([&] {
+    while (!is_done) {
+      (void)keys.transact({.then = {KeyOperation::add("a", -3), KeyOperation::add("h", 1),
+                                    KeyOperation::add("x", 2)}});
+    }
+  });
+  std::map<std::string, int> stored;
+  KeyWatchPosition position;
+  // Each consumer ends like one that is killed, and the next one runs on another node.
+  for (const std::unique_ptr<NodeHost>& node : nodes_) {
+    std::unique_ptr<KeyFeed> feed;
+    EXPECT_TRUE(comes_true([&] {
+      auto opened = Keyspace(*node).feed("bank", {position, 100});
+      if (opened) feed = std::move(*opened);
+      return opened.is_ok();
+    }));
+    if (!feed) break;
+    for (const KeyEvent& event : events_until(*feed, KeyEvent::Kind::kCheckpoint, has_changes(3))) {
+      if (event.kind == KeyEvent::Kind::kCheckpoint) {
+        EXPECT_EQ(stored["a"] + stored["h"] + stored["x"], 300);
+        position = event.position;
+        continue;
+      }
+      if (event.key == "h" && !position.empty()) {
+        EXPECT_EQ(std::stoi(event.value), stored["h"] + 1);
+      }
+      stored[event.key] = std::stoi(event.value);
+    }
+    EXPECT_TRUE(comes_true([&] { return feed->ack(position).is_ok(); }));
+  }
+  is_done = true;
+  transfers.join();
+}
+
+TEST_F(KeyspaceTest, Feed_KeepsItsChangesAcrossARestart_UntilItIsDeleted) {
+  Keyspace keys = start(options(1));
+  value_of(keys.put("job/1", "listed"));
+  const KeySpan jobs = KeySpan::with_prefix("job/");
+  ASSERT_TRUE(keys.create_feed("jobs", jobs));
+  EXPECT_TRUE(keys.create_feed("jobs", jobs));
+  EXPECT_EQ(keys.create_feed("jobs", {}).code(), StatusCode::kConflict);
+  std::unique_ptr<KeyFeed> feed = value_of(keys.feed("jobs"));
+  const std::vector<KeyEvent> listing = events_until(*feed, KeyEvent::Kind::kCheckpoint);
+  ASSERT_THAT(changes_in(listing), ElementsAre("job/1=listed"));
+  const KeyWatchPosition position = listing.back().position;
+  ASSERT_TRUE(feed->ack(position));
+  EXPECT_EQ(feed->ack({{"other", 1}}).code(), StatusCode::kInvalidArgument);
+
+  // The very first change after a position is the one that a catch-up has lost in cockroach#91116.
+  value_of(keys.put("job/1", "first", {.ttl_seconds = 3'600}));
+  value_of(keys.erase("job/1"));
+  value_of(keys.put("other", "v"));
+  nodes_[0].reset();
+  EXPECT_EQ(feed->next(INT64_MAX).status().code(), StatusCode::kCancelled);
+  keys = start(options(1));
+  feed = value_of(keys.feed("jobs", {position, 100}));
+  const std::vector<KeyEvent> later = events_until(*feed, KeyEvent::Kind::kCheckpoint);
+  ASSERT_THAT(changes_in(later), ElementsAre("job/1=first", "job/1 erased"));
+  EXPECT_GT(later.front().ttl_seconds.value_or(0), 3'000U);
+
+  const std::vector<KeyFeedStatus> all = value_of(keys.feeds());
+  ASSERT_EQ(all.size(), 1U);
+  EXPECT_EQ(all[0].name, "jobs");
+  EXPECT_EQ(all[0].span.end, jobs.end);
+  EXPECT_FALSE(all[0].is_lost);
+  ASSERT_TRUE(keys.delete_feed("jobs"));
+  EXPECT_EQ(feed->ack(position).code(), StatusCode::kNotFound);
+  EXPECT_EQ(keys.feed("jobs").status().code(), StatusCode::kNotFound);
+  EXPECT_EQ(keys.delete_feed("jobs").code(), StatusCode::kNotFound);
+}
+
+TEST_F(KeyspaceTest, WatchOfEvents_SaysWhereItIs) {
+  using Kind = KeyEvent::Kind;
+  Keyspace keys = start_in_memory(1);
+  value_of(keys.put("a", "1"));
+  const auto watch = value_of(keys.watch_events({}, {.initial = true}));
+  std::vector<Kind> kinds;
+  for (const KeyEvent& event : events_until(*watch, Kind::kProgress)) kinds.push_back(event.kind);
+  EXPECT_THAT(kinds, ElementsAre(Kind::kPut, Kind::kSynced, Kind::kConnected, Kind::kProgress));
+  value_of(keys.put("a", "2"));
+  const std::vector<KeyEvent> second = events_until(*watch, Kind::kProgress, has_changes(1));
+  ASSERT_THAT(changes_in(second), ElementsAre("a=2"));
+  value_of(keys.erase("a"));
+  const auto resumed = value_of(keys.watch_events({}, {second.back().position}));
+  EXPECT_THAT(changes_in(events_until(*resumed, Kind::kProgress, has_changes(1))),
+              ElementsAre("a erased"));
+}
+
 TEST_F(KeyspaceTest, KeysOnDisk_AreSplitBySize_AndSurviveARestart) {
   Options small = options(1);
   small.keyspace = KeyspaceOptions{.range_bytes_max = 64 << 10};
@@ -244,6 +419,12 @@ TEST_F(KeyspaceTest, BadArguments_AreRefused) {
            keys.scan({"b", "a"}).status(),
            keys.scan({}, {.limit = 0}).status(),
            keys.watch({"a", "b"}, {{"c", 1}}).status(),
+           keys.watch_events({"a", "b"}, {{{"c", 1}}}).status(),
+           keys.watch_events({}, {{{"", 1}}, true}).status(),
+           keys.snapshot({"b", "a"}).status(),
+           keys.snapshot({}, {.ttl_seconds = 0}).status(),
+           keys.create_feed("no spaces", {}),
+           keys.feed("name", {.checkpoint_ms = 99}).status(),
            keys.split(""),
        }) {
     EXPECT_EQ(status.code(), StatusCode::kInvalidArgument) << status.to_string();

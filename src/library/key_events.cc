@@ -1,0 +1,145 @@
+#include "library/key_events.h"
+
+#include <algorithm>
+#include <iterator>
+#include <utility>
+
+#include "base/limits.h"
+#include "library/calling_thread.h"
+#include "library/key_calls.h"
+
+namespace multiraft {
+namespace library {
+namespace {
+
+using EventKind = KeyEvent::Kind;
+
+constexpr size_t kHeldBytesMax = 256 * limits::kMiB;
+
+}  // namespace
+
+ResumingStream::ResumingStream(Gate gate, KeySpan span, int64_t checkpoint_ns)
+    : gate_(std::move(gate)), span_(std::move(span)), checkpoint_ns_(checkpoint_ns) {}
+
+Status ResumingStream::open_at(const KeyWatchPosition& position) {
+  MR_RETURN_IF_ERROR(check_position(span_, position));
+  position_ = position;
+  MR_RETURN_IF_ERROR(connect());
+  report_connection();
+  return Status::ok();
+}
+
+/// The watch is opened before the listing, because ranges keep the history in memory only for keys
+/// that are being watched.
+Status ResumingStream::open_with(std::unique_ptr<KeySnapshot> snapshot) {
+  snapshot_ = std::move(snapshot);
+  unlisted_ = span_;
+  position_ = snapshot_->position();
+  return connect();
+}
+
+Status ResumingStream::connect() {
+  Result<KeyWatchPosition> opened = reader_.emplace(gate_).open(span_, position_, checkpoint_ns_);
+  if (!opened) {
+    reader_.reset();
+  } else if (position_.empty()) {
+    position_ = std::move(*opened);
+  }
+  return opened.status();
+}
+
+Result<std::vector<KeyEvent>> ResumingStream::next(int64_t timeout_ms) {
+  RetryTimer timer(timeout_ms);
+  while (ready_.empty() && end_) {
+    const Status step = snapshot_ ? list() : reader_ ? read(timer.left_ms()) : connect();
+    if (!step && !is_temporary(step.code())) {
+      end_ = step;
+      break;
+    }
+    if (!snapshot_) report_connection();
+    if (timer.left_ms() == 0) break;
+    if (!step && ready_.empty()) timer.pause();
+  }
+  if (ready_.empty() && !end_) return end_;
+  return std::exchange(ready_, {});
+}
+
+Status ResumingStream::list() {
+  Result<KeyPage> page = snapshot_->scan(unlisted_);
+  if (!page) return page.status();
+  for (KeyValue& item : page->items) {
+    ready_.push_back({EventKind::kPut, std::move(item.key), std::move(item.value), item.revision,
+                      item.ttl_seconds});
+  }
+  if (page->rest) {
+    unlisted_ = std::move(*page->rest);
+    return Status::ok();
+  }
+  ready_.push_back(is_feed() ? KeyEvent{.kind = EventKind::kCheckpoint,
+                                        .position = position_,
+                                        .time_ms = snapshot_->time_ms()}
+                             : KeyEvent{EventKind::kSynced});
+  snapshot_.reset();
+  return Status::ok();
+}
+
+Status ResumingStream::read(int64_t timeout_ms) {
+  StreamReader::Delivery delivery = reader_->next(timeout_ms, StreamReader::Wake::kForAnyEvent);
+  for (KeyEvent& event : delivery.events) {
+    if (event.kind == EventKind::kProgress || event.kind == EventKind::kCheckpoint) {
+      take_position(std::move(event));
+    } else {
+      held_bytes_ += sizeof event + event.key.size() + event.value.size();
+      held_.push_back(std::move(event));
+    }
+  }
+  if (held_bytes_ > kHeldBytesMax) {
+    delivery.end = {StatusCode::kNotFound,
+                    "more than 256 MiB of changes have come without a position: start again "
+                    "without a position"};
+  }
+  if (!delivery.end) {
+    reader_.reset();
+    held_.clear();
+    held_bytes_ = 0;
+  }
+  return delivery.end;
+}
+
+void ResumingStream::take_position(KeyEvent event) {
+  std::ranges::move(held_, std::back_inserter(ready_));
+  held_.clear();
+  held_bytes_ = 0;
+  const bool has_moved = std::exchange(position_, event.position) != event.position;
+  if (is_feed() ? event.kind == EventKind::kCheckpoint : has_moved) {
+    ready_.push_back(std::move(event));
+  }
+}
+
+void ResumingStream::report_connection() {
+  const std::optional<bool> before = std::exchange(reported_connected_, reader_.has_value());
+  if (is_feed() || before == reported_connected_) return;
+  ready_.push_back({reader_ ? EventKind::kConnected : EventKind::kDisconnected});
+  if (!before) ready_.push_back({.kind = EventKind::kProgress, .position = position_});
+}
+
+}  // namespace library
+
+Result<std::unique_ptr<KeyEventStream>> Keyspace::watch_events(
+    const KeySpan& span, const KeyWatchOptions& options) const {
+  if (!gate_) return library::no_keyspace();
+  MR_RETURN_IF_ERROR(library::check_span(span));
+  auto stream = std::make_unique<library::ResumingStream>(gate_, span, /*checkpoint_ns=*/0);
+  if (!options.initial) {
+    MR_RETURN_IF_ERROR(stream->open_at(options.position));
+  } else if (!options.position.empty()) {
+    return library::invalid("a watch can have a position or an initial listing, but not both");
+  } else {
+    auto listing = snapshot(span);
+    if (!listing) return listing.status();
+    MR_RETURN_IF_ERROR(stream->open_with(std::move(*listing)));
+  }
+  return std::unique_ptr<KeyEventStream>(std::move(stream));
+}
+
+}  // namespace multiraft

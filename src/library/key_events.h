@@ -1,0 +1,51 @@
+#pragma once
+// The stream of Keyspace::watch_events() and of a feed. It holds each change back until a position
+// covers it. After an outage it opens a new watch at the last position, which then sends exactly
+// the changes that were held back.
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "library/stream_reader.h"
+#include "multiraft/keyspace.h"
+
+namespace multiraft::library {
+
+class ResumingStream final : public KeyEventStream {
+ public:
+  /// With a `checkpoint_ns`, the stream has the events of a feed.
+  ResumingStream(Gate gate, KeySpan span, int64_t checkpoint_ns);
+
+  // -- Call one of these, once.
+  Status open_at(const KeyWatchPosition& position);
+  /// The stream begins with the keys of the snapshot, which has the same span.
+  Status open_with(std::unique_ptr<KeySnapshot> snapshot);
+
+  Result<std::vector<KeyEvent>> next(int64_t timeout_ms) override;
+
+ private:
+  bool is_feed() const { return checkpoint_ns_ != 0; }
+  Status connect();
+  Status list();
+  Status read(int64_t timeout_ms);
+  void take_position(KeyEvent event);
+  void report_connection();
+
+  const Gate gate_;
+  const KeySpan span_;
+  const int64_t checkpoint_ns_;
+  std::unique_ptr<KeySnapshot> snapshot_;  ///< Until all of its keys are delivered.
+  KeySpan unlisted_;
+  std::optional<StreamReader> reader_;  ///< Empty during an outage.
+  KeyWatchPosition position_;
+  std::optional<bool> reported_connected_;
+  std::vector<KeyEvent> held_;
+  size_t held_bytes_ = 0;
+  std::vector<KeyEvent> ready_;
+  Status end_;
+};
+
+}  // namespace multiraft::library

@@ -1,0 +1,141 @@
+#include "library/stream_reader.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "base/lifetime.h"
+#include "base/limits.h"
+#include "library/composition.h"
+
+namespace multiraft::library {
+namespace {
+
+constexpr size_t kDeliveryBytes = 256 * limits::kKiB;
+
+}  // namespace
+
+KeyWatchPosition public_position(const keyspace::WatchPosition& position) {
+  KeyWatchPosition copy;
+  for (const auto& [border, revision] : position) copy.emplace(border, revision.value);
+  return copy;
+}
+
+keyspace::WatchPosition internal_position(const KeyWatchPosition& position) {
+  keyspace::WatchPosition copy;
+  for (const auto& [border, revision] : position) copy.emplace(border, kv::Revision(revision));
+  return copy;
+}
+
+/// The half of a watch that is used on its worker.
+class StreamReader::OnWorker : public std::enable_shared_from_this<OnWorker> {
+ public:
+  using Deliver = SlotFiller<Result<Delivery>>;
+
+  void open(keyspace::Router& router, keyspace::WatchSpec spec,
+            SlotFiller<Result<KeyWatchPosition>> done) {
+    router_ = &router;
+    router.watches().open(router.local_caller(), std::move(spec),
+                          if_alive(weak_from_this(), [this] { deliver(false); }),
+                          [self = shared_from_this(), done = std::move(done)](auto reply) mutable {
+                            if (!reply.is_ok()) return done(status_of_error(reply.error()));
+                            self->stream_ = std::get<0>(std::move(reply.result));
+                            done(public_position(self->stream_->position()));
+                          });
+  }
+
+  void next(int64_t timeout_ns, Wake wake, Deliver done) {
+    // The timer owns the callback, so that a node that stops releases the waiting thread.
+    const auto waiting = std::make_shared<Deliver>(std::move(done));
+    waiting_ = waiting;
+    wake_ = wake;
+    timer_ = router_->executor().run_at(router_->clock().now() + timeout_ns,
+                                        [waiting, self = weak_from_this()] {
+                                          if (const auto reader = self.lock())
+                                            reader->deliver(true);
+                                        });
+    deliver(false);
+  }
+
+ private:
+  /// The stream is read only while a caller waits, so a slow program costs no memory.
+  void deliver(bool is_late) {
+    const std::shared_ptr<Deliver> waiting = waiting_.lock();
+    if (!waiting) return;
+    read();
+    const bool has_news = std::ranges::any_of(pending_.events, [this](const KeyEvent& event) {
+      return wake_ == Wake::kForAnyEvent || event.kind != KeyEvent::Kind::kProgress;
+    });
+    if (!is_late && !has_news && pending_.end) return;
+    waiting_.reset();
+    if (!is_late) router_->executor().cancel(timer_);
+    (*waiting)(std::exchange(pending_, {}));
+  }
+
+  void read() {
+    TtlClock clock;
+    clock.read(router_->clock());
+    for (size_t bytes = 0; bytes < kDeliveryBytes;) {
+      keyspace::ChangeBatch batch;
+      const std::optional<service::Error> error = stream_->next(kDeliveryBytes - bytes, batch);
+      for (const kv::Change& change : batch.changes) {
+        bytes += change.key.size() + change.value.size();
+        pending_.events.push_back({change.removed ? KeyEvent::Kind::kErase : KeyEvent::Kind::kPut,
+                                   std::string(change.key), std::string(change.value),
+                                   change.etag().value, clock.left(change.expires_at)});
+      }
+      if (batch.progress) add_position(batch.checkpoint);
+      if (error) pending_.end = status_of_error(*error);
+      if (error || (batch.changes.empty() && !batch.progress)) return;
+    }
+  }
+
+  void add_position(std::optional<kv::WallTime> checkpoint) {
+    std::vector<KeyEvent>& events = pending_.events;
+    // Otherwise an idle stream would collect positions for as long as its caller waits.
+    if (!events.empty() && events.back().kind == KeyEvent::Kind::kProgress) events.pop_back();
+    events.push_back({.kind = checkpoint ? KeyEvent::Kind::kCheckpoint : KeyEvent::Kind::kProgress,
+                      .position = public_position(stream_->position()),
+                      .time_ms = checkpoint.value_or(kv::WallTime()).value});
+  }
+
+  keyspace::Router* router_ = nullptr;
+  std::unique_ptr<keyspace::ChangeStream> stream_;
+  Delivery pending_;
+  std::weak_ptr<Deliver> waiting_;
+  Wake wake_ = Wake::kForChanges;
+  env::TimerId timer_ = 0;
+};
+
+StreamReader::StreamReader(Gate gate)
+    : gate_(std::move(gate)),
+      worker_(gate_->next_worker()),
+      reader_(std::make_shared<OnWorker>()) {}
+
+StreamReader::~StreamReader() {
+  gate_->post(worker_, [reader = std::move(reader_)](node::KvNode&, uint32_t) {});
+}
+
+Result<KeyWatchPosition> StreamReader::open(const KeySpan& span, const KeyWatchPosition& from,
+                                            int64_t checkpoint_ns) {
+  keyspace::WatchSpec spec;
+  spec.start = span.start;
+  spec.end = span.end;
+  spec.from = internal_position(from);
+  spec.checkpoint_ns = checkpoint_ns;
+  return gate_->call<KeyWatchPosition>(
+      worker_, kReads, [&](node::KvNode& node, uint32_t worker, auto done) {
+        reader_->open(node.router(worker), std::move(spec), std::move(done));
+      });
+}
+
+StreamReader::Delivery StreamReader::next(int64_t timeout_ms, Wake wake) {
+  Result<Delivery> delivery =
+      gate_->call<Delivery>(worker_, kReads, [&](node::KvNode&, uint32_t, auto done) {
+        reader_->next(wait_ns(timeout_ms), wake, std::move(done));
+      });
+  if (!delivery) return {{}, delivery.status()};
+  return std::move(*delivery);
+}
+
+}  // namespace multiraft::library
