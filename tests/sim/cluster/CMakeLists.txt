@@ -1,6 +1,6 @@
 mr_testing(mr_sim_nodes
   SOURCES agreement.cc group_model.cc key_space.cc sim_journal.cc sim_machine.cc sim_node.cc
-          split_rows.cc phantom_judge.cc precedence.cc serial_judge.cc
+          split_rows.cc pin_ledger.cc phantom_judge.cc precedence.cc serial_judge.cc
   DEPS mr_service mr_upkeep mr_node mr_cluster mr_host mr_kv mr_state_dir mr_env_sim)
 target_include_directories(mr_sim_nodes PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 # A library, because the sources of tests are not optimized.
@@ -19,6 +19,8 @@ mr_binary(multiraft_sim
           answer_judge.cc bookings.cc backups.cc shrunk_limits.cc
           store_calls.cc store_clients.cc store_history.cc store_watchers.cc
           zone_drill.cc zone_judge.cc
+          change_judge.cc feed_consumer.cc history_clients.cc history_scene.cc instant_judge.cc
+          snapshot_readers.cc
   DEPS mr_sim_nodes mr_etcd_store mr_etcd_api mr_wire mr_linearizability absl::flat_hash_map)
 # A run allocates often, so it uses the allocator of the server.
 target_link_libraries(multiraft_sim PRIVATE ${MR_ALLOCATOR})
@@ -26,14 +28,18 @@ target_link_libraries(multiraft_sim PRIVATE ${MR_ALLOCATOR})
 # README.md has the long run.
 add_test(NAME multiraft_sim COMMAND multiraft_sim --seeds 60)
 add_test(NAME multiraft_sim_merges COMMAND multiraft_sim --merge --seeds 20)
+add_test(NAME multiraft_sim_history COMMAND multiraft_sim --schedule history --seeds 15)
 if(NOT MR_SANITIZED)
   add_test(NAME multiraft_sim_more COMMAND multiraft_sim --first 61 --seeds 340)
   add_test(NAME multiraft_sim_more_merges COMMAND multiraft_sim --merge --first 21 --seeds 180)
   add_test(NAME multiraft_sim_zones COMMAND multiraft_sim --schedule zones --seeds 3)
+  add_test(NAME multiraft_sim_more_history
+           COMMAND multiraft_sim --schedule history --first 16 --seeds 85)
   set_tests_properties(multiraft_sim_more multiraft_sim_more_merges multiraft_sim_zones
-                       PROPERTIES LABELS ci TIMEOUT 900)
+                       multiraft_sim_more_history PROPERTIES LABELS ci TIMEOUT 900)
 endif()
-set_tests_properties(multiraft_sim multiraft_sim_merges PROPERTIES TIMEOUT 900)
+set_tests_properties(multiraft_sim multiraft_sim_merges multiraft_sim_history
+                     PROPERTIES TIMEOUT 900)
 # Seeds that have found errors: a merged range that no change of the registry names, and one on an
 # older disk.
 foreach(seed 2400 2930)

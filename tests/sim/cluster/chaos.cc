@@ -5,6 +5,7 @@
 
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "kv/pins/pin_command.h"
 #include "kv/txn/step.h"
 #include "placement_rules.h"
 #include "random_time.h"
@@ -294,23 +295,29 @@ void Chaos::disturb_snapshot(uint64_t sender, uint64_t receiver) {
   }
 }
 
-/// A transaction across ranges is as brief as a snapshot.
+/// A transaction across ranges is as brief as a snapshot, and so is a cut with its pins.
 void Chaos::sent(const wire::GroupMessage& message) {
   if (!awaits_step_ || message.group < kFirstRangeGroup) return;
   for (const raft::Entry& entry : message.message.entries) {
-    if (entry.type != raft::EntryType::kNormal || !kv::step_kind(entry.data.view())) continue;
+    if (entry.type != raft::EntryType::kNormal) continue;
+    const uint64_t leader = message.message.from.node().value;
+    if (settings_.history && kv::is_pin_command(entry.data.view()) && random_.chance(0.1)) {
+      return strike_soon(leader, any_node());
+    }
+    if (!kv::step_kind(entry.data.view())) continue;
     const std::optional<kv::Step> step = kv::decode_step(entry.data.view());
     if (!step || !step->has_part()) continue;
     // Lock steps come first, and would otherwise get nearly all faults.
     if (step->kind != kv::Step::Kind::kDecide && random_.chance(0.9)) continue;
-    awaits_step_ = false;
-    return machines_.later(static_cast<int64_t>(random_.below(300)) * env::kMicrosecond,
-                           [this, leader = message.message.from.node().value,
-                            coordinator = step->coordinator.node.value] {
-                             if (!over_ && old_disk_.machine == 0)
-                               disturb_transaction(leader, coordinator);
-                           });
+    return strike_soon(leader, step->coordinator.node.value);
   }
+}
+
+void Chaos::strike_soon(uint64_t leader, uint64_t coordinator) {
+  awaits_step_ = false;
+  machines_.later(static_cast<int64_t>(random_.below(300)) * env::kMicrosecond, [=, this] {
+    if (!over_ && old_disk_.machine == 0) disturb_transaction(leader, coordinator);
+  });
 }
 
 void Chaos::disturb_transaction(uint64_t leader, uint64_t coordinator) {

@@ -40,6 +40,7 @@ class Chaos {
   void flip_bit(uint64_t id);
   void await_snapshot();
   void disturb_snapshot(uint64_t sender, uint64_t receiver);
+  void strike_soon(uint64_t leader, uint64_t coordinator);
   void disturb_transaction(uint64_t leader, uint64_t coordinator);
 
   // -- Biased schedules. Each call plays one round.

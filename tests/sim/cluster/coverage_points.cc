@@ -157,6 +157,30 @@ constexpr const char* kRequiredPointsOfMerges[] = {
     "service: watch reads the changes from before a merge",
 };
 
+/// For the schedule `history`, in place of the others.
+constexpr const char* kRequiredPointsOfHistory[] = {
+    "sim: snapshot of several ranges",
+    "sim: snapshot shows a key that has changed since",
+    "sim: reader learns that its snapshot is gone",
+    "sim: a limit ends a snapshot",
+    "sim: checkpoint of several ranges",
+    "sim: consumer learns that its feed is lost",
+    "sim: watcher asks for changes that its feed has released",
+    "sim: split divides a pin",
+    "sim: range with pins is absorbed",
+    "cut: a hold finds locks",
+    "cut: a hold refuses a lock",
+    "cut: a write is held",
+    "cut: an attempt fails",
+    "kv: a pinned span is deleted in pieces",
+    "kv: too many pins",
+    "pins: a command follows a split",
+    "upkeep: a deleted feed is unpinned",
+    "upkeep: a range has too much history",
+    "upkeep: a snapshot expires",
+    "watch: reads saved rows",
+};
+
 }  // namespace
 
 void print_coverage() {
@@ -165,10 +189,12 @@ void print_coverage() {
   }
 }
 
-bool reached_required_points(bool merges) {
+bool reached_required_points(bool merges, bool history) {
   using Points = std::span<const char* const>;
+  Points points = merges ? Points(kRequiredPointsOfMerges) : Points(kRequiredPoints);
+  if (history) points = kRequiredPointsOfHistory;
   bool all = true;
-  for (const char* point : merges ? Points(kRequiredPointsOfMerges) : Points(kRequiredPoints)) {
+  for (const char* point : points) {
     if (CoverageMark::hits_of(point) > 0) continue;
     std::printf("NOT REACHED: %s\n", point);
     all = false;

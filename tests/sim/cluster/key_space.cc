@@ -1,6 +1,7 @@
 #include "key_space.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "base/assert.h"
@@ -25,9 +26,11 @@ std::string text_of(const kv::RangeDescriptor& range) {
          std::to_string(range.version);
 }
 
-/// The floor changes without a new version, and a reader may show an older one.
-kv::RangeDescriptor without_ticket_floor(kv::RangeDescriptor range) {
+/// Leaves out the fields that change without a new version.
+kv::RangeDescriptor only_borders(kv::RangeDescriptor range) {
   range.ticket_floor = 0;
+  range.pins = {};
+  range.saved_through = {};
   return range;
 }
 
@@ -62,7 +65,9 @@ std::string KeySpace::open(GroupId id, LogIndex since) {
 }
 
 std::string KeySpace::note_borders(GroupId id, Range& range, LogIndex since) {
-  const kv::RangeDescriptor now = without_ticket_floor(range.machine->reader()->descriptor());
+  const kv::RangeDescriptor descriptor = range.machine->reader()->descriptor();
+  if (std::exchange(range.pins, descriptor.pins) != descriptor.pins) have_pins_changed_ = true;
+  const kv::RangeDescriptor now = only_borders(descriptor);
   if (!range.borders.empty() && range.borders.back().descriptor == now) return "";
   if (!range.borders.empty() && range.borders.back().descriptor.version >= now.version) {
     return "BACK: range " + to_string(id) + " became " + text_of(now);
@@ -77,6 +82,27 @@ std::string KeySpace::note_borders(GroupId id, Range& range, LogIndex since) {
 }
 
 std::string KeySpace::apply(GroupId id, const Command& command) {
+  moment_of_changes_ = ++moment_;
+  const std::string wrong = execute(id, command);
+  return wrong.empty() ? note_pins(command) : wrong;
+}
+
+std::string KeySpace::note_pins(const Command& command) {
+  if (!std::exchange(have_pins_changed_, false)) return "";
+  std::vector<kv::Pin> parts;
+  for (const auto& [start, id] : owners_) {
+    for (const kv::Pin& part : ranges_.at(id).pins.parts()) {
+      const std::string& end = borders(id)->end;
+      if (part.start < start || (!end.empty() && (part.end.empty() || part.end > end))) {
+        return "WRONG: range " + to_string(id) + " has a pin for keys that it does not own";
+      }
+      parts.push_back(part);
+    }
+  }
+  return pins_.update(std::move(parts), command.data, moment_);
+}
+
+std::string KeySpace::execute(GroupId id, const Command& command) {
   if (!ranges_.contains(id)) {
     if (!ranges_.empty()) return "INVENTED: no split has made range " + to_string(id);
     if (std::string wrong = open(id, LogIndex()); !wrong.empty()) return wrong;
@@ -87,9 +113,17 @@ std::string KeySpace::apply(GroupId id, const Command& command) {
   if (step && borders(id)->version == step->left_version) return absorb(command, *step);
   ApplyResult result;
   if (!kv::is_split(command.data)) {
+    using Kind = kv::Step::Kind;
+    const auto txn = kv::step_kind(command.data) ? kv::decode_step(command.data) : std::nullopt;
+    if (txn && txn->kind == Kind::kFinish && commits_.contains(txn->id)) {
+      moment_of_changes_ = commits_.at(txn->id);
+    }
     const Status applied =
         range.machine->apply({&command, 1}, command.index, command.term, {&result, 1});
     MR_ASSERT(applied.is_ok() && engine_->commit(0).is_ok());
+    if (txn && (txn->kind == Kind::kCommit || txn->kind == Kind::kDecide) && result.code == 0) {
+      commits_.try_emplace(txn->id, moment_);
+    }
     if (wrong_.empty()) wrong_ = note_borders(id, range, command.index);
     return wrong_;
   }
@@ -149,6 +183,8 @@ std::string KeySpace::absorb(const Command& command, const kv::MergeStep& step) 
       left.machine->apply({&command, 1}, command.index, command.term, {&result, 1});
   MR_ASSERT(applied.is_ok() && engine_->commit(0).is_ok());
   right.absorbed = true;
+  have_pins_changed_ = true;
+  if (!right.pins.empty()) MR_COVERAGE("sim: range with pins is absorbed");
   owners_.erase(upper.start);
   std::string wrong = note_borders(step.left, left, command.index);
   if (wrong.empty() && borders(step.left)->version <= upper.version) {
@@ -187,6 +223,7 @@ void KeySpace::committed(GroupId group, kv::Revision, kv::Revision,
   if (!changes.empty() && borders(group)->frozen && wrong_.empty()) {
     wrong_ = "INVARIANT 26: range " + to_string(group) + " is written while it is frozen";
   }
+  std::set<std::string_view> changed;
   for (const kv::Change& change : changes) {
     for (const auto& [start, end] : locked_spans_) {
       if (change.key < start || change.key >= end || !wrong_.empty()) continue;
@@ -194,12 +231,18 @@ void KeySpace::committed(GroupId group, kv::Revision, kv::Revision,
                to_string(group) + " under the span lock of another transaction";
     }
     Versions& versions = keys_[std::string(change.key)];
+    std::optional<std::string> overwritten;
+    if (!changed.insert(change.key).second) {
+      overwritten = std::move(versions.back().value);
+      versions.pop_back();
+    }
     if (!versions.empty() && change.etag() <= versions.back().revision && wrong_.empty()) {
       wrong_ = "BACK: key \"" + std::string(change.key) + "\" is written at revision " +
                to_string(change.revision) + " in range " + to_string(group) + ", after revision " +
                to_string(versions.back().revision);
     }
-    versions.push_back({change.revision, std::nullopt, change.etag()});
+    versions.push_back({change.revision, std::nullopt, change.etag(), change.expires_at,
+                        moment_of_changes_, std::move(overwritten)});
     if (change.removed) continue;
     versions.back().value = change.value;
     const auto [before, fresh] = values_.try_emplace(std::string(change.value), change.revision);
@@ -220,7 +263,7 @@ std::string KeySpace::owned(GroupId id, LogIndex index,
   const std::vector<Borders>& borders = range->second.borders;
   const auto next = std::find_if(borders.begin(), borders.end(),
                                  [&](const Borders& b) { return b.since > index; });
-  if (next == borders.begin() || std::prev(next)->descriptor == without_ticket_floor(descriptor)) {
+  if (next == borders.begin() || std::prev(next)->descriptor == only_borders(descriptor)) {
     return "";
   }
   return "WRONG: a replica of range " + to_string(id) + " has " + text_of(descriptor) +
@@ -265,6 +308,18 @@ bool KeySpace::is_current(const registry::RangeMap& ranges) const {
            !now->frozen;
   });
   return same;
+}
+
+bool KeySpace::has_no_saved_rows(std::string& missing) const {
+  for (const auto& [start, id] : owners_) {
+    kv::KvStateMachine& machine = *ranges_.at(id).machine;
+    missing = "range " + to_string(id) + " has saved rows, or says so";
+    if (machine.reader()->saved_through()) return false;
+    for (const auto& [row, stored] : rows_of(machine).stored) {
+      if (row.first == kv::Space::kHistory) return false;
+    }
+  }
+  return true;
 }
 
 // -- What clients are told.

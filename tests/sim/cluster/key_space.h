@@ -18,8 +18,10 @@
 
 #include "kv/change_feed.h"
 #include "kv/kv_engine.h"
+#include "kv/txn/step.h"
 #include "multiraft/state_machine.h"
 #include "multiraft/types.h"
+#include "pin_ledger.h"
 #include "registry/range_map.h"
 
 namespace multiraft::sim {
@@ -73,11 +75,25 @@ class KeySpace final : kv::ChangeFeed {
     kv::Revision revision;
     std::optional<std::string> value;  ///< Nothing for a removal.
     kv::Revision etag;                 ///< Below `revision` after a transaction across ranges.
+    kv::WallTime expires_at{};
+    uint64_t moment = 0;  ///< For a transaction across ranges, the moment() of its commit.
+    std::optional<std::string> overwritten{};  ///< A value that the same entry wrote first.
   };
   using Versions = std::vector<Version>;
   /// All that the key has held, in order.
   const Versions& versions(const std::string& key) const;
   bool exists(const std::string& key) const;
+  /// The last one that a state at `revision` has; null: none.
+  const Version* version_at(const std::string& key, kv::Revision revision) const {
+    return held(versions(key), revision);
+  }
+
+  /// Counts the commands of all ranges, each when the first replica applies it. That is after its
+  /// commit and before any client sees it, so moments order the changes of different ranges.
+  uint64_t moment() const { return moment_; }
+  const PinLedger& pins() const { return pins_; }
+  /// True if no range has a saved row; otherwise `missing` says which one has.
+  bool has_no_saved_rows(std::string& missing) const;
 
   size_t count() const { return owners_.size(); }
   /// The current borders of the range and their version.
@@ -92,8 +108,11 @@ class KeySpace final : kv::ChangeFeed {
     std::unique_ptr<kv::KvStateMachine> machine;
     std::vector<Borders> borders;  ///< The last ones are those of now.
     bool absorbed = false;
+    kv::Pins pins;
   };
 
+  std::string execute(GroupId id, const Command& command);
+  std::string note_pins(const Command& command);
   std::string open(GroupId range, LogIndex since);
   std::string note_borders(GroupId id, Range& range, LogIndex since);
   std::string judge_split(const Command& command, const kv::RangeDescriptor& before,
@@ -120,6 +139,11 @@ class KeySpace final : kv::ChangeFeed {
   std::unordered_map<std::string, kv::Revision> values_;
   /// While a command is applied: the spans that other transactions have locked in its range.
   std::map<std::string, std::string> locked_spans_;
+  uint64_t moment_ = 0;
+  uint64_t moment_of_changes_ = 0;         ///< For those of the command that is being applied.
+  std::map<kv::TxnId, uint64_t> commits_;  ///< Their moments.
+  PinLedger pins_;
+  bool have_pins_changed_ = false;
   std::string wrong_;  ///< Found by committed().
 };
 

@@ -1,7 +1,6 @@
 #include "key_watchers.h"
 
 #include <algorithm>
-#include <iterator>
 #include <optional>
 #include <utility>
 
@@ -9,20 +8,6 @@
 #include "random_time.h"
 
 namespace multiraft::sim {
-namespace {
-
-kv::Revision revision_of(const std::map<std::string, kv::Revision>& all, const std::string& key) {
-  const auto found = all.find(key);
-  return found == all.end() ? kv::Revision() : found->second;
-}
-
-/// The revision through which the position covers the key.
-kv::Revision covered(const keyspace::WatchPosition& position, const std::string& key) {
-  const auto next = position.upper_bound(key);
-  return next == position.begin() ? kv::Revision() : std::prev(next)->second;
-}
-
-}  // namespace
 
 KeyWatchers::KeyWatchers(Machines& machines, const Settings& settings)
     : machines_(machines), settings_(settings), random_(settings.seed ^ 0x3a7c5) {}
@@ -41,7 +26,6 @@ void KeyWatchers::begin() {
 void KeyWatchers::connect_later(Client& client) {
   client.stream.reset();
   client.node = 0;
-  client.delivered = client.at_position;
   ++client.attempt;
   machines_.later(draw_elections(random_, settings_, 1), [this, &client] { connect(client); });
 }
@@ -87,13 +71,10 @@ void KeyWatchers::opened(Client& client,
   client.stream = std::get<0>(std::move(reply.result));
   leave_later(client);
   if (client.spec.from.size() > 1) MR_COVERAGE("sim: watch of several ranges goes on elsewhere");
-  if (!client.spec.from.empty()) return;
   // It may begin a little in the past, but no write that is still to come may be missed.
-  client.spec.from = client.stream->position();
-  for (const std::string& key : truth().keys(client.spec.start, client.spec.end)) {
-    client.delivered[key] = truth().last_change(key, covered(client.spec.from, key));
-  }
-  client.at_position = client.delivered;
+  if (client.spec.from.empty()) client.spec.from = client.stream->position();
+  client.judge.emplace(machines_.agreement().key_space(), client.spec.start, client.spec.end,
+                       client.spec.from);
 }
 
 void KeyWatchers::failed(Client& client, const service::Error& error) {
@@ -101,7 +82,6 @@ void KeyWatchers::failed(Client& client, const service::Error& error) {
   if (error.reason == keyspace::kCompacted) {
     MR_COVERAGE("sim: watcher of keys learns that the history is gone");
     client.spec.from.clear();
-    client.at_position.clear();
   }
   connect_later(client);
 }
@@ -113,63 +93,25 @@ void KeyWatchers::read(Client& client) {
     keyspace::ChangeBatch batch;
     const size_t bytes_max = random_.chance(0.3) ? 1 : 64 * limits::kKiB;
     const std::optional<service::Error> error = client.stream->next(bytes_max, batch);
-    for (const kv::Change& change : batch.changes) take(client, change);
-    if (batch.progress) take_position(client);
+    for (const kv::Change& change : batch.changes) violate(client, client.judge->take(change));
+    if (batch.progress) {
+      client.spec.from = client.stream->position();
+      violate(client, client.judge->take(client.spec.from));
+    }
     if (error) return failed(client, *error);
     if (batch.changes.empty() && !batch.progress) return;
   }
 }
 
-void KeyWatchers::take(Client& client, const kv::Change& change) {
-  MR_COVERAGE("sim: watcher of a key receives a change");
-  const std::string key(change.key);
-  const keyspace::WatchSpec& spec = client.spec;
-  if (key < spec.start || (!spec.end.empty() && key >= spec.end)) {
-    return violate(client, "WRONG", "receives key \"" + key + "\", which it does not watch");
-  }
-  kv::Revision& last = client.delivered[key];
-  if (truth().next_change(key, last) != change.revision) {
-    return violate(client, change.revision <= last ? "TWICE" : "LOST",
-                   "receives revision " + to_string(change.revision) + " of key \"" + key +
-                       "\" after revision " + to_string(last));
-  }
-  last = change.revision;
-  std::optional<std::string> value;
-  if (!change.removed) value = change.value;
-  if (!truth().acknowledged(key, change.revision, value).empty()) {
-    violate(client, "WRONG", "receives another value than key \"" + key + "\" got");
-  }
-}
-
-/// A position must cover the changes so far, and no others.
-void KeyWatchers::take_position(Client& client) {
-  client.spec.from = client.stream->position();
-  client.at_position = client.delivered;
-  for (const std::string& key : truth().keys(client.spec.start, client.spec.end)) {
-    const kv::Revision through = covered(client.spec.from, key);
-    const kv::Revision last = revision_of(client.delivered, key);
-    if (truth().last_change(key, through) == last) continue;
-    return violate(client, through < last ? "TWICE" : "LOST",
-                   "is at position " + to_string(through) + " for key \"" + key +
-                       "\", of which it has received revision " + to_string(last));
-  }
-}
-
-void KeyWatchers::violate(const Client& client, const std::string& kind, const std::string& what) {
-  machines_.violate(kind + ": a watcher of keys on node " + std::to_string(client.node) + " " +
-                    what);
+void KeyWatchers::violate(const Client& client, const std::string& wrong) {
+  if (!wrong.empty()) machines_.violate(wrong + " (node " + std::to_string(client.node) + ")");
 }
 
 bool KeyWatchers::caught_up(std::string& missing) const {
-  for (const Client& client : clients_) {
-    missing = "a watch of keys does not open";
-    if (!client.stream) return false;
-    for (const std::string& key : truth().keys(client.spec.start, client.spec.end)) {
-      missing = "a watcher lacks a change of key \"" + key + "\"";
-      if (truth().next_change(key, revision_of(client.delivered, key))) return false;
-    }
-  }
-  return true;
+  missing = "a watch of keys does not open";
+  return std::ranges::all_of(clients_, [&](const Client& client) {
+    return client.stream && client.judge->has_everything(missing);
+  });
 }
 
 }  // namespace multiraft::sim

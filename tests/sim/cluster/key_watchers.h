@@ -5,10 +5,11 @@
 
 #include <cstdint>
 #include <deque>
-#include <map>
 #include <memory>
+#include <optional>
 #include <string>
 
+#include "change_judge.h"
 #include "keyspace/watch/watches.h"
 #include "machines.h"
 
@@ -27,12 +28,9 @@ class KeyWatchers {
   bool caught_up(std::string& missing) const;
 
  private:
-  /// For each key the last change that a client has. Without an entry it has none.
-  using Delivered = std::map<std::string, kv::Revision>;
   struct Client {
     keyspace::WatchSpec spec;  ///< With the position of the last progress.
-    Delivered at_position;
-    Delivered delivered;
+    std::optional<ChangeJudge> judge;
     uint64_t node = 0;  ///< 0: it is not connected.
     uint32_t worker = 0;
     uint64_t attempt = 0;  ///< Callbacks of earlier ones are ignored.
@@ -46,10 +44,7 @@ class KeyWatchers {
   void opened(Client& client, service::Reply<std::unique_ptr<keyspace::ChangeStream>> reply);
   void read(Client& client);
   void failed(Client& client, const service::Error& error);
-  void take(Client& client, const kv::Change& change);
-  void take_position(Client& client);
-  void violate(const Client& client, const std::string& kind, const std::string& what);
-  const KeySpace& truth() const { return machines_.agreement().key_space(); }
+  void violate(const Client& client, const std::string& wrong);
 
   Machines& machines_;
   const Settings& settings_;

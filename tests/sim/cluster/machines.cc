@@ -64,6 +64,7 @@ NodeSettings Machines::node_settings(uint64_t id) const {
   node.workers = settings_.workers_of(id);
   node.worker_buffer_bytes = settings_.worker_buffer_bytes;
   node.range_bytes_max = settings_.range_bytes_max;
+  node.history_bytes_max = settings_.history_bytes_max;
   node.merges = settings_.merges;
   node.merges_all = settings_.merges_all;
   node.compares = settings_.compares;
@@ -289,6 +290,7 @@ void Machines::fill_disk(uint64_t id, uint64_t free_bytes, int64_t ns) {
   env::SimFileSystem& disk = node(id).disk();
   say(id, "has a disk that is nearly full");
   expect_disk_errors(id);
+  has_filled_a_disk_ = true;
   disk.set_space_limit(disk.used_bytes() + free_bytes);
   later(ns, [this, id] { node(id).disk().set_space_limit(std::nullopt); });
 }

@@ -68,6 +68,7 @@ class Machines {
   void hang_disk(uint64_t id, int64_t ns);
   /// Leaves only `free_bytes` of the disk for a while.
   void fill_disk(uint64_t id, uint64_t free_bytes, int64_t ns);
+  bool has_filled_a_disk() const { return has_filled_a_disk_; }
   /// Its engine takes no batch.
   void stall_engine(uint64_t id, int64_t ns);
   void set_clock_rate(uint64_t id, int64_t permille);
@@ -159,6 +160,7 @@ class Machines {
   uint64_t favourite_ = 0;
   uint64_t damaged_ = 0;
   uint64_t moved_ = 0;
+  bool has_filled_a_disk_ = false;
   bool attention_ = false;  ///< Some process may have to end.
   std::string violation_;
   uint64_t violation_step_ = 0;

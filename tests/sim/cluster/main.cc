@@ -164,7 +164,8 @@ int run(const Arguments& a) {
   // CPU time, so that other work on the machine does not count.
   const double seconds = static_cast<double>(std::clock() - start) / CLOCKS_PER_SEC;
   if (a.coverage) print_coverage();
-  const bool covered = !a.require_coverage || reached_required_points(a.merges);
+  const bool covered =
+      !a.require_coverage || reached_required_points(a.merges, a.schedule == Schedule::kHistory);
   std::printf("%" PRIu64 " seeds, %" PRIu64 " steps, %" PRIu64
               " requests, %.0f simulated seconds, %" PRIu64 " violations, %.1f s of CPU\n",
               seeds, steps, requests, simulated, failures, seconds);

@@ -70,6 +70,15 @@ void RangeClients::ask(uint64_t client) {
        node);
 }
 
+void RangeClients::write_once() {
+  Request request;
+  do {
+    request = requests_.draw_for_keyspace(next_number_);
+  } while (request.is_read() || request.kind == Request::Kind::kCount);
+  Walk& walk = add_walk(extra_client(), std::move(request));
+  send(walk, any_node());
+}
+
 /// A phantom needs transactions that overlap in time, so most bookings come with rivals.
 void RangeClients::book(uint64_t client, uint64_t node) {
   const auto draw = [this] {

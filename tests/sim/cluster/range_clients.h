@@ -29,6 +29,8 @@ class RangeClients {
   void begin(int64_t think_ns);
   /// What they have asked is still answered.
   void end() { asking_ = false; }
+  /// Sends one more request that writes, at once and by a client of its own.
+  void write_once();
   /// The process is gone, and with it all answers that it owed.
   void process_ended(uint64_t node);
   /// Every request to a process that nothing held up has been answered in time.

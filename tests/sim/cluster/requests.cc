@@ -123,14 +123,14 @@ Request Requests::draw_for_explicit_group(GroupId group, uint64_t number) {
 Request Requests::draw_for_keyspace(uint64_t number) {
   constexpr double kTransfers = 0.2;
   constexpr double kBatches = 0.12;
-  constexpr double kRemovals = 0.03;
+  const double removals = settings_.history ? 0.1 : 0.03;
   Request request;
   request.group = kFirstRangeGroup;
   if (random_.chance(kTransfers)) {
     draw_transfer(request, number);
   } else if (random_.chance(kBatches)) {
     draw_batch(request, number);
-  } else if (random_.chance(kRemovals)) {
+  } else if (random_.chance(removals)) {
     request.kind = Kind::kDeleteRange;
     request.repeatable = random_.chance(settings_.repeatable_writes);
     draw_span(request, OpKind::kWrite);

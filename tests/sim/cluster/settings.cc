@@ -86,6 +86,7 @@ constexpr std::array<std::string_view, kSchedules> kScheduleNames = {
     "merge-crash",
     "broken-clocks",
     "zones",
+    "history",
 };
 
 /// The share of seeds with up to 7 nodes, 200 groups and 30 election timeouts of faults.
@@ -354,6 +355,26 @@ void bias_to_zones(Prng& prng, Settings& s) {
   only(s, {{Fault::kSplit, 1}});
 }
 
+/// The explicit groups get few requests, because they would only cost time.
+Settings with_history(uint64_t seed, bool merges) {
+  Prng prng(seed ^ 0x415701);
+  merges = prng.chance(0.5) || merges;
+  Settings s = Settings::of(seed, schedule_of_seed(prng.below(1'000), merges), merges);
+  s.history = true;
+  s.store = false;
+  s.groups = 2;
+  s.operations = std::min<uint64_t>(s.operations, 20);
+  s.deletes = 0.2;
+  s.weight(Fault::kDuringTransaction) += 2;
+  // A hold ends early only if messages are slow.
+  if (s.schedule == Schedule::kSwarm) s.weight(Fault::kSlowNetwork) += 3;
+  // The history in memory is dropped in blocks, which small values would not fill.
+  if (s.range_bytes_max == 0 && prng.chance(0.5))
+    s.value_bytes = std::max<uint64_t>(s.value_bytes, 300);
+  if (prng.chance(0.15)) s.history_bytes_max = prng.between(2, 10) * (s.value_bytes + 50);
+  return s;
+}
+
 }  // namespace
 
 std::string_view fault_name(Fault fault) { return kFaultNames[static_cast<size_t>(fault)]; }
@@ -380,6 +401,7 @@ Schedule schedule_of_seed(uint64_t seed, bool merges) {
 }
 
 Settings Settings::of(uint64_t seed, Schedule schedule, bool merges) {
+  if (schedule == Schedule::kHistory) return with_history(seed, merges);
   Prng prng(seed * 0x9e3779b97f4a7c15ULL + static_cast<uint64_t>(schedule));
   Settings s;
   s.seed = seed;

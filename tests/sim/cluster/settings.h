@@ -104,8 +104,10 @@ enum class Schedule : uint8_t {
   kBrokenClocks,
   /// Zones fail in turn, each as soon as health is ok. No seed chooses it, because it runs long.
   kZones,
+  /// Adds snapshots and feeds to the schedule that the seed chooses. No seed chooses it itself.
+  kHistory,
 };
-inline constexpr size_t kSchedules = 41;
+inline constexpr size_t kSchedules = 42;
 std::string_view schedule_name(Schedule schedule);
 std::optional<Schedule> schedule_by_name(std::string_view name);
 inline constexpr bool is_about_ranges(Schedule schedule) {
@@ -160,6 +162,9 @@ struct Settings {
   double repeatable_writes = 0;  ///< Share of writes with an idempotency key.
 
   bool store = false;  ///< There is a store, with clients of the etcd API.
+
+  bool history = false;            ///< Clients take snapshots and consume feeds.
+  uint64_t history_bytes_max = 0;  ///< A limit for the saved rows of a range. 0: the default.
 
   // -- The faults.
   uint64_t chaos_elections = 30;  ///< Duration of the faults, in election timeouts.

@@ -4,7 +4,6 @@
 #include <functional>
 
 #include "base/crc32c.h"
-#include "base/prng.h"
 
 namespace multiraft::sim {
 namespace {
@@ -13,6 +12,16 @@ namespace {
 constexpr double kShareOfSeeds = 0.6;
 constexpr double kShareOfLimits = 0.2;
 
+/// These shrink more often in the schedule `history`.
+constexpr double kShareOfHistoryLimits = 0.7;
+constexpr std::string_view kLimitsOfHistory[] = {"history bytes",
+                                                 "changes in a history",
+                                                 "keys per piece of a deletion",
+                                                 "bytes per page of changes",
+                                                 "rows per trim",
+                                                 "history bytes per node",
+                                                 "seconds of an open snapshot"};
+
 /// A group forgets an idempotency key only if both of these limits are small.
 std::string_view family_of(std::string_view name) {
   return name == "recent milliseconds" ? "idempotency keys" : name;
@@ -20,17 +29,25 @@ std::string_view family_of(std::string_view name) {
 
 }  // namespace
 
-ShrunkLimits::ShrunkLimits(uint64_t seed)
-    : seed_(seed), limits_(std::bind_front(&ShrunkLimits::choose, this)) {}
+ShrunkLimits::ShrunkLimits(const Settings& settings)
+    : settings_(settings), limits_(std::bind_front(&ShrunkLimits::choose, this)) {}
+
+bool ShrunkLimits::shrinks(std::string_view family, Prng& random) const {
+  // Only the seeds that have a small limit for saved rows expect that pins are dropped.
+  if (family.starts_with("history bytes per") && settings_.history_bytes_max == 0) return false;
+  if (settings_.history && std::ranges::count(kLimitsOfHistory, family) > 0) {
+    return random.chance(kShareOfHistoryLimits);
+  }
+  return Prng(settings_.seed ^ 0x5a11).chance(kShareOfSeeds) &&
+         random.chance(family == "idempotency keys" ? 0.8 : kShareOfLimits);
+}
 
 size_t ShrunkLimits::choose(std::string_view name, size_t usual, size_t least) {
   auto found = chosen_.find(name);
   if (found == chosen_.end()) {
     const std::string_view family = family_of(name);
-    Prng random(seed_ ^ (uint64_t{crc32c(family)} << 32));
-    const bool shrinks = Prng(seed_ ^ 0x5a11).chance(kShareOfSeeds) &&
-                         random.chance(family == "idempotency keys" ? 0.8 : kShareOfLimits);
-    found = chosen_.emplace(name, shrinks ? least * random.between(1, 4) : 0).first;
+    Prng random(settings_.seed ^ (uint64_t{crc32c(family)} << 32));
+    found = chosen_.emplace(name, shrinks(family, random) ? least * random.between(1, 4) : 0).first;
   }
   return found->second == 0 ? usual : std::min(usual, found->second);
 }

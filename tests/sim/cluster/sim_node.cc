@@ -76,6 +76,7 @@ node::KvNodeOptions SimNode::kv_node_options() const {
   node::KvNodeOptions options;
   options.id = settings_.id;
   options.sizer.limits.bytes_max = settings_.range_bytes_max;
+  if (settings_.history_bytes_max != 0) options.history_bytes_max = settings_.history_bytes_max;
   options.router.patience_ns = settings_.request_timeout_ns;  // As in the server.
   options.sizer.interval_ns = 2 * settings_.election_ns;
   options.sizer.idle_interval_ns = 6 * settings_.election_ns;

@@ -25,10 +25,11 @@ struct NodeSettings {
   uint16_t port = kRaftPort;
   uint32_t workers = 1;
   uint64_t worker_buffer_bytes = host::kWorkerBufferBytesMin;
-  uint64_t range_bytes_max = 0;  ///< Larger ranges are divided; 0: none is.
-  bool merges = false;           ///< Placement merges small ranges.
-  bool merges_all = false;       ///< For it all ranges are small.
-  bool compares = false;         ///< Replicas compare their states soon and often.
+  uint64_t range_bytes_max = 0;    ///< Larger ranges are divided; 0: none is.
+  uint64_t history_bytes_max = 0;  ///< For the saved rows of a range; 0: the default.
+  bool merges = false;             ///< Placement merges small ranges.
+  bool merges_all = false;         ///< For it all ranges are small.
+  bool compares = false;           ///< Replicas compare their states soon and often.
   std::string labels;
   bool repairs_groups = false;
   bool serves_stores = false;  ///< The node announces a host for stores, although it has no ports.

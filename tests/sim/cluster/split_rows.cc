@@ -13,7 +13,7 @@ namespace multiraft::sim {
 namespace {
 
 bool belongs_above(std::string_view border, kv::Space space, std::string_view row) {
-  if (space == kv::Space::kIdempotency || space == kv::Space::kTransactions)
+  if (space != kv::Space::kData && space != kv::Space::kExpiry)
     return row >= kv::idempotency_bound(border);
   return (space == kv::Space::kExpiry ? kv::decode_expiry_row(row)->key : row) >= border;
 }

@@ -15,7 +15,7 @@
 namespace multiraft::sim {
 
 struct Rows {
-  /// Values, remembered requests, locks and times of expiry, as they are stored.
+  /// Values, remembered requests, locks, saved rows and times of expiry, as they are stored.
   std::map<std::pair<kv::Space, std::string>, std::string> stored;
   uint64_t ticket_floor = 0;
 };

@@ -5,6 +5,7 @@
 #include "backups.h"
 #include "chaos.h"
 #include "clients.h"
+#include "history_clients.h"
 #include "key_watchers.h"
 #include "node_judge.h"
 #include "operators.h"
@@ -50,6 +51,7 @@ class World {
         range_judge_(machines_),
         watchers_(machines_, settings.seed),
         key_watchers_(machines_, settings),
+        history_clients_(machines_, range_clients_),
         store_clients_(machines_, settings),
         zone_judge_(machines_, operators_, settings),
         zone_drill_(machines_, operators_, zone_judge_, settings),
@@ -62,6 +64,7 @@ class World {
       range_clients_.process_ended(id);
       watchers_.process_ended(id);
       key_watchers_.process_ended(id);
+      history_clients_.process_ended(id);
       operators_.process_ended(id);
       probe_.process_ended(id);
     });
@@ -73,11 +76,14 @@ class World {
     } else {
       disturb();
       recover();
-      drill();
-      last_drill();
+      if (!settings_.history) {
+        drill();
+        last_drill();
+      }
     }
     if (machines_.violation().empty()) machines_.violate(clients_.judge());
     if (machines_.violation().empty()) machines_.violate(range_clients_.judge(backups_.saved()));
+    if (machines_.violation().empty()) machines_.violate(history_clients_.judge());
     return {.violation = machines_.violation(),
             .violation_step = machines_.violation_step(),
             .steps = steps(),
@@ -111,6 +117,7 @@ class World {
                       static_cast<int64_t>(settings_.chaos_elections) * settings_.election_ns());
     watchers_.begin(operators_.groups());
     key_watchers_.begin();
+    history_clients_.begin();
     store_clients_.begin();
     watch_deadlines();
     zone_judge_.begin();
@@ -174,6 +181,9 @@ class World {
             limit_ns)) {
       return stuck("a key does not expire under load");
     }
+    if (!history_clients_.succeed_under_load(limit_ns, missing)) {
+      return stuck("no snapshot succeeds under load");
+    }
     clients_.end();
     range_clients_.end();
     key_watchers_.calm_down();
@@ -199,6 +209,7 @@ class World {
                         limit_ns)) {
       return stuck("a key does not expire");
     }
+    if (!history_clients_.leave_nothing(limit_ns, missing)) return stuck("history is left");
     if (!machines_.wait([&] { return operators_.equal_everywhere(missing); }, limit_ns)) {
       return stuck("replicas do not come to the same end");
     }
@@ -237,6 +248,7 @@ class World {
   RangeJudge range_judge_;
   Watchers watchers_;
   KeyWatchers key_watchers_;
+  HistoryClients history_clients_;
   StoreClients store_clients_;
   ZoneJudge zone_judge_;
   ZoneDrill zone_drill_;
@@ -249,7 +261,7 @@ World* running_world = nullptr;
 }  // namespace
 
 RunResult run_seed(const Settings& settings, Trace trace) {
-  ShrunkLimits limits(settings.seed);
+  ShrunkLimits limits(settings);
   World world(settings, std::move(trace));
   running_world = &world;
   RunResult result = world.run();

@@ -1,0 +1,273 @@
+#include "feed_consumer.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "base/coverage.h"
+#include "random_time.h"
+#include "registry/view.h"
+
+namespace multiraft::sim {
+
+void FeedConsumer::retry_later(void (FeedConsumer::*step)()) {
+  scene_.pause(0.5, in_this_attempt([this, step] { (this->*step)(); }));
+}
+
+void FeedConsumer::violate(const std::string& wrong) {
+  if (wrong.empty()) return;
+  scene_.machines().violate(wrong + " (feed " + feed_.name + ", node " + std::to_string(node_) +
+                            ")");
+}
+
+// -- The feed.
+
+/// Each feed has a new name, so that a late deletion cannot hit its successor.
+void FeedConsumer::create_next() {
+  const HistoryScene::Span span = scene_.draw_span();
+  feed_ = {prefix_ + std::to_string(++feeds_), span.start, span.end, ""};
+  create();
+}
+
+void FeedConsumer::create() {
+  scene_.calls().call<keyspace::FeedStatus>(
+      [feed = feed_](keyspace::Router& router, auto done) {
+        router.feeds().create(router.local_caller(), feed, std::move(done));
+      },
+      in_this_attempt([this, called = scene_.truth().moment()](const auto& reply) {
+        Machines& machines = scene_.machines();
+        for (const uint64_t node : machines.serving()) {
+          const auto feeds = machines.node(node).controller().view()->feeds();
+          const registry::FeedRecord* const record = registry::find_feed(*feeds, feed_.name);
+          if (!reply.is_ok() || record == nullptr) continue;
+          number_ = record->number;
+          pinned_at_ = called;
+          machines.say(0, "feed " + feed_.name + " has the number " + std::to_string(number_));
+          return scene_.random().chance(0.5) ? start_at_snapshot() : restart();
+        }
+        if (!reply.is_ok()) machines.say(0, "a feed is not created: " + reply.error().detail);
+        retry_later(&FeedConsumer::create);
+      }));
+}
+
+void FeedConsumer::restart() {
+  scene_.calls().call<service::Done>(
+      [name = feed_.name](keyspace::Router& router, auto done) {
+        router.feeds().restart(router.local_caller(), name, std::move(done));
+      },
+      in_this_attempt([this, called = scene_.truth().moment()](const auto& reply) {
+        if (!reply.is_ok()) {
+          if (reply.error().reason == keyspace::kNoSuchFeed) violate("GONE: a feed is unknown");
+          return retry_later(&FeedConsumer::restart);
+        }
+        pinned_at_ = called;
+        start_at_snapshot();
+      }));
+}
+
+/// SnapshotReaders check that a snapshot shows the state at its position, so only that is needed.
+void FeedConsumer::start_at_snapshot() {
+  scene_.take_snapshot({feed_.start, feed_.end}, /*ttl_seconds=*/1,
+                       in_this_attempt([this](const auto& reply) {
+                         if (!reply.is_ok()) return retry_later(&FeedConsumer::start_at_snapshot);
+                         first_ = stored_ = reply.value().position;
+                         acknowledged_.clear();
+                         resume_later();
+                       }));
+}
+
+void FeedConsumer::remove() {
+  scene_.calls().call<service::Done>(
+      [name = feed_.name](keyspace::Router& router, auto done) {
+        router.feeds().remove(router.local_caller(), name, std::move(done));
+      },
+      in_this_attempt([this](const auto& reply) {
+        const bool is_gone = reply.is_ok() || reply.error().reason == keyspace::kNoSuchFeed;
+        is_gone ? create_next() : retry_later(&FeedConsumer::remove);
+      }));
+}
+
+/// It does not wait for the reply, so acknowledgements overtake each other.
+void FeedConsumer::acknowledge(const keyspace::WatchPosition& position) {
+  ++open_acknowledgements_;
+  scene_.calls().call<service::Done>(
+      [name = feed_.name, position](keyspace::Router& router, auto done) {
+        router.feeds().acknowledge(router.local_caller(), name, position, std::move(done));
+      },
+      [this, position, number = number_, since = pinned_at_,
+       attempt = attempt_](const auto& reply) {
+        --open_acknowledgements_;
+        if (attempt != attempt_) return;
+        if (reply.is_ok()) {
+          acknowledged_ = position;
+        } else if (reply.error().code == StatusCode::kInvalidArgument) {
+          violate("WRONG: an acknowledgement fails: " + reply.error().detail);
+        } else if (reply.error().reason == keyspace::kCompacted) {
+          judge_loss(number, since, reply.error().detail);
+          disconnect();
+          restart();
+        }
+      });
+}
+
+void FeedConsumer::check_status() {
+  scene_.calls().call<keyspace::FeedStatus>(
+      [name = feed_.name](keyspace::Router& router, auto done) {
+        router.feeds().status(router.local_caller(), name, std::move(done));
+      },
+      in_this_attempt([this](const auto& reply) {
+        // The status comes from reports, so it may still show a loss from before a restart.
+        if (reply.is_ok() && reply.value().is_lost) judge_loss(number_, 0, "its status says so");
+      }));
+}
+
+void FeedConsumer::judge_loss(uint64_t number, uint64_t since, const std::string& detail) {
+  if (scene_.truth().pins().feed_dropped_at(number) <= since) {
+    return violate("GONE: a feed is lost, although it has all its pins: " + detail);
+  }
+  if (!scene_.may_drop_pins()) return violate("EARLY: a feed has lost a pin without a reason");
+  MR_COVERAGE("sim: consumer learns that its feed is lost");
+}
+
+// -- Connections.
+
+void FeedConsumer::disconnect() {
+  stream_.reset();
+  node_ = 0;
+  is_stalled_ = false;
+  checkpoint_.clear();
+  ++attempt_;
+}
+
+void FeedConsumer::process_ended(uint64_t node) {
+  if (node_ == node) resume_later();
+}
+
+void FeedConsumer::resume_later() {
+  disconnect();
+  Prng& random = scene_.random();
+  if (!is_calm_ && random.chance(0.05)) return retry_later(&FeedConsumer::remove);
+  if (random.chance(0.5)) scene_.provoke_writes();
+  if (random.chance(0.2)) check_status();
+  scene_.pause(!is_calm_ && random.chance(0.4) ? 4 : 0.3, in_this_attempt([this] { connect(); }));
+}
+
+void FeedConsumer::connect() {
+  Machines& machines = scene_.machines();
+  Prng& random = scene_.random();
+  const std::vector<uint64_t> serving = machines.serving();
+  if (serving.empty()) return resume_later();
+  node_ = serving[random.below(serving.size())];
+  SimNode& node = machines.node(node_);
+  worker_ = static_cast<uint32_t>(random.below(node.settings().workers));
+  connected_at_ = scene_.truth().moment();
+  is_rewound_ = !is_calm_ && first_ != stored_ && random.chance(0.15);
+  keyspace::WatchSpec spec;
+  spec.start = feed_.start;
+  spec.end = feed_.end;
+  spec.from = is_rewound_ ? first_ : stored_;
+  spec.checkpoint_ns = keyspace::kCheckpointNsMin * static_cast<int64_t>(random.between(1, 3));
+  machines.say(node_, "feed " + feed_.name + " is read from " + position_text(spec.from));
+  judge_.emplace(scene_.truth(), spec.start, spec.end, spec.from);
+  scene_.provoke_writes();
+  node.host().executor(worker_).post(in_this_attempt([this, &node, spec] {
+    keyspace::Router& router = node.router(worker_);
+    router.watches().open(router.local_caller(), spec, in_this_attempt([this] { wake(); }),
+                          in_this_attempt([this](auto reply) { opened(std::move(reply)); }));
+  }));
+}
+
+void FeedConsumer::leave_later() {
+  scene_.pause(3, in_this_attempt([this] {
+                 if (!is_calm_ || is_rewound_) resume_later();
+               }));
+}
+
+void FeedConsumer::opened(service::Reply<std::unique_ptr<keyspace::ChangeStream>> reply) {
+  if (!reply.is_ok()) return failed(reply.error());
+  stream_ = std::get<0>(std::move(reply.result));
+  leave_later();
+}
+
+void FeedConsumer::failed(const service::Error& error) {
+  scene_.machines().say(node_, "ends the watch of feed " + feed_.name + ": " + error.detail);
+  if (error.code == StatusCode::kInvalidArgument || error.code == StatusCode::kInternal) {
+    return violate("WRONG: a watch fails: " + error.detail);
+  }
+  if (error.reason != keyspace::kCompacted) return resume_later();
+  if (is_rewound_) {
+    MR_COVERAGE("sim: watcher asks for changes that its feed has released");
+    return resume_later();
+  }
+  judge_loss(number_, pinned_at_, error.detail);
+  disconnect();
+  retry_later(&FeedConsumer::restart);
+}
+
+// -- Changes.
+
+void FeedConsumer::wake() {
+  if (is_stalled_) return;
+  if (is_calm_ || !scene_.random().chance(0.1)) return read();
+  is_stalled_ = true;
+  scene_.provoke_writes();
+  SimNode& node = scene_.machines().node(node_);
+  const int64_t ns = draw_elections(scene_.random(), scene_.machines().settings(), 1);
+  node.host().executor(worker_).run_at(node.environment().clock().now() + ns,
+                                       in_this_attempt([this] {
+                                         is_stalled_ = false;
+                                         read();
+                                       }));
+}
+
+void FeedConsumer::read() {
+  for (;;) {
+    keyspace::ChangeBatch batch;
+    const size_t bytes_max = scene_.random().chance(0.3) ? 1 : 64 * limits::kKiB;
+    const std::optional<service::Error> error = stream_->next(bytes_max, batch);
+    for (const kv::Change& change : batch.changes) violate(judge_->take(change));
+    if (batch.checkpoint && !batch.progress) violate("WRONG: a checkpoint has no position");
+    if (batch.progress) take_position(batch.checkpoint.has_value());
+    if (error) return failed(*error);
+    if (batch.changes.empty() && !batch.progress) return;
+  }
+}
+
+void FeedConsumer::take_position(bool is_checkpoint) {
+  const keyspace::WatchPosition position = stream_->position();
+  violate(judge_->take(position));
+  if (is_checkpoint) {
+    checkpoint_ = position;
+    scene_.machines().say(node_,
+                          "feed " + feed_.name + " has a checkpoint at " + position_text(position));
+    if (position.size() > 1) MR_COVERAGE("sim: checkpoint of several ranges");
+    violate(scene_.judge().add({"a checkpoint", feed_.start, feed_.end, position, connected_at_}));
+  }
+  Prng& random = scene_.random();
+  if (is_calm_ || is_rewound_ || !random.chance(is_checkpoint ? 0.8 : 0.2)) return;
+  // Now and then an older position is acknowledged again, as by a request that was delayed.
+  if (random.chance(0.1)) acknowledge(first_);
+  stored_ = position;
+  if (random.chance(0.7)) acknowledge(position);
+}
+
+bool FeedConsumer::has_caught_up(std::string& missing) {
+  missing = "feed " + feed_.name + " has no stream";
+  if (!stream_ || is_rewound_) return false;
+  missing = "feed " + feed_.name + " has no checkpoint after its last change";
+  const auto is_covered = [this](const std::string& key) {
+    return !scene_.truth().next_change(key, covered(checkpoint_, key));
+  };
+  if (checkpoint_.empty() ||
+      !std::ranges::all_of(scene_.truth().keys(feed_.start, feed_.end), is_covered)) {
+    return false;
+  }
+  missing = "feed " + feed_.name + " cannot be acknowledged";
+  if (open_acknowledgements_ > 0) return false;
+  if (acknowledged_ == checkpoint_) return true;
+  stored_ = checkpoint_;
+  acknowledge(checkpoint_);
+  return false;
+}
+
+}  // namespace multiraft::sim

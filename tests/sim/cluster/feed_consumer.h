@@ -1,0 +1,92 @@
+#pragma once
+// A client that creates a feed, starts at a snapshot, and then follows a watch with checkpoints. It
+// stores and acknowledges positions, stalls, stays away, and resumes on other nodes. It must get
+// each change once, and may learn that the changes are gone only if its feed has lost a pin.
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "change_judge.h"
+#include "history_scene.h"
+#include "keyspace/history/feeds.h"
+
+namespace multiraft::sim {
+
+class FeedConsumer {
+ public:
+  /// The names of its feeds begin with `prefix`.
+  FeedConsumer(HistoryScene& scene, std::string prefix)
+      : scene_(scene), prefix_(std::move(prefix)) {}
+
+  void begin() { create_next(); }
+  /// From now on it keeps its feed and its stream.
+  void calm_down() { is_calm_ = true; }
+  /// Acknowledges a checkpoint that covers every change so far. True once that has succeeded;
+  /// otherwise `missing` says what it lacks.
+  bool has_caught_up(std::string& missing);
+  /// It stops for good, and leaves its feed behind.
+  void end() { disconnect(); }
+  /// The process is gone, and with it its streams.
+  void process_ended(uint64_t node);
+  const std::string& feed() const { return feed_.name; }
+
+ private:
+  // -- The feed.
+  void create_next();
+  void create();
+  void restart();
+  void start_at_snapshot();
+  void remove();
+  void acknowledge(const keyspace::WatchPosition& position);
+  void check_status();
+  /// The cluster says that the feed is lost, and it was complete at the moment `since`.
+  void judge_loss(uint64_t number, uint64_t since, const std::string& detail);
+
+  // -- The stream.
+  void disconnect();
+  void resume_later();
+  void connect();
+  void leave_later();
+  void opened(service::Reply<std::unique_ptr<keyspace::ChangeStream>> reply);
+  void wake();
+  void read();
+  void take_position(bool is_checkpoint);
+  void failed(const service::Error& error);
+
+  /// A callback that does nothing after the next disconnect().
+  template <class Work>
+  auto in_this_attempt(Work work) {
+    return [this, attempt = attempt_, work = std::move(work)](auto&&... arguments) {
+      if (attempt == attempt_) work(std::forward<decltype(arguments)>(arguments)...);
+    };
+  }
+  void retry_later(void (FeedConsumer::*step)());
+  void violate(const std::string& wrong);
+
+  HistoryScene& scene_;
+  const std::string prefix_;
+  keyspace::FeedDefinition feed_;
+  uint64_t feeds_ = 0;
+  uint64_t number_ = 0;
+  uint64_t pinned_at_ = 0;  ///< KeySpace::moment() before the last restart.
+  bool is_calm_ = false;
+
+  keyspace::WatchPosition first_;  ///< Of the snapshot. The feed may have released it since.
+  keyspace::WatchPosition stored_;
+  keyspace::WatchPosition checkpoint_;  ///< The last one of this stream.
+  keyspace::WatchPosition acknowledged_;
+  uint64_t open_acknowledgements_ = 0;
+
+  uint64_t attempt_ = 0;
+  uint64_t node_ = 0;  ///< 0: it is not connected.
+  uint32_t worker_ = 0;
+  uint64_t connected_at_ = 0;  ///< A KeySpace::moment().
+  bool is_rewound_ = false;    ///< The stream began at `first_`, so its positions are not stored.
+  bool is_stalled_ = false;
+  std::unique_ptr<keyspace::ChangeStream> stream_;
+  std::optional<ChangeJudge> judge_;
+};
+
+}  // namespace multiraft::sim

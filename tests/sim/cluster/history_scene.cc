@@ -1,0 +1,126 @@
+#include "history_scene.h"
+
+#include <algorithm>
+
+#include "base/coverage.h"
+#include "kv/command.h"
+#include "random_time.h"
+
+namespace multiraft::sim {
+namespace {
+
+/// Ends the keys of write_unusually(). They are in no history of the linearizability checker.
+constexpr char kUnusualSuffix = '~';
+constexpr int64_t kCutNs = 2 * env::kMillisecond;
+
+}  // namespace
+
+HistoryScene::HistoryScene(Machines& machines, RangeClients& writers)
+    : machines_(machines),
+      writers_(writers),
+      random_(machines.settings().seed ^ 0x415707),
+      calls_(machines, random_),
+      judge_(truth()) {}
+
+void HistoryScene::pause(double elections_max, std::function<void()> what) {
+  machines_.later(draw_elections(random_, machines_.settings(), elections_max), std::move(what));
+}
+
+HistoryScene::Span HistoryScene::draw_span() {
+  const uint64_t keys = machines_.settings().range_keys;
+  const auto [low, high] = std::minmax({random_.below(keys), random_.below(keys)});
+  Span span;
+  if (random_.chance(0.4)) span.start = "k" + std::to_string(low);
+  if (random_.chance(0.4)) span.end = "k" + std::to_string(high) + "m";
+  return span;
+}
+
+std::string HistoryScene::draw_key() {
+  std::string key = "k" + std::to_string(random_.below(machines_.settings().range_keys));
+  if (random_.chance(0.2)) key += kUnusualSuffix;
+  return key;
+}
+
+// -- Writes.
+
+void HistoryScene::provoke_writes() {
+  for (uint64_t count = random_.below(5); count > 0; --count) {
+    machines_.later(draw_ns(random_, 0, kCutNs), [this] {
+      if (!provokes_writes_) return;
+      random_.chance(0.25) ? write_unusually() : writers_.write_once();
+    });
+  }
+}
+
+void HistoryScene::write_unusually() {
+  using Kind = kv::Operation::Kind;
+  const std::string key =
+      "k" + std::to_string(random_.below(machines_.settings().range_keys)) + kUnusualSuffix;
+  const std::string value = "u" + std::to_string(++writes_);
+  const std::string second_value = value + " again";
+  kv::Transaction transaction;
+  transaction.then.push_back({Kind::kPut, key, value, /*ttl_seconds=*/1});
+  if (random_.chance(0.6)) {
+    transaction.then.push_back(random_.chance(0.7) ? kv::Operation{Kind::kPut, key, second_value, 2}
+                                                   : kv::Operation{Kind::kDelete, key});
+  }
+  ++open_writes_;
+  calls_.call<service::WriteAnswer>(
+      [bytes = kv::encode_transaction(transaction)](keyspace::Router& router, auto done) {
+        const keyspace::ClientCommand command(bytes);
+        router.transact(router.local_caller(), command.view()->transaction, std::move(done));
+      },
+      [this](const auto&) { --open_writes_; });
+}
+
+bool HistoryScene::have_writes_ended(std::string& missing) const {
+  missing = "a write is not answered";
+  if (open_writes_ > 0) return false;
+  return std::ranges::none_of(truth().keys("", ""), [&](const std::string& key) {
+    missing = "key \"" + key + "\" does not expire";
+    return key.ends_with(kUnusualSuffix) && truth().exists(key);
+  });
+}
+
+// -- Snapshots.
+
+void HistoryScene::take_snapshot(const Span& span, uint32_t ttl_seconds, SnapshotDone done) {
+  provoke_writes();
+  machines_.later(draw_ns(random_, 0, kCutNs / 2), [=, this] {
+    calls_.call<keyspace::Snapshot>(
+        [span, ttl_seconds](keyspace::Router& router, auto created) {
+          router.snapshots().create(router.local_caller(), span.start, span.end, ttl_seconds,
+                                    std::move(created));
+        },
+        [this, span, ttl_seconds, done, called = truth().moment()](const auto& reply) {
+          if (!reply.is_ok()) {
+            machines_.say(0, "a snapshot fails: " + reply.error().detail);
+            return done(reply);
+          }
+          const keyspace::Snapshot& snapshot = reply.value();
+          machines_.say(0, "snapshot " + std::to_string(snapshot.id.number) + " is at " +
+                               position_text(snapshot.position));
+          if (snapshot.position.size() > 1) MR_COVERAGE("sim: snapshot of several ranges");
+          check_expiry(snapshot, ttl_seconds);
+          machines_.violate(
+              judge_.add({"a snapshot", span.start, span.end, snapshot.position, called}));
+          done(reply);
+        });
+  });
+}
+
+void HistoryScene::check_expiry(const keyspace::Snapshot& snapshot, uint32_t ttl_seconds) {
+  const int64_t latest_ns = machines_.scheduler().clock().wall_ns() + ttl_seconds * env::kSecond;
+  for (const kv::Pin& pin : truth().pins().parts()) {
+    if (pin.kind != kv::Pin::Kind::kSnapshot || pin.id != snapshot.id.number) continue;
+    if (std::cmp_greater(pin.expires_at.value, latest_ns / env::kMillisecond + 1)) {
+      machines_.violate("WRONG: a snapshot lives longer than its client has asked for");
+    }
+  }
+}
+
+bool HistoryScene::may_drop_pins() const {
+  return machines_.settings().history_bytes_max != 0 || machines_.has_filled_a_disk();
+}
+
+}  // namespace multiraft::sim

@@ -1,0 +1,68 @@
+#pragma once
+// What the clients of snapshots and feeds share: their judge, their calls, and the writes that they
+// provoke.
+
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <utility>
+
+#include "instant_judge.h"
+#include "keyspace/history/snapshots.h"
+#include "machines.h"
+#include "range_clients.h"
+#include "router_calls.h"
+
+namespace multiraft::sim {
+
+class HistoryScene {
+ public:
+  struct Span {
+    std::string start;
+    std::string end;
+  };
+  using SnapshotDone = RouterCalls::Then<keyspace::Snapshot>;
+
+  HistoryScene(Machines& machines, RangeClients& writers);
+
+  Machines& machines() { return machines_; }
+  Prng& random() { return random_; }
+  const KeySpace& truth() const { return machines_.agreement().key_space(); }
+  InstantJudge& judge() { return judge_; }
+  RouterCalls& calls() { return calls_; }
+
+  /// Runs `what` after up to this many election timeouts.
+  void pause(double elections_max, std::function<void()> what);
+  /// Each end is open, or at a key of the clients, or between two of them.
+  Span draw_span();
+  /// A key that some client writes.
+  std::string draw_key();
+
+  /// A cut takes about a millisecond, which the usual writes would hardly ever hit. This sends some
+  /// during the next one.
+  void provoke_writes();
+  void end_writes() { provokes_writes_ = false; }
+  /// True once every key with a time to live is gone, and no write of this class is under way.
+  bool have_writes_ended(std::string& missing) const;
+
+  /// Creates a snapshot while keys are written, and judges its position.
+  void take_snapshot(const Span& span, uint32_t ttl_seconds, SnapshotDone done);
+  /// True if a limit may have made a leader drop a pin.
+  bool may_drop_pins() const;
+
+ private:
+  /// The other clients neither let keys expire, nor write a key twice in one entry.
+  void write_unusually();
+  void check_expiry(const keyspace::Snapshot& snapshot, uint32_t ttl_seconds);
+
+  Machines& machines_;
+  RangeClients& writers_;
+  Prng random_;
+  RouterCalls calls_;
+  InstantJudge judge_;
+  bool provokes_writes_ = true;
+  uint64_t writes_ = 0;
+  uint64_t open_writes_ = 0;
+};
+
+}  // namespace multiraft::sim

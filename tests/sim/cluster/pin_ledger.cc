@@ -1,0 +1,67 @@
+#include "pin_ledger.h"
+
+#include <algorithm>
+#include <optional>
+
+#include "base/coverage.h"
+#include "kv/pins/pin_command.h"
+
+namespace multiraft::sim {
+namespace {
+
+using PinAction = kv::PinCommand::Action;
+
+/// The keys of `old` at which one of `parts` may begin or end.
+std::vector<std::string> boundaries_in(const kv::Pin& old, const std::vector<kv::Pin>& parts) {
+  std::vector<std::string> keys{old.start};
+  for (const kv::Pin& part : parts) {
+    if (!part.belongs_with(old)) continue;
+    if (old.contains(part.start)) keys.push_back(part.start);
+    if (!part.end.empty() && old.contains(part.end)) keys.push_back(part.end);
+  }
+  return keys;
+}
+
+bool may_advance(const kv::Pin& from, const kv::Pin& to) {
+  return from.is_feed() ? to.revision > from.revision : from.kind == kv::Pin::Kind::kOpenSnapshot;
+}
+
+std::string name_of(const kv::Pin& pin, const std::string& key) {
+  return std::string(pin.is_feed() ? "the pin of feed " : "the pin of snapshot ") +
+         std::to_string(pin.id) + " at key \"" + key + "\"";
+}
+
+}  // namespace
+
+std::string PinLedger::update(std::vector<kv::Pin> parts, std::string_view command,
+                              uint64_t moment) {
+  const std::optional<kv::PinCommand> cause = kv::decode_pin_command(command);
+  const std::vector<kv::Pin> before = std::exchange(parts_, std::move(parts));
+  for (const kv::Pin& old : before) {
+    const auto is_caused_by = [&](PinAction action) {
+      return cause && cause->action == action && cause->pin.id == old.id;
+    };
+    for (const std::string& key : boundaries_in(old, parts_)) {
+      const auto now = std::ranges::find_if(parts_, [&](const kv::Pin& part) {
+        return part.belongs_with(old) && part.contains(key);
+      });
+      if (now == parts_.end()) {
+        if (!is_caused_by(PinAction::kDrop)) return "LOST: nobody has dropped " + name_of(old, key);
+        drops_[{old.is_feed(), old.id}] = moment;
+      } else if (now->revision != old.revision &&
+                 !(is_caused_by(PinAction::kAdvance) && may_advance(old, *now))) {
+        return "WRONG: " + name_of(old, key) + " moves from revision " + to_string(old.revision) +
+               " to " + to_string(now->revision);
+      }
+    }
+  }
+  if (!cause && parts_.size() > before.size()) MR_COVERAGE("sim: split divides a pin");
+  return "";
+}
+
+uint64_t PinLedger::dropped_at(bool is_feed, uint64_t id) const {
+  const auto found = drops_.find({is_feed, id});
+  return found == drops_.end() ? 0 : found->second;
+}
+
+}  // namespace multiraft::sim
