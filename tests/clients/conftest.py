@@ -13,8 +13,8 @@ from proxied_cluster import ProxiedCluster  # noqa: E402
 
 PREFIX_NUMBERS = itertools.count()
 
-# These unit tests need no server. `scripts/check_clients units` runs them by naming the file.
-collect_ignore = ["test_python_surroundings.py"]
+# These unit tests need no server. `scripts/check_clients units` runs them by naming the files.
+collect_ignore = ["test_python_surroundings.py", "test_python_feeds.py"]
 
 
 def cluster_factory(request):

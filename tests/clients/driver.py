@@ -142,7 +142,7 @@ class Driver:
 
 
 class Client:
-    """A client, a watch or a lock in a driver. Each operation of the protocol is a method."""
+    """A client in a driver, or one of its handles. Each operation of the protocol is a method."""
 
     def __init__(self, driver: Driver, **fields: Any) -> None:
         self.driver = driver
@@ -160,13 +160,31 @@ class Client:
         return Client(self.driver, **self.fields, group=group)
 
     def handle(self) -> "Client":
-        """Adds a new name for a watch or a lock."""
+        """Adds a new name for a watch, a feed, a snapshot or a lock."""
         return Client(self.driver, **self.fields, name=f"handle-{next(self.driver.numbers)}")
 
     def watch(self, **arguments: Any) -> "Client":
         handle = self.handle()
         handle.call("watch", **arguments)
         return handle
+
+    def feed(self, feed: str, **arguments: Any) -> "Client":
+        handle = self.handle()
+        handle.call("feed", feed=feed, **arguments)
+        return handle
+
+    def snapshot(self, **arguments: Any) -> tuple["Client", dict[str, Any]]:
+        """Returns a handle that reads the new snapshot, and its position and time."""
+        handle = self.handle()
+        instant = handle.call("snapshot", **arguments)
+        return Client(self.driver, **handle.fields, snapshot=handle.fields["name"]), instant
+
+    def through(self, kind: str) -> list[dict[str, Any]]:
+        """The next events of a watch or a feed, up to and including one of this type."""
+        events = [self.call("next")]
+        while events[-1]["type"] != kind:
+            events.append(self.call("next"))
+        return events
 
     def changes(self, count: int) -> list[tuple[str, bytes, bytes | None]]:
         """The next events of a watch."""

@@ -7,6 +7,7 @@ import contextlib
 import random
 import sys
 from collections.abc import Iterable
+from datetime import UTC, datetime
 
 from multiraft import InvalidRequest
 from multiraft._credentials import parse_token_file
@@ -18,8 +19,11 @@ from multiraft._values import Event
 BODY = (
     b'id: 6\nevent: put\ndata: {"key":"a","value_base64":"/w==","etag":"5","index":"7"}\n\n'
     b': comment\r\nid: 7\r\nevent: delete\r\ndata: {"key":"b","etag":"7"}\r\n\r\n'
+    b'id: h:8.bQ.9\nevent: checkpoint\ndata: {"time":"2031-01-31T12:00:00.250Z"}\n\n'
 )
 EVENTS = [Event("put", b"a", b"\xff", 5), Event("delete", b"b", None, 7)]
+TIME = datetime(2031, 1, 31, 12, 0, 0, 250_000, UTC)
+EVENTS.append(Event("checkpoint", position="h:8.bQ.9", time=TIME))
 FRAGMENTS = [b"", b"\r\n", b"\n\n", b"null", b"1e999", b"9" * 30, b"[" * 2000, b"id: "]
 FRAGMENTS += [bytes([byte]) for byte in b'\0\xff\xb2\r\n-:;"0 ']
 
@@ -46,7 +50,7 @@ def parse_events(pieces: list[bytes]) -> tuple[list[Event], str | None]:
 
 
 def check_events(rng: random.Random) -> None:
-    assert parse_events(split(BODY, rng)) == (EVENTS, "7")
+    assert parse_events(split(BODY, rng)) == (EVENTS, "h:8.bQ.9")
     for _ in range(20):
         damaged = damage(BODY, rng)
         events, position = parse_events([damaged])

@@ -33,7 +33,7 @@ def run_python(cluster, *arguments):
 
 
 @pytest.mark.smoke
-@pytest.mark.parametrize("name", ["Client", "Transaction", "Watch", "Lock"])
+@pytest.mark.parametrize("name", ["Client", "Transaction", "Watch", "Lock", "Snapshot", "Feed"])
 def test_AsyncClass_HasTheMethodsOfTheBlockingOne(name):
     def methods(kind):
         return {

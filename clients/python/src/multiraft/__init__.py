@@ -6,8 +6,16 @@
 AsyncClient has the same methods for asyncio.
 """
 
-from ._async_client import AsyncClient, AsyncKeyspace, AsyncLock, AsyncTransaction, AsyncWatch
-from ._client import Client, Keyspace, Lock, Transaction, Watch
+from ._async_client import (
+    AsyncClient,
+    AsyncFeed,
+    AsyncKeyspace,
+    AsyncLock,
+    AsyncSnapshot,
+    AsyncTransaction,
+    AsyncWatch,
+)
+from ._client import Client, Feed, Keyspace, Lock, Snapshot, Transaction, Watch
 from ._operations import Compare, Op, TxnResult
 from ._values import Event, Item
 from .errors import (
@@ -19,14 +27,16 @@ from .errors import (
     LockLost,
     LockTaken,
     OutcomeUnknown,
+    SnapshotExpired,
     Unauthenticated,
     Unavailable,
 )
 
 __all__ = [
-    "AsyncClient", "AsyncKeyspace", "AsyncLock", "AsyncTransaction", "AsyncWatch",
-    "Client", "Keyspace", "Lock", "Transaction", "Watch",
+    "AsyncClient", "AsyncFeed", "AsyncKeyspace", "AsyncLock", "AsyncSnapshot", "AsyncTransaction",
+    "AsyncWatch",
+    "Client", "Feed", "Keyspace", "Lock", "Snapshot", "Transaction", "Watch",
     "Compare", "Event", "Item", "Op", "TxnResult",
     "Compacted", "ConditionFailed", "Error", "Forbidden", "InvalidRequest", "LockLost", "LockTaken",
-    "OutcomeUnknown", "Unauthenticated", "Unavailable",
+    "OutcomeUnknown", "SnapshotExpired", "Unauthenticated", "Unavailable",
 ]

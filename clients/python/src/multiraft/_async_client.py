@@ -2,17 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
-from typing import Any, TypeVar
+from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Iterable
+from datetime import datetime
+from typing import Any, Self, TypeVar
 
 from ._async_io import AsyncRuntime
 from ._caller import Caller
 from ._credentials import FilePath
 from ._expiry import AsyncLostEvent
+from ._feed import Consumer
 from ._keys import Keys
 from ._lock import Lease
 from ._operations import Compare, Op, TxnResult
 from ._settings import Settings
+from ._snapshot import DEFAULT_TTL, View
 from ._span import checked_span
 from ._transaction import BaseTransaction, Run, Scan, transact
 from ._values import Data, Event, Item, checked_int, watch_parameters
@@ -125,13 +128,40 @@ class AsyncKeyspace:
         start: Data | None = None,
         end: Data | None = None,
         initial: bool = False,
+        position: str | None = None,
+        status: bool = False,
     ) -> AsyncWatch:
         """Reports every change after `async with` has entered it, or its iteration has begun.
 
-        With `initial`, the existing keys come first, as puts.
+        With `initial`, the existing keys come first, as puts. `position` starts the watch at a
+        snapshot or at an earlier "progress" event. Only with `status` there are also the events
+        "synced" (the existing keys are complete), "connected", "disconnected" and "progress".
         """
-        watcher = Watcher(self._keys, watch_parameters(key, prefix, start, end), initial)
+        span = watch_parameters(key, prefix, start, end)
+        watcher = Watcher(self._keys, span, initial, position, status)
         return AsyncWatch(watcher)
+
+    def snapshot(
+        self,
+        prefix: Data | None = None,
+        *,
+        start: Data | None = None,
+        end: Data | None = None,
+        ttl: int = DEFAULT_TTL,
+    ) -> AsyncSnapshot:
+        """Returns the keys as they are when `async with` enters the result, or it is awaited.
+
+        The snapshot expires if it cannot be renewed for `ttl` seconds.
+        """
+        return AsyncSnapshot(View(self._keys, prefix, start, end, ttl))
+
+    def feed(self, name: str, *, position: str | None = None, checkpoint: float = 5) -> AsyncFeed:
+        """Reports each change after `position` once, and a checkpoint every `checkpoint` seconds.
+
+        Without a position, the keys of a new snapshot come first, as puts. At each checkpoint, you
+        have a state that existed at one instant. After Compacted, start again without a position.
+        """
+        return AsyncFeed(Consumer(self._keys, name, position, checkpoint))
 
     async def transact(self, function: Callable[[AsyncTransaction], Awaitable[T]]) -> T:
         """Runs `function` as a serializable transaction, and returns its result.
@@ -185,7 +215,7 @@ class AsyncClient(AsyncKeyspace):
         return AsyncKeyspace(Keys(self._keys.caller, checked_int("a group", group, 1)))
 
     async def close(self) -> None:
-        """Releases the locks, ends the watches and closes the connections."""
+        """Releases locks and snapshots, ends watches and feeds, and closes the connections."""
         await self._keys.caller.close()
 
     async def __aenter__(self) -> AsyncClient:
@@ -253,12 +283,95 @@ class AsyncWatch:
         """Ends the iteration, also for a reader that is waiting."""
         self._watcher.close()
 
-    async def __aenter__(self) -> AsyncWatch:
+    async def __aenter__(self) -> Self:
         await self._watcher.open()
         return self
 
     async def __aexit__(self, *exception: object) -> None:
         await self.close()
+
+
+class AsyncSnapshot:
+    """Keys as they were at one instant. It is renewed in the background until it is closed."""
+
+    def __init__(self, view: View) -> None:
+        self._view = view
+
+    def __del__(self) -> None:
+        self._view.abandon()
+
+    @property
+    def position(self) -> str:
+        """A watch of the same keys can start here, to get exactly the later changes."""
+        return self._view.instant[0]
+
+    @property
+    def time(self) -> datetime:
+        """The cluster's time of the snapshot, in UTC."""
+        return self._view.instant[1]
+
+    async def get(self, key: Data) -> Item | None:
+        """Returns None if there was no such key."""
+        return await self._view.get(key)
+
+    async def count(
+        self, prefix: Data | None = None, *, start: Data | None = None, end: Data | None = None
+    ) -> int:
+        """Returns the number of keys that scan() would yield."""
+        return await self._view.count(prefix, start, end)
+
+    def scan(
+        self,
+        prefix: Data | None = None,
+        *,
+        start: Data | None = None,
+        end: Data | None = None,
+        limit: int | None = None,
+        reverse: bool = False,
+        keys_only: bool = False,
+    ) -> AsyncIterator[Item]:
+        """Yields the keys of the snapshot, or a part of them, like the scan of the client."""
+        pages = self._view.pages(prefix, start, end, limit, reverse, keys_only)
+
+        async def items() -> AsyncIterator[Item]:
+            while pages.has_more():
+                for item in await self._view.next_page(pages):
+                    yield item
+
+        return items()
+
+    async def close(self) -> None:
+        """Releases the snapshot. If the cluster is unavailable, the snapshot expires instead."""
+        await self._view.close()
+
+    def __await__(self) -> Generator[Any, None, AsyncSnapshot]:
+        return self.__aenter__().__await__()
+
+    async def __aenter__(self) -> AsyncSnapshot:
+        await self._view.open()
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.close()
+
+
+class AsyncFeed(AsyncWatch):
+    """An iterator over the changes and checkpoints of a feed, for one reader at a time."""
+
+    def __init__(self, consumer: Consumer) -> None:
+        super().__init__(consumer)
+        self._consumer = consumer
+
+    async def ack(self, position: str) -> None:
+        """Lets the cluster forget the changes up to a checkpoint, once you have stored it.
+
+        If the cluster is unavailable, this returns within 5 s, and retries in the background.
+        """
+        await self._consumer.ack(position)
+
+    async def close(self) -> None:
+        """Ends the iteration, also for a reader that is waiting. The feed stays in the cluster."""
+        await self._consumer.finish()
 
 
 class AsyncLock:

@@ -206,7 +206,7 @@ class AsyncRuntime:
             if task.cancel():
                 await asyncio.wait([task])
 
-        task = asyncio.create_task(loop(delay), name="multiraft-lock")
+        task = asyncio.create_task(loop(delay), name="multiraft-renew")
         return stop
 
     async def finish(self) -> None:

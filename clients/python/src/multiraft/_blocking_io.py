@@ -224,7 +224,7 @@ class BlockingRuntime:
             stopping.set()
             thread.join()
 
-        thread = threading.Thread(target=loop, args=[delay], name="multiraft-lock", daemon=True)
+        thread = threading.Thread(target=loop, args=[delay], name="multiraft-renew", daemon=True)
         thread.start()
         return stop
 

@@ -4,16 +4,19 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Callable, Iterable, Iterator
-from typing import Any, TypeVar
+from datetime import datetime
+from typing import Any, Self, TypeVar
 
 from ._blocking_io import BlockingRuntime, run
 from ._caller import Caller
 from ._credentials import FilePath
 from ._expiry import LostEvent
+from ._feed import Consumer
 from ._keys import Keys
 from ._lock import Lease
 from ._operations import Compare, Op, TxnResult
 from ._settings import Settings
+from ._snapshot import DEFAULT_TTL, View
 from ._span import checked_span
 from ._transaction import BaseTransaction, Run, Scan, transact
 from ._values import Data, Event, Item, checked_int, watch_parameters
@@ -125,11 +128,45 @@ class Keyspace:
         start: Data | None = None,
         end: Data | None = None,
         initial: bool = False,
+        position: str | None = None,
+        status: bool = False,
     ) -> Watch:
-        """Reports every later change. With `initial`, the existing keys come first, as puts."""
-        watcher = Watcher(self._keys, watch_parameters(key, prefix, start, end), initial)
+        """Reports every later change.
+
+        With `initial`, the existing keys come first, as puts. `position` starts the watch at a
+        snapshot or at an earlier "progress" event. Only with `status` there are also the events
+        "synced" (the existing keys are complete), "connected", "disconnected" and "progress".
+        """
+        span = watch_parameters(key, prefix, start, end)
+        watcher = Watcher(self._keys, span, initial, position, status)
         run(watcher.open())
         return Watch(watcher)
+
+    def snapshot(
+        self,
+        prefix: Data | None = None,
+        *,
+        start: Data | None = None,
+        end: Data | None = None,
+        ttl: int = DEFAULT_TTL,
+    ) -> Snapshot:
+        """Returns the keys as they are now, at one instant in all ranges.
+
+        The snapshot expires if it cannot be renewed for `ttl` seconds.
+        """
+        view = View(self._keys, prefix, start, end, ttl)
+        run(view.open())
+        return Snapshot(view)
+
+    def feed(self, name: str, *, position: str | None = None, checkpoint: float = 5) -> Feed:
+        """Reports each change after `position` once, and a checkpoint every `checkpoint` seconds.
+
+        Without a position, the keys of a new snapshot come first, as puts. At each checkpoint, you
+        have a state that existed at one instant. After Compacted, start again without a position.
+        """
+        consumer = Consumer(self._keys, name, position, checkpoint)
+        run(consumer.open())
+        return Feed(consumer)
 
     def transact(self, function: Callable[[Transaction], T]) -> T:
         """Runs `function` as a serializable transaction, and returns its result.
@@ -183,7 +220,7 @@ class Client(Keyspace):
         return Keyspace(Keys(self._keys.caller, checked_int("a group", group, 1)))
 
     def close(self) -> None:
-        """Releases the locks, ends the watches and closes the connections."""
+        """Releases locks and snapshots, ends watches and feeds, and closes the connections."""
         run(self._keys.caller.close())
 
     def __enter__(self) -> Client:
@@ -251,11 +288,89 @@ class Watch:
         """Ends the iteration, also for a reader that is waiting."""
         self._watcher.close()
 
-    def __enter__(self) -> Watch:
+    def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *exception: object) -> None:
         self.close()
+
+
+class Snapshot:
+    """Keys as they were at one instant. It is renewed in the background until it is closed."""
+
+    def __init__(self, view: View) -> None:
+        self._view = view
+
+    def __del__(self) -> None:
+        self._view.abandon()
+
+    @property
+    def position(self) -> str:
+        """A watch of the same keys can start here, to get exactly the later changes."""
+        return self._view.instant[0]
+
+    @property
+    def time(self) -> datetime:
+        """The cluster's time of the snapshot, in UTC."""
+        return self._view.instant[1]
+
+    def get(self, key: Data) -> Item | None:
+        """Returns None if there was no such key."""
+        return run(self._view.get(key))
+
+    def count(
+        self, prefix: Data | None = None, *, start: Data | None = None, end: Data | None = None
+    ) -> int:
+        """Returns the number of keys that scan() would yield."""
+        return run(self._view.count(prefix, start, end))
+
+    def scan(
+        self,
+        prefix: Data | None = None,
+        *,
+        start: Data | None = None,
+        end: Data | None = None,
+        limit: int | None = None,
+        reverse: bool = False,
+        keys_only: bool = False,
+    ) -> Iterator[Item]:
+        """Yields the keys of the snapshot, or a part of them, like the scan of the client."""
+        pages = self._view.pages(prefix, start, end, limit, reverse, keys_only)
+
+        def items() -> Iterator[Item]:
+            while pages.has_more():
+                yield from run(self._view.next_page(pages))
+
+        return items()
+
+    def close(self) -> None:
+        """Releases the snapshot. If the cluster is unavailable, the snapshot expires instead."""
+        run(self._view.close())
+
+    def __enter__(self) -> Snapshot:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+
+class Feed(Watch):
+    """An iterator over the changes and checkpoints of a feed, for one reader at a time."""
+
+    def __init__(self, consumer: Consumer) -> None:
+        super().__init__(consumer)
+        self._consumer = consumer
+
+    def ack(self, position: str) -> None:
+        """Lets the cluster forget the changes up to a checkpoint, once you have stored it.
+
+        If the cluster is unavailable, this returns within 5 s, and retries in the background.
+        """
+        run(self._consumer.ack(position))
+
+    def close(self) -> None:
+        """Ends the iteration, also for a reader that is waiting. The feed stays in the cluster."""
+        run(self._consumer.finish())
 
 
 class Lock:

@@ -4,9 +4,11 @@ import json
 import math
 import re
 from collections import deque
+from collections.abc import Callable
+from datetime import datetime
 
 from ._system import reraise_if_foreign
-from ._values import Event, decode
+from ._values import Event, Json, decode
 from .errors import Compacted
 
 HELD_BYTES_MAX = 256 << 20
@@ -20,15 +22,18 @@ class EventStream:
     changes that were held back, so none is lost or repeated.
     """
 
-    def __init__(self, position: str | None) -> None:
+    def __init__(
+        self, position: str | None, ttl_of: Callable[[Json], int | None] = lambda change: None
+    ) -> None:
         self.position = position
+        self._ttl_of = ttl_of
         self._partial_line = bytearray()
         self._fields: dict[bytes, bytes] = {}
         self._held: deque[tuple[int, int, Event]] = deque()  # With its index and its size.
         self._held_bytes = 0
 
     def feed(self, data: bytes) -> list[Event]:
-        """Returns the changes up to the new `position`, or raises an OSError or Compacted."""
+        """Returns the events up to the new `position`, or raises an OSError or Compacted."""
         events: list[Event] = []
         complete, newline, rest = data.rpartition(b"\n")
         if newline:
@@ -58,7 +63,7 @@ class EventStream:
             change = json.loads(fields[b"data"])
             key, etag = decode(change, "key"), int(change["etag"])
             if fields[b"event"] == b"put":
-                event = Event("put", key, decode(change, "value"), etag)
+                event = Event("put", key, decode(change, "value"), etag, self._ttl_of(change))
             else:
                 event = Event("delete", key, None, etag)
             self._held.append((int(change.get("index", etag)), len(fields[b"data"]), event))
@@ -73,3 +78,6 @@ class EventStream:
                 _, size, event = self._held.popleft()
                 self._held_bytes -= size
                 events.append(event)
+            if fields.get(b"event") == b"checkpoint":
+                time = datetime.fromisoformat(json.loads(fields[b"data"])["time"])
+                events.append(Event("checkpoint", position=self.position, time=time))

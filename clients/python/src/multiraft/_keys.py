@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from datetime import datetime
 from typing import Any
 
+from ._addresses import Address
 from ._call import Call
 from ._caller import Caller
 from ._messages import Request, Response, Stamp
@@ -44,7 +45,8 @@ class Keys:
         self.caller = caller
         self.group = group
         self._root = "/v1" if group is None else f"/v1/groups/{group}"
-        self._forward = [] if group is None else ["forward=1"]
+        self._common = [] if group is None else ["forward=1"]  # The end of each query.
+        self._bounds: Span | None = None  # Those that a node assumes if a scan names none.
         self.replacements: int | None = None
         self._is_urgent = False
 
@@ -54,13 +56,47 @@ class Keys:
         keys.replacements, keys._is_urgent = self.caller.cluster.replacements, is_urgent
         return keys
 
+    def at(self, snapshot_id: str, span: Span) -> "Keys":
+        """A copy whose get, count and pages read a snapshot. The id must be safe in a URL."""
+        keys = copy.copy(self)
+        keys._common, keys._bounds = [f"snapshot={snapshot_id}"], span
+        return keys
+
     def is_outdated(self) -> bool:
         return self.replacements not in (None, self.caller.cluster.replacements)
 
     def target(self, route: str, parameters: dict[str, str]) -> str:
         """The values of the parameters must be safe in a URL."""
-        query = "&".join([*map("=".join, parameters.items()), *self._forward])
+        query = "&".join([*map("=".join, parameters.items()), *self._common])
         return f"{self._root}/{route}?{query}" if query else f"{self._root}/{route}"
+
+    def require_sharded(self, feature: str) -> None:
+        if self.group is not None:
+            raise InvalidRequest(f"explicit groups have no {feature}: use the sharded keyspace")
+
+    def json_request(self, method: str, route: str, body: Json | None = None) -> Request:
+        """A request of a snapshot or a feed. Repeating it is harmless, so it counts as a read."""
+        request = Request(method, self.target(route, {}), replacements=self.replacements)
+        if body is not None:
+            request.body = json.dumps(body).encode()
+            request.headers["Content-Type"] = "application/json"
+        elif method == "POST":
+            request.body = b""
+        return request
+
+    async def call_json(
+        self, method: str, route: str, body: Json | None, deadline: float | None
+    ) -> Json:
+        """Sends the first request of a snapshot or a feed, whose route an older node lacks."""
+        request = self.json_request(method, route, body)
+        request.returns_json = True
+        try:
+            return (await self.caller.call(request, deadline)).document
+        except InvalidRequest as error:
+            if error.code not in ("no_such_path", "method_not_allowed"):
+                raise
+            detail = "snapshots and feeds need cluster version 5: upgrade all nodes"
+            raise Unavailable(detail, "upgrade_needed", error.request_id) from None
 
     async def get(
         self, key: Data, deadline: float | None = None, parameters: dict[str, str] = {}
@@ -89,9 +125,9 @@ class Keys:
     async def count(self, span: Span) -> int:
         if span.is_empty():
             return 0
-        target = self.target("kv", {**span.fields(), "count_only": "true"})
-        response = await self.caller.call(Request("GET", target, returns_json=True))
-        return int(response.document["count"])
+        target = self.target("kv", {**span.fields(self._bounds), "count_only": "true"})
+        request = Request("GET", target, returns_json=True, replacements=self.replacements)
+        return int((await self.caller.call(request)).document["count"])
 
     def pages(
         self,
@@ -101,7 +137,9 @@ class Keys:
         keys_only: bool,
         parameters: dict[str, str] = {},
     ) -> "Pages":
-        parameters = span.fields() | parameters | ({"keys_only": "true"} if keys_only else {})
+        parameters = span.fields(self._bounds) | parameters
+        if keys_only:
+            parameters["keys_only"] = "true"
         return Pages(self, parameters, 0 if span.is_empty() else limit, reverse)
 
     async def put(
@@ -254,13 +292,16 @@ class Keys:
         return TxnResult(succeeded, list(map(result, operations, response.document["results"])))
 
     def item(self, key: bytes, fields: Json, response: Response) -> Item:
-        ttl = None
-        if "expires_at" in fields:
-            offset = self.caller.cluster.time_offset(response.address)
-            cluster_time = time.time() if offset is None else now() + offset
-            ttl = valid_ttl(datetime.fromisoformat(fields["expires_at"]).timestamp() - cluster_time)
+        ttl = self.ttl(fields, response.address)
         has_value = "value" in fields or "value_base64" in fields
         return Item(key, decode(fields, "value") if has_value else b"", int(fields["etag"]), ttl)
+
+    def ttl(self, fields: Json, sender: Address) -> int | None:
+        if "expires_at" not in fields:
+            return None
+        offset = self.caller.cluster.time_offset(sender)
+        cluster_time = time.time() if offset is None else now() + offset
+        return valid_ttl(datetime.fromisoformat(fields["expires_at"]).timestamp() - cluster_time)
 
 
 def _condition(if_match: int | None, if_absent: bool) -> str:

@@ -100,6 +100,8 @@ class Response:
         if self.status >= 500 or self.is_temporary():
             kind = errors.Unavailable
         problem = self.document
+        if problem["code"] == "snapshot_expired":
+            kind = errors.SnapshotExpired
         return kind(problem.get("detail", ""), problem["code"], problem.get("request_id", ""))
 
 

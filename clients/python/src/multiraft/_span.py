@@ -20,10 +20,15 @@ class Span(NamedTuple):
     def has(self, key: bytes) -> bool:
         return self.start <= key < self.end
 
-    def fields(self) -> dict[str, str]:
-        """The parameters of a scan, which are also the fields of a comparison."""
-        fields = {"start_base64": encode(self.start)}
-        if self.end != AFTER_ALL_KEYS:
+    def fields(self, implied: "Span | None" = None) -> dict[str, str]:
+        """The parameters of a scan, which are also the fields of a comparison.
+
+        The id of a snapshot has its bounds. Repeating long ones would not fit into a request.
+        """
+        fields = {}
+        if implied is None or self.start != implied.start:
+            fields["start_base64"] = encode(self.start)
+        if self.end != (implied.end if implied else AFTER_ALL_KEYS):
             fields["end_base64"] = encode(self.end)
         return fields
 

@@ -2,7 +2,9 @@
 
 import base64
 import math
+import re
 from dataclasses import dataclass, field
+from datetime import datetime
 from typing import Any, Literal
 
 from .errors import InvalidRequest
@@ -10,6 +12,7 @@ from .errors import InvalidRequest
 KEY_BYTES_MAX = 4096
 VALUE_BYTES_MAX = 8 << 20
 TTL_SECONDS_MAX = 31_536_000
+POSITION_BYTES_MAX = 4 << 20
 
 Data = str | bytes | bytearray | memoryview
 Json = dict[str, Any]
@@ -35,12 +38,19 @@ class Item:
 
 @dataclass(frozen=True, slots=True)
 class Event:
-    """A change of a key. A delete has no value, and its `etag` is 0 if a scan discovered it."""
+    """A change of a key. A delete has no value, and its `etag` is 0 if a scan discovered it.
 
-    type: Literal["put", "delete"]
-    key: bytes
-    value: bytes | None
-    etag: int
+    A feed also has checkpoints, with a `position` and a `time`, and its puts have a `ttl` like an
+    Item. Only a watch with `status` has the other types, of which "progress" has a `position`.
+    """
+
+    type: Literal["put", "delete", "checkpoint", "synced", "connected", "disconnected", "progress"]
+    key: bytes = b""
+    value: bytes | None = None
+    etag: int = 0
+    ttl: int | None = field(default=None, compare=False, repr=False)
+    position: str | None = field(default=None, repr=False)
+    time: datetime | None = field(default=None, repr=False)
 
     @property
     def text(self) -> str | None:
@@ -89,6 +99,13 @@ def checked_wait(wait: float | None) -> float:
     return math.inf if wait is None else wait
 
 
+def checked_position(position: str) -> str:
+    is_short = isinstance(position, str) and len(position) <= POSITION_BYTES_MAX
+    if not (is_short and re.fullmatch("[!-~]+", position)):
+        raise InvalidRequest("position must be the unchanged str that an event or a snapshot gave")
+    return position
+
+
 def encode(data: bytes) -> str:
     return base64.urlsafe_b64encode(data).decode().rstrip("=")
 
@@ -114,7 +131,7 @@ def key_fields(key: bytes, value: bytes | None = None, ttl: int | None = None) -
 
 
 def span_parameters(prefix: Data | None, start: Data | None, end: Data | None) -> dict[str, str]:
-    """The query parameters that select the keys of a watch."""
+    """The query parameters that select the keys of a watch, a snapshot or a feed."""
     if prefix is not None and (start is not None or end is not None):
         raise InvalidRequest("give either a prefix, or start and end")
     bounds = {

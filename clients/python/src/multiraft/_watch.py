@@ -2,6 +2,7 @@
 next() can be cancelled without losing a change."""
 
 import hashlib
+import json
 import math
 from collections import deque
 from collections.abc import Callable
@@ -14,7 +15,7 @@ from ._keys import LINEARIZABLE, Keys, Pages
 from ._messages import Request, Response
 from ._scope import Scope
 from ._system import backoff, log, now, reraise_if_foreign
-from ._values import Event, Item, checked_wait, encode
+from ._values import Event, Item, Json, checked_position, checked_wait, encode
 from .errors import Compacted, Error, InvalidRequest, Unavailable
 
 # A node sends an event at least every 10 seconds, and a heartbeat every second if it offers them.
@@ -74,14 +75,27 @@ class Mirror:
 
 
 class Watcher:
-    def __init__(self, keys: Keys, span: dict[str, str], initial: bool = False) -> None:
+    NAME = "watch"
+    # A longer position is sent in the body of a POST, which nodes of 0.3.0 do not accept.
+    HEADER_POSITION_BYTES_MAX = 14 << 10
+
+    def __init__(
+        self,
+        keys: Keys,
+        span: dict[str, str],
+        initial: bool = False,
+        position: str | None = None,
+        status: bool = False,
+    ) -> None:
         self._keys = keys  # They are pinned to the cluster of the position.
         self._any_keys = keys
         self._caller = keys.caller
-        self._span = span
+        self._query = span
         self._mirror = Mirror(span) if initial else None
         self._differences: deque[Event] = deque()
-        self._changes: deque[Event] = deque()
+        self._queue: deque[Event] = deque()  # These events wait while the mirror scans.
+        self._reports_status = status
+        self._seems_connected = False  # To the application.
         self._position: str | None = None
         self._history: str | None = None
         # A call outlives a next() that has run out of time, so that short waits make progress.
@@ -93,6 +107,15 @@ class Watcher:
         self._retry_at = -math.inf
         self._has_opened = False
         self._is_closed = False
+        if position is None:
+            return
+        if initial:
+            raise InvalidRequest(
+                "initial and position exclude each other: after Compacted, discard your copy and "
+                "watch with initial alone"
+            )
+        history, _, rest = checked_position(position).partition(":")
+        self._history, self._position = (history, rest) if history and rest else (None, position)
 
     def __del__(self) -> None:
         self.close()
@@ -112,7 +135,7 @@ class Watcher:
                 if self.is_closed():
                     raise InvalidRequest("the client is closed", "closed")
                 if now() >= deadline:
-                    raise Unavailable("no node has started the watch in time", "timeout")
+                    raise Unavailable(f"no node has started the {self.NAME} in time", "timeout")
                 await self._receive(math.inf, deadline)
         except BaseException:
             self._disconnect()
@@ -121,49 +144,82 @@ class Watcher:
     async def next_within(self, wait: float | None) -> Event | None:
         event = await self.next(now() + checked_wait(wait))
         if event is None and self.is_closed():
-            raise InvalidRequest("the watch is closed", "closed")
+            raise InvalidRequest(f"the {self.NAME} is closed", "closed")
         return event
 
     async def next(self, until: float = math.inf) -> Event | None:
         """Returns None if the watch is closed, or at `until`."""
         if not (self._has_opened or self._is_closed):
             await self.open()
-        mirror, has_tried = self._mirror, False
+        has_tried = False
         while not self.is_closed():
-            if self._differences:
-                return self._differences.popleft()
-            pages = mirror and mirror.pages
-            if self._changes and not pages:
-                event = self._changes.popleft()
-                if mirror is None or mirror.apply(event):
-                    return event
-                continue
+            if event := self._pop():
+                return event
             if has_tried and now() >= until:
                 return None
             has_tried = True
             try:
                 if self._keys.is_outdated():
                     raise Compacted("the cluster was replaced: read the keys again", "compacted")
-                if not (mirror and pages):
-                    await self._receive(until, math.inf)
-                elif response := await self._proceed(pages.begin, until):
-                    self._differences.extend(mirror.differences(pages.take(response)))
-            except Compacted:
-                if mirror is None:
-                    raise
+                await self._advance(until)
+            except Compacted as error:
                 self._disconnect()
-                self._changes.clear()
-                self._keys = self._any_keys
-                self._position = self._history = mirror.pages = None
+                if not self._start_over(error):
+                    raise
             except Unavailable as error:
                 if not self._keys.is_outdated():
-                    log.warning("a watch is waiting for the cluster: %s", error)
+                    log.warning("a %s is waiting for the cluster: %s", self.NAME, error)
                     self._retry_at = now() + backoff(0, first=1)
             except Error:
                 if not self.is_closed():
                     raise
         self._disconnect()
         return None
+
+    def _pop(self) -> Event | None:
+        if self._differences:
+            return self._differences.popleft()
+        mirror = self._mirror
+        while self._queue and not (mirror and mirror.pages):
+            event = self._queue.popleft()
+            if event.key:
+                if mirror is None or mirror.apply(event):
+                    return event
+            elif event.type not in ("connected", "disconnected"):
+                return event
+            elif self._seems_connected != (event.type == "connected"):
+                self._seems_connected = not self._seems_connected
+                return event
+        return None
+
+    async def _advance(self, until: float) -> None:
+        """Does one step towards further events."""
+        mirror = self._mirror
+        if not (mirror and (pages := mirror.pages)):
+            await self._receive(until, math.inf)
+        elif response := await self._proceed(pages.begin, until):
+            self._differences += mirror.differences(pages.take(response))
+            if self._reports_status and not mirror.pages:
+                self._differences.append(Event("synced"))
+
+    def _start_over(self, error: Compacted) -> bool:
+        """Returns whether the watch can continue, although it has missed changes."""
+        if self._mirror is None:
+            return False
+        self._queue.clear()
+        self._report(Event("disconnected"))
+        self._keys = self._any_keys
+        self._position = self._history = self._mirror.pages = None
+        return True
+
+    def _report(self, event: Event) -> None:
+        if self._reports_status:
+            self._queue.append(event)
+
+    def _whole_position(self) -> str | None:
+        if self._history and self._position and ":" not in self._position:
+            return f"{self._history}:{self._position}"
+        return self._position
 
     async def _proceed(self, begin: Callable[[], Call], until: float) -> Response | None:
         """Continues the pause or the call that is in progress, or else begins a call."""
@@ -187,15 +243,19 @@ class Watcher:
         return response
 
     def _begin_stream(self, deadline: float) -> Call:
-        request = Request("GET", self._keys.target("watch", self._span), is_stream=True)
+        request = Request("GET", self._keys.target("watch", self._query), is_stream=True)
         request.replacements, request.failed_address = self._keys.replacements, self._failed_address
         request.headers["Multiraft-Heartbeat"] = "true"
         timeout = self._caller.timeout
         if self._position is not None:
             timeout = max(timeout, RESUME_SECONDS_MIN)
-            request.headers["Last-Event-ID"] = self._position
-            if self._history is not None:
-                request.headers["Multiraft-History"] = self._history
+            if len(self._position) > self.HEADER_POSITION_BYTES_MAX:
+                request.method, request.headers["Content-Type"] = "POST", "application/json"
+                request.body = json.dumps({"position": self._whole_position()}).encode()
+            else:
+                request.headers["Last-Event-ID"] = self._position
+                if self._history is not None:
+                    request.headers["Multiraft-History"] = self._history
         return self._caller.begin(request, min(deadline, now() + timeout))
 
     def _disconnect(self) -> None:
@@ -215,7 +275,9 @@ class Watcher:
         response = await self._proceed(lambda: self._begin_stream(deadline), until)
         if response and response.stream:
             self._stream = scope, response.stream
-            self._events = EventStream(self._position)
+            self._events = EventStream(self._position, self._ttl_reader(response.address))
+            if self._position is not None:
+                self._on_connected()
 
     async def _read(self, scope: Scope, connection: Connection, until: float) -> None:
         has_heartbeats = connection.response.fields.get("multiraft-heartbeat") == "true"
@@ -240,21 +302,35 @@ class Watcher:
         if failure:
             log.debug("a watch is leaving %s: %r", connection.address, failure)
             self._disconnect()
+            self._report(Event("disconnected"))
             self._failed_address = connection.address
             self._failures += 1
             self._retry_at = now() + backoff(self._failures)
 
     def _take(self, data: bytes, connection: Connection) -> None:
-        changes = self._events.feed(data)
-        is_first = self._position is None
-        if self._events.position != self._position:
+        events = self._events.feed(data)
+        has_moved = self._events.position != self._position
+        if has_moved:
             self._history = connection.response.fields.get("multiraft-history", self._history)
-            if is_first:
-                self._keys = self._keys.pinned()
-            # The scan starts after the stream, so that no change falls between them.
-            if is_first and self._mirror:
-                self._mirror.begin_scan(self._keys)
-            self._has_opened = True
+            if self._position is None:
+                self._on_connected()
+                # The scan starts after the stream, so that no change falls between them.
+                if self._mirror:
+                    self._mirror.begin_scan(self._keys)
             self._failures, self._failed_address = 0, None
         self._position = self._events.position
-        self._changes += changes
+        self._queue += events
+        if has_moved and self._reports_status:
+            self._queue.append(Event("progress", position=self._whole_position()))
+
+    def _on_connected(self) -> None:
+        if self._keys.replacements is None:
+            self._keys = self._keys.pinned()
+        self._report(Event("connected"))
+        if not self._has_opened and self._position is not None:
+            self._report(Event("progress", position=self._whole_position()))
+        self._has_opened = True
+
+    def _ttl_reader(self, sender: Address) -> Callable[[Json], int | None]:
+        """The result must not refer to the watcher, because a cycle would delay its __del__."""
+        return lambda change: None

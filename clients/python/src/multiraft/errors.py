@@ -54,4 +54,8 @@ class InvalidRequest(Error):
 
 
 class Compacted(Error):
-    """A watch cannot continue, because no node has its next changes any more."""
+    """A watch or a feed cannot continue, because no node has its next changes any more."""
+
+
+class SnapshotExpired(Error):
+    """The cluster no longer has the snapshot. Take a new one, and read everything again."""

@@ -11,6 +11,7 @@ import threading
 import time
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
+from datetime import datetime
 from typing import Any
 
 import multiraft
@@ -33,6 +34,10 @@ class Cancelled(Exception):
 
 async def result_of(call: Any) -> Any:
     return await call if IS_ASYNC else call
+
+
+async def opened(handle: Any) -> Any:
+    return await handle.__aenter__() if IS_ASYNC else handle
 
 
 async def transact(db: Any, function: Callable[[Any], Any]) -> Any:
@@ -150,6 +155,8 @@ async def execute(op: str, client: str, group: Any = None, name: str = "", **giv
         named[client] = (multiraft.AsyncClient if IS_ASYNC else multiraft.Client)(**given)
         return None
     db = named[client] if group is None else named[client].group(group)
+    if "snapshot" in given:
+        db = named[given.pop("snapshot")]
     match op:
         case "close" | "get" | "get_many" | "count" | "delete" | "delete_prefix":
             return await result_of(getattr(db, op)(**given))
@@ -170,15 +177,22 @@ async def execute(op: str, client: str, group: Any = None, name: str = "", **giv
         case "transfer":
             await transact(db, transfer)
         case "watch":
-            named[name] = await db.watch(**given).__aenter__() if IS_ASYNC else db.watch(**given)
+            named[name] = await opened(db.watch(**given))
+        case "feed":
+            named[name] = await opened(db.feed(given.pop("feed"), **given))
+        case "ack":
+            await result_of(named[name].ack(**given))
+        case "snapshot":
+            snapshot = named[name] = await opened(db.snapshot(**given))
+            return {"position": snapshot.position, "time": snapshot.time}
         case "load":
             return await load(db, **given)
         case "next" if given.get("wait") is not None:
             return await result_of(named[name].next(given["wait"]))
         case "next":
             return await anext(named[name]) if IS_ASYNC else next(named[name])
-        case "unwatch":
-            await result_of(named.pop(name).close())
+        case "unwatch" | "release":
+            await result_of(named[name].close())
         case "lock":
             named[name] = await result_of(db.lock(**given).acquire())
             return str(named[name].token)
@@ -203,10 +217,12 @@ def from_json(fields: Json) -> Json:
 def to_json(value: Any) -> Any:
     if isinstance(value, bytes):
         return base64.b64encode(value).decode()
-    fields = {**dataclasses.asdict(value), "etag": str(value.etag)}
-    if fields.get("ttl") is None:
-        fields.pop("ttl", None)
-    return fields
+    if isinstance(value, datetime):
+        return round(value.timestamp() * 1000)
+    fields = {name: each for name, each in dataclasses.asdict(value).items() if each is not None}
+    if not value.key:
+        return {name: fields[name] for name in fields.keys() & {"type", "position", "time"}}
+    return {**fields, "value": value.value, "etag": str(value.etag)}
 
 
 async def execute_or_cancel(cancel_after: float | None = None, **request: Any) -> Any:

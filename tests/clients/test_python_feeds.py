@@ -1,0 +1,162 @@
+"""Snapshots and feeds of the Python client amid forks, cancellation and garbage collection."""
+
+import asyncio
+import json
+import threading
+from concurrent.futures import ThreadPoolExecutor
+
+import multiraft
+import pytest
+from harness import eventually
+from test_python_surroundings import DEADLINE_S, Handler, Node, output_of
+
+TIME = "2031-01-31T12:00:00.250Z"
+CHANGE = b'event: put\ndata: {"key":"b","value":"2","etag":"2"}\n\n'
+
+
+class FeedHandler(Handler):
+    """The feed has the key "a" at the position h:1, and then changes "b"."""
+
+    def do_GET(self):
+        node, route = self.server, self.path.split("?")[0]
+        if not route.startswith(("/v1/snapshots", "/v1/feeds", "/v1/kv", "/v1/watch")):
+            return super().do_GET()
+        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        node.requests.append(name := f"{self.command} {route}")
+        if gate := node.gates.get(name):
+            gate.wait()
+        if route == "/v1/watch":
+            return self.respond(200, node.stream, is_stream=True)
+        documents = {
+            "POST /v1/snapshots": {"id": "s/1", "position": "h:1", "time": TIME},
+            "GET /v1/feeds/f": {"state": "active"},
+            "GET /v1/kv": {"items": [{"key": "a", "value": "1", "etag": "1"}], "count": 1},
+        }
+        self.respond(200, json.dumps(documents.get(name, {})).encode())
+
+    do_POST = do_PATCH = do_DELETE = do_GET
+
+
+RENEWAL, RELEASE = "PATCH /v1/snapshots/s%2F1", "DELETE /v1/snapshots/s%2F1"
+
+
+@pytest.fixture
+def node():
+    with Node() as server:
+        server.RequestHandlerClass, server.gates = FeedHandler, {}
+        server.stream = CHANGE + b'id: h:2\nevent: checkpoint\ndata: {"time":"%s"}\n\n' % (
+            TIME.encode())
+        threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
+        yield server
+        for gate in server.gates.values():
+            gate.set()
+        server.shutdown()
+
+
+@pytest.fixture
+def db(node):
+    with multiraft.Client(node.address, timeout=DEADLINE_S) as client:
+        yield client
+
+
+def background_threads():
+    return [thread for thread in threading.enumerate() if thread.name.startswith("multiraft")]
+
+
+def test_Snapshot_InAForkedChild_IsReadButNotReleased(node):
+    program = """
+        import ctypes, os, sys, multiraft
+        with multiraft.Client(sys.argv[1]) as db, db.snapshot() as snapshot:
+            if is_parent := ctypes.PyDLL(None).fork():
+                os.wait()
+            print(snapshot.count(), flush=True)
+        os._exit(0)
+    """
+    assert output_of(program, node.address) == ["1", "1"]
+    assert node.requests.count(RELEASE) == 1 and node.requests[-1] == RELEASE
+
+
+def test_Snapshot_ThatIsForgotten_IsRenewedOnlyWhileAScanUsesIt(node, db):
+    items = db.snapshot(ttl=3).scan()
+    eventually(lambda: RENEWAL in node.requests, "the snapshot is renewed")
+    assert [item.key for item in items] == [b"a"]
+    del items
+    eventually(lambda: not background_threads(), "the renewals end")
+    assert not db._keys.caller.before_close
+
+
+def test_Close_DoesNotWaitForARenewal(node, db):
+    node.gates[RENEWAL] = threading.Event()
+    snapshot = db.snapshot(ttl=3)
+    snapshot._view._renewals._timeout = 10 * DEADLINE_S
+    eventually(lambda: RENEWAL in node.requests, "a renewal hangs")
+    ThreadPoolExecutor(1).submit(snapshot.close).result(DEADLINE_S)
+    assert RELEASE in node.requests and not background_threads()
+
+
+def test_Feed_WhoseConsumerPausesInTheListing_RenewsItsSnapshot(node, db, monkeypatch):
+    monkeypatch.setattr("multiraft._feed.DEFAULT_TTL", 3)
+    with db.feed("f"):
+        eventually(lambda: RENEWAL in node.requests, "the snapshot is renewed")
+    made = [request for request in node.requests if request.startswith("POST")]
+    assert made == ["POST /v1/feeds/f/restart", "POST /v1/snapshots"]
+    assert RELEASE in node.requests and not background_threads()
+
+
+def test_Feed_ThatIsForgotten_StopsRenewing(db, monkeypatch):
+    monkeypatch.setattr("multiraft._feed.DEFAULT_TTL", 3)
+    db.feed("f")
+    eventually(lambda: not background_threads(), "the renewals end")
+
+
+@pytest.mark.parametrize("request_name", ["GET /v1/kv", RELEASE, "GET /v1/watch"])
+def test_AsyncFeed_ThatIsCancelledAtAnyRequest_LosesNoEvent(node, request_name):
+    async def main():
+        events = []
+
+        async def read():
+            async for event in feed:
+                events.append((event.type, event.key or event.position))
+                if event.position == "h:2":
+                    return
+
+        async with multiraft.AsyncClient(node.address) as db, db.feed("f") as feed:
+            reader = asyncio.create_task(read())
+            await asyncio.to_thread(eventually, lambda: request_name in node.requests, "it waits")
+            reader.cancel()
+            await asyncio.wait([reader])
+            gate.set()
+            await read()
+        assert asyncio.all_tasks() == {asyncio.current_task()}
+        return events
+
+    gate = node.gates[request_name] = threading.Event()
+    assert asyncio.run(main()) == [
+        ("put", b"a"), ("checkpoint", "h:1"), ("put", b"b"), ("checkpoint", "h:2")]
+
+
+def test_AsyncSnapshot_IsTakenByAwaitOrAsyncWith(node):
+    async def main():
+        async with multiraft.AsyncClient(node.address) as db:
+            snapshot = db.snapshot()
+            with pytest.raises(multiraft.InvalidRequest, match="async with"):
+                await snapshot.count()
+            async with await snapshot:
+                assert snapshot.time.isoformat() == "2031-01-31T12:00:00.250000+00:00"
+            await db.snapshot()
+
+    asyncio.run(main())
+    assert node.requests.count("POST /v1/snapshots") == 2
+
+
+def test_Feed_WithTooManyChangesWithoutAPosition_Fails(node, db, monkeypatch):
+    monkeypatch.setattr("multiraft._event_stream.HELD_BYTES_MAX", 10 * len(CHANGE))
+    node.stream = CHANGE * 20
+    with db.feed("f", position="h:1") as feed, pytest.raises(multiraft.Compacted, match="large"):
+        next(feed)
+
+
+def test_ExplicitGroup_HasNoSnapshotsAndFeeds(db):
+    for call in db.group(7).snapshot, lambda: db.group(7).feed("f"):
+        with pytest.raises(multiraft.InvalidRequest, match="sharded keyspace"):
+            call()
