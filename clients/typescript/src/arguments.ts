@@ -47,6 +47,14 @@ export function checkEtag(name: string, etag: string): string {
   return String(etag);
 }
 
+/** A position is sent in a header, so a line break must not get through. */
+export function checkPosition(position: string) {
+  const fits = typeof position === "string" && position.length > 0 && position.length <= 4 << 20;
+  if (!fits || /[^!-~]/.test(position)) {
+    throw invalid("position must be the unchanged position of an event or a snapshot");
+  }
+}
+
 export function typeName(value: unknown): string {
   if (value === null) return "null";
   return (typeof value === "object" && value.constructor?.name) || typeof value;

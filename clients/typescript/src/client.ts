@@ -1,8 +1,8 @@
 import { toInt64 } from "./arguments";
 import { Caller } from "./caller";
 import { invalid } from "./errors";
+import { Held } from "./held";
 import { Keyspace } from "./keyspace";
-import { HeldLocks } from "./lock";
 import { Routes } from "./routes";
 import { type ClientOptions, resolveSettings } from "./settings";
 
@@ -12,7 +12,7 @@ import { type ClientOptions, resolveSettings } from "./settings";
  */
 export class Client extends Keyspace {
   readonly #caller: Caller;
-  readonly #locks: HeldLocks;
+  readonly #held: Held;
 
   /**
    * Each endpoint is HOST:PORT or a URL. Without endpoints, the client takes them, the credentials
@@ -21,22 +21,22 @@ export class Client extends Keyspace {
   constructor(endpoints?: string | readonly string[], options: ClientOptions = {}) {
     const settings = resolveSettings(endpoints, options);
     const caller = new Caller(settings);
-    const locks = new HeldLocks();
-    super(new Routes(caller, settings.group), locks);
+    const held = new Held();
+    super(new Routes(caller, settings.group), held);
     this.#caller = caller;
-    this.#locks = locks;
+    this.#held = held;
   }
 
   /** The keys of an explicit group. They are reached over the client's connections. */
   group(id: number | bigint): Keyspace {
     const group = toInt64("a group id", id);
     if (group < 1) throw invalid("a group id must be at least 1");
-    return new Keyspace(new Routes(this.#caller, group), this.#locks);
+    return new Keyspace(new Routes(this.#caller, group), this.#held);
   }
 
-  /** Releases the client's locks, ends its calls and watches, and closes its connections. */
+  /** Releases its locks and snapshots, ends its calls, watches and feeds, and disconnects. */
   async close(): Promise<void> {
-    await this.#locks.close();
+    await this.#held.close();
     this.#caller.close();
   }
 

@@ -48,8 +48,11 @@ export class Forbidden extends MultiraftError {}
 /** An argument or a setting is wrong, so a retry does not help. */
 export class InvalidRequest extends MultiraftError {}
 
-/** The cluster no longer has the changes that a watch needs. */
+/** The cluster no longer has the changes that a watch or a feed needs. */
 export class Compacted extends MultiraftError {}
+
+/** The cluster has dropped a snapshot. Take a new one, and read it from its start. */
+export class SnapshotExpired extends MultiraftError {}
 
 /** Why an attempt has failed. Unlike an error, it does not cost a stack trace. */
 export interface Problem {

@@ -1,5 +1,5 @@
 import { Compacted } from "./errors";
-import { type JsonItem, toItem, WatchEvent } from "./item";
+import { type FeedEvent, type JsonItem, toItem, WatchEvent } from "./item";
 
 const HELD_LENGTH_MAX = 256 << 20;
 
@@ -17,9 +17,12 @@ export class EventParser {
   #held: { event: WatchEvent; index: bigint; length: number }[] = [];
   #heldLength = 0;
 
+  /** Only the parser of a feed has a clock. It also reports checkpoints and times to live. */
+  constructor(private readonly clock?: { clusterTimeMs: number }) {}
+
   /** Throws if the text is malformed. */
-  feed(text: string): WatchEvent[] {
-    const released: WatchEvent[] = [];
+  feed(text: string): FeedEvent[] {
+    const released: FeedEvent[] = [];
     const lines = text.split("\n");
     lines[0] = this.#partialLine + lines[0];
     this.#partialLine = lines.pop()!;
@@ -37,18 +40,19 @@ export class EventParser {
     return released;
   }
 
-  #endEvent(released: WatchEvent[]) {
+  #endEvent(released: FeedEvent[]) {
     const { id, event: type, data = "" } = this.#fields;
     this.#fields = {};
     if (type === "put" || type === "delete") {
       const change = JSON.parse(data) as JsonItem;
-      const event = new WatchEvent(type, toItem(change));
+      const item = toItem(change, change.expires_at ? this.clock?.clusterTimeMs : undefined);
+      const event = new WatchEvent(type, item, item.ttl);
       this.#held.push({ event, index: BigInt(change.index ?? event.etag), length: data.length });
       this.#heldLength += data.length;
     }
     if (!id) return;
     // The id is sent back in a header.
-    if (!/^[!-~]+$/.test(id)) throw new SyntaxError("the id of an event is malformed");
+    if (/[^!-~]/.test(id)) throw new SyntaxError("the id of an event is malformed");
     this.position = id;
     // The position of several ranges is not a number, and covers everything before it.
     const through = /^\d+$/.test(id) ? BigInt(id) : Infinity;
@@ -56,6 +60,11 @@ export class EventParser {
     for (const { event, length } of this.#held.splice(0, uncovered < 0 ? Infinity : uncovered)) {
       released.push(event);
       this.#heldLength -= length;
+    }
+    if (type === "checkpoint" && this.clock) {
+      const time = new Date((JSON.parse(data) as { time: string }).time);
+      if (isNaN(time.getTime())) throw new SyntaxError("the time of a checkpoint is malformed");
+      released.push({ type, position: id, time });
     }
   }
 }

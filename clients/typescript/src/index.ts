@@ -3,13 +3,15 @@ export type { SpanOptions } from "./bounds";
 export { Client } from "./client";
 export {
   Compacted, ConditionFailed, Forbidden, InvalidRequest, LockLost, LockTaken, MultiraftError,
-  MultiraftError as Error, OutcomeUnknown, Unauthenticated, Unavailable,
+  MultiraftError as Error, OutcomeUnknown, SnapshotExpired, Unauthenticated, Unavailable,
 } from "./errors";
-export type { Item, WatchEvent } from "./item";
+export type { Feed, FeedOptions } from "./feed";
+export type { Checkpoint, FeedEvent, Item, WatchEvent } from "./item";
 export type { DeleteOptions, Keyspace, PutOptions, RetryOptions } from "./keyspace";
 export type { Lock, LockOptions } from "./lock";
 export type { Compare, Op, OpResult, TtlOptions, TxnRequest, TxnResult } from "./operations";
 export type { ScanOptions } from "./scan";
 export type { ClientOptions } from "./settings";
+export type { Snapshot, SnapshotOptions } from "./snapshot";
 export type { Transaction } from "./transaction";
-export type { Watch, WatchOptions } from "./watch";
+export type { StatusWatchOptions, Watch, WatchOptions, WatchStatus } from "./watch";

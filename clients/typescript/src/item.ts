@@ -26,20 +26,30 @@ export class Item {
 
 /**
  * A change of a key. A deletion has an empty value, and its etag is "0" if the watch has found it
- * by reading the keys again.
+ * by reading the keys again. Only a feed sets `ttl`.
  */
 export class WatchEvent extends Item {
-  constructor(readonly type: "put" | "delete", { key, value, etag }: Item) {
-    super(key, value, etag);
+  constructor(readonly type: "put" | "delete", { key, value, etag }: Item, ttl?: number) {
+    super(key, value, etag, ttl);
   }
 }
+
+/** The changes before a checkpoint lead to the state that the keys had at one instant. */
+export interface Checkpoint {
+  readonly type: "checkpoint";
+  /** Store it with your output, and then acknowledge it. */
+  readonly position: string;
+  readonly time: Date;
+}
+
+export type FeedEvent = WatchEvent | Checkpoint;
 
 /** An item of a page, a change of a watch, or the result of a read in a transaction. */
 export type JsonItem = Partial<
   Record<"key" | "key_base64" | "value" | "value_base64" | "etag" | "index" | "expires_at", string>
 >;
 
-function decode(text?: string, base64 = ""): Buffer {
+export function decode(text?: string, base64 = ""): Buffer {
   return text === undefined ? Buffer.from(base64, "base64") : Buffer.from(text);
 }
 

@@ -1,11 +1,12 @@
 import {
-  type Bytes, type CallOptions, checkEtag, checkInteger, checkOptions, checkTtl, toBound, toKey,
-  toList, toValue,
+  type Bytes, type CallOptions, checkEtag, checkOptions, checkTtl, toBound, toKey, toList, toValue,
 } from "./arguments";
 import { isEmpty, nameOf, type SpanOptions, toBounds } from "./bounds";
 import { ConditionFailed, invalid, OutcomeUnknown } from "./errors";
-import type { Item } from "./item";
-import { type HeldLocks, Lock, type LockOptions } from "./lock";
+import { Feed, type FeedOptions } from "./feed";
+import type { Held } from "./held";
+import type { Item, WatchEvent } from "./item";
+import { Lock, type LockOptions } from "./lock";
 import {
   type Op, type OpResult, toComparison, toOperation, type TtlOptions, type TxnRequest,
   type TxnResult,
@@ -13,9 +14,10 @@ import {
 import type { Reply } from "./request";
 import { bodyOf, parseRetry } from "./retry_text";
 import { etagOf, Routes } from "./routes";
-import { Pages, type ScanOptions, spanOf } from "./scan";
+import { checkScan, countKeys, Pages, type ScanOptions, spanOf } from "./scan";
+import { Snapshot, type SnapshotOptions } from "./snapshot";
 import { Transaction } from "./transaction";
-import { Watch, type WatchOptions } from "./watch";
+import { type StatusWatchOptions, Watch, type WatchOptions, type WatchStatus } from "./watch";
 
 export interface DeleteOptions extends CallOptions {
   /** Fails with `ConditionFailed` unless the key has this etag. */
@@ -35,12 +37,12 @@ export interface RetryOptions extends CallOptions {
 /** The sharded keyspace, or an explicit group. */
 export class Keyspace {
   readonly #routes: Routes;
-  readonly #locks: HeldLocks;
+  readonly #held: Held;
 
   /** @internal */
-  constructor(routes: Routes, locks: HeldLocks) {
+  constructor(routes: Routes, held: Held) {
     this.#routes = routes;
-    this.#locks = locks;
+    this.#held = held;
   }
 
   /** Returns the item with this key, or null if there is none. */
@@ -159,10 +161,7 @@ export class Keyspace {
   async count(options: SpanOptions & CallOptions = {}): Promise<number> {
     checkOptions(options, "prefix", "start", "end", "signal");
     const bounds = toBounds(options);
-    if (isEmpty(bounds)) return 0;
-    const { start, end } = spanOf(bounds);
-    const request = this.#routes.request("GET", "kv", `${start}${end}&count_only=true`, "json");
-    return ((await this.#routes.caller.call(request, options)).json as { count: number }).count;
+    return isEmpty(bounds) ? 0 : await countKeys(this.#routes, bounds, options);
   }
 
   /**
@@ -171,17 +170,29 @@ export class Keyspace {
    * Inside `transact`, use the scan of the transaction, because this one is not protected.
    */
   async *scan(options: ScanOptions = {}): AsyncGenerator<Item, void, undefined> {
-    checkOptions(options, "prefix", "start", "end", "limit", "reverse", "keysOnly", "signal");
-    checkInteger("limit", options.limit, 0, Number.MAX_SAFE_INTEGER);
+    checkScan(options);
     const bounds = toBounds(options);
     if (isEmpty(bounds)) return;
     const pages = new Pages(this.#routes, spanOf(bounds), options, { signal: options.signal });
     while (pages.hasMore) yield* await pages.next();
   }
 
+  /** Starts a watch that also reports where it is, and whether it is connected. */
+  watch(options: StatusWatchOptions): Watch<WatchEvent | WatchStatus>;
   /** Starts a watch, which reports each key's changes once and in order, through any outage. */
-  watch(options: WatchOptions = {}): Watch {
+  watch(options?: WatchOptions): Watch;
+  watch(options: WatchOptions = {}): Watch<WatchEvent | WatchStatus> {
     return new Watch(this.#routes, options);
+  }
+
+  /** Takes a snapshot of keys in the sharded keyspace, by default of all. You must close it. */
+  snapshot(options: SnapshotOptions = {}): Promise<Snapshot> {
+    return Snapshot.take(this.#routes, this.#held, options);
+  }
+
+  /** Reads a feed that an operator has created. It reports each change once, through any outage. */
+  feed(name: string, options: FeedOptions = {}): Feed {
+    return new Feed(this.#routes, this.#held, name, options);
   }
 
   /**
@@ -198,7 +209,7 @@ export class Keyspace {
 
   /** Waits until it holds the lock with this key. A held lock does not keep the process alive. */
   lock(key: Bytes, options: LockOptions = {}): Promise<Lock> {
-    return Lock.acquire(this.#routes, this.#locks, key, options);
+    return Lock.acquire(this.#routes, this.#held, key, options);
   }
 }
 

@@ -3,6 +3,7 @@ import { hostname } from "node:os";
 import { type Bytes, type CallOptions, checkInteger, checkOptions, toKey } from "./arguments";
 import { CLOSED } from "./caller";
 import { invalid, LockTaken, OutcomeUnknown, toError, Unavailable } from "./errors";
+import type { Held } from "./held";
 import { toItem } from "./item";
 import type { Operand } from "./operations";
 import type { Limits } from "./request";
@@ -22,16 +23,6 @@ export interface LockOptions extends CallOptions {
   ttl?: number;
   /** Fails with `LockTaken` if the lock is still taken after this many seconds. */
   wait?: number;
-}
-
-/** The locks that a client releases when it is closed. */
-export class HeldLocks extends Set<Lock> {
-  isClosed = false;
-
-  async close() {
-    this.isClosed = true;
-    await Promise.all([...this].map((lock) => lock.cleanUp()));
-  }
 }
 
 /**
@@ -56,7 +47,7 @@ export class Lock {
 
   private constructor(
     private readonly routes: Routes,
-    private readonly held: HeldLocks,
+    private readonly held: Held,
     private readonly key: Buffer,
     private readonly ttl: number,
   ) {
@@ -68,7 +59,7 @@ export class Lock {
   }
 
   /** @internal */
-  static async acquire(routes: Routes, held: HeldLocks, key: Bytes, options: LockOptions) {
+  static async acquire(routes: Routes, held: Held, key: Bytes, options: LockOptions) {
     checkOptions(options, "ttl", "wait", "signal");
     const { ttl = 15, wait = Infinity, signal } = options;
     checkInteger("the ttl of a lock (in seconds)", ttl, 3, 86_400);

@@ -4,8 +4,8 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { Address } from "./address";
 import {
-  Compacted, ConditionFailed, Forbidden, InvalidRequest, type Problem, Unauthenticated, Unavailable,
-  unavailable,
+  Compacted, ConditionFailed, Forbidden, InvalidRequest, type Problem, SnapshotExpired,
+  Unauthenticated, Unavailable, unavailable,
 } from "./errors";
 import type { Reply, Request } from "./request";
 
@@ -13,6 +13,11 @@ const KINDS: Record<number, Problem["kind"]> = {
   401: Unauthenticated, 403: Forbidden, 408: Unavailable, 410: Compacted, 412: ConditionFailed,
   421: Unavailable, 429: Unavailable,
 };
+
+function kindOf(status: number, code: string): Problem["kind"] {
+  if (code === "snapshot_expired") return SnapshotExpired;
+  return KINDS[status] ?? (status >= 400 && status < 500 ? InvalidRequest : Unavailable);
+}
 
 export const isFromNode = (headers: IncomingHttpHeaders) => "multiraft-served-by" in headers;
 
@@ -42,10 +47,9 @@ export function interpret(
   if (!code) {
     return { address, endedAt, headers, problem: notANode(address, status), isInDoubt: true };
   }
-  const kind = KINDS[status] ?? (status >= 400 && status < 500 ? InvalidRequest : Unavailable);
   // A request that is refused before it is routed has no outcome.
   const isInDoubt = outcome ? outcome !== "not_applied" : status >= 500 && status !== 503;
-  const problem = { kind, code, detail, requestId: request_id };
+  const problem = { kind: kindOf(status, code), code, detail, requestId: request_id };
   return { address, endedAt, status, headers, problem, isInDoubt };
 }
 

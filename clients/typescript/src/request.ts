@@ -34,7 +34,7 @@ export interface Limits {
   timeoutMsMin?: number;
   /** The call continues earlier ones, so it fails once `Identity.era` has another value. */
   era?: number;
-  /** The call renews a lock, so it must not wait behind those of the application. */
+  /** The call renews a lock or a snapshot, so it must not wait behind other calls. */
   isRenewal?: boolean;
   /** The application does not wait for the call, so it must not keep the process alive. */
   isBackground?: boolean;

@@ -1,7 +1,7 @@
 import { validTtl } from "./arguments";
 import { keyOf, type Name } from "./bounds";
 import type { Caller } from "./caller";
-import { InvalidRequest, OutcomeUnknown, Unavailable } from "./errors";
+import { invalid, InvalidRequest, OutcomeUnknown, Unavailable } from "./errors";
 import { Item, type JsonItem, toItem } from "./item";
 import {
   hasWrites, ITEMS_MAX, operationsOf, tooManyItems, type TxnBody, type TxnResult,
@@ -14,6 +14,8 @@ export const LINEARIZABLE = "&consistency=linearizable";
 
 /** After these, a further retry by the same client would end in the same way. */
 const HOPELESS = ["idempotency_key_expired", "response_expired", "other_cluster"];
+
+const UNKNOWN_ROUTE = ["no_such_path", "method_not_allowed"];
 
 export interface Outcome {
   succeeded: boolean;
@@ -48,6 +50,26 @@ export class Routes {
       ? `/v1/${route}${query.replace("&", "?")}`
       : `/v1/groups/${this.group}/${route}?forward=1${query}`;
     return { method, path, headers: {}, body: undefined, expects, isWrite: false };
+  }
+
+  checkSharded(subject: string) {
+    if (this.group === undefined) return;
+    throw invalid(`${subject} needs the sharded keyspace, not an explicit group`);
+  }
+
+  /** Calls a route that older nodes lack. The request must be safe to repeat. */
+  async callNewRoute(request: Request, body: object | undefined, limits: Limits): Promise<Reply> {
+    if (body) {
+      request.headers["Content-Type"] = "application/json";
+      request.body = Buffer.from(JSON.stringify(body));
+    }
+    try {
+      return await this.caller.call(request, limits);
+    } catch (error) {
+      if (!(error instanceof InvalidRequest && UNKNOWN_ROUTE.includes(error.code))) throw error;
+      const detail = "snapshots and feeds need cluster version 5; upgrade all nodes";
+      throw new Unavailable("upgrade_needed", detail, error.requestId);
+    }
   }
 
   async get(key: Buffer, query: string, limits: Limits): Promise<Item | null> {

@@ -1,4 +1,4 @@
-import { type CallOptions, toBound } from "./arguments";
+import { type CallOptions, checkInteger, checkOptions, toBound } from "./arguments";
 import { type Bounds, endKeyOf, keyOf, type SpanOptions, toBounds } from "./bounds";
 import { invalid } from "./errors";
 import { type Item, type JsonItem, toItem } from "./item";
@@ -15,12 +15,12 @@ export function spanOf(bounds: Bounds): Span {
   return { prefix: "", start, end: parameter("end", endKeyOf(bounds)) };
 }
 
-/** For a watch, which keeps its prefix because that of an explicit group takes no bounds. */
-export function toSpan(options: SpanOptions): Span {
+/** Keeps the prefix, because the watch of an explicit group takes no bounds. */
+export function toSpan(subject: string, options: SpanOptions): Span {
   const prefix = parameter("prefix", toBound("prefix", options.prefix));
   const start = parameter("start", toBound("start", options.start));
   const end = parameter("end", toBound("end", options.end));
-  if (prefix && start + end) throw invalid("a watch cannot combine a prefix with start or end");
+  if (prefix && start + end) throw invalid(`${subject} cannot combine a prefix with start or end`);
   toBounds(options); // This checks their order.
   return { prefix, start, end };
 }
@@ -31,6 +31,17 @@ export interface ScanOptions extends SpanOptions, CallOptions {
   reverse?: boolean;
   /** The values of the items are empty. */
   keysOnly?: boolean;
+}
+
+export function checkScan(options: ScanOptions) {
+  checkOptions(options, "prefix", "start", "end", "limit", "reverse", "keysOnly", "signal");
+  checkInteger("limit", options.limit, 0, Number.MAX_SAFE_INTEGER);
+}
+
+export async function countKeys(routes: Routes, bounds: Bounds, limits: Limits, query = "") {
+  const { start, end } = spanOf(bounds);
+  const request = routes.request("GET", "kv", `${query}${start}${end}&count_only=true`, "json");
+  return ((await routes.caller.call(request, limits)).json as { count: number }).count;
 }
 
 export class Pages {

@@ -5,6 +5,7 @@ import { once } from "node:events";
 import { connect as connectTcp } from "node:net";
 import { test } from "node:test";
 import { promisify } from "node:util";
+import { startHistoryNode } from "./history_node.mjs";
 import { lockHandler, refuse, startNode } from "./mock_node.mjs";
 
 /** Runs a script that never closes its client `db`, and returns its output. */
@@ -68,6 +69,19 @@ test("a script waits for its retries and for the events of its watch", async (t)
     },
   });
   assert.equal(await run([node.address], "console.log((await db.watch().next()).value.etag)"), "2");
+});
+
+test("a script exits with an open snapshot, a feed, and an ack that it retries", async (t) => {
+  const { address } = await startHistoryNode(t, {
+    "POST /v1/feeds/shop/ack": (response) => refuse(response, 503, "no_space"),
+    "PATCH /v1/snapshots/s1": () => {},
+  });
+  const script = `await db.snapshot({ ttl: 3 });
+    const feed = db.feed("shop");
+    console.log((await feed.next()).value.type);
+    await feed.ack("h:1");
+    await new Promise((resolve) => setTimeout(resolve, 1200));`;
+  assert.equal(await run([address], script), "put");
 });
 
 test("a script does not wait for the probes of other addresses", async (t) => {

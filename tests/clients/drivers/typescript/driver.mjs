@@ -10,6 +10,7 @@ const CANCELLED = new Error("cancelled by the scenario");
 const clients = new Map();
 const watches = new Map();
 const locks = new Map();
+const snapshots = new Map();
 
 function decode(name, value) {
   if (value === null) return undefined;
@@ -19,6 +20,7 @@ function decode(name, value) {
 
 function encode(name, value) {
   if (Buffer.isBuffer(this[name])) return this[name].toString("base64");
+  if (this[name] instanceof Date) return this[name].getTime();
   if (value?.ttl) return { ...value, ttl: value.ttl };
   return typeof value === "bigint" ? String(value) : value;
 }
@@ -112,10 +114,21 @@ const operations = {
     txn.put(from, String(Number(source.text) - amount));
     txn.put(to, String(Number(target.text) + amount));
   }, { signal }),
-  watch(db, { name, key, prefix, start, end, initial, signal }) {
-    watches.set(name, db.watch({ key, prefix, start, end, initial, signal }));
+  watch(db, { name, key, prefix, start, end, initial, status, position, signal }) {
+    watches.set(name, db.watch({ key, prefix, start, end, initial, status, position, signal }));
     return watches.get(name).ready;
   },
+  feed(db, { name, feed, position, checkpoint, signal }) {
+    watches.set(name, db.feed(feed, { position, checkpoint, signal }));
+    return watches.get(name).ready;
+  },
+  ack: (_, { name, position, signal }) => watches.get(name).ack(position, { signal }),
+  async snapshot(db, { name, prefix, start, end, ttl, signal }) {
+    const snapshot = await db.snapshot({ prefix, start, end, ttl, signal });
+    snapshots.set(name, snapshot);
+    return { position: snapshot.position, time: snapshot.time };
+  },
+  release: (_, { name }) => snapshots.get(name).close(),
   // A signal would end the whole watch, so an application cancels one wait by limiting it.
   async next(_, { name, wait = Infinity, cancel_after = Infinity }) {
     const watch = watches.get(name);
@@ -149,7 +162,8 @@ async function serve(request) {
   try {
     const client = clients.get(request.client);
     const db = request.group === undefined ? client : client.group(request.group);
-    return { result: (await operations[request.op](db, request)) ?? null };
+    const source = request.snapshot === undefined ? db : snapshots.get(request.snapshot);
+    return { result: (await operations[request.op](source, request)) ?? null };
   } catch (error) {
     const { code = "", message, requestId = "", retryText: retry_text } = error;
     return { error: { kind: kindOf(error), code, message, request_id: requestId, retry_text } };

@@ -1,0 +1,141 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { Compacted, InvalidRequest } from "multiraft";
+import {
+  checkpoint, inTurn, json, listing, noContent, progress, put, refusal, startHistoryNode, take,
+  TIME,
+} from "./history_node.mjs";
+import { connect, eventually } from "./mock_node.mjs";
+
+const [ACK, RELEASE] = ["POST /v1/feeds/shop/ack", "DELETE /v1/snapshots/s1"];
+
+test("a feed lists a snapshot page by page, and continues at its position", async (t) => {
+  const expiring = put("p/c", { expires_at: new Date(Date.now() + 3_600_000).toISOString() });
+  const node = await startHistoryNode(t, {
+    "GET /v1/kv": inTurn(listing, refusal(503, "no_space"), listing),
+    "GET /v1/watch": inTurn(refusal(503, "no_space"), (r) => r.write(expiring + checkpoint("h:1"))),
+  });
+  const feed = connect(t, node).feed("shop", { position: null, checkpoint: 0.25 });
+  assert.deepEqual(await take(feed, 1), ["put p/a"]);
+  assert.deepEqual(node.calls().map(({ route }) => route),
+    ["GET /v1/feeds/shop", "POST /v1/feeds/shop/restart", "POST /v1/snapshots", "GET /v1/kv"]);
+  assert.deepEqual(await take(feed, 2), ["put p/b", "checkpoint h:0"]);
+  assert.equal(node.calls(RELEASE).length, 1);
+  assert.ok(Math.abs((await feed.poll(60)).ttl - 3600) < 100);
+  const expected = { type: "checkpoint", position: "h:1", time: new Date(TIME) };
+  assert.deepEqual(await feed.poll(60), expected);
+  const { query, headers } = node.calls("GET /v1/watch")[1];
+  assert.equal(String(query), "prefix_base64=cC8&checkpoint=250ms");
+  assert.equal(headers["last-event-id"], "h:0");
+});
+
+test("a stream that breaks at any byte delivers each change once", async (t) => {
+  const parts = [
+    put("a") + progress("h:1"), put("b") + put("c") + checkpoint("h:2"), checkpoint("h:3"),
+  ];
+  const { length } = parts.join("");
+  const node = await startHistoryNode(t, {
+    // The interval tells the node where to break the first connection.
+    "GET /v1/watch"(response, { query, headers }) {
+      const cut = parseInt(query.get("checkpoint")) - 1000;
+      const rest = parts.slice(Number(headers["last-event-id"].slice(2))).join("");
+      if (broken.has(cut)) return response.write(rest);
+      broken.add(cut);
+      response.flushHeaders();
+      response.write(rest.slice(0, cut), () => (cut % 2 ? response.destroy() : response.end()));
+    },
+  });
+  const [db, broken] = [connect(t, node), new Set()];
+  await Promise.all(Array.from({ length }, async (_, cut) => {
+    const feed = db.feed("shop", { position: "h:0", checkpoint: 1 + cut / 1000 });
+    const expected = ["put a", "put b", "put c", "checkpoint h:2", "checkpoint h:3"];
+    assert.deepEqual(await take(feed, 5), expected, `cut at ${cut}`);
+    await feed.close();
+  }));
+  assert.equal(broken.size, length);
+});
+
+test("a long position goes into the body, and a binary span is kept", async (t) => {
+  const [first, second] = [`h:${"1".repeat(4095)}`, `h:${"2".repeat((4 << 20) - 2)}`];
+  const node = await startHistoryNode(t, {
+    "GET /v1/feeds/shop": json({ start_base64: "/w==", state: "active" }),
+    "POST /v1/watch": inTurn((r) => r.end(progress(second)), (r) => r.write(checkpoint("h:3"))),
+  });
+  const feed = connect(t, node).feed("shop", { position: first });
+  assert.deepEqual(await take(feed, 1), ["checkpoint h:3"]);
+  const calls = node.calls("POST /v1/watch");
+  assert.ok(calls[0].body.position === first && calls.at(-1).body.position === second);
+  assert.equal(String(calls[0].query), "start_base64=_w&checkpoint=5000ms");
+});
+
+test("a consumer that does not read holds the node back", async (t) => {
+  const piece = put("a", { value: "v".repeat(1 << 20) }) + progress("h:1");
+  let pieces = 0;
+  const flood = (response) => response.write(piece, (error) => {
+    if (!error && ++pieces < 200) flood(response);
+  });
+  const node = await startHistoryNode(t, { "GET /v1/watch": flood });
+  const feed = connect(t, node).feed("shop", { position: "h:0" });
+  await take(feed, 1);
+  for (let i = 0; i < 300; i++) await feed.ack("h:1");
+  assert.ok(pieces < 64, `${pieces} MiB were sent`);
+});
+
+test("lost changes are Compacted at every read, and the feed does not start over", async (t) => {
+  const gone = refusal(410, "compacted");
+  for (const [position, delivered, routes] of [
+    [undefined, ["put p/a"], { "GET /v1/kv": inTurn(listing, refusal(410, "snapshot_expired")) }],
+    ["h:0", [], { "GET /v1/feeds/shop": json({ state: "lost" }) }],
+    ["h:0", [], { "GET /v1/watch": gone }],
+    ["h:0", ["put a"], { "GET /v1/watch": inTurn((r) => r.end(put("a") + progress("h:1")), gone) }],
+  ]) {
+    const node = await startHistoryNode(t, routes);
+    const feed = connect(t, node).feed("shop", { position });
+    assert.deepEqual(await take(feed, delivered.length), delivered);
+    await assert.rejects(feed.next(), Compacted);
+    await assert.rejects(feed.poll(1), Compacted);
+    assert.equal(node.calls("POST /v1/snapshots").length, position ? 0 : 1);
+  }
+});
+
+test("a feed that ends during its listing releases the snapshot", async (t) => {
+  for (const ending of ["return", "abort", "client"]) {
+    const node = await startHistoryNode(t, { "GET /v1/kv": inTurn(listing, () => {}) });
+    const [db, controller] = [connect(t, node), new AbortController()];
+    const feed = db.feed("shop", { signal: controller.signal });
+    await take(feed, 1);
+    const last = feed.next().then(({ done }) => done, ({ code }) => code);
+    await eventually(() => node.calls("GET /v1/kv").length > 1);
+    if (ending === "abort") controller.abort();
+    else await (ending === "client" ? db.close() : feed.return());
+    assert.equal(await last, ending === "abort" ? "cancelled" : true);
+    await eventually(() => node.calls(RELEASE).length === 1);
+  }
+});
+
+test("only the latest ack is retried in an outage, and other errors are reported", async (t) => {
+  const node = await startHistoryNode(t, { [ACK]: refusal(503, "no_space") });
+  const feed = connect(t, node).feed("shop", { position: "h:0" });
+  await feed.ack("h:1");
+  await feed.ack("h:2");
+  const sent = node.calls(ACK).length;
+  await eventually(() => node.calls(ACK).length >= sent + 2);
+  assert.deepEqual(node.calls(ACK).slice(sent).map(({ body }) => body.position), ["h:2", "h:2"]);
+  node.routes[ACK] = inTurn(refusal(410, "compacted"), refusal(404, "no_such_feed"), noContent);
+  await assert.rejects(feed.ack("h:3"), Compacted);
+  await assert.rejects(feed.ack("h:3"), { code: "no_such_feed" });
+  await feed.close();
+  await assert.rejects(feed.ack("h:3"), { code: "closed" });
+});
+
+test("wrong arguments are refused at once", async (t) => {
+  const db = connect(t, await startHistoryNode(t));
+  for (const name of ["", "a/b", "..", "a\n", "a".repeat(65), 7]) {
+    assert.throws(() => db.feed(name), InvalidRequest);
+  }
+  for (const options of [{ position: "" }, { position: "a\r\nb" }, { checkpoint: NaN }, { a: 1 }]) {
+    assert.throws(() => db.feed("shop", options), InvalidRequest);
+  }
+  assert.throws(() => db.group(1).feed("shop"), /sharded keyspace/);
+  await assert.rejects(db.feed("other").ready, { code: "upgrade_needed" });
+});
