@@ -80,7 +80,7 @@ func (a *attempt) encode(extra []byte) {
 	if a.clusterID != "" {
 		head = appendAll(head, "Multiraft-Cluster: ", a.clusterID, "\r\n")
 	}
-	if r.method == http.MethodPut || r.method == http.MethodPost {
+	if r.method == http.MethodPut || r.method == http.MethodPost || r.method == http.MethodPatch {
 		head = appendNumber(head, "Content-Length: ", int64(len(r.body)))
 	}
 	a.head = append(append(head, extra...), "\r\n"...)

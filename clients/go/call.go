@@ -282,8 +282,8 @@ func (c *call) conclude(a *attempt) bool {
 	if isServed && (len(c.open) > 1 || c.failed != nil) {
 		c.cluster.noteRecovery(c.first, c.open[0], a)
 	}
-	isOutage := a.isFromNode && (a.status == http.StatusServiceUnavailable || a.status == http.StatusGatewayTimeout)
-	if isOutage && len(c.open) == 1 {
+	isGroupDown := a.isFromNode && (a.status == http.StatusServiceUnavailable || a.status == http.StatusGatewayTimeout)
+	if isGroupDown && len(c.open) == 1 {
 		c.ticket.pauseLaneSlot(a.startedAt)
 	}
 	c.remove(a)
@@ -300,7 +300,7 @@ func (c *call) conclude(a *attempt) bool {
 	// Without a time, a retry would be applied again if the group had forgotten its key.
 	c.isFailed = c.isFailed || (c.isInDoubt && c.idempotencyTime == 0)
 	now, pause := clock(), backoff(c.failures)
-	if isOutage {
+	if isGroupDown {
 		c.ticket.joinLane(a.header)
 		// The lane limits the rate, so short pauses are cheap while the outage may be a mere election.
 		pause = shorter(pause, longer(lanePause, (now-c.began)/4))

@@ -44,7 +44,7 @@ func New(endpoints []string, options ...Option) (*Client, error) {
 	c.pool = newPool(c.lifetime, files)
 	c.cluster = newCluster(c.pool, given, s.cluster)
 	c.cluster.discover = c.discover
-	client := &Client{Keyspace{caller: c, locks: &closerSet{}}}
+	client := &Client{Keyspace{caller: c, closers: &closerSet{}}}
 	if s.group != 0 {
 		client.Keyspace = *client.Group(s.group)
 	}
@@ -54,9 +54,9 @@ func New(endpoints []string, options ...Option) (*Client, error) {
 // Group returns the keys of an explicit group. They are reached over the client's connections.
 func (c *Client) Group(id uint64) *Keyspace { return c.inGroup(strconv.FormatUint(id, 10)) }
 
-// Close releases the client's locks, ends its calls and watches, and closes its connections.
+// Close releases the client's locks and snapshots, ends its calls, watches and feeds, and disconnects.
 // It returns an error if a lock could not be released; that lock expires with its time to live.
 func (c *Client) Close() error {
 	defer c.caller.pool.close()
-	return c.locks.closeAll()
+	return c.closers.closeAll()
 }

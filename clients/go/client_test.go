@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -146,11 +145,7 @@ func TestCloseEndsCallsWatchesAndLocksAndTheirGoroutines(t *testing.T) {
 		t.Error(watcher.Err(), lock.Context().Err())
 	}
 	// The mock nodes have a goroutine for each open connection.
-	buffer := make([]byte, 4<<20)
-	eventually(t, "no goroutine or connection is left", func() bool {
-		stacks := string(buffer[:runtime.Stack(buffer, true)])
-		return !strings.Contains(stacks, "multiraft.(") && !strings.Contains(stacks, "http.(*conn).serve")
-	})
+	awaitNoGoroutine(t, "multiraft.(", "http.(*conn).serve")
 }
 
 func TestRequireNamesANilLock(t *testing.T) {

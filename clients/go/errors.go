@@ -25,8 +25,11 @@ var (
 	ErrForbidden = errors.New("forbidden")
 	// ErrInvalidRequest means that an argument or a setting is wrong, so a retry does not help.
 	ErrInvalidRequest = errors.New("invalid request")
-	// ErrCompacted means that the cluster no longer has the changes that a watch needs.
+	// ErrCompacted means that the cluster no longer has the changes that a watch or a feed needs.
 	ErrCompacted = errors.New("compacted")
+	// ErrSnapshotExpired means that the cluster has dropped a snapshot. Take a new one, and read it
+	// from its start.
+	ErrSnapshotExpired = errors.New("the snapshot has expired")
 )
 
 // Error is the type of the errors of this package. If a context has ended the call, the error
@@ -66,6 +69,9 @@ func unavailable(code, detail string) *Error {
 func closedError() *Error {
 	return &Error{Kind: ErrInvalidRequest, Code: "closed", Detail: "the client is closed"}
 }
+
+// isOutage reports whether the same call may succeed later.
+func isOutage(err error) bool { return errors.Is(err, ErrUnavailable) && !errors.Is(err, errReplaced) }
 
 func hasCode(err error, code string) bool {
 	var failure *Error

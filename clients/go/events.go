@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"strconv"
+	"time"
 )
 
 const (
@@ -22,6 +23,8 @@ type eventReader struct {
 	lines     *bufio.Scanner
 	held      []heldEvent
 	heldBytes int
+	// If not nil, the reader also reports checkpoints, and times to live by the clock of this cluster.
+	feedKeyspace *Keyspace
 }
 
 type heldEvent struct {
@@ -36,7 +39,7 @@ func newEventReader(source io.Reader) *eventReader {
 	return &eventReader{lines: lines}
 }
 
-// next returns the next id and the changes that it covers.
+// next returns the next id and the changes that it covers, followed by its checkpoint if it is one.
 func (r *eventReader) next() (id string, events []Event, err error) {
 	var kind EventType
 	var data []byte
@@ -58,7 +61,7 @@ func (r *eventReader) next() (id string, events []Event, err error) {
 			}
 		}
 		if id != "" {
-			return id, r.release(id), nil
+			return r.conclude(id, kind, data)
 		}
 		kind, data = "", nil
 	}
@@ -66,6 +69,20 @@ func (r *eventReader) next() (id string, events []Event, err error) {
 		err = io.EOF
 	}
 	return "", nil, err
+}
+
+func (r *eventReader) conclude(id string, kind EventType, data []byte) (string, []Event, error) {
+	if err := checkPosition(id); err != nil {
+		return "", nil, err
+	}
+	if kind != EventCheckpoint || r.feedKeyspace == nil {
+		return id, r.release(id), nil
+	}
+	var checkpoint struct{ Time time.Time }
+	if err := json.Unmarshal(data, &checkpoint); err != nil {
+		return "", nil, err
+	}
+	return id, append(r.release(id), Event{Type: kind, Position: id, Time: checkpoint.Time}), nil
 }
 
 func (r *eventReader) hold(kind EventType, data []byte) error {
@@ -76,7 +93,13 @@ func (r *eventReader) hold(kind EventType, data []byte) error {
 	if change.Index == 0 {
 		change.Index = uint64(change.ETag)
 	}
-	r.held = append(r.held, heldEvent{Event{kind, change.item()}, change.Index, len(data)})
+	event := Event{Type: kind}
+	if r.feedKeyspace != nil {
+		event.Item = r.feedKeyspace.itemWithTTL(&change)
+	} else {
+		event.Item = change.item()
+	}
+	r.held = append(r.held, heldEvent{event, change.Index, len(data)})
 	if r.heldBytes += len(data); r.heldBytes > heldBytesMax {
 		return &Error{Kind: ErrCompacted, Code: "too_large",
 			Detail: "more than 256 MiB of changes arrived without a position; read the keys again"}

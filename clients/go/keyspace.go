@@ -21,23 +21,43 @@ const (
 // Keyspace is the sharded keyspace or an explicit group. A key is a string of 1 to 4,096 arbitrary
 // bytes. A Keyspace is safe for concurrent use.
 type Keyspace struct {
-	caller *caller
-	locks  *closerSet
-	group  string // Its number, or empty for the sharded keyspace.
-	epoch  epoch  // If not 0, calls fail once the cluster has been replaced.
+	caller   *caller
+	closers  *closerSet
+	group    string    // Its number, or empty for the sharded keyspace.
+	epoch    epoch     // If not 0, calls fail once the cluster has been replaced.
+	snapshot *Snapshot // If not nil, Get, Scan and Count read it.
 }
 
 func (k *Keyspace) inGroup(group string) *Keyspace {
-	return &Keyspace{caller: k.caller, locks: k.locks, group: group}
+	return &Keyspace{caller: k.caller, closers: k.closers, group: group}
 }
 
 // pinned returns a copy whose calls all go to the cluster that the client uses now.
 func (k *Keyspace) pinned() *Keyspace {
-	pinned := *k
-	if k.epoch == 0 {
-		pinned.epoch = epoch(k.caller.cluster.epoch.Load())
+	if k.epoch != 0 {
+		return k.pinnedTo(k.epoch)
 	}
+	return k.pinnedTo(epoch(k.caller.cluster.epoch.Load()))
+}
+
+func (k *Keyspace) pinnedTo(e epoch) *Keyspace {
+	pinned := *k
+	pinned.epoch = e
 	return &pinned
+}
+
+func (k *Keyspace) checkSharded(subject string) error {
+	if k.group != "" {
+		return invalid("%s needs the sharded keyspace, not an explicit group", subject)
+	}
+	return nil
+}
+
+func (k *Keyspace) read(ctx context.Context, r *request) (*attempt, error) {
+	if k.snapshot != nil {
+		return k.snapshot.read(ctx, r)
+	}
+	return k.caller.call(ctx, r)
 }
 
 // ETag is the revision of a key. It grows with every write of that key.
@@ -48,7 +68,7 @@ type Item struct {
 	Key   string
 	Value []byte
 	ETag  ETag
-	// TTL is the time until the key expires, in whole seconds, or 0 if it does not. A watch does not set it.
+	// TTL is the time until the key expires, in whole seconds, or 0 if it does not. A watcher does not set it.
 	// A put removes the time to live unless it has the option [TTL] or [KeepTTL].
 	TTL time.Duration
 }
@@ -125,7 +145,7 @@ func (k *Keyspace) get(ctx context.Context, key, query string) (*Item, error) {
 	if err := checkKey(key); err != nil {
 		return nil, err
 	}
-	a, err := k.caller.call(ctx, k.request(http.MethodGet, "/kv", parameter("key", key)+query))
+	a, err := k.read(ctx, k.request(http.MethodGet, "/kv", parameter("key", key)+query))
 	if err == nil {
 		return &Item{key, a.body, a.etag(), a.timeToLive()}, nil
 	}

@@ -57,7 +57,7 @@ func (l *Lock) Context() context.Context { return l.lease }
 func (l *Lock) Unlock(ctx context.Context) error {
 	l.lease.end()
 	l.keepers.Wait()
-	defer l.keyspace.locks.remove(l)
+	defer l.keyspace.closers.remove(l)
 	ctx, cancel := context.WithTimeout(ctx, l.ttl)
 	defer cancel()
 	_, err := l.keyspace.execute(ctx, transaction{
@@ -100,7 +100,7 @@ func (k *Keyspace) LockWithin(ctx context.Context, key string, ttl, wait time.Du
 		l.keep(l.lease.awaitEnd)
 		l.keep(func() { l.renew(sentAt) })
 		l.keep(func() { l.awaitChange(l.lease, l.value) })
-		if k.locks.add(l, l.cleanUp) {
+		if k.closers.add(l, l.cleanUp) {
 			return l, nil
 		}
 		err = closedError()
@@ -123,8 +123,8 @@ func (l *Lock) acquire(ctx, waitCtx context.Context) (sentAt time.Time, mayHold 
 		outcome, err := l.putIf(ctx, condition, ttl)
 		if err != nil {
 			mayHold = mayHold || errors.Is(err, ErrOutcomeUnknown)
-			isOutage := errors.Is(err, ErrUnavailable) || errors.Is(err, ErrOutcomeUnknown)
-			if !isWaiting || !isOutage || errors.Is(err, errReplaced) || l.keyspace.caller.sleep(waitCtx, pauseMax) != nil {
+			isTemporary := errors.Is(err, ErrUnavailable) || errors.Is(err, ErrOutcomeUnknown)
+			if !isWaiting || !isTemporary || errors.Is(err, errReplaced) || l.keyspace.caller.sleep(waitCtx, pauseMax) != nil {
 				return sentAt, mayHold, err
 			}
 			continue
@@ -183,8 +183,7 @@ func (l *Lock) awaitChange(ctx context.Context, value []byte) {
 	ctx, cancel := context.WithCancel(ctx)
 	check := func() {
 		item, err := l.keyspace.get(ctx, l.key, linearizable)
-		isOutage := errors.Is(err, ErrUnavailable) && !errors.Is(err, errReplaced)
-		if !isOutage && (item == nil || !bytes.Equal(item.Value, value)) {
+		if !isOutage(err) && (item == nil || !bytes.Equal(item.Value, value)) {
 			cancel()
 		}
 	}

@@ -39,13 +39,13 @@ func (m *mirror) isReading() bool { return m.isScanning || len(m.missing) > 0 }
 // nextDifference examines one key. After an error, the next call continues at the same place.
 func (m *mirror) nextDifference(ctx context.Context) (event Event, isDifferent bool, err error) {
 	if !m.isScanning {
-		event, m.missing = Event{EventDelete, Item{Key: m.missing[0]}}, m.missing[1:]
+		event, m.missing = Event{Type: EventDelete, Item: Item{Key: m.missing[0]}}, m.missing[1:]
 		return event, true, nil
 	}
 	item, err := m.nextItem(ctx)
 	if item != nil {
 		known, found := m.keys[item.Key], mirroredKey{item.ETag, maphash.Bytes(m.seed, item.Value), m.scans}
-		event, isDifferent = Event{EventPut, *item}, known.etag != found.etag || known.hash != found.hash
+		event, isDifferent = Event{Type: EventPut, Item: *item}, known.etag != found.etag || known.hash != found.hash
 		event.TTL, m.keys[item.Key] = 0, found
 	}
 	if err == nil && (item == nil || m.options.Key != "") {
@@ -62,10 +62,7 @@ func (m *mirror) nextItem(ctx context.Context) (*Item, error) {
 		m.scanner = m.keyspace.Scan(ctx, ScanOptions{Prefix: m.options.Prefix, Start: m.options.Start, End: m.options.End})
 		m.scanner.query = linearizable
 	}
-	if m.scanner.err = nil; m.scanner.Next() {
-		return &m.scanner.item, nil
-	}
-	return nil, m.scanner.err
+	return m.scanner.resume()
 }
 
 func (m *mirror) finishScan() {

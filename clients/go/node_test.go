@@ -3,12 +3,15 @@ package multiraft
 // The tests of this package use mock nodes. The scenarios in tests/clients use real ones.
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"runtime"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -50,7 +53,8 @@ func newNode(t testing.TB, handle http.HandlerFunc) *node {
 }
 
 func (n *node) serve(w http.ResponseWriter, r *http.Request, handle http.HandlerFunc) {
-	io.Copy(io.Discard, r.Body)
+	body, _ := io.ReadAll(r.Body) // The server notices a closed connection only after this.
+	r.Body = io.NopCloser(bytes.NewReader(body))
 	cluster, wanted := n.cluster.Load().(string), r.Header.Get("Multiraft-Cluster")
 	if !n.isOld.Load() {
 		w.Header().Set("Multiraft-Cluster", cluster)
@@ -133,6 +137,17 @@ func eventually(t testing.TB, what string, condition func() bool) {
 		if time.Since(began) > time.Minute {
 			t.Fatal("timed out waiting until ", what)
 		}
+	}
+}
+
+// awaitNoGoroutine waits until no stack has any of these texts. The test must not be parallel.
+func awaitNoGoroutine(t testing.TB, texts ...string) {
+	t.Helper()
+	buffer := make([]byte, 4<<20)
+	for _, text := range texts {
+		eventually(t, "no goroutine is in "+text, func() bool {
+			return !strings.Contains(string(buffer[:runtime.Stack(buffer, true)]), text)
+		})
 	}
 }
 

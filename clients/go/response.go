@@ -93,14 +93,17 @@ func (a *attempt) decode() bool {
 		json.Unmarshal(a.body, &problem) != nil || problem.Code == "" {
 		return false
 	}
-	a.err = &Error{Kind: kindOf(a.status), Code: problem.Code, Detail: problem.Detail, RequestID: a.field("X-Request-Id")}
+	a.err = &Error{Kind: kindOf(a.status, problem.Code), Code: problem.Code, Detail: problem.Detail, RequestID: a.field("X-Request-Id")}
 	// A request that is refused before it is routed has no outcome.
 	isRefusal := problem.Outcome == "" && (a.status < 500 || a.status == http.StatusServiceUnavailable)
 	a.isInDoubt = problem.Outcome != "not_applied" && !isRefusal
 	return true
 }
 
-func kindOf(status int) error {
+func kindOf(status int, code string) error {
+	if code == "snapshot_expired" {
+		return ErrSnapshotExpired
+	}
 	switch status {
 	case http.StatusUnauthorized:
 		return ErrUnauthenticated

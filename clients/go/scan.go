@@ -56,10 +56,22 @@ func (k *Keyspace) Count(ctx context.Context, span Span) (int64, error) {
 		return 0, err
 	}
 	var result struct{ Count int64 }
-	r := k.request(http.MethodGet, "/kv", "&count_only=true"+parameter("start", b.start)+parameter("end", b.endKey()))
+	start, end := k.boundParameters(b)
+	r := k.request(http.MethodGet, "/kv", "&count_only=true"+start+end)
 	r.result = &result
-	_, err = k.caller.call(ctx, r)
+	_, err = k.read(ctx, r)
 	return result.Count, err
+}
+
+// boundParameters leaves a snapshot's own bounds to the node. Long ones would not fit beside its id.
+func (k *Keyspace) boundParameters(b bounds) (start, end string) {
+	if k.snapshot == nil || b.start != k.snapshot.bounds.start {
+		start = parameter("start", b.start)
+	}
+	if k.snapshot == nil || b.end != k.snapshot.bounds.end {
+		end = parameter("end", b.endKey())
+	}
+	return start, end
 }
 
 // Next advances to the next item. After it has returned false, check [Scanner.Err].
@@ -87,6 +99,14 @@ func (s *Scanner) Item() Item { return s.item }
 // Err returns the error that has ended the scan, or nil.
 func (s *Scanner) Err() error { return s.err }
 
+// resume returns the next item, or nil at the end. After an error, it asks for the same page again.
+func (s *Scanner) resume() (*Item, error) {
+	if s.err = nil; s.Next() {
+		return &s.item, nil
+	}
+	return nil, s.err
+}
+
 func (s *Scanner) fetch() error {
 	o, limit := s.options, pageItemsMax
 	if o.Limit != 0 && o.Limit-s.count < limit {
@@ -96,7 +116,7 @@ func (s *Scanner) fetch() error {
 	if o.KeysOnly {
 		query += "&keys_only=true"
 	}
-	from, to := parameter("start", s.bounds.start), parameter("end", s.bounds.endKey())
+	from, to := s.keyspace.boundParameters(s.bounds)
 	if o.Reverse {
 		query, from, to = query+"&order=desc", to, from
 	}
@@ -111,7 +131,7 @@ func (s *Scanner) fetch() error {
 	if r.result = &page; s.epoch != 0 {
 		r.epoch = s.epoch
 	}
-	a, err := s.keyspace.caller.call(s.ctx, r)
+	a, err := s.keyspace.read(s.ctx, r)
 	if err != nil {
 		return err
 	}

@@ -36,12 +36,16 @@ func (s Span) bounds() (bounds, error) {
 	return b, nil
 }
 
-func checkWatchSpan(prefix, start, end string) error {
-	if prefix != "" && start+end != "" {
-		return invalid("a watch cannot combine a prefix with start or end")
+// unmixedBounds is for a subject that takes either a prefix, or a start and an end.
+func (s Span) unmixedBounds(subject string) (bounds, error) {
+	if s.Prefix != "" && s.Start+s.End != "" {
+		return bounds{}, invalid("%s cannot combine a prefix with start or end", subject)
 	}
-	_, err := Span{prefix, start, end}.bounds()
-	return err
+	return s.bounds()
+}
+
+func (s Span) query() string {
+	return parameter("prefix", s.Prefix) + parameter("start", s.Start) + parameter("end", s.End)
 }
 
 func afterPrefix(prefix string) string {

@@ -1,8 +1,10 @@
 package multiraft
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 )
 
@@ -64,6 +66,65 @@ func TestAnotherHistoryWithTheSameETagIsNoticed(t *testing.T) {
 	for _, value := range []string{"same", "old", "new"} {
 		if !watcher.Next() || watcher.Event().Text() != value {
 			t.Fatal(watcher.Event(), watcher.Err())
+		}
+	}
+}
+
+// watchEventfully watches a stream that ends, resumes with a change, ends again, and has then lost
+// its history.
+func watchEventfully(t *testing.T, options WatchOptions) *iterator {
+	ending := func(events string) http.HandlerFunc {
+		return func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Multiraft-History", "h")
+			fmt.Fprint(w, events)
+		}
+	}
+	watcher, err := startHistoryNode(t, routes{
+		routeWatch: inTurn(ending(progressText("5")), ending(putText("p/c")+checkpointText("6")),
+			refusal(http.StatusGone, "compacted"), streamOf("i", progressText("2"))),
+		routeKeys: inTurn(twoPages, twoPages, reply(`{"items":[]}`)),
+	}).db.Watch(background, options)
+	check(t, err)
+	return &watcher.iterator
+}
+
+func TestWatcherWithStatusSaysWhereItIs(t *testing.T) {
+	expectEvents(t, watchEventfully(t, WatchOptions{Initial: true, Status: true}),
+		"put p/a", "put p/b", "synced", "connected", "progress h:5", "disconnected",
+		"connected", "put p/c", "progress h:6", "disconnected",
+		"delete p/a", "delete p/b", "delete p/c", "synced", "connected", "progress i:2")
+}
+
+func TestWatcherWithoutStatusHasOnlyChanges(t *testing.T) {
+	expectEvents(t, watchEventfully(t, WatchOptions{Initial: true}),
+		"put p/a", "put p/b", "put p/c", "delete p/a", "delete p/b", "delete p/c")
+}
+
+// mongodb/specifications#533
+func TestWatcherHasItsGivenPositionBeforeANodeHasSentAnEvent(t *testing.T) {
+	long := "h:" + strings.Repeat("1", watchHeaderBytesMax)
+	for position, headers := range map[string]string{"h:5": "h 5", "5": " 5", "h:": " h:", long: " "} {
+		n := startHistoryNode(t, routes{routeWatch: streamOf("", ""), routeLongWatch: streamOf("", "")})
+		watcher, err := n.db.Watch(background, WatchOptions{Position: position, Status: true})
+		check(t, err)
+		expectEvents(t, &watcher.iterator, "connected", "progress "+position)
+		call := n.calls("")[0]
+		if call.header.Get("Multiraft-History")+" "+call.header.Get("Last-Event-ID") != headers ||
+			(call.body["position"] == long) != (position == long) {
+			t.Error(headers, call.header)
+		}
+	}
+}
+
+func TestPositionThatIsGoneOrMalformedFailsTheOpening(t *testing.T) {
+	db := connect(t, refusal(http.StatusGone, "compacted"))
+	if _, err := db.Watch(background, WatchOptions{Position: "h:5"}); !errors.Is(err, ErrCompacted) {
+		t.Error(err)
+	}
+	for i, options := range []WatchOptions{{Position: "a b"}, {Position: "\xff"}, {Position: "h:5", Initial: true},
+		{Position: strings.Repeat("1", positionBytesMax+1)}} {
+		if _, err := db.Watch(background, options); !errors.Is(err, ErrInvalidRequest) {
+			t.Error(i, err)
 		}
 	}
 }

@@ -3,6 +3,7 @@ package multiraft
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"time"
 )
@@ -28,6 +29,48 @@ func (k *Keyspace) itemWithTTL(j *jsonItem) Item {
 		item.TTL = validTTL(wholeSeconds(j.ExpiresAt.Sub(k.caller.cluster.now())))
 	}
 	return item
+}
+
+type jsonSnapshot struct {
+	Prefix []byte `json:"prefix_base64,omitempty"`
+	Start  []byte `json:"start_base64,omitempty"`
+	End    []byte `json:"end_base64,omitempty"`
+	TTL    int64  `json:"ttl"`
+}
+
+type jsonPosition struct {
+	Position string `json:"position"`
+}
+
+type jsonFeed struct {
+	State, Prefix, Start, End string
+	BinaryPrefix              []byte `json:"prefix_base64"`
+	BinaryStart               []byte `json:"start_base64"`
+	BinaryEnd                 []byte `json:"end_base64"`
+}
+
+func (j *jsonFeed) span() Span {
+	if prefix := j.Prefix + string(j.BinaryPrefix); prefix != "" {
+		return Span{Prefix: prefix}
+	}
+	return Span{Start: j.Start + string(j.BinaryStart), End: j.End + string(j.BinaryEnd)}
+}
+
+// callNewRoute calls a route that older nodes lack. The request must be safe to repeat.
+func (k *Keyspace) callNewRoute(ctx context.Context, r *request, body any) (a *attempt, err error) {
+	if body != nil {
+		r.header += "Content-Type: application/json\r\n"
+		if r.body, err = json.Marshal(body); err != nil {
+			return nil, err
+		}
+	}
+	a, err = k.caller.call(ctx, r)
+	var failure *Error
+	if errors.As(err, &failure) && (failure.Code == "no_such_path" || failure.Code == "method_not_allowed") {
+		return nil, &Error{Kind: ErrUnavailable, Code: "upgrade_needed", RequestID: failure.RequestID,
+			Detail: "snapshots and feeds need cluster version 5; upgrade all nodes"}
+	}
+	return a, err
 }
 
 // operand is a comparison, or the arguments of an operation.

@@ -21,6 +21,8 @@ type object = map[string]any
 type request struct {
 	ID, Limit, Amount, Workers, Take           int
 	Op, Client, Name, Token, CA, Cert, Cluster string
+	Snapshot, Feed, Position                   string
+	Checkpoint                                 *float64
 	TokenFile                                  string `json:"token_file"`
 	KeyFile                                    string `json:"key_file"`
 	Endpoints                                  []string
@@ -31,7 +33,7 @@ type request struct {
 	By                                         int64           `json:"by,string"`
 	IfMatch                                    *multiraft.ETag `json:"if_match,string"`
 	IfAbsent                                   bool            `json:"if_absent"`
-	Reverse, Initial, Write, Catch             bool
+	Reverse, Initial, Status, Write, Catch     bool
 	KeepTTL                                    bool            `json:"keep_ttl"`
 	KeysOnly                                   bool            `json:"keys_only"`
 	SameUser                                   bool            `json:"same_user"`
@@ -44,9 +46,9 @@ type request struct {
 }
 
 var (
-	clients, watchers, locks sync.Map
-	errAborted               = errors.New("aborted by the scenario")
-	kinds                    = map[string]error{
+	clients, watchers, locks, snapshots sync.Map
+	errAborted                          = errors.New("aborted by the scenario")
+	kinds                               = map[string]error{
 		"ConditionFailed": multiraft.ErrConditionFailed,
 		"Unavailable":     multiraft.ErrUnavailable,
 		"OutcomeUnknown":  multiraft.ErrOutcomeUnknown,
@@ -54,6 +56,7 @@ var (
 		"Forbidden":       multiraft.ErrForbidden,
 		"InvalidRequest":  multiraft.ErrInvalidRequest,
 		"Compacted":       multiraft.ErrCompacted,
+		"SnapshotExpired": multiraft.ErrSnapshotExpired,
 		"Aborted":         errAborted,
 	}
 )
@@ -165,7 +168,7 @@ func (r *request) serve(ctx context.Context) (any, error) {
 	case "close":
 		return nil, load[multiraft.Client](&clients, r.Client).Close()
 	case "get":
-		item, err := r.db().Get(ctx, key)
+		item, err := r.reader().Get(ctx, key)
 		if item == nil {
 			return nil, err
 		}
@@ -179,11 +182,11 @@ func (r *request) serve(ctx context.Context) (any, error) {
 		sum, err := r.db().Add(ctx, key, r.By)
 		return fmt.Sprint(sum), err
 	case "scan":
-		return r.collect(r.db().Scan(ctx, r.scanOptions()))
+		return r.collect(r.reader().Scan(ctx, r.scanOptions()))
 	case "get_many":
 		return encodeAll(r.db().GetMany(ctx, r.keys()...))
 	case "count":
-		return r.db().Count(ctx, r.span())
+		return r.reader().Count(ctx, r.span())
 	case "delete_prefix":
 		return nil, r.db().DeletePrefix(ctx, string(r.Prefix))
 	case "txn":
@@ -202,13 +205,26 @@ func (r *request) serve(ctx context.Context) (any, error) {
 	case "watch":
 		watcher, err := r.db().Watch(ctx, multiraft.WatchOptions{
 			Key: key, Prefix: string(r.Prefix), Start: string(r.Start), End: string(r.End), Initial: r.Initial,
+			Status: r.Status, Position: r.Position,
 		})
 		watchers.Store(r.Name, watcher)
 		return nil, err
+	case "feed":
+		options := multiraft.FeedOptions{Position: r.Position, Checkpoint: secondsOrZero(r.Checkpoint)}
+		feed, err := r.db().Feed(ctx, r.Feed, options)
+		watchers.Store(r.Name, feed)
+		return nil, err
+	case "ack":
+		return nil, load[multiraft.Feed](&watchers, r.Name).Ack(ctx, r.Position)
+	case "snapshot":
+		return r.snapshot(ctx)
+	case "release":
+		load[multiraft.Snapshot](&snapshots, r.Name).Close()
+		return nil, nil
 	case "next":
-		return r.next(ctx, load[multiraft.Watcher](&watchers, r.Name))
+		return r.next(ctx, r.events())
 	case "unwatch":
-		load[multiraft.Watcher](&watchers, r.Name).Close()
+		r.events().Close()
 		return nil, nil
 	case "lock":
 		lock, err := r.lock(ctx)
@@ -267,7 +283,7 @@ func (r *request) runLoad(ctx context.Context) object {
 	return object{"done": done, "failed": failed}
 }
 
-func (r *request) next(ctx context.Context, watcher *multiraft.Watcher) (any, error) {
+func (r *request) next(ctx context.Context, watcher events) (any, error) {
 	var limit <-chan time.Time
 	if r.Wait != nil {
 		limit = time.After(seconds(r.Wait))
@@ -284,11 +300,7 @@ func (r *request) next(ctx context.Context, watcher *multiraft.Watcher) (any, er
 	if !watcher.Next() {
 		return nil, watcher.Err()
 	}
-	event := encode(watcher.Event().Item)
-	if event["type"] = watcher.Event().Type; watcher.Event().Type == multiraft.EventDelete {
-		event["value"] = nil
-	}
-	return event, nil
+	return encodeEvent(watcher.Event()), nil
 }
 
 func (r *request) span() multiraft.Span {

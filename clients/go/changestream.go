@@ -1,0 +1,157 @@
+package multiraft
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+)
+
+const (
+	// A node sends an event at least every 10 seconds, and a heartbeat every second if it offers them.
+	watchSilence     = 12 * time.Second
+	heartbeatSilence = 2500 * time.Millisecond
+	// While a member is down, a node needs over five seconds to find that a position is gone.
+	resumeTimeoutMin = 15 * time.Second
+
+	positionBytesMax = 4 << 20
+	// A watch uses headers for as long as a node accepts them, because 0.3.0 has no other way.
+	watchHeaderBytesMax = 14 << 10
+	// Proxies limit the size of headers.
+	feedHeaderBytesMax = 4 << 10
+)
+
+// changeStream reads the changes of some keys in one cluster, across any number of connections.
+// It closes its connection when its context ends.
+type changeStream struct {
+	ctx      context.Context
+	keyspace *Keyspace // It is pinned once a node has accepted or sent a position.
+	query    string
+	isFeed   bool   // The stream also has checkpoints, and the times to live of its keys.
+	position string // Covers exactly the changes that receive has returned.
+
+	connection *attempt
+	history    string
+	reader     *eventReader // Nil between two connections.
+	hasBroken  bool         // The last connection has failed, so the next one goes elsewhere.
+	needsPause bool
+}
+
+func (s *changeStream) isConnected() bool { return s.reader != nil && s.position != "" }
+
+// receive connects, or else waits for the next position or for the end of the connection.
+func (s *changeStream) receive() ([]Event, error) {
+	if s.reader == nil {
+		return nil, s.connect()
+	}
+	id, events, err := s.reader.next()
+	if err != nil {
+		s.disconnect()
+		if errors.Is(err, ErrCompacted) {
+			return nil, err
+		}
+		s.hasBroken, s.needsPause = err != io.EOF, true
+		return nil, nil
+	}
+	if s.position = id; !s.isFeed && s.history != "" && !strings.Contains(id, ":") {
+		s.position = s.history + ":" + id
+	}
+	s.pin()
+	return events, nil
+}
+
+func (s *changeStream) pin() {
+	if s.keyspace.epoch == 0 {
+		s.keyspace = s.keyspace.pinnedTo(s.connection.epoch)
+	}
+}
+
+func (s *changeStream) connect() error {
+	if s.needsPause {
+		s.keyspace.caller.sleep(s.ctx, backoff(2))
+		s.needsPause = false
+	}
+	a, err := s.call()
+	if err != nil {
+		return err
+	}
+	if a.stream == nil {
+		return unavailable("not_a_node", "the response to a watch is not a stream; check any proxy")
+	}
+	a.stream.silence = watchSilence
+	if a.field("Multiraft-Heartbeat") == "true" {
+		a.stream.silence = heartbeatSilence
+	}
+	a.stream.bind(s.ctx)
+	s.connection, s.reader, s.hasBroken = a, newEventReader(a.stream), false
+	if s.isFeed {
+		s.reader.feedKeyspace = s.keyspace
+	}
+	// A node of 0.3.0 names no history, but it continues the one of the position that it was given.
+	if s.history = a.field("Multiraft-History"); s.history == "" {
+		s.history, _ = splitPosition(s.position)
+	}
+	if s.position != "" {
+		s.pin()
+	}
+	return nil
+}
+
+func (s *changeStream) call() (*attempt, error) {
+	r := s.keyspace.request(http.MethodGet, "/watch", s.query)
+	if r.isStream = true; s.hasBroken {
+		r.avoid = s.connection.to
+	}
+	r.header = "Multiraft-Heartbeat: true\r\n"
+	if s.position == "" {
+		return s.keyspace.caller.call(s.ctx, r)
+	}
+	r.timeoutMin = resumeTimeoutMin
+	history, id, headerBytesMax := "", s.position, feedHeaderBytesMax
+	if !s.isFeed {
+		history, id = splitPosition(s.position)
+		headerBytesMax = watchHeaderBytesMax
+	}
+	if len(s.position) > headerBytesMax {
+		r.method = http.MethodPost
+		return s.keyspace.callNewRoute(s.ctx, r, jsonPosition{s.position})
+	}
+	if r.header += "Last-Event-ID: " + id + "\r\n"; history != "" {
+		r.header += "Multiraft-History: " + history + "\r\n"
+	}
+	return s.keyspace.caller.call(s.ctx, r)
+}
+
+func (s *changeStream) disconnect() {
+	if s.reader != nil {
+		s.connection.stream.close()
+		s.reader = nil
+	}
+}
+
+// splitPosition keeps a text with an empty part whole, because a node would ignore an empty header.
+func splitPosition(position string) (history, id string) {
+	if history, id, _ = strings.Cut(position, ":"); history == "" || id == "" {
+		return "", position
+	}
+	return history, id
+}
+
+// checkPosition keeps line breaks out of the header in which a position is sent.
+func checkPosition(position string) error {
+	isForbidden := func(r rune) bool { return r < '!' || r > '~' }
+	if position == "" || len(position) > positionBytesMax || strings.IndexFunc(position, isForbidden) >= 0 {
+		return invalid("a position must be the unchanged position of an event or a snapshot")
+	}
+	return nil
+}
+
+func compactedIfReplaced(err error) error {
+	if !errors.Is(err, errReplaced) {
+		return err
+	}
+	return &Error{Kind: ErrCompacted, Code: "compacted",
+		Detail: "another cluster has replaced the watched one; read the keys again"}
+}

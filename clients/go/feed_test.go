@@ -1,0 +1,196 @@
+package multiraft
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+func TestFeedListsASnapshotPageByPageAndContinuesAtItsPosition(t *testing.T) {
+	// The clock of a mock node stands at one second after 1970.
+	expiring := "event: put\ndata: {\"key\":\"p/c\",\"etag\":\"3\",\"expires_at\":\"1970-01-01T01:00:00Z\"}\n\n"
+	n := startHistoryNode(t, routes{
+		routeKeys:  inTurn(twoPages, failCall, twoPages),
+		routeWatch: inTurn(failCall, streamOf("h", expiring+checkpointText("h:1"))),
+	})
+	feed := n.feed(t, FeedOptions{Checkpoint: 250 * time.Millisecond})
+	expectEvents(t, &feed.iterator, "put p/a")
+	var sent []string
+	for _, call := range n.calls("") {
+		sent = append(sent, call.route)
+	}
+	if fmt.Sprint(sent) != fmt.Sprint([]string{routeFeed, routeRestart, routeSnapshot, routeKeys}) {
+		t.Error(sent)
+	}
+	expectEvents(t, &feed.iterator, "put p/b", "checkpoint h:0", "put p/c")
+	if ttl := feed.Event().TTL; ttl > time.Hour || ttl < 58*time.Minute || len(n.calls(routeRelease)) != 1 {
+		t.Error(ttl, n.calls(""))
+	}
+	expectEvents(t, &feed.iterator, "checkpoint h:1")
+	watch := n.calls(routeWatch)[1]
+	if feed.Event().Time.Format(time.RFC3339Nano) != mockTime || watch.header.Get("Last-Event-ID") != "h:0" ||
+		watch.query.Encode() != "checkpoint=250ms&prefix_base64=cC8" {
+		t.Error(feed.Event(), watch)
+	}
+}
+
+func TestFeedThatBreaksAtAnyByteDeliversEachChangeOnce(t *testing.T) {
+	parts := []string{putText("a") + progressText("h:1"), putText("b") + putText("c") + checkpointText("h:2"),
+		checkpointText("h:3")}
+	var broken sync.Map
+	n := startHistoryNode(t, routes{routeWatch: func(w http.ResponseWriter, r *http.Request) {
+		// The interval tells the node where to break the first connection.
+		interval, _ := time.ParseDuration(r.URL.Query().Get("checkpoint"))
+		cut, rest := (interval - time.Second).Milliseconds(), strings.Join(parts[r.Header.Get("Last-Event-ID")[2]-'0':], "")
+		if _, wasBroken := broken.LoadOrStore(cut, true); wasBroken {
+			streamOf("h", rest)(w, r)
+			return
+		}
+		fmt.Fprint(w, rest[:cut])
+		if w.(http.Flusher).Flush(); cut%2 == 1 {
+			panic(http.ErrAbortHandler)
+		}
+	}})
+	var consumers sync.WaitGroup
+	for cut := range strings.Join(parts, "") {
+		feed := n.feed(t, FeedOptions{Position: "h:0", Checkpoint: time.Second + time.Duration(cut)*time.Millisecond})
+		consumers.Add(1)
+		go func() {
+			defer consumers.Done()
+			defer feed.Close()
+			expectEvents(t, &feed.iterator, "put a", "put b", "put c", "checkpoint h:2", "checkpoint h:3")
+		}()
+	}
+	consumers.Wait()
+	awaitNoGoroutine(t, "(*stream).bind", "multiraft.hang")
+}
+
+func TestLongPositionGoesIntoTheBodyAndABinarySpanIsKept(t *testing.T) {
+	first, second := "h:"+strings.Repeat("1", feedHeaderBytesMax-1), "h:"+strings.Repeat("2", positionBytesMax-2)
+	n := startHistoryNode(t, routes{
+		routeFeed:      reply(`{"start_base64":"/w==","state":"active"}`),
+		routeLongWatch: inTurn(reply(progressText(second)), streamOf("h", checkpointText("h:3"))),
+	})
+	expectEvents(t, &n.feed(t, FeedOptions{Position: first}).iterator, "checkpoint h:3")
+	calls := n.calls(routeLongWatch)
+	if calls[0].body["position"] != first || calls[len(calls)-1].body["position"] != second ||
+		calls[0].query.Encode() != "checkpoint=5000ms&start_base64=_w" {
+		t.Error(len(calls), calls[0].query)
+	}
+}
+
+func TestConsumerThatDoesNotReadHoldsTheNodeBack(t *testing.T) {
+	var pieces atomic.Int32
+	piece := strings.Replace(putText("a"), `"v"`, `"`+strings.Repeat("v", 1<<20)+`"`, 1) + progressText("h:1")
+	n := startHistoryNode(t, routes{routeWatch: func(w http.ResponseWriter, _ *http.Request) {
+		for err := error(nil); err == nil && pieces.Add(1) < 200; {
+			_, err = fmt.Fprint(w, piece)
+		}
+	}})
+	feed := n.feed(t, FeedOptions{Position: "h:0"})
+	expectEvents(t, &feed.iterator, "put a")
+	for i := 0; i < 300; i++ {
+		check(t, feed.Ack(background, "h:1"))
+	}
+	if pieces.Load() >= 64 {
+		t.Error(pieces.Load(), "MiB were sent")
+	}
+}
+
+func TestLostChangesAreCompactedAndTheFeedDoesNotStartOver(t *testing.T) {
+	gone := refusal(http.StatusGone, "compacted")
+	for _, handlers := range []routes{{routeFeed: reply(`{"state":"lost"}`)}, {routeWatch: gone}} {
+		_, err := startHistoryNode(t, handlers).db.Feed(background, "shop", FeedOptions{Position: "h:0"})
+		if !errors.Is(err, ErrCompacted) {
+			t.Error(err)
+		}
+	}
+	for position, handlers := range map[string]routes{
+		"":    {routeKeys: inTurn(twoPages, refusal(http.StatusGone, "snapshot_expired"))},
+		"h:0": {routeWatch: inTurn(reply(putText("p/a")+progressText("h:1")), gone)},
+	} {
+		feed := startHistoryNode(t, handlers).feed(t, FeedOptions{Position: position})
+		expectEvents(t, &feed.iterator, "put p/a")
+		for i := 0; i < 2; i++ {
+			if feed.Next() || !errors.Is(feed.Err(), ErrCompacted) {
+				t.Error(position, feed.Err())
+			}
+		}
+	}
+}
+
+func TestFeedThatEndsDuringItsListingLeavesNothingBehind(t *testing.T) {
+	for _, code := range []string{"", "cancelled", "closed"} {
+		n := startHistoryNode(t, routes{routeKeys: inTurn(twoPages, hang), routeAck: failCall})
+		ctx, cancel := context.WithCancel(background)
+		feed, err := n.db.Feed(ctx, "shop", FeedOptions{})
+		check(t, err)
+		check(t, feed.Ack(background, "h:0"))
+		expectEvents(t, &feed.iterator, "put p/a")
+		feed.Ready()
+		eventually(t, "the second page is requested", func() bool { return len(n.calls(routeKeys)) > 1 })
+		map[string]func(){"": feed.Close, "cancelled": cancel, "closed": func() { n.db.Close() }}[code]()
+		if feed.Next() || (feed.Err() == nil) != (code == "") || (code != "" && !hasCode(feed.Err(), code)) {
+			t.Error(code, feed.Err())
+		}
+		awaitNoGoroutine(t, "(*Snapshot)", "(*Feed)", "(*iterator)")
+		if feed.Close(); len(n.calls(routeRelease)) != 1 {
+			t.Error(code, n.calls(""))
+		}
+		cancel()
+	}
+}
+
+func TestOnlyTheLatestAckIsRetriedThroughAnOutage(t *testing.T) {
+	t.Parallel()
+	n := startHistoryNode(t, routes{routeAck: failCall})
+	feed := n.feed(t, FeedOptions{Position: "h:0"})
+	check(t, feed.Ack(background, "h:1"))
+	check(t, feed.Ack(background, "h:2"))
+	sent := len(n.calls(routeAck))
+	eventually(t, "two retries have arrived", func() bool { return len(n.calls(routeAck)) >= sent+2 })
+	for _, call := range n.calls(routeAck)[sent:] {
+		if call.body["position"] != "h:2" {
+			t.Error(call.body)
+		}
+	}
+}
+
+func TestAckReportsWhatARetryCannotCure(t *testing.T) {
+	n := startHistoryNode(t, routes{
+		routeAck: inTurn(refusal(http.StatusGone, "compacted"), refusal(http.StatusNotFound, "no_such_feed")),
+	})
+	feed := n.feed(t, FeedOptions{Position: "h:0"})
+	for _, code := range []string{"compacted", "no_such_feed", "closed"} {
+		if code == "closed" {
+			feed.Close()
+		}
+		if err := feed.Ack(background, "h:1"); !hasCode(err, code) {
+			t.Error(code, err)
+		}
+	}
+}
+
+func TestWrongArgumentsOfAFeedSendNothing(t *testing.T) {
+	n := startHistoryNode(t, nil)
+	for name, options := range map[string]FeedOptions{
+		"": {}, "a/b": {}, "..": {}, "a\n": {}, strings.Repeat("a", 65): {},
+		"b": {Position: "a\r\nb"}, "c": {Checkpoint: time.Millisecond}, "d": {Checkpoint: 2 * time.Hour},
+	} {
+		if _, err := n.db.Feed(background, name, options); !errors.Is(err, ErrInvalidRequest) {
+			t.Error(name, err)
+		}
+	}
+	if _, err := n.db.Group(1).Feed(background, "shop", FeedOptions{}); !errors.Is(err, ErrInvalidRequest) {
+		t.Error(err)
+	}
+	if len(n.calls("")) > 0 {
+		t.Error(n.calls(""))
+	}
+}
