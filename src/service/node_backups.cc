@@ -4,6 +4,7 @@
 
 #include "kv/reader_of.h"
 #include "kv/txn/backup_reader.h"
+#include "kv/txn/scan_backup.h"
 #include "kv/txn/txn_table.h"
 #include "registry/machine.h"
 #include "service/authorization.h"
@@ -22,13 +23,18 @@ namespace {
 constexpr long kBackupsMax = 4;
 
 /// The keys of a frozen range may have been written in its neighbour since.
-Result<std::unique_ptr<SnapshotReader>> current_state(GroupId group,
-                                                      const host::ReadPermit& permit) {
+Result<std::unique_ptr<SnapshotReader>> state_for_backup(GroupId group, uint64_t snapshot,
+                                                         const host::ReadPermit& permit) {
   if (permit.status.code() == StatusCode::kConflict)
     return Status(StatusCode::kUnavailable, "the range is being split or merged: try again");
   if (!permit.status) return permit.status;
   if (is_range_group(group) && kv::reader_of(*permit.state_machine)->descriptor().frozen) {
     return Status(StatusCode::kUnavailable, "the range is being merged: try again");
+  }
+  if (snapshot != 0) {
+    return kv::backup_at_snapshot(kv::reader_of(*permit.state_machine), snapshot,
+                                  permit.state_machine->applied_index(),
+                                  permit.state_machine->applied_term());
   }
   if (group == registry::kRegistryGroup) return registry::read_for_backup(*permit.state_machine);
   Result<std::unique_ptr<SnapshotReader>> state = permit.state_machine->snapshot();
@@ -83,6 +89,11 @@ std::optional<Error> NodeAdministration::renew_cut(const Caller& caller, GroupId
 void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView view, Task wake,
                                 Callback<void(Reply<BackupAnswer>)> done) {
   if (Refusal refused = authorize(caller, auth::Role::kAdmin)) return done({*refused});
+  if (view.snapshot != 0 && !is_range_group(group)) {
+    return done(
+        {Error{StatusCode::kInvalidArgument, "a snapshot contains only ranges: save group " +
+                                                 to_string(group) + " without one"}});
+  }
   // A backup of half of the keys would pass for a complete one.
   if (is_restoring(context_)) {
     auto retry = [this, caller, group, view, wake = std::move(wake)](auto reply) mutable {
@@ -101,7 +112,7 @@ void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView vi
                kept = std::move(kept),
                done = std::move(done)](const host::ReadPermit& permit) mutable {
     Result<std::unique_ptr<SnapshotReader>> reader = std::move(kept);
-    if (*reader == nullptr) reader = current_state(group, permit);
+    if (*reader == nullptr) reader = state_for_backup(group, view.snapshot, permit);
     // The registry here may not know the restore yet.
     if (reader && permit.state_machine != nullptr && restore_mark_of(group, permit).run) {
       auto retry = [this, caller, group, view, wake = std::move(wake),
@@ -119,6 +130,12 @@ void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView vi
     on(executor_, [this, group, place = std::move(place), wake = std::move(wake),
                    store = std::move(store), done = std::move(done), reader = std::move(reader),
                    term = permit.term, leader = permit.leader]() mutable {
+      if (kv::is_pin_missing(reader.status())) {
+        return done({Error{StatusCode::kNotFound,
+                           "range " + to_string(group) + " no longer has the snapshot",
+                           {},
+                           kSnapshotExpired}});
+      }
       if (!reader) {
         return finder_.refuse(GroupFinder::kGroup, group, reader.status(), std::move(done));
       }
@@ -135,8 +152,9 @@ void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView vi
     });
   };
   if (view.number != 0) return read({});
+  const bool waits = !view.skips_locks && view.snapshot == 0;
   context_.read_trusted(group, host::ReadMode::kLinearizable,
-                        [this, account = caller.account, group, waits = !view.skips_locks,
+                        [this, account = caller.account, group, waits,
                          read = std::move(read)](const host::ReadPermit& permit) mutable {
                           if (!permit.status || !is_range_group(group) || !waits)
                             return read(permit);

@@ -23,7 +23,9 @@ class BackupReader final : public SnapshotReader {
       MR_RETURN_IF_ERROR(whole_->next(bytes_target, read_));
       has_ended_ = read_.empty();
       MR_RETURN_IF_ERROR(decoder_.append(read_, [&](const Record& record) {
-        if (record.space != Space::kTransactions) encoder(chunk).record(record, chunk);
+        if (record.space != Space::kTransactions && record.space != Space::kHistory) {
+          encoder(chunk).record(record, chunk);
+        }
         return Status::ok();
       }));
       if (!has_ended_) continue;
@@ -37,9 +39,7 @@ class BackupReader final : public SnapshotReader {
   SnapshotEncoder& encoder(std::string& chunk) {
     if (!encoder_) {
       Position position = decoder_.position();
-      // These mean nothing in another cluster, and older clients cannot decode them.
-      position.descriptor.restore = {};
-      position.descriptor.ticket_floor = 0;
+      position.descriptor = descriptor_for_backup(std::move(position.descriptor));
       encoder_.emplace(std::move(position));
       encoder_->begin(chunk);
     }
@@ -54,6 +54,14 @@ class BackupReader final : public SnapshotReader {
 };
 
 }  // namespace
+
+RangeDescriptor descriptor_for_backup(RangeDescriptor descriptor) {
+  descriptor.restore = {};
+  descriptor.ticket_floor = 0;
+  descriptor.pins = {};
+  descriptor.saved_through = {};
+  return descriptor;
+}
 
 std::unique_ptr<SnapshotReader> without_transactions(std::unique_ptr<SnapshotReader> snapshot) {
   return std::make_unique<BackupReader>(std::move(snapshot));
