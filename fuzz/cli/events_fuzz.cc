@@ -6,12 +6,12 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "cli/event_stream.h"
+#include "client/event_stream.h"
 
 namespace {
 
-using multiraft::cli::EventStream;
-using multiraft::cli::ServerEvent;
+using multiraft::client::EventStream;
+using multiraft::client::ServerEvent;
 
 std::vector<std::string> fields_of_events(std::string_view bytes, size_t piece_bytes) {
   std::vector<std::string> fields;

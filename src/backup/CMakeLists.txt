@@ -1,6 +1,7 @@
 # Backups of groups and clusters: formats, and the programs that save and restore over HTTP.
 mr_module(backup COLD
   PUBLIC balance_wait.h cut_renewer.h restore_obstacles.h
+         change_reader.h failure.h feed_reader.h key_span.h snapshot_holder.h
          answers.h archive.h placer.h restore.h retrying_client.h save.h state_reader.h
          set_aside.h stream_format.h restore_journal.h restore_json.h store_snapshot.h
   SOURCES answers.cc archive.cc restore.cc save.cc state_reader.cc stream_format.cc
@@ -8,6 +9,7 @@ mr_module(backup COLD
           retrying_client.cc restore_users.cc restore_stores.cc placer.cc
           set_aside.cc store_snapshot.cc restore_placement.cc
           balance_wait.cc cut_renewer.cc restore_obstacles.cc
+          change_reader.cc failure.cc feed_reader.cc json_fields.cc key_span.cc snapshot_holder.cc
   DEPS mr_auth mr_kv mr_registry mr_env mr_base
   PRIVATE_DEPS mr_client mr_etcd_snapshot mr_mvcc Boost::headers Boost::json absl::strings
                absl::time)
@@ -17,4 +19,5 @@ mr_test(backup_test
   DEPS mr_backup mr_env_sim Boost::json)
 mr_test(backup_steps_test
   SOURCES balance_wait_test.cc cut_renewer_test.cc restore_obstacles_test.cc
+          feed_reader_test.cc
   DEPS mr_backup mr_env_posix)

@@ -1,12 +1,11 @@
 #include "backup/answers.h"
 
 #include <algorithm>
-#include <boost/json/parse.hpp>
-#include <charconv>
 #include <optional>
 #include <utility>
 
-#include "base/base64.h"
+#include "backup/json_fields.h"
+#include "backup/key_span.h"
 #include "base/cluster_version.h"
 #include "client/problem.h"
 #include "kv/txn/step.h"
@@ -14,66 +13,15 @@
 namespace multiraft::backup {
 namespace {
 
-namespace json = boost::json;
-
-json::value parse(std::string_view text) {
-  boost::system::error_code error;
-  json::value value = json::parse({text.data(), text.size()}, error);
-  return error ? json::value() : value;
-}
-
-const json::value* field(const json::value& document, std::string_view name) {
-  return document.is_object() ? document.as_object().if_contains({name.data(), name.size()})
-                              : nullptr;
-}
-
-std::string text(const json::value& document, std::string_view name) {
-  const json::value* value = field(document, name);
-  return value != nullptr && value->is_string() ? std::string(value->as_string()) : std::string();
-}
-
-/// Numbers of 64 bits come as texts.
-std::optional<uint64_t> number(const json::value& document, std::string_view name) {
-  const json::value* value = field(document, name);
-  if (value == nullptr) return std::nullopt;
-  if (value->is_number()) return value->to_number<uint64_t>();
-  const std::string digits = text(document, name);
-  uint64_t out = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), out);
-  if (digits.empty() || error != std::errc() || end != digits.data() + digits.size()) {
-    return std::nullopt;
-  }
-  return out;
-}
-
-/// Keys that are no UTF-8 come in base64.
-std::string key(const json::value& range, const std::string& name) {
-  const std::string encoded = text(range, name + "_base64");
-  if (encoded.empty()) return text(range, name);
-  return decode_base64(encoded).value_or("");
-}
-
-/// In the standard alphabet, percent-encoded, the longest keys do not fit into a request line.
-std::string key_parameter(const std::string& name, std::string_view bytes) {
-  return name + "_base64=" + encode_base64(bytes, Base64::kUrl);
-}
-
 Result<json::value> get(client::Client& client, std::string target) {
   auto answer = client.call({"GET", std::move(target), {}, {}, {}});
   if (!answer) return answer.status();
   if (answer->status != 200) return problem_of(*answer);
-  return parse(answer->body);
+  return parse_document(answer->body);
 }
 
 Status no_answer(const std::string& what) {
   return {StatusCode::kInternal, "the response is not " + what};
-}
-
-/// Empty if there is no such list.
-const json::array& items_of(const json::value& document, std::string_view name) {
-  static const json::array kNone;
-  const json::value* list = field(document, name);
-  return list != nullptr && list->is_array() ? list->get_array() : kNone;
 }
 
 /// Visits the items on all pages of /v1/`name`.
@@ -83,9 +31,9 @@ Status for_each_listed(client::Client& client, const std::string& name,
   do {
     const auto answer = get(client, "/v1/" + name + "?limit=1000" + page);
     if (!answer) return answer.status();
-    if (field(*answer, name) == nullptr) return no_answer("a list of " + name);
+    if (field_of(*answer, name) == nullptr) return no_answer("a list of " + name);
     for (const json::value& item : items_of(*answer, name)) visit(item);
-    const std::string next = text(*answer, "next_page_token");
+    const std::string next = text_of(*answer, "next_page_token");
     page = next.empty() ? "" : "&page_token=" + client::percent_encode(next);
   } while (!page.empty());
   return Status::ok();
@@ -94,7 +42,8 @@ Status for_each_listed(client::Client& client, const std::string& name,
 std::vector<NodeId> listed_voters_of(const json::value& group) {
   std::vector<NodeId> voters;
   for (const json::value& member : items_of(group, "members")) {
-    if (text(member, "type") == "voter") voters.emplace_back(number(member, "id").value_or(0));
+    if (text_of(member, "type") == "voter")
+      voters.emplace_back(number_of(member, "id").value_or(0));
   }
   return voters;
 }
@@ -110,7 +59,7 @@ Status status_for(uint64_t http_status, std::string message) {
 
 /// A node that reports no usable labels has none.
 placement::Labels labels_of(const json::value& node) {
-  const json::value* labels = field(node, "labels");
+  const json::value* labels = field_of(node, "labels");
   if (labels == nullptr || !labels->is_object()) return {};
   std::string list;
   for (const auto& label : labels->get_object()) {
@@ -125,7 +74,7 @@ placement::Labels labels_of(const json::value& node) {
 
 Status problem_of(const client::Response& response) {
   const std::string code(client::problem_code(response));
-  const std::string detail = text(parse(response.body), "detail");
+  const std::string detail = text_of(parse_document(response.body), "detail");
   Status problem = status_for(static_cast<uint64_t>(response.status),
                               detail + " (" + code + ", " + response.endpoint + ")");
   if (!code.empty()) return problem;
@@ -136,17 +85,17 @@ Status problem_of(const client::Response& response) {
 
 Result<std::vector<GroupRefusal>> refused_groups(const client::Response& response) {
   if (response.status / 100 != 2) return problem_of(response);
-  const json::value results = parse(response.body);
+  const json::value results = parse_document(response.body);
   if (!results.is_array()) return no_answer("a list of new groups");
   std::vector<GroupRefusal> refusals;
   for (const json::value& result : results.get_array()) {
-    const auto id = number(result, "id");
-    const auto status = number(result, "status");
+    const auto id = number_of(result, "id");
+    const auto status = number_of(result, "status");
     if (!id || !status) return no_answer("a list of new groups");
     if (*status / 100 == 2) continue;
     refusals.push_back(
         {GroupId(*id), status_for(*status, "cannot create group " + std::to_string(*id) + ": " +
-                                               text(result, "detail"))});
+                                               text_of(result, "detail"))});
   }
   return refusals;
 }
@@ -155,30 +104,32 @@ Result<ClusterSurvey> survey_cluster(client::Client& client) {
   ClusterSurvey survey;
   // This list comes first, because a node brings its registry up to date for it.
   MR_RETURN_IF_ERROR(for_each_listed(client, "operations", [&](const json::value& operation) {
-    if (text(operation, "kind") != "delete_group" || text(operation, "state") != "running") return;
-    std::vector<NodeId>& nodes = survey.deletions[GroupId(number(operation, "group").value_or(0))];
+    if (text_of(operation, "kind") != "delete_group" || text_of(operation, "state") != "running")
+      return;
+    std::vector<NodeId>& nodes =
+        survey.deletions[GroupId(number_of(operation, "group").value_or(0))];
     for (const json::value& node : items_of(operation, "pending_nodes")) {
       if (node.is_int64()) nodes.emplace_back(static_cast<uint64_t>(node.get_int64()));
     }
   }));
   bool is_any_down = false;
   MR_RETURN_IF_ERROR(for_each_listed(client, "nodes", [&](const json::value& node) {
-    const std::string state = text(node, "state");
+    const std::string state = text_of(node, "state");
     const bool is_down = state == "suspect" || state == "dead";
     is_any_down |= is_down;
-    survey.nodes[NodeId(number(node, "id").value_or(0))] = {
-        state == "live", is_down, {text(node, "raft_address"), text(node, "api_address")}};
+    survey.nodes[NodeId(number_of(node, "id").value_or(0))] = {
+        state == "live", is_down, {text_of(node, "raft_address"), text_of(node, "api_address")}};
   }));
   MR_RETURN_IF_ERROR(for_each_listed(client, "groups", [&](const json::value& group) {
-    const json::value* store = field(group, "etcd");
-    survey.groups[GroupId(number(group, "id").value_or(0))] = {
-        listed_voters_of(group), store == nullptr ? 0 : number(*store, "port").value_or(0)};
+    const json::value* store = field_of(group, "etcd");
+    survey.groups[GroupId(number_of(group, "id").value_or(0))] = {
+        listed_voters_of(group), store == nullptr ? 0 : number_of(*store, "port").value_or(0)};
   }));
   if (!is_any_down) return survey;
   MR_RETURN_IF_ERROR(for_each_listed(client, "ranges", [&](const json::value& range) {
-    const GroupId id(number(range, "id").value_or(0));
+    const GroupId id(number_of(range, "id").value_or(0));
     survey.ranges.push_back(
-        {{id, key(range, "start"), key(range, "end")}, listed_voters_of(range)});
+        {{id, bytes_of(range, "start"), bytes_of(range, "end")}, listed_voters_of(range)});
   }));
   return survey;
 }
@@ -187,26 +138,27 @@ Result<RangeAnswer> ask_ranges(client::Client& client, std::string_view wanted) 
   const auto answer =
       get(client, "/v1/ranges?" + (wanted.empty() ? "limit=1" : key_parameter("key", wanted)));
   if (!answer) return answer.status();
-  const json::value* ranges = field(*answer, "ranges");
+  const json::value* ranges = field_of(*answer, "ranges");
   if (ranges == nullptr || !ranges->is_array() || ranges->as_array().empty()) {
     return no_answer("a range");
   }
   const json::value& range = ranges->as_array().front();
-  const auto id = number(range, "id");
+  const auto id = number_of(range, "id");
   if (!id) return no_answer("a range");
-  return RangeAnswer{GroupId(*id), key(range, "start"), key(range, "end")};
+  return RangeAnswer{GroupId(*id), bytes_of(range, "start"), bytes_of(range, "end")};
 }
 
 Result<LockedKeys> ask_for_locks(client::Client& client, GroupId range) {
   const auto answer = get(client, "/v1/ranges/" + to_string(range));
   if (!answer) return answer.status();
   LockedKeys locked{range, 0, {}};
-  const json::value* locks = field(*answer, "locks");
+  const json::value* locks = field_of(*answer, "locks");
   if (locks == nullptr) return locked;
-  locked.count = number(*locks, "count").value_or(0);
-  if (const json::value* oldest = field(*locks, "oldest");
+  locked.count = number_of(*locks, "count").value_or(0);
+  if (const json::value* oldest = field_of(*locks, "oldest");
       oldest != nullptr && oldest->is_array()) {
-    for (const json::value& lock : oldest->as_array()) locked.oldest.push_back(key(lock, "key"));
+    for (const json::value& lock : oldest->as_array())
+      locked.oldest.push_back(bytes_of(lock, "key"));
   }
   return locked;
 }
@@ -214,13 +166,13 @@ Result<LockedKeys> ask_for_locks(client::Client& client, GroupId range) {
 Result<uint64_t> ask_cluster_version(client::Client& client) {
   const auto cluster = get(client, "/v1/cluster");
   if (!cluster) return cluster.status();
-  return number(*cluster, "cluster_version").value_or(0);
+  return number_of(*cluster, "cluster_version").value_or(0);
 }
 
 bool is_default_group_dispensable(client::Client& client) {
   const auto response = client.call({"GET", "/v1/health", {}, {}, {}});
-  const json::value health = response ? parse(response->body) : json::value();
-  const json::value* groups = field(health, "unused_without_quorum");
+  const json::value health = response ? parse_document(response->body) : json::value();
+  const json::value* groups = field_of(health, "unused_without_quorum");
   return groups != nullptr && groups->is_array() && !groups->as_array().empty();
 }
 
@@ -233,13 +185,13 @@ Result<std::vector<KeptRange>> ask_for_cut(client::Client& client) {
   // A cut changes no keys, so it does not matter whether it was made.
   if (!answer) return Status(StatusCode::kUnavailable, answer.status().message());
   if (answer->status != 200) return problem_of(*answer);
-  const json::value cut = parse(answer->body);
-  const json::value* ranges = field(cut, "ranges");
+  const json::value cut = parse_document(answer->body);
+  const json::value* ranges = field_of(cut, "ranges");
   if (ranges == nullptr || !ranges->is_array()) return no_answer("a cut");
   for (const json::value& range : ranges->as_array()) {
-    const auto id = number(range, "id");
-    const auto view = number(range, "view");
-    const auto keeper = number(range, "keeper");
+    const auto id = number_of(range, "id");
+    const auto view = number_of(range, "view");
+    const auto keeper = number_of(range, "keeper");
     if (!id || !view || !keeper) return no_answer("a cut");
     kept.push_back({GroupId(*id), NodeId(*keeper),
                     "view=" + std::to_string(*view) + "&keeper=" + std::to_string(*keeper)});
@@ -254,13 +206,13 @@ Result<std::map<NodeId, placement::Labels>> ask_live_nodes(client::Client& clien
   do {
     const auto answer = get(client, "/v1/nodes?limit=1000" + page);
     if (!answer) return answer.status();
-    const json::value* nodes = field(*answer, "nodes");
+    const json::value* nodes = field_of(*answer, "nodes");
     if (nodes == nullptr || !nodes->is_array()) return no_answer("a list of nodes");
     for (const json::value& node : nodes->as_array()) {
-      const auto id = number(node, "id");
-      if (id && text(node, "state") == "live") live[NodeId(*id)] = labels_of(node);
+      const auto id = number_of(node, "id");
+      if (id && text_of(node, "state") == "live") live[NodeId(*id)] = labels_of(node);
     }
-    const std::string next = text(*answer, "next_page_token");
+    const std::string next = text_of(*answer, "next_page_token");
     page = next.empty() ? "" : "&page_token=" + next;
   } while (!page.empty());
   return live;
@@ -270,29 +222,30 @@ Result<GroupKind> ask_group_kind(client::Client& client, GroupId group) {
   const auto answer = get(client, "/v1/groups/" + to_string(group));
   if (answer.status().code() == StatusCode::kNotFound) return GroupKind::kMissing;
   if (!answer) return answer.status();
-  const json::value* store = field(*answer, "etcd");
+  const json::value* store = field_of(*answer, "etcd");
   if (store == nullptr) return GroupKind::kNative;
-  return field(*store, "restoring") != nullptr ? GroupKind::kRestoringStore : GroupKind::kOpenStore;
+  return field_of(*store, "restoring") != nullptr ? GroupKind::kRestoringStore
+                                                  : GroupKind::kOpenStore;
 }
 
 Result<uint64_t> ask_restore_epoch(client::Client& client, GroupId group) {
   const auto answer = get(client, "/v1/groups/" + to_string(group));
   if (!answer) return answer.status();
-  const json::value* store = field(*answer, "etcd");
-  return store == nullptr ? uint64_t{0} : number(*store, "restore_epoch").value_or(0);
+  const json::value* store = field_of(*answer, "etcd");
+  return store == nullptr ? uint64_t{0} : number_of(*store, "restore_epoch").value_or(0);
 }
 
 Result<PlacementAnswer> ask_placement(client::Client& client) {
   const auto answer = get(client, "/v1/placement");
   if (!answer) return answer.status();
-  const json::value* paused = field(*answer, "paused");
+  const json::value* paused = field_of(*answer, "paused");
   if (paused == nullptr || !paused->is_bool()) return no_answer("the state of placement");
-  const json::value* enabled = field(*answer, "enabled");
-  PlacementAnswer placement{paused->get_bool(), number(*answer, "moves").value_or(0),
-                            number(*answer, "unmet_ranges").value_or(0),
-                            enabled == nullptr || *enabled != false, text(*answer, "waiting")};
+  const json::value* enabled = field_of(*answer, "enabled");
+  PlacementAnswer placement{paused->get_bool(), number_of(*answer, "moves").value_or(0),
+                            number_of(*answer, "unmet_ranges").value_or(0),
+                            enabled == nullptr || *enabled != false, text_of(*answer, "waiting")};
   for (const json::value& node : items_of(*answer, "nodes")) {
-    placement.replicas.push_back(number(node, "replicas").value_or(0));
+    placement.replicas.push_back(number_of(node, "replicas").value_or(0));
   }
   return placement;
 }
@@ -304,7 +257,7 @@ Result<uint64_t> ask_key_count(client::Client& client, const std::string& keyspa
   if (!end.empty()) target += "&" + key_parameter("end", end);
   const auto answer = get(client, std::move(target));
   if (!answer) return answer.status();
-  const auto count = number(*answer, "count");
+  const auto count = number_of(*answer, "count");
   if (!count) return no_answer("a count");
   return *count;
 }
@@ -318,12 +271,12 @@ Status ask_keys(client::Client& client, const std::string& keyspace, std::string
   for (std::string from = key_parameter("start", start);;) {
     const auto answer = get(client, target + from);
     if (!answer) return answer.status();
-    const json::value* items = field(*answer, "items");
+    const json::value* items = field_of(*answer, "items");
     if (items == nullptr || !items->is_array()) return no_answer("a list of keys");
     std::vector<std::string> page;
-    for (const json::value& item : items->as_array()) page.push_back(key(item, "key"));
+    for (const json::value& item : items->as_array()) page.push_back(bytes_of(item, "key"));
     on_page(page);
-    const std::string next = text(*answer, "next_page_token");
+    const std::string next = text_of(*answer, "next_page_token");
     if (next.empty()) return Status::ok();
     from = "page_token=" + next;
   }
@@ -332,7 +285,7 @@ Status ask_keys(client::Client& client, const std::string& keyspace, std::string
 Result<ClusterId> ask_cluster(client::Client& client) {
   const auto answer = get(client, "/v1/cluster");
   if (!answer) return answer.status();
-  const auto id = number(*answer, "id");
+  const auto id = number_of(*answer, "id");
   if (!id) return no_answer("a cluster");
   return ClusterId(*id);
 }

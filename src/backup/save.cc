@@ -18,6 +18,7 @@ namespace {
 
 /// Attempts per file before its group counts as unreachable. Each may take as long as a call.
 constexpr int kSaveAttempts = 5;
+constexpr int kSnapshotAttempts = 3;
 constexpr uint64_t kReportBytes = 4 * limits::kMiB;  ///< Between two reports.
 
 /// The index learns of a split or a merge a moment after the range does.
@@ -93,6 +94,32 @@ Status Saver::leave_out(GroupId group, const Status& why) {
 
 Status Saver::save_keyspace() {
   const size_t files = archive_.files.size();
+  const size_t missing = archive_.missing.size();
+  for (int attempt = 0; attempt < kSnapshotAttempts; ++attempt) {
+    if (attempt > 0) progress_("saving all ranges again, because the snapshot has expired");
+    Snapshot snapshot;
+    if (const MaybeFailure failure = snapshots_.take({}, snapshot)) {
+      if (is_too_old(*failure)) return save_from_cut();
+      const Status why = status_of(*failure);
+      return save_one_by_one({why.code(), "cannot take a snapshot: " + why.message()});
+    }
+    view_ = snapshot.parameter();
+    has_snapshot_expired_ = false;
+    Status saved = save_ranges();
+    view_.clear();
+    snapshots_.release();
+    if (!has_snapshot_expired_) return saved;
+    while (archive_.files.size() > files) MR_RETURN_IF_ERROR(drop_last_file());
+    archive_.missing.resize(missing);
+  }
+  return save_one_by_one(
+      {StatusCode::kUnavailable,
+       "each snapshot has expired before all ranges were saved, probably because too many keys "
+       "have changed meanwhile: raise -history_max_mb, or try again with fewer writes"});
+}
+
+Status Saver::save_from_cut() {
+  const size_t files = archive_.files.size();
   Status saved;
   // A state is sent only once, and ends with its node. After a failure all ranges begin again.
   for (int attempt = 0; attempt < kSaveAttempts; ++attempt) {
@@ -107,9 +134,13 @@ Status Saver::save_keyspace() {
       return saved;
     if (!cut) break;  // The node has repeated it already.
   }
+  return save_one_by_one({StatusCode::kUnavailable, saved.message()});
+}
+
+Status Saver::save_one_by_one(const Status& why) {
+  if (why.code() != StatusCode::kUnavailable) return why;
   if (extent_ == Extent::kWhole) {
-    return {StatusCode::kUnavailable,
-            saved.message() + ". To save all that can be reached, add --partial"};
+    return {why.code(), why.message() + ". To save all that can be reached, add --partial"};
   }
   progress_("the ranges are saved one by one, so a transaction may be saved in part");
   return save_ranges();
@@ -145,7 +176,14 @@ Status Saver::save_ranges() {
     const auto saved =
         save_range(range->group, "range-" + std::to_string(parts.size() + 1), reader);
     if (!saved) {
+      // A snapshot outlasts the failure of a node, so the range is worth waiting for.
+      if (!view_.empty() && saved.status().code() == StatusCode::kUnavailable &&
+          ++attempts < kSaveAttempts) {
+        wait_for_index(env_, attempts);
+        continue;
+      }
       MR_RETURN_IF_ERROR(leave_out(range->group, saved.status()));
+      attempts = 0;
       parts.push_back({std::exchange(key, range->end), false});
       if (key.empty()) return Status::ok();
       continue;
@@ -192,7 +230,8 @@ Status Saver::save_ranges() {
 Result<std::optional<StateSummary>> Saver::save_range(GroupId range, const std::string& name,
                                                       StateReader& reader) {
   auto saved = save(range, name, reader);
-  if (saved || saved.status().code() != StatusCode::kUnavailable || extent_ == Extent::kWhole) {
+  if (saved || saved.status().code() != StatusCode::kUnavailable || extent_ == Extent::kWhole ||
+      !view_.empty()) {
     return saved;
   }
   Result<LockedKeys> locked = ask_for_locks(client_, range);
@@ -256,6 +295,7 @@ Result<std::optional<uint64_t>> Saver::fetch(GroupId group, const std::string& n
     if (!written) return written;
     if (answer && answer->status != 200) {
       if (client::problem_code(*answer) == "no_such_group") return std::optional<uint64_t>();
+      has_snapshot_expired_ = is_history_gone(answer);
       last = problem_of(*answer);
       if (answer->status != 421 || std::exchange(asks_for_forwarding_, true)) return last;
       continue;

@@ -10,6 +10,7 @@
 
 #include "backup/answers.h"
 #include "backup/archive.h"
+#include "backup/snapshot_holder.h"
 #include "backup/state_reader.h"
 #include "env/env.h"
 #include "multiraft/client.h"
@@ -24,17 +25,18 @@ using Progress = std::function<void(const std::string&)>;
 /// groups are not saved as of the same one. Blocks; one thread.
 ///
 /// The registry comes first and names the groups; those that are made meanwhile are not saved. The
-/// ranges come from one cut, so that they hold all of a transaction or nothing of it. Where no cut
-/// can be made they are found by their keys, each behind the last one that was saved, so that no
-/// key is missing however they divide and merge meanwhile.
+/// ranges come from one snapshot. They are found by their keys, each behind the last one that was
+/// saved, so that no key is missing however they divide and merge meanwhile. A cluster that is too
+/// old for snapshots makes a cut, which holds all of a transaction or nothing of it.
 class Saver {
  public:
   /// All outlive it. The clients take no other calls meanwhile. `renewal_client` is used on another
   /// thread to keep the cut from expiring, and should have a short timeout.
-  Saver(client::Client& client, client::Client& renewal_client, env::Environment& env,
-        std::string directory, Progress progress)
+  Saver(client::Client& client, client::Client& renewal_client, SnapshotHolder& snapshots,
+        env::Environment& env, std::string directory, Progress progress)
       : client_(client),
         renewal_client_(renewal_client),
+        snapshots_(snapshots),
         env_(env),
         directory_(std::move(directory)),
         progress_(std::move(progress)) {}
@@ -59,6 +61,9 @@ class Saver {
                                         StateReader& reader);
   Status save_groups(const registry::RegistryView& registry);
   Status save_keyspace();
+  Status save_from_cut();
+  /// Continues without a snapshot or a cut if that is allowed; otherwise returns the error.
+  Status save_one_by_one(const Status& why);
   Status save_cut(const std::vector<KeptRange>& ranges);
   Status save_ranges();
   Result<std::optional<StateSummary>> save_range(GroupId range, const std::string& name,
@@ -70,6 +75,7 @@ class Saver {
 
   client::Client& client_;
   client::Client& renewal_client_;
+  SnapshotHolder& snapshots_;
   env::Environment& env_;
   const std::string directory_;
   const Progress progress_;
@@ -80,6 +86,7 @@ class Saver {
   uint64_t reported_ = 0;  ///< Bytes.
   bool asks_for_forwarding_ = false;
   std::string view_;  ///< The query for fetch(), such as a KeptRange::query; or empty.
+  bool has_snapshot_expired_ = false;
 };
 
 }  // namespace multiraft::backup

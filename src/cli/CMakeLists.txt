@@ -1,9 +1,9 @@
 # multiraftctl. CLI11 is in command_line.cc only.
 mr_module(cli COLD
-  PUBLIC command.h command_line.h documents.h event_stream.h lock/signals.h manual.h output.h
+  PUBLIC command.h command_line.h documents.h lock/signals.h manual.h output.h
          session.h
   SOURCES backup_commands.cc bench_commands.cc change_commands.cc cluster_commands.cc command_line.cc
-          event_stream.cc group_commands.cc input.cc key_commands.cc manual.cc node_metrics.cc output.cc
+          group_commands.cc input.cc key_commands.cc manual.cc node_metrics.cc output.cc
           range_commands.cc session.cc tool_commands.cc unsafe_commands.cc watch_commands.cc
           placement_commands.cc credentials.cc documents.cc security_commands.cc user_commands.cc
           suggestion.cc rows/line_reader.cc rows/row.cc rows/csv.cc rows/transfer.cc rows/export.cc
@@ -12,7 +12,8 @@ mr_module(cli COLD
           rows/json_lines.cc rows/two_pass_file.cc set_aside_commands.cc key_request.cc
           rows/import_pipeline.cc rows/json_entry.cc rows/entry_decoder.cc rows/json_document.cc
           rows/import_batch.cc rows/mark_file.cc rows/export_file.cc revocation_commands.cc
-          rows/sorted_rows.cc
+          rows/sorted_rows.cc change_printer.cc exit_cleanup.cc feed_commands.cc
+          snapshot_commands.cc snapshot_use.cc
   DEPS mr_client mr_base Boost::json
   PRIVATE_DEPS mr_backup mr_security mr_env mr_env_posix CLI11::CLI11 absl::strings
                absl::time absl::flat_hash_set absl::flat_hash_map absl::synchronization)
@@ -21,6 +22,6 @@ target_compile_definitions(mr_cli PRIVATE MULTIRAFT_VERSION="${MR_VERSION}")
 
 mr_binary(multiraftctl SOURCES main.cc DEPS mr_cli mr_env_posix)
 mr_test(cli_test
-  SOURCES command_line_test.cc event_stream_test.cc node_metrics_test.cc output_test.cc
+  SOURCES command_line_test.cc node_metrics_test.cc output_test.cc
           rows/transfer_test.cc
   DEPS mr_cli mr_rest_testing)

@@ -13,6 +13,7 @@
 #include "base/typed_text.h"
 #include "cli/input.h"
 #include "cli/session.h"
+#include "cli/snapshot_use.h"
 #include "cli/store_options.h"
 #include "env/posix/posix_env.h"
 
@@ -100,8 +101,9 @@ Exit run_save(Session& session, const Arguments& arguments) {
   client::Options limits = session.options().client;
   limits.timeout_ms = std::min(limits.timeout_ms, kRenewalTimeoutMs);
   const auto renewal_client = client::make_client(session.environment(), session.access(), limits);
-  backup::Saver saver(session.client(), *renewal_client, *env, arguments.text("DIR"),
-                      progress_of(session));
+  CommandSnapshots snapshots(session);
+  backup::Saver saver(session.client(), *renewal_client, snapshots.holder(), *env,
+                      arguments.text("DIR"), progress_of(session));
   const auto saved = saver.run(arguments.has("partial") ? Extent::kReachable : Extent::kWhole);
   if (!saved) return explain_remote(session, saved.status());
   show(session, *saved);

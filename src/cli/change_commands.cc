@@ -325,7 +325,7 @@ std::vector<Command> change_commands() {
        {kNoWait, kForce},
        run_member_set},
       {"snapshot take",
-       "Takes a snapshot of a group and compacts its log.",
+       "Takes a Raft snapshot of a group and compacts its log.",
        {},
        {},
        run_snapshot_take},

@@ -79,6 +79,8 @@ const std::vector<OptionSpec>& global_options();
 
 // The commands for each subject.
 std::vector<Command> key_commands();
+std::vector<Command> snapshot_commands();
+std::vector<Command> feed_commands();
 std::vector<Command> lock_commands();
 std::vector<Command> cluster_commands();
 std::vector<Command> group_commands();

@@ -86,6 +86,7 @@ std::string subject_help(const std::string& subject) {
       {"backup", "Backups of the cluster"},
       {"bench", "Benchmarks"},
       {"cluster", "The cluster as a whole"},
+      {"feed", "Change feeds"},
       {"group", "Explicit groups"},
       {"leader", "The leader of a group"},
       {"member", "The members of a group"},
@@ -96,7 +97,7 @@ std::string subject_help(const std::string& subject) {
       {"rule", "Placement rules"},
       {"security", "Certificates and secrets"},
       {"set-aside", "Copies that a recovery has kept"},
-      {"snapshot", "The snapshot of a replica"},
+      {"snapshot", "Snapshots"},
       {"token", "The tokens of users"},
       {"unsafe", "Disaster recovery"},
       {"user", "Users and their grants"}};

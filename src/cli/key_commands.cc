@@ -11,15 +11,19 @@
 
 #include "base/base64.h"
 #include "base/limits.h"
-#include "cli/event_stream.h"
+#include "cli/change_printer.h"
 #include "cli/input.h"
 #include "cli/key_request.h"
 #include "cli/rows/transfer.h"
 #include "cli/session.h"
+#include "cli/snapshot_use.h"
+#include "client/event_stream.h"
 #include "client/problem.h"
 
 namespace multiraft::cli {
 namespace {
+
+using client::ServerEvent;
 
 const OptionSpec kConsistency = {"consistency", "HOW",
                                  "linearizable (default), lease, or local: possibly stale"};
@@ -70,6 +74,10 @@ Exit run_get(Session& session, const Arguments& arguments) {
   client::Request request = key_request("GET", session, arguments);
   if (arguments.has("consistency")) {
     add_parameter(request.target, "consistency", arguments.text("consistency"));
+  }
+  if (arguments.has("snapshot-id")) {
+    if (!require_sharded_keyspace(session, "a snapshot")) return Exit::kUsage;
+    add_parameter(request.target, "snapshot", arguments.text("snapshot-id"));
   }
   const bool is_document = !session.shows_tables();
   if (is_document) request.fields.push_back({"Accept", "application/json"});
@@ -165,25 +173,12 @@ Exit count_keys(Session& session, std::string target) {
   return Exit::kOk;
 }
 
-/// Prints each page when it arrives.
-Exit run_scan(Session& session, const Arguments& arguments) {
-  uint64_t left = UINT64_MAX;
-  if (arguments.has("limit")) {
-    const auto limit = parse_number(arguments.text("limit"));
-    if (!limit || *limit == 0) return session.refuse_usage("--limit must be a number, 1 or more");
-    left = *limit;
-  }
-  std::string target = session.keyspace() + "/kv";
-  if (arguments.has("start") || arguments.has("end")) {
-    if (arguments.has("PREFIX"))
-      return session.refuse_usage("give either a prefix or --start and --end");
-    if (arguments.has("end")) add_key_parameter(target, "end", arguments.text("end"));
-  } else {
-    add_key_parameter(target, "prefix", arguments.text("PREFIX"));
-  }
+/// Prints each page when it arrives. Only the first request gets `start`, because a token takes its
+/// place.
+Exit list_keys(Session& session, const Arguments& arguments, std::string target,
+               const std::optional<std::string>& start, uint64_t left) {
   if (arguments.has("count")) {
-    if (arguments.has("limit")) return session.refuse_usage("--count cannot be used with --limit");
-    if (arguments.has("start")) add_key_parameter(target, "start", arguments.text("start"));
+    if (start) add_key_parameter(target, "start", *start);
     return count_keys(session, std::move(target));
   }
   if (arguments.has("keys-only")) add_parameter(target, "keys_only", "true");
@@ -192,10 +187,7 @@ Exit run_scan(Session& session, const Arguments& arguments) {
   do {
     std::string query = target;
     add_parameter(query, "limit", std::to_string(std::min<uint64_t>(left, 1000)));
-    // A token takes the place of the start.
-    if (page.next.empty() && arguments.has("start")) {
-      add_key_parameter(query, "start", arguments.text("start"));
-    }
+    if (page.next.empty() && start) add_key_parameter(query, "start", *start);
     page = session.get_page(query + page.next, "items", "a page of keys");
     if (page.exit != Exit::kOk) return page.exit;
     for (const json::value& item : page.items) {
@@ -212,6 +204,40 @@ Exit run_scan(Session& session, const Arguments& arguments) {
     left -= std::min<uint64_t>(left, page.items.size());
   } while (!page.next.empty() && left > 0);
   return Exit::kOk;
+}
+
+Exit run_scan(Session& session, const Arguments& arguments) {
+  uint64_t limit = UINT64_MAX;
+  if (arguments.has("limit")) {
+    limit = parse_number(arguments.text("limit")).value_or(0);
+    if (limit == 0) return session.refuse_usage("--limit must be a number, 1 or more");
+    if (arguments.has("count")) return session.refuse_usage("--count cannot be used with --limit");
+  }
+  const Result<backup::KeySpan> span = span_in(arguments);
+  if (!span) return session.refuse_usage(span.status().message());
+  const bool has_id = arguments.has("snapshot-id");
+  if ((has_id || arguments.has("snapshot")) && !require_sharded_keyspace(session, "a snapshot")) {
+    return Exit::kUsage;
+  }
+  if (arguments.has("snapshot")) {
+    if (has_id) return session.refuse_usage("give either --snapshot or --snapshot-id");
+    CommandSnapshots snapshots(session);
+    backup::Snapshot snapshot;
+    if (auto failure = snapshots.holder().take(*span, snapshot)) {
+      return explain_failure(session, std::move(*failure));
+    }
+    return list_keys(session, arguments, "/v1/kv?" + snapshot.parameter(), std::nullopt, limit);
+  }
+  std::string target = session.keyspace() + "/kv";
+  if (has_id) add_parameter(target, "snapshot", arguments.text("snapshot-id"));
+  std::optional<std::string> start;
+  if (arguments.has("start")) start = span->start;
+  if (arguments.has("end")) {
+    add_key_parameter(target, "end", span->end);
+  } else if (!start && (!has_id || !span->start.empty())) {
+    add_key_parameter(target, "prefix", span->start);
+  }
+  return list_keys(session, arguments, std::move(target), start, limit);
 }
 
 Exit run_txn(Session& session, const Arguments& arguments) {
@@ -301,10 +327,37 @@ Exit end_watch(Session& session, Result<client::Response> response, bool has_beg
   return answer.exit;
 }
 
+Exit watch_with_checkpoints(Session& session, const Arguments& arguments) {
+  if (!require_sharded_keyspace(session, "a watch with checkpoints")) return Exit::kUsage;
+  if (arguments.has("from-index")) {
+    return session.refuse_usage("with checkpoints, use --position instead of --from-index");
+  }
+  ChangePrinter printer(session);
+  if (const Status opened = printer.open(arguments); !opened) {
+    return session.refuse_usage(opened.message());
+  }
+  session.spread_load();
+  backup::Failure end = backup::read_changes(session.client(), session.environment(),
+                                             {backup::KeySpan::of_prefix(arguments.text("PREFIX")),
+                                              printer.first_position(), printer.checkpoint_ns()},
+                                             printer);
+  const bool is_gone = backup::is_history_gone(end);
+  const Exit exit = explain_failure(session, std::move(end));
+  if (is_gone) {
+    session.complain(
+        "the watch cannot continue: begin again without a position, and scan the keys. A feed "
+        "keeps changes for longer; see `multiraftctl help feed`");
+  }
+  return exit;
+}
+
 /// Runs until interrupted. If the stream breaks it continues at the same place, on any server.
 Exit run_watch(Session& session, const Arguments& arguments) {
   constexpr std::chrono::milliseconds kPause(200);
   constexpr size_t kUnconfirmedBytesMax = 128 * limits::kMiB;
+  if (arguments.has("checkpoint") || arguments.has("position") || arguments.has("position-file")) {
+    return watch_with_checkpoints(session, arguments);
+  }
   std::string target = session.keyspace() + "/watch";
   add_key_parameter(target, "prefix", arguments.text("PREFIX"));
   const std::optional<uint64_t> from = parse_number(arguments.text("from-index"));
@@ -333,7 +386,7 @@ Exit run_watch(Session& session, const Arguments& arguments) {
     };
     std::vector<ServerEvent> unconfirmed;  // They come again if the stream breaks.
     size_t unconfirmed_bytes = 0;
-    EventStream events([&](const ServerEvent& event) {
+    client::EventStream events([&](const ServerEvent& event) {
       has_begun = true;
       is_outage_reported = false;
       if (!event.id.empty() && !stream_history.empty()) history = stream_history;
@@ -354,7 +407,7 @@ Exit run_watch(Session& session, const Arguments& arguments) {
       fits = events.feed(bytes) && unconfirmed_bytes <= kUnconfirmedBytesMax;
       return fits;
     });
-    if (!fits) return session.fail(Exit::kFailure, kEventIsTooLarge);
+    if (!fits) return session.fail(Exit::kFailure, client::kEventIsTooLarge);
     if (!is_stream(response)) {
       const bool can_resume = position.is_known() || !merged_id.empty();
       const bool waits = response
@@ -376,7 +429,11 @@ Exit run_watch(Session& session, const Arguments& arguments) {
 
 std::vector<Command> key_commands() {
   return {
-      {"get", "Prints the value of a key.", {{"KEY", "the key"}}, {kConsistency}, run_get},
+      {"get",
+       "Prints the value of a key.",
+       {{"KEY", "the key"}},
+       {kConsistency, kSnapshotIdOption},
+       run_get},
       {"put",
        "Writes a key.",
        {{"KEY", "the key"}, {"VALUE", "the value; - reads it from standard input"}},
@@ -399,11 +456,13 @@ std::vector<Command> key_commands() {
       {"scan",
        "Lists keys and values in byte order.",
        {{"PREFIX", "only keys with this prefix", false}},
-       {{"start", "KEY", "the start key (inclusive)"},
-        {"end", "KEY", "the end key (exclusive)"},
+       {kStartOption,
+        kEndOption,
         {"limit", "N", "at most this many keys"},
         {"keys-only", "", "print the keys without their values"},
-        {"count", "", "print only the number of keys"}},
+        {"count", "", "print only the number of keys"},
+        {"snapshot", "", "read all keys as of one instant"},
+        kSnapshotIdOption},
        run_scan},
       {"txn",
        "Runs a transaction, and exits with status 4 if a comparison fails.",
@@ -414,7 +473,10 @@ std::vector<Command> key_commands() {
       {"watch",
        "Prints changes as they happen.",
        {{"PREFIX", "only keys with this prefix", false}},
-       {{"from-index", "N", "begin with the changes after this index"}},
+       {{"from-index", "N", "begin with the changes after this index"},
+        kCheckpointOption,
+        kPositionOption,
+        kPositionFileOption},
        run_watch},
       export_command(),
       import_command(),

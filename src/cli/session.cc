@@ -11,6 +11,7 @@
 
 #include "base/typed_text.h"
 #include "cli/credentials.h"
+#include "cli/exit_cleanup.h"
 #include "cli/key_request.h"
 #include "client/problem.h"
 
@@ -31,7 +32,7 @@ Status wrong(std::string message) { return {StatusCode::kInvalidArgument, std::m
     std::fprintf(stderr, "multiraftctl: cannot write the output: %s\n", std::strerror(errno));
     std::fflush(stderr);
   }
-  std::_Exit(static_cast<int>(Exit::kFailure));
+  clean_up_and_exit(static_cast<int>(Exit::kFailure));
 }
 
 /// An answer that no node has sent says nothing about keys, conditions or what was applied.
@@ -111,6 +112,10 @@ std::unique_ptr<client::Client> Session::client_for(env::Address address,
   return client::make_client(env_, std::move(access), limits);
 }
 
+std::unique_ptr<client::Client> Session::another_client() const {
+  return client::make_client(env_, access_, options_.client);
+}
+
 void Session::spread_load() {
   client::Access access = access_;
   access.starts_at_random = true;
@@ -180,12 +185,6 @@ Exit Session::refuse_certificate(const std::string& why) {
               "the client certificate is revoked; ask an admin for a new one (" + why + ")");
 }
 
-/// The text is OpenSSL's name for the alert. An earlier attempt in doubt makes the outcome unknown.
-bool is_revoked_certificate(const Status& failure) {
-  return failure.code() == StatusCode::kUnavailable &&
-         failure.message().find("alert certificate revoked") != std::string::npos;
-}
-
 Answer Session::read(client::Request request) {
   Answer answer = judge(send(std::move(request)));
   if (answer && !answer.json().is_object()) {
@@ -201,7 +200,9 @@ Answer Session::read(client::Request request) {
 
 Page Session::get_page(std::string target, std::string_view field, std::string_view what) {
   const Answer answer = get(std::move(target));
-  if (!answer) return {answer.exit};
+  if (!answer) {
+    return {answer.exit, {}, {}, client::problem_code(answer.response) == "snapshot_expired"};
+  }
   json::value page = answer.json();
   json::array* items = find_list(page, field);
   const json::value* next = find_field(page, "next_page_token");
@@ -295,11 +296,12 @@ void Session::show_fields(const json::object& fields) {
   show_card(columns, fields);
 }
 
-void Session::show_item(const json::value& item) {
-  write(options_.format == Format::kYaml ? "---\n" + to_yaml(item) : to_json(item));
+std::string Session::item_text(const json::value& item) const {
+  return options_.format == Format::kYaml ? "---\n" + to_yaml(item) : to_json(item);
 }
 
 void Session::complain(std::string_view text) {
+  stop_if_exiting();
   std::fprintf(stderr, "multiraftctl: %s\n", printable_message(text).c_str());
 }
 
@@ -316,6 +318,7 @@ Exit Session::fail(Exit exit, std::string_view text) {
 bool Session::out_is_terminal() const { return isatty(STDOUT_FILENO) != 0; }
 
 void Session::show_progress(const std::string& text) {
+  stop_if_exiting();
   const bool terminal = isatty(STDERR_FILENO) != 0;
   if (text == progress_) return;
   if (terminal) {

@@ -14,6 +14,7 @@
 #include "cli/documents.h"
 #include "cli/output.h"
 #include "client/access.h"
+#include "client/problem.h"
 #include "multiraft/client.h"
 
 namespace multiraft::cli {
@@ -42,6 +43,7 @@ struct Page {
   Exit exit = Exit::kOk;
   json::array items{};
   std::string next{};  ///< "&page_token=...", which asks for the next page. Empty on the last one.
+  bool has_snapshot_expired = false;
 };
 
 /// Data is written to stdout, everything else to stderr.
@@ -65,6 +67,8 @@ class Session {
   /// names that it has resolved.
   env::Environment& environment() const { return env_; }
   const client::Access& access() const { return access_; }
+  /// A client like client(), for calls at the same time.
+  std::unique_ptr<client::Client> another_client() const;
   /// A client that uses only this address, with the time limits of `limits`.
   std::unique_ptr<client::Client> client_for(env::Address address,
                                              const client::Options& limits) const;
@@ -114,7 +118,8 @@ class Session {
   /// A card of all fields, with their names as titles.
   void show_fields(const json::object& fields);
   /// Writes one item of a stream: a line of JSON, or a YAML document. Not for tables.
-  void show_item(const json::value& item);
+  void show_item(const json::value& item) { write(item_text(item)); }
+  std::string item_text(const json::value& item) const;
   /// Writes "multiraftctl: TEXT" to stderr.
   void complain(std::string_view text);
   /// For commands that wait through an outage: says what the failed request got, and that we retry.
@@ -147,8 +152,7 @@ class Session {
 
 /// Says in a few words why a request has failed.
 std::string describe_failure(const Result<client::Response>& response);
-/// True if a node has refused the client certificate as revoked, so that no retry can help.
-bool is_revoked_certificate(const Status& failure);
+using client::is_revoked_certificate;
 /// True for a successful response to a watch, unless it is a proxy's page.
 bool is_stream(const Result<client::Response>& response);
 /// True if a node or a proxy cannot serve now, but may later.

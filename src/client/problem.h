@@ -16,6 +16,8 @@ std::string_view problem_code(const Response& response);
 bool is_not_applied(const Response& response);
 /// Names the status of a response, and its code or that a proxy has sent it.
 std::string describe_refusal(const Response& response);
+/// True if a node has refused the client certificate as revoked, so that no retry can help.
+bool is_revoked_certificate(const Status& failure);
 /// The id in a response to GET /v1/cluster, as a view into the body. Empty if there is none.
 std::string_view cluster_id_in(const Response& response);
 

@@ -12,6 +12,7 @@
 #include "base/base64.h"
 #include "cli/rows/export_file.h"
 #include "cli/rows/transfer.h"
+#include "cli/snapshot_use.h"
 
 namespace multiraft::cli {
 namespace {
@@ -38,12 +39,9 @@ std::string bound_parameter(std::string_view name, const std::string& key) {
 
 /// The request for the keys up to the last with the prefix. It lacks their start, since start, end
 /// and page token together may be too long.
-std::string export_target(const Session& session, std::string prefix) {
-  const std::string target = session.keyspace() + "/kv?limit=1000";
-  while (prefix.ends_with('\xff')) prefix.pop_back();
-  if (prefix.empty()) return target;
-  ++prefix.back();
-  return target + bound_parameter("end", prefix);
+std::string export_target(const Session& session, const std::string& prefix) {
+  return session.keyspace() + "/kv?limit=1000" +
+         backup::KeySpan{{}, backup::KeySpan::of_prefix(prefix).end}.query();
 }
 
 /// 0 if nobody looks, or if the cluster cannot tell.
@@ -94,22 +92,34 @@ class RowWriter {
   std::optional<size_t> last_row_at_;  ///< In `pending_`; unset if no row was added since flush().
 };
 
-Exit export_pages(Session& session, const std::string& prefix, RowFormat format, Exported& done,
-                  std::FILE* out) {
+/// The requests of an export, and what it knows about their consistency.
+struct ExportSource {
+  std::string target;
+  std::string first_key;  ///< For the first request. Empty: `target` implies it.
+  /// Why there is no snapshot, unless the user has asked for that.
+  std::string lack_of_snapshot{};
+  // -- Set by export_pages().
+  uint64_t pages = 0;
+  bool has_expired = false;
+};
+
+Exit export_pages(Session& session, const std::string& prefix, ExportSource& source,
+                  RowFormat format, Exported& done, std::FILE* out) {
   const uint64_t total = out == stdout && session.out_is_terminal()  // Rows would break the bar.
                              ? 0
                              : count_for_progress(session, prefix);
   RowWriter writer(out);
   if (format == RowFormat::kCsv && done.bytes == 0) writer.add(csv_header());
-  const std::string target = export_target(session, prefix);
   // The last key itself is skipped below: with one more byte it might be too long.
-  const std::string first = std::max(prefix, done.last_key);
+  const std::string first = std::max(source.first_key, done.last_key);
   const std::string start = first.empty() ? "" : bound_parameter("start", first);
   Page page;
   do {
-    page = session.get_page(target + (page.next.empty() ? start : page.next), "items",
+    page = session.get_page(source.target + (page.next.empty() ? start : page.next), "items",
                             "a page of keys");
+    source.has_expired = page.has_snapshot_expired;
     if (page.exit != Exit::kOk) return page.exit;
+    ++source.pages;
     for (const json::value& item : page.items) {
       if (!done.last_key.empty() && std::exchange(done.last_key, {}) == bytes_in(item, "key")) {
         continue;
@@ -122,6 +132,56 @@ Exit export_pages(Session& session, const std::string& prefix, RowFormat format,
   } while (!page.next.empty());
   writer.finish();
   return Exit::kOk;
+}
+
+Exit choose_source(Session& session, const Arguments& arguments, backup::SnapshotHolder& snapshots,
+                   ExportSource& source) {
+  const std::string& prefix = arguments.text("PREFIX");
+  source = {export_target(session, prefix), prefix};
+  if (arguments.has("no-snapshot")) return Exit::kOk;
+  backup::Snapshot snapshot{arguments.text("snapshot-id"), {}, {}};
+  if (arguments.has("snapshot-id")) {
+    source.target += "&" + snapshot.parameter();
+  } else if (!session.options().group.empty()) {
+    source.lack_of_snapshot = "an explicit group has no snapshots";
+  } else if (auto failure = snapshots.take(backup::KeySpan::of_prefix(prefix), snapshot)) {
+    if (!backup::is_too_old(*failure)) {
+      const Exit exit = explain_failure(session, std::move(*failure));
+      return session.fail(exit, "cannot take a snapshot; --no-snapshot exports without one");
+    }
+    source.lack_of_snapshot = "the cluster is too old for snapshots";
+  } else {
+    source = {"/v1/kv?limit=1000&" + snapshot.parameter(), {}};
+  }
+  return Exit::kOk;
+}
+
+/// Writes the rows after `done`, and says so if the export is not the state of one instant.
+Exit export_rows(Session& session, const Arguments& arguments, RowFormat format, Exported& done,
+                 std::FILE* out) {
+  const uint64_t earlier_keys = done.keys;
+  CommandSnapshots snapshots(session);
+  ExportSource source;
+  Exit exit = choose_source(session, arguments, snapshots.holder(), source);
+  if (exit != Exit::kOk) return exit;
+  exit = export_pages(session, arguments.text("PREFIX"), source, format, done, out);
+  session.show_progress("");
+  if (source.has_expired) {
+    session.complain(
+        "the snapshot has ended before the export, so only a new export is the state of one "
+        "instant. If many keys change while it runs, raise -history_max_mb or use --no-snapshot");
+  }
+  if (exit != Exit::kOk || arguments.has("no-snapshot")) return exit;
+  if (earlier_keys > 0) {
+    session.complain("the export is not the state of one instant, because its first " +
+                     std::to_string(earlier_keys) + " keys are from an earlier run" +
+                     (arguments.has("snapshot-id") ? ", unless that had the same --snapshot-id"
+                                                   : ". If you need that, export again"));
+  } else if (!source.lack_of_snapshot.empty() && source.pages > 1) {
+    session.complain("the export is not the state of one instant, because " +
+                     source.lack_of_snapshot + "; --no-snapshot hides this note");
+  }
+  return exit;
 }
 
 /// Appending to a finished export would mix old rows with new ones, so its rows must be current.
@@ -171,21 +231,24 @@ Exit run_export(Session& session, const Arguments& arguments) {
   const std::string& prefix = arguments.text("PREFIX");
   const Result<RowFormat> format = row_format_of(arguments, path);
   if (!format) return session.refuse_usage(format.status().message());
+  if (arguments.has("snapshot-id")) {
+    if (!require_sharded_keyspace(session, "a snapshot")) return Exit::kUsage;
+    if (arguments.has("no-snapshot")) {
+      return session.refuse_usage("give either --snapshot-id or --no-snapshot");
+    }
+  }
   session.spread_load();
   Exported done;
   if (!arguments.has("file") || path == "-") {
     if (arguments.has("continue")) return session.refuse_usage("--continue needs --file");
-    const Exit exit = export_pages(session, prefix, *format, done, stdout);
-    session.show_progress("");
-    return exit;
+    return export_rows(session, arguments, *format, done, stdout);
   }
   if (path.empty()) return session.refuse_usage("--file needs the name of a file");
   umask(S_IRWXG | S_IRWXO);  // Like backups, it holds all values.
   ExportFile file(path, *format, session.keyspace(), prefix);
   Exit exit = open_export(session, arguments, file, done);
   if (exit != Exit::kOk) return exit;
-  exit = export_pages(session, prefix, *format, done, file.stream());
-  session.show_progress("");
+  exit = export_rows(session, arguments, *format, done, file.stream());
   if (exit == Exit::kOk) {
     const Status published = file.publish();
     if (!published) exit = session.fail(Exit::kFailure, published.message());
@@ -202,11 +265,13 @@ Exit run_export(Session& session, const Arguments& arguments) {
 Command export_command() {
   return {
       "export",
-      "Writes keys and values as JSON Lines or CSV.",
+      "Writes keys and values as JSON Lines or CSV, as of one instant.",
       {{"PREFIX", "only keys with this prefix", false}},
       {{"file", "FILE", "write to this new file instead of standard output", Dash::kStandardStream},
        kRowFormatOption,
-       {"continue", "", "finish the file of an export that was interrupted"}},
+       {"continue", "", "finish the file of an export that was interrupted"},
+       {"no-snapshot", "", "take no snapshot; a key that changes may appear with either value"},
+       kSnapshotIdOption},
       run_export};
 }
 

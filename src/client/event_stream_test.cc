@@ -1,10 +1,10 @@
-#include "cli/event_stream.h"
+#include "client/event_stream.h"
 
 #include <gtest/gtest.h>
 
 #include <vector>
 
-namespace multiraft::cli {
+namespace multiraft::client {
 namespace {
 
 std::vector<ServerEvent> read(std::string_view bytes, size_t piece) {
@@ -42,4 +42,4 @@ TEST(EventStream, EventAboveTheLimit_EndsTheStream) {
 }
 
 }  // namespace
-}  // namespace multiraft::cli
+}  // namespace multiraft::client

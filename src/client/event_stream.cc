@@ -1,6 +1,6 @@
-#include "cli/event_stream.h"
+#include "client/event_stream.h"
 
-namespace multiraft::cli {
+namespace multiraft::client {
 
 bool EventStream::feed(std::string_view bytes) {
   if (is_too_large_) return false;
@@ -40,4 +40,4 @@ void EventStream::take_line(std::string_view line) {
   }
 }
 
-}  // namespace multiraft::cli
+}  // namespace multiraft::client

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-namespace multiraft::cli {
+namespace multiraft::client {
 
 struct ServerEvent {
   std::string id;
@@ -38,4 +38,4 @@ class EventStream {
   bool is_too_large_ = false;
 };
 
-}  // namespace multiraft::cli
+}  // namespace multiraft::client

@@ -1,0 +1,110 @@
+#include "backup/change_reader.h"
+
+#include <boost/json/serialize.hpp>
+#include <utility>
+#include <vector>
+
+#include "backup/json_fields.h"
+#include "backup/retrying_client.h"
+#include "base/limits.h"
+#include "client/event_stream.h"
+
+namespace multiraft::backup {
+namespace {
+
+/// A node sends a position at least ten times per second while changes flow.
+constexpr size_t kHeldBytesMax = 256 * limits::kMiB;
+/// Proxies refuse long headers. A GET is preferred, because it passes over a node that hangs.
+constexpr size_t kHeaderPositionBytesMax = 4 * limits::kKiB;
+constexpr int64_t kReconnectNs = 200 * env::kMillisecond;
+
+client::Request watch_request(const ChangeQuery& query) {
+  client::Request request;
+  request.target =
+      "/v1/watch?checkpoint=" + std::to_string(query.checkpoint_ns / env::kMillisecond) + "ms" +
+      query.span.query();
+  if (query.position.size() > kHeaderPositionBytesMax) {
+    request.method = "POST";
+    request.body = json::serialize(json::object{{"position", query.position}});
+    request.content_type = "application/json";
+  } else if (!query.position.empty()) {
+    request.fields.push_back({"Last-Event-ID", query.position});
+  }
+  return request;
+}
+
+/// The events of one response. The changes that it still holds at its end come again.
+class ChangeResponse {
+ public:
+  /// Advances `position`.
+  ChangeResponse(std::string& position, ChangeConsumer& consumer)
+      : position_(position), consumer_(consumer) {}
+
+  bool feed(std::string_view bytes) {
+    if (!events_.feed(bytes) || held_bytes_ > kHeldBytesMax) {
+      if (status_) status_ = Status(StatusCode::kTooLarge, client::kEventIsTooLarge);
+    }
+    return status_.is_ok();
+  }
+  const Status& status() const { return status_; }
+  bool has_position() const { return has_position_; }
+
+ private:
+  Status take(const client::ServerEvent& event) {
+    if (event.name == "put" || event.name == "delete") {
+      held_.push_back(KeyChange::from(parse_document(event.data), event.name == "delete"));
+      held_bytes_ += sizeof(KeyChange) + event.data.size();
+      if (held_.back().key.empty()) {
+        return {
+            StatusCode::kInternal,
+            "the stream has a change without a key; check the endpoint and any proxy before it"};
+      }
+    }
+    if (event.id.empty()) return Status::ok();
+    MR_RETURN_IF_ERROR(consumer_.take(held_));
+    held_.clear();
+    held_bytes_ = 0;
+    position_ = event.id;
+    has_position_ = true;
+    if (event.name != "checkpoint") return Status::ok();
+    return consumer_.checkpoint({event.id, text_of(parse_document(event.data), "time")});
+  }
+
+  std::string& position_;
+  ChangeConsumer& consumer_;
+  client::EventStream events_{[this](const client::ServerEvent& event) {
+    if (status_) status_ = take(event);
+  }};
+  std::vector<KeyChange> held_;
+  size_t held_bytes_ = 0;
+  bool has_position_ = false;
+  Status status_;
+};
+
+}  // namespace
+
+KeyChange KeyChange::from(const json::value& item, bool is_delete) {
+  return {bytes_of(item, "key"), bytes_of(item, "value"), is_delete, text_of(item, "etag"),
+          text_of(item, "expires_at")};
+}
+
+Failure read_changes(client::Client& client, env::Environment& env, ChangeQuery query,
+                     ChangeConsumer& consumer) {
+  bool waits = query.waits_at_start;
+  for (bool is_outage_noted = false;; wait_for(env, kReconnectNs)) {
+    client::Request request = watch_request(query);
+    ChangeResponse events(query.position, consumer);
+    Failure end = client.call(std::move(request),
+                              [&events](std::string_view bytes) { return events.feed(bytes); });
+    if (!events.status()) return events.status();
+    waits |= events.has_position();
+    is_outage_noted &= !events.has_position();
+    if (end && end->status == 200 && end->field("Content-Type").starts_with("text/event-stream")) {
+      continue;
+    }
+    if (!waits || !is_temporary(end)) return end ? end : status_of(end);
+    if (!std::exchange(is_outage_noted, true)) consumer.note_outage(end);
+  }
+}
+
+}  // namespace multiraft::backup

@@ -1,0 +1,237 @@
+// The readers of snapshots, watches and feeds, against a cluster that follows a script.
+
+#include "backup/feed_reader.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <deque>
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "base/mutex.h"
+#include "env/posix/posix_env.h"
+
+namespace multiraft::backup {
+namespace {
+
+using ::testing::Contains;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::Not;
+
+struct ScriptedReply {
+  int status = 200;  ///< 0: the connection breaks after the body.
+  std::string body{};
+};
+
+ScriptedReply problem(int status, const std::string& code) {
+  return {status, R"({"code":")" + code + "\"}"};
+}
+std::string put_event(const std::string& key) {
+  return "event: put\ndata: {\"key\":\"" + key + "\",\"value\":\"v\"}\n\n";
+}
+std::string position_event(const std::string& name, const std::string& id) {
+  return "id: " + id + "\nevent: " + name + "\ndata: {\"time\":\"t\"}\n\n";
+}
+
+/// Also the consumer, so that one log shows the order of requests and deliveries.
+class ScriptedCluster final : public FeedConsumer {
+ public:
+  class Link final : public client::Client {
+   public:
+    explicit Link(ScriptedCluster& cluster) : cluster_(cluster) {}
+    Result<client::Response> call(client::Request request, client::BodySink sink) override {
+      ScriptedReply reply = cluster_.reply_to(request);
+      const bool is_stream = sink && reply.status <= 200;
+      if (is_stream) sink(std::exchange(reply.body, {}));
+      if (reply.status == 0) return Status(StatusCode::kUnknownOutcome, "broken");
+      const char* type = is_stream ? "text/event-stream" : "application/problem+json";
+      return client::Response{reply.status, {{"Content-Type", type}}, reply.body, "node"};
+    }
+
+   private:
+    ScriptedCluster& cluster_;
+  };
+
+  /// `route` is "METHOD PATH". Its last reply is repeated.
+  void script(const std::string& route, std::deque<ScriptedReply> replies) {
+    const MutexLock lock(mutex_);
+    replies_[route] = std::move(replies);
+  }
+  std::vector<std::string> log() {
+    const MutexLock lock(mutex_);
+    return log_;
+  }
+  void await(const std::string& line, long times) {
+    const MutexLock lock(mutex_);
+    while (std::ranges::count(log_, line) < times) logged_.wait(mutex_);
+  }
+
+  Status reset() override { return note("reset"); }
+  Status resume(const std::string& position) override { return note("resume " + position); }
+  Status take(std::span<const KeyChange> changes) override {
+    for (const KeyChange& change : changes) MR_RETURN_IF_ERROR(note("put " + change.key));
+    return Status::ok();
+  }
+  Status checkpoint(const Checkpoint& checkpoint) override {
+    return note("checkpoint " + checkpoint.position);
+  }
+  void note_outage(const Failure& /*failure*/) override { (void)note("outage"); }
+
+  std::string fails_at;  ///< The consumer returns an error for this line.
+
+ private:
+  Status note(const std::string& line) {
+    const MutexLock lock(mutex_);
+    log_.push_back(line);
+    logged_.notify_all();
+    return line == fails_at ? Status(StatusCode::kIoError, "the disk is full") : Status::ok();
+  }
+  ScriptedReply reply_to(const client::Request& request) {
+    const std::string route =
+        request.method + " " + request.target.substr(0, request.target.find('?'));
+    if (route == "GET /livez") return {};
+    const std::string position = request.fields.empty() ? "" : " " + request.fields[0].value;
+    (void)note(route + (route.ends_with("/ack") ? " " + request.body : position));
+    const MutexLock lock(mutex_);
+    std::deque<ScriptedReply>& replies = replies_.at(route);
+    ScriptedReply reply = replies.front();
+    if (replies.size() > 1) replies.pop_front();
+    return reply;
+  }
+
+  Mutex mutex_;
+  Condition logged_;
+  std::map<std::string, std::deque<ScriptedReply>> replies_ MR_GUARDED_BY(mutex_);
+  std::vector<std::string> log_ MR_GUARDED_BY(mutex_);
+};
+
+class FeedReaderTest : public ::testing::Test {
+ protected:
+  static constexpr const char* kAck = "POST /v1/feeds/f/ack";
+  static constexpr const char* kRenewal = "PATCH /v1/snapshots/s";
+  static constexpr const char* kRelease = "DELETE /v1/snapshots/s";
+
+  FeedReaderTest() {
+    cluster_.script("GET /v1/feeds/f", {{200, R"({"state":"active"})"}});
+    cluster_.script("POST /v1/feeds/f/restart", {{204}});
+    cluster_.script(kAck, {{204}});
+    cluster_.script("POST /v1/snapshots", {{201, R"({"id":"s","position":"p0","time":"t"})"}});
+    cluster_.script(kRenewal, {{204}});
+    cluster_.script(kRelease, {{204}});
+    cluster_.script("GET /v1/kv", {{200, R"({"items":[{"key":"a"}],"next_page_token":"x"})"},
+                                   {200, R"({"items":[],"next_page_token":"y"})"},
+                                   {200, R"({"items":[{"key_base64":"Yg=="}]})"}});
+    cluster_.script("GET /v1/watch", {kGone});
+  }
+
+  SnapshotHolder make_holder(int64_t renewal_ns = 3'600 * env::kSecond) {
+    return {std::make_unique<ScriptedCluster::Link>(cluster_), *env_, {.renewal_ns = renewal_ns}};
+  }
+  Failure read(const std::string& position, bool acknowledges = true) {
+    ScriptedCluster::Link link(cluster_);
+    SnapshotHolder snapshots = make_holder();
+    return FeedReader(link, link, snapshots, *env_, {"f", env::kSecond, acknowledges}, cluster_)
+        .run(position);
+  }
+  static std::string ack_of(const std::string& position) {
+    return std::string(kAck) + R"( {"position":")" + position + "\"}";
+  }
+
+  const ScriptedReply kGone = problem(410, "compacted");
+  const std::unique_ptr<env::Environment> env_ = env::make_posix_environment();
+  ScriptedCluster cluster_;
+};
+
+TEST_F(FeedReaderTest, WithoutPosition_DeliversASnapshot_AndWatchesFromIt) {
+  EXPECT_TRUE(is_history_gone(read("")));
+  EXPECT_THAT(cluster_.log(),
+              ElementsAre("GET /v1/feeds/f", "POST /v1/feeds/f/restart", "POST /v1/snapshots",
+                          "reset", "GET /v1/kv", "put a", "GET /v1/kv", "GET /v1/kv", "put b",
+                          "checkpoint p0", ack_of("p0"), kRelease, "GET /v1/watch p0"));
+}
+
+TEST_F(FeedReaderTest, BrokenStream_RepeatsNoChange) {
+  cluster_.script("GET /v1/watch",
+                  {{0, put_event("a") + position_event("progress", "p2") + put_event("b")},
+                   problem(503, "unavailable"),
+                   {200, put_event("b") + position_event("checkpoint", "p3")},
+                   kGone});
+  (void)read("p1");
+  EXPECT_THAT(cluster_.log(),
+              ElementsAre("GET /v1/feeds/f", "resume p1", "GET /v1/watch p1", "put a", "outage",
+                          "GET /v1/watch p2", "GET /v1/watch p2", "put b", "checkpoint p3",
+                          ack_of("p3"), "GET /v1/watch p3"));
+}
+
+// redpanda-data/connect#4688: a position from within the first scan skipped the rest of it.
+TEST_F(FeedReaderTest, SnapshotThatExpires_GivesNoCheckpoint_AndIsReleased) {
+  cluster_.script("GET /v1/kv", {{200, R"({"items":[{"key":"a"}],"next_page_token":"x"})"},
+                                 problem(410, "snapshot_expired")});
+  EXPECT_TRUE(is_history_gone(read("")));
+  EXPECT_THAT(cluster_.log(), Not(Contains("checkpoint p0")));
+  EXPECT_EQ(cluster_.log().back(), kRelease);
+}
+
+TEST_F(FeedReaderTest, CheckpointThatWasNotStored_IsNotAcknowledged) {
+  cluster_.script("GET /v1/watch", {{200, position_event("checkpoint", "p2") + put_event("a") +
+                                              position_event("progress", "p3")}});
+  cluster_.fails_at = "checkpoint p2";
+  EXPECT_EQ(read("p1").status().code(), StatusCode::kIoError);
+  EXPECT_EQ(cluster_.log().back(), "checkpoint p2");
+}
+
+TEST_F(FeedReaderTest, AcknowledgementThatFails_IsRetriedWhileNothingChanges) {
+  const std::string idle = position_event("progress", "p3");
+  cluster_.script("GET /v1/watch",
+                  {{200, position_event("checkpoint", "p2") + idle + idle}, kGone});
+  cluster_.script(kAck, {problem(503, "unavailable"), {204}});
+  (void)read("p1");
+  EXPECT_EQ(std::ranges::count(cluster_.log(), ack_of("p2")), 2);
+}
+
+TEST_F(FeedReaderTest, RefusedAcknowledgement_EndsTheReader) {
+  cluster_.script("GET /v1/watch", {{200, position_event("checkpoint", "p2")}});
+  cluster_.script(kAck, {problem(404, "no_such_feed")});
+  EXPECT_EQ(read("p1")->status, 404);
+}
+
+TEST_F(FeedReaderTest, ReaderThatStoresNothing_AcknowledgesNothing) {
+  (void)read("", /*acknowledges=*/false);
+  EXPECT_THAT(cluster_.log(), Not(Contains(HasSubstr("/ack"))));
+}
+
+TEST_F(FeedReaderTest, LongPosition_IsSentInABody) {
+  cluster_.script("POST /v1/watch", {kGone});
+  (void)read(std::string(20'000, 'p'));
+  EXPECT_EQ(cluster_.log().back(), "POST /v1/watch");
+}
+
+TEST_F(FeedReaderTest, Holder_RenewsThroughFailures_AndReleasesOnce) {
+  cluster_.script(kRenewal, {{204}, problem(403, "forbidden"), {204}});
+  SnapshotHolder snapshots = make_holder(env::kMillisecond);
+  Snapshot snapshot;
+  ASSERT_FALSE(snapshots.take({}, snapshot));
+  cluster_.await(kRenewal, 4);
+  snapshots.close();
+  EXPECT_EQ(snapshots.take({}, snapshot)->status().code(), StatusCode::kCancelled);
+  snapshots.release();
+  EXPECT_EQ(cluster_.log().back(), kRelease);
+  EXPECT_EQ(std::ranges::count(cluster_.log(), kRelease), 1);
+}
+
+TEST_F(FeedReaderTest, Holder_RetriesAnOutage_ButNotAnOldCluster) {
+  SnapshotHolder snapshots = make_holder();
+  Snapshot snapshot;
+  for (const ScriptedReply& old : {problem(503, "upgrade_needed"), problem(404, "no_such_path")}) {
+    cluster_.script("POST /v1/snapshots", {{0}, problem(429, "overloaded"), old, {201}});
+    EXPECT_TRUE(is_too_old(*snapshots.take({}, snapshot)));
+  }
+}
+
+}  // namespace
+}  // namespace multiraft::backup

@@ -1,0 +1,74 @@
+#pragma once
+// Takes snapshots of the keyspace, and keeps each from expiring for as long as it is needed.
+
+#include <cstdint>
+#include <memory>
+#include <string>
+
+#include "backup/failure.h"
+#include "backup/key_span.h"
+#include "env/env.h"
+#include "multiraft/client.h"
+
+namespace multiraft::backup {
+
+struct Snapshot {
+  std::string id;
+  std::string position;  ///< A watch of the same span from here gets exactly the later changes.
+  std::string time;      ///< RFC 3339.
+
+  /// "snapshot=ID", for the query of a read.
+  std::string parameter() const { return "snapshot=" + client::percent_encode(id); }
+};
+
+struct SnapshotOptions {
+  /// How long the snapshot outlives a program that is killed, or an outage of the cluster.
+  uint64_t ttl_seconds = 300;
+  int64_t renewal_ns = 30 * env::kSecond;
+  /// How long an attempt to take or release a snapshot is retried.
+  int64_t patience_ns = 15 * env::kSecond;
+};
+
+/// Takes a snapshot that nobody renews.
+MaybeFailure take_snapshot(client::Client& client, env::Environment& env, const KeySpan& span,
+                           const SnapshotOptions& options, Snapshot& taken);
+MaybeFailure renew_snapshot(client::Client& client, env::Environment& env, const std::string& id,
+                            const SnapshotOptions& options);
+/// Also succeeds if the snapshot is gone.
+MaybeFailure release_snapshot(client::Client& client, env::Environment& env, const std::string& id,
+                              const SnapshotOptions& options);
+
+/// Holds one snapshot at a time. It has its own thread, because one read, or one write of the
+/// output, can take any time. Its methods block, and may be called on any thread.
+///
+/// It does not report a renewal that has failed, because the next read at the snapshot returns 410
+/// if that has mattered.
+class SnapshotHolder {
+ public:
+  /// `env` outlives it.
+  SnapshotHolder(std::unique_ptr<client::Client> client, env::Environment& env,
+                 const SnapshotOptions& options = {});
+  ~SnapshotHolder();
+
+  /// Releases the snapshot before it. On an old cluster the failure is_too_old().
+  MaybeFailure take(const KeySpan& span, Snapshot& taken);
+  /// If the cluster cannot be reached, the snapshot is left to expire.
+  void release();
+  /// Like release(), for a program that is ending: take() fails from now on.
+  void close();
+
+ private:
+  void renew_after(int64_t pause_ns);
+  void release_held();
+
+  const std::unique_ptr<client::Client> client_;
+  env::Environment& env_;
+  const SnapshotOptions options_;
+  // -- Used on the thread.
+  std::string held_;  ///< The id; empty if there is none.
+  env::TimerId renewal_ = 0;
+  bool is_closed_ = false;
+  const std::unique_ptr<env::Executor> thread_;
+};
+
+}  // namespace multiraft::backup

@@ -1,0 +1,98 @@
+#include "cli/exit_cleanup.h"
+
+#include <semaphore.h>
+#include <unistd.h>
+
+#include <array>
+#include <atomic>
+#include <cerrno>
+#include <csignal>
+#include <cstdlib>
+#include <utility>
+
+#include "base/assert.h"
+#include "base/mutex.h"
+#include "cli/lock/signals.h"
+
+namespace multiraft::cli {
+namespace {
+
+constexpr std::array kEndingSignals = {SIGHUP, SIGINT, SIGTERM};
+constexpr unsigned kCleanupSeconds = 5;
+
+/// The thread that ends the process holds the mutex until then.
+struct PendingCleanup {
+  Mutex mutex;
+  std::function<void()> run MR_GUARDED_BY(mutex);
+};
+PendingCleanup& pending_cleanup() {
+  static PendingCleanup pending;
+  return pending;
+}
+
+sem_t cleanup_is_due;
+std::atomic<int> ending_signal{0};
+
+/// A second signal does not cut the cleanup short, because `timeout` always sends two.
+void note_ending_signal(int signal) {
+  const int saved_errno = errno;
+  ending_signal = signal;
+  sem_post(&cleanup_is_due);
+  errno = saved_errno;
+}
+
+void end_by_signal(int /*alarm*/) {
+  std::signal(ending_signal, SIG_DFL);
+  kill(getpid(), ending_signal);
+}
+
+void handle_ending_signals(void (*handler)(int)) {
+  for (const int signal : kEndingSignals) {
+    if (!is_ignored_by_caller(signal)) std::signal(signal, handler);
+  }
+}
+
+void await_ending_signal() {
+  while (sem_wait(&cleanup_is_due) != 0) MR_ASSERT(errno == EINTR);
+  if (ending_signal == 0) return;
+  std::signal(SIGALRM, end_by_signal);
+  alarm(kCleanupSeconds);
+  PendingCleanup& pending = pending_cleanup();
+  const MutexLock lock(pending.mutex);
+  if (pending.run) pending.run();
+  end_by_signal(0);
+  for (;;) pause();
+}
+
+}  // namespace
+
+ExitCleanup::ExitCleanup(env::Environment& env, std::function<void()> cleanup)
+    : thread_(env.start_blocking_executor("signals")) {
+  PendingCleanup& pending = pending_cleanup();
+  const MutexLock lock(pending.mutex);
+  MR_ASSERT(!pending.run);
+  pending.run = std::move(cleanup);
+  sem_init(&cleanup_is_due, 0, 0);
+  thread_->post(await_ending_signal);
+  handle_ending_signals(note_ending_signal);
+}
+
+ExitCleanup::~ExitCleanup() {
+  handle_ending_signals(SIG_DFL);
+  sem_post(&cleanup_is_due);
+  thread_->stop();
+  PendingCleanup& pending = pending_cleanup();
+  const MutexLock lock(pending.mutex);
+  pending.run = nullptr;
+}
+
+void clean_up_and_exit(int status) {
+  PendingCleanup& pending = pending_cleanup();
+  const MutexLock lock(pending.mutex);
+  if (pending.run) pending.run();
+  std::_Exit(status);
+}
+
+void stop_if_exiting() { const MutexLock lock(pending_cleanup().mutex); }
+
+}  // namespace multiraft::cli

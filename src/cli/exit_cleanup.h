@@ -1,0 +1,32 @@
+#pragma once
+// Lets a command give something back to the cluster although the process ends without unwinding.
+
+#include <functional>
+#include <memory>
+
+#include "env/env.h"
+
+namespace multiraft::cli {
+
+/// While it exists, SIGHUP, SIGINT and SIGTERM first run `cleanup` on another thread, for a few
+/// seconds at most, and then end the process as usual. A signal that the caller of the program has
+/// ignored stays ignored. Create one at a time.
+class ExitCleanup {
+ public:
+  /// `cleanup` must not print anything.
+  ExitCleanup(env::Environment& env, std::function<void()> cleanup);
+  /// Does not run `cleanup`.
+  ~ExitCleanup();
+  ExitCleanup(const ExitCleanup&) = delete;
+  ExitCleanup& operator=(const ExitCleanup&) = delete;
+
+ private:
+  const std::unique_ptr<env::Executor> thread_;
+};
+
+/// Runs the current cleanup, if there is one, and exits.
+[[noreturn]] void clean_up_and_exit(int status);
+/// Never returns once a cleanup has begun, so that the errors which it causes are not reported.
+void stop_if_exiting();
+
+}  // namespace multiraft::cli

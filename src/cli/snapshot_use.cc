@@ -1,0 +1,43 @@
+#include "cli/snapshot_use.h"
+
+#include <utility>
+
+namespace multiraft::cli {
+
+Result<backup::KeySpan> span_in(const Arguments& arguments) {
+  if (!arguments.has("start") && !arguments.has("end")) {
+    return backup::KeySpan::of_prefix(arguments.text("PREFIX"));
+  }
+  if (arguments.has("PREFIX")) {
+    return Status(StatusCode::kInvalidArgument, "give either a prefix or --start and --end");
+  }
+  return backup::KeySpan{arguments.text("start"), arguments.text("end")};
+}
+
+bool require_sharded_keyspace(Session& session, const std::string& what) {
+  if (session.options().group.empty()) return true;
+  session.complain(what + " needs the sharded keyspace: leave out --group, and unset " +
+                   "MULTIRAFTCTL_GROUP");
+  return false;
+}
+
+backup::SnapshotOptions snapshot_options(const Session& session) {
+  return {.patience_ns = session.options().client.timeout_ms * env::kMillisecond};
+}
+
+Exit explain_failure(Session& session, backup::Failure failure) {
+  session.show_progress("");
+  const StatusCode code = failure.status().code();
+  const bool is_from_client = code == StatusCode::kUnavailable || code == StatusCode::kWrongNode ||
+                              code == StatusCode::kUnknownOutcome;
+  if (!failure && !is_from_client) return session.fail(Exit::kFailure, failure.status().message());
+  const Answer answer = session.judge(std::move(failure));
+  if (!answer) return answer.exit;
+  return session.fail(Exit::kFailure, backup::status_of(answer.response).message());
+}
+
+CommandSnapshots::CommandSnapshots(Session& session)
+    : holder_(session.another_client(), session.environment(), snapshot_options(session)),
+      cleanup_(session.environment(), [this] { holder_.close(); }) {}
+
+}  // namespace multiraft::cli

@@ -1,0 +1,38 @@
+#pragma once
+// What the commands share that read at a snapshot of the keyspace.
+
+#include <string>
+
+#include "backup/snapshot_holder.h"
+#include "cli/exit_cleanup.h"
+#include "cli/session.h"
+
+namespace multiraft::cli {
+
+inline const OptionSpec kSnapshotIdOption = {"snapshot-id", "ID",
+                                             "read at this snapshot, from `snapshot create`"};
+inline const OptionSpec kStartOption = {"start", "KEY", "the start key (inclusive)"};
+inline const OptionSpec kEndOption = {"end", "KEY", "the end key (exclusive)"};
+
+/// From PREFIX, or --start and --end. kInvalidArgument if both are given.
+Result<backup::KeySpan> span_in(const Arguments& arguments);
+/// For `what`, such as "a snapshot". Complains and returns false if there is a --group.
+bool require_sharded_keyspace(Session& session, const std::string& what);
+backup::SnapshotOptions snapshot_options(const Session& session);
+/// Prints the failure, and returns its exit status.
+Exit explain_failure(Session& session, backup::Failure failure);
+
+/// Holds the snapshots of a command, and also releases them if a signal or a closed pipe ends it.
+class CommandSnapshots {
+ public:
+  explicit CommandSnapshots(Session& session);
+  ~CommandSnapshots() { holder_.close(); }
+
+  backup::SnapshotHolder& holder() { return holder_; }
+
+ private:
+  backup::SnapshotHolder holder_;
+  const ExitCleanup cleanup_;
+};
+
+}  // namespace multiraft::cli
