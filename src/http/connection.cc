@@ -97,10 +97,12 @@ std::span<char> Connection::read_target() {
     in_.reserve(kReadBytesFirst);
     return in_.room();
   }
-  if (answers_.is_streaming()) {
-    // Read only to notice when the client leaves. Its next request waits for the end of the answer.
+  if (awaits_departure()) {
+    // The client's next request waits for the end of the answer.
     if (input_closed_) in_.consume(in_.size());
-    if (state_ != State::kHead || in_.size() >= kReadBytesFirst) return {};
+    // A read cannot be cancelled. If it were still pending when a buffered request is parsed, its
+    // bytes would arrive in the wrong buffer.
+    if (state_ != State::kHead || !in_.empty()) return {};
     in_.reserve(std::max(in_.capacity(), kReadBytesFirst));
     return in_.room();
   }
@@ -129,7 +131,7 @@ void Connection::on_read(const Result<size_t>& result) {
   if (!result) return die();
   if (*result == 0) return on_end_of_input();
   if (state_ == State::kDiscard) return read_more();
-  if (answers_.is_streaming()) {
+  if (awaits_departure()) {
     in_.commit(*result);
     return read_more();
   }
@@ -146,8 +148,13 @@ void Connection::on_read(const Result<size_t>& result) {
 void Connection::on_end_of_input() {
   end_of_input_ = true;
   // A stream may be silent for long. Do not keep its resources for a client that has left.
-  if (state_ == State::kDiscard || answers_.is_streaming()) return die();
+  if (state_ == State::kDiscard || awaits_departure()) return die();
   advance();
+}
+
+void Connection::die_at_end_of_input() {
+  dies_at_end_of_input_ = true;
+  if (!advancing_) read_more();
 }
 
 void Connection::advance() {
@@ -403,6 +410,7 @@ void Connection::describe(Exchange& exchange) const {
 
 void Connection::exchange_finished(Exchange& exchange) {
   answers_.finished(exchange);
+  dies_at_end_of_input_ = false;
   answer_backlog_bytes_ += backlog_of(exchange.response);
   count_backlog();
   since_ = set_.now();

@@ -102,6 +102,8 @@ class Connection {
   std::string remote_address() const { return stream_->remote_address(); }
   const env::Peer& peer() const { return peer_; }
   bool is_server_overloaded() const;
+  /// Until the next exchange is finished.
+  void die_at_end_of_input();
   const std::shared_ptr<MemoryBudget>& budget() const;
 
   /// Since when the client has kept its backlog in memory, by not reading or not sending. nullopt
@@ -144,6 +146,8 @@ class Connection {
   // -- Reading (connection.cc).
   void read_more();
   std::span<char> read_target();
+  /// The connection reads only to notice when the client leaves.
+  bool awaits_departure() const { return dies_at_end_of_input_ || answers_.is_streaming(); }
   void on_read(const Result<size_t>& result);
   void on_end_of_input();
   void advance();
@@ -203,7 +207,8 @@ class Connection {
   bool advancing_ = false;
   bool input_closed_ = false;  ///< No further requests are accepted.
   bool end_of_input_ = false;  ///< The client has closed its side.
-  bool linger_ = false;        ///< The client may still be sending when we close.
+  bool dies_at_end_of_input_ = false;
+  bool linger_ = false;  ///< The client may still be sending when we close.
 
   AnswerQueue answers_;
 

@@ -28,6 +28,12 @@ void Exchange::resume() {
   if (connection_ != nullptr) connection_->resume();
 }
 
+void Exchange::abandon_when_client_closes() {
+  MR_ASSERT(connection_ != nullptr);
+  MR_ASSERT(!safe_);  // So it is the only one that the connection waits for.
+  connection_->die_at_end_of_input();
+}
+
 std::string Exchange::local_address() const {
   MR_ASSERT(connection_ != nullptr);
   return connection_->local_address();

@@ -63,6 +63,10 @@ class Exchange {
   void resume();
   /// True if the client is gone: nobody will see the response, and the server may be gone, too.
   bool is_abandoned() const { return connection_ == nullptr; }
+  /// A client that has closed its side normally still gets its response. After this call it counts
+  /// as gone instead, as during a stream. For a response that hands over a resource. Only for an
+  /// unsafe method, and not when abandoned.
+  void abandon_when_client_closes();
   /// The address that the client used, like "127.0.0.1:9090". Not when abandoned.
   std::string local_address() const;
   /// The address of the client, with its port. Not when abandoned.

@@ -55,19 +55,25 @@ class FeedStream final : public BodyStream {
   Feed& feed_;
 };
 
-/// "/stream" answers with a stream, every other path with its own name.
+/// "/stream" answers with a stream, "/handover" leaves its answer to the test, and every other path
+/// answers with its own name and the body.
 class StreamHandler final : public Handler {
  public:
   size_t body_bytes_max(const RequestHead&) override { return 1'000; }
   bool is_probe(const RequestHead&) override { return false; }
   bool wants_body(const RequestHead&) override { return true; }
-  void handle(ExchangePtr exchange, const RequestHead& head, std::string_view) override {
+  void handle(ExchangePtr exchange, const RequestHead& head, std::string_view body) override {
     exchange->response.content_type = "text/plain";
+    if (head.target == "/handover") {
+      exchange->abandon_when_client_closes();
+      handover = std::move(exchange);
+      return;
+    }
     if (head.target == "/stream") {
       feed.exchange = &*exchange;
       exchange->response.stream = std::make_unique<FeedStream>(feed);
     } else {
-      exchange->response.text = head.target;
+      exchange->response.text.assign(head.target).append(body);
     }
     exchange->finish();
   }
@@ -76,6 +82,7 @@ class StreamHandler final : public Handler {
   }
 
   Feed feed;
+  ExchangePtr handover;
 };
 
 class HttpStreamTest : public ::testing::Test {
@@ -165,6 +172,40 @@ TEST_F(HttpStreamTest, Pieces_AreSentAsTheyCome_AndTheNextRequestIsAnsweredBehin
   EXPECT_THAT(received_, EndsWith("\r\n\r\n/next"));
   EXPECT_FALSE(handler_.feed.alive);
   EXPECT_FALSE(closed_);
+}
+
+TEST_F(HttpStreamTest, RequestBehindAStream_GetsTheRestOfItsBody) {
+  read();
+  send(
+      "GET /stream HTTP/1.1\r\nHost: x\r\n\r\n"
+      "PUT /next HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n:one");
+  pass(10 * env::kMillisecond);
+  handler_.feed.ended = true;
+  feed("end");
+  send(":rest");
+  pass(10 * env::kMillisecond);
+  EXPECT_THAT(received_, EndsWith("\r\n\r\n/next:one:rest"));
+}
+
+TEST_F(HttpStreamTest, Handover_IsAbandonedWhenTheClientCloses) {
+  send("POST /handover HTTP/1.1\r\nHost: x\r\n\r\n");
+  pass(10 * env::kMillisecond);
+  ASSERT_FALSE(handler_.handover->is_abandoned());
+  client_.reset();
+  pass(10 * env::kMillisecond);
+  EXPECT_TRUE(handler_.handover->is_abandoned());
+}
+
+TEST_F(HttpStreamTest, Handover_IsFollowedByTheNextRequest) {
+  read();
+  send("POST /handover HTTP/1.1\r\nHost: x\r\n\r\n");
+  pass(10 * env::kMillisecond);
+  get("/next");
+  pass(10 * env::kMillisecond);
+  EXPECT_EQ(received_, "");
+  handler_.handover->finish();
+  pass(10 * env::kMillisecond);
+  EXPECT_THAT(received_, EndsWith("\r\n\r\n/next"));
 }
 
 TEST_F(HttpStreamTest, Http10_HasNoChunks_AndEndsWithTheConnection) {
