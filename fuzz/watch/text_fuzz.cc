@@ -16,5 +16,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const auto again = rest::parse_position(rest::position_text(*position), "a", "x");
     MR_ASSERT(again && (position->size() == 1 || again == position));
   }
+  const auto id = rest::split_id(text);
+  if (const auto position = id ? rest::parse_position(id->position, "a", "x") : std::nullopt) {
+    const auto printed = rest::IdFormat::of_span("a", "x").id_of(*position);
+    MR_ASSERT(printed && rest::parse_position(*printed, "a", "x") == position);
+    MR_ASSERT(!rest::parse_position(*printed, "a", "y"));
+  }
   return 0;
 }

@@ -9,4 +9,5 @@ mr_module(api
 mr_test(api_test
   SOURCES change_body_test.cc json_body_test.cc query_test.cc text_test.cc
           placement_json_test.cc transaction_body_test.cc bytes_text_test.cc
+          history_body_test.cc
   DEPS mr_api Boost::json)

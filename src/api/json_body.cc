@@ -5,6 +5,7 @@
 #include <span>
 #include <utility>
 
+#include "base/base64.h"
 #include "base/limits.h"
 #include "base/typed_text.h"
 #include "http/uri.h"
@@ -197,6 +198,47 @@ std::string parse_object_with_id(std::string_view body, std::span<Field> fields)
   return "the field \"id\" is not from 1 to " + std::to_string(limits::kNodeIdMax);
 }
 
+/// `plain` and `encoded` are the two spellings of one key, which share their text.
+std::string take_key_field(const Field& plain, const Field& encoded,
+                           std::optional<std::string>& key) {
+  key.reset();
+  if (plain.seen && encoded.seen) {
+    return in_quotes(plain.name) + " and " + in_quotes(encoded.name) +
+           " mean the same: send only one of them";
+  }
+  if (plain.seen) key = std::move(*plain.text);
+  if (encoded.seen) key = decode_base64(*encoded.text);
+  return key || !encoded.seen ? "" : "the field " + in_quotes(encoded.name) + " is not base64";
+}
+
+/// Parses an object that may have a span and the field `other`.
+std::string parse_object_with_span(std::string_view body, SpanFields& span, Field& other) {
+  std::string prefix, start, end;
+  const auto key = [](std::string_view name, std::string& text) {
+    return Field{.name = name, .type = "a string", .text = &text, .required = false};
+  };
+  Field fields[] = {key("prefix", prefix),
+                    key("prefix_base64", prefix),
+                    key("start", start),
+                    key("start_base64", start),
+                    key("end", end),
+                    key("end_base64", end),
+                    other};
+  std::string wrong = parse_flat_object(body, fields, /*skips_unknown=*/false);
+  if (wrong.empty()) wrong = take_key_field(fields[0], fields[1], span.prefix);
+  if (wrong.empty()) wrong = take_key_field(fields[2], fields[3], span.start);
+  if (wrong.empty()) wrong = take_key_field(fields[4], fields[5], span.end);
+  other = fields[6];
+  return wrong;
+}
+
+Field ttl_field(uint64_t& seconds) {
+  return {
+      .name = "ttl", .type = "a whole number of seconds", .number = &seconds, .required = false};
+}
+
+std::string_view object_or_empty(std::string_view body) { return body.empty() ? "{}" : body; }
+
 }  // namespace
 
 std::string parse_put_body(std::string_view text, PutBody& out) {
@@ -249,6 +291,37 @@ std::string parse_leader_body(std::string_view text, NodeId& node) {
   if (text.empty()) return {};
   Field fields[] = {{.name = "id", .type = "a node id", .number = &node.value, .required = false}};
   return parse_object_with_id(text, fields);
+}
+
+std::string parse_snapshot_body(std::string_view text, SnapshotBody& out) {
+  uint64_t seconds = 0;
+  Field ttl = ttl_field(seconds);
+  std::string wrong = parse_object_with_span(object_or_empty(text), out.span, ttl);
+  out.ttl_seconds = ttl.seen ? std::optional(seconds) : std::nullopt;
+  return wrong;
+}
+
+std::string parse_renewal_body(std::string_view text, std::optional<uint64_t>& ttl_seconds) {
+  uint64_t seconds = 0;
+  Field fields[] = {ttl_field(seconds)};
+  std::string wrong = parse_flat_object(object_or_empty(text), fields, /*skips_unknown=*/false);
+  ttl_seconds = fields[0].seen ? std::optional(seconds) : std::nullopt;
+  return wrong;
+}
+
+std::string parse_feed_body(std::string_view text, FeedBody& out) {
+  out.user.clear();
+  Field user{.name = "user", .type = "a string", .text = &out.user, .required = false};
+  return parse_object_with_span(object_or_empty(text), out.span, user);
+}
+
+std::string parse_position_body(std::string_view text, std::string& position) {
+  position.clear();
+  Field fields[] = {{.name = "position", .type = "a string", .text = &position, .required = false}};
+  std::string wrong = parse_flat_object(object_or_empty(text), fields, /*skips_unknown=*/false);
+  // A client that has lost its position by mistake must not silently skip changes.
+  if (wrong.empty() && fields[0].seen && position.empty()) return "the field \"position\" is empty";
+  return wrong;
 }
 
 }  // namespace multiraft::api

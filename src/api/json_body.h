@@ -30,6 +30,25 @@ struct MemberBody {
   bool voter = true;  ///< The default if there is no type.
 };
 
+/// "prefix", or "start" and "end", as the client has given them. They are not checked yet.
+struct SpanFields {
+  std::optional<std::string> prefix;
+  std::optional<std::string> start;
+  std::optional<std::string> end;
+};
+
+/// {"prefix":"orders/","ttl":300}, or an empty body.
+struct SnapshotBody {
+  SpanFields span;
+  std::optional<uint64_t> ttl_seconds;
+};
+
+/// {"prefix":"orders/","user":"shop"}
+struct FeedBody {
+  SpanFields span;
+  std::string user;  ///< May be empty.
+};
+
 /// All functions return what is wrong, naming the field, or an empty string. The text must be one
 /// object of valid UTF-8 JSON: no lone surrogates, nothing after it, at most 32 levels deep.
 /// Repeated fields and wrong types are errors. The original interface ignores unknown fields,
@@ -41,5 +60,12 @@ std::string parse_new_group_body(std::string_view text, NewGroupBody& out);
 std::string parse_member_body(std::string_view text, MemberBody& out);
 /// {"id":2}; an empty body or object names no node.
 std::string parse_leader_body(std::string_view text, NodeId& node);
+std::string parse_snapshot_body(std::string_view text, SnapshotBody& out);
+/// {"ttl":300}, or an empty body.
+std::string parse_renewal_body(std::string_view text, std::optional<uint64_t>& ttl_seconds);
+std::string parse_feed_body(std::string_view text, FeedBody& out);
+/// {"position":"..."}. An empty body or object gives an empty position; an empty string is an
+/// error.
+std::string parse_position_body(std::string_view text, std::string& position);
 
 }  // namespace multiraft::api

@@ -38,6 +38,7 @@ Problem problem_by_code(const service::Error& error, bool retry_is_safe) {
                   : error.reason == "no_such_zone"       ? "There is no such zone"
                   : error.reason == "no_such_operation"  ? "There is no such operation"
                   : error.reason == "no_such_copy"       ? "There is no such copy"
+                  : error.reason == "no_such_feed"       ? "There is no such feed"
                   : error.reason == "no_such_rule"       ? "There is no such rule"
                   : error.reason == "no_such_user"       ? "There is no such user"
                   : error.reason == "no_such_token"      ? "There is no such token"
@@ -247,6 +248,20 @@ Problem status_problem(const service::Error& error, NodeId leader, bool retry_is
   if (error.reason == "not_a_number" || error.reason == "overflow") {
     return make(422, error.reason, "The add is not possible", error.detail);
   }
+  if (error.reason == "outside_snapshot") return bad_request(error.detail);
+  if (error.reason == service::kSnapshotExpired) {
+    return make(410, error.reason, "The snapshot no longer exists", error.detail);
+  }
+  if (error.reason == "compacted") {
+    Problem problem = history_compacted();
+    problem.detail = error.detail;
+    return problem;
+  }
+  if (error.reason == service::kTooManyPins || error.reason == service::kTooManyHolds) {
+    Problem problem = overloaded(error.detail);
+    problem.resource = error.reason;
+    return problem;
+  }
   Problem problem = problem_by_code(error, retry_is_safe);
   problem.outcome_unknown = problem.status == 500 || problem.status == 504;
   if (!error.reason.empty() && error.reason != service::kNoLeader) problem.code = error.reason;
@@ -296,6 +311,7 @@ std::string problem_text(const Problem& problem, const ProblemContext& context) 
                                                 : "not_applied";
   }
   body["retryable"] = problem.retryable;
+  if (!problem.resource.empty()) body["resource"] = problem.resource;
   if (context.group) body["group"] = group_id_json(*context.group);
   if (problem.leader) body["leader"] = problem.leader.value;
   if (problem.operation != 0) body["operation"] = std::to_string(problem.operation);

@@ -24,6 +24,7 @@ struct Problem {
   NodeId leader = {};            ///< Zero: unknown.
   std::vector<service::MemberAddress> members = {};  ///< Other nodes to ask.
   uint64_t operation = 0;                            ///< The operation that prevents this one.
+  std::string_view resource = {};  ///< For "overloaded": the limit that was reached. Static text.
 };
 
 /// The errors of this module; callers write `detail`.

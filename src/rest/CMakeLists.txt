@@ -13,6 +13,7 @@ mr_module(rest
           access/audit_log.cc access/authenticator.cc access/gate.cc access/audited_body.cc
           access/user_handler.cc access/confirmation.cc
           access/revocation_handler.cc
+          history/feed_handlers.cc history/requests.cc history/snapshot_handlers.cc
   DEPS mr_keyspace mr_service mr_http mr_security mr_env mr_base
   PRIVATE_DEPS mr_api mr_backup mr_client mr_kv Boost::headers Boost::json absl::strings)
 foreach(name answers fields operations requests)
@@ -29,6 +30,6 @@ mr_test(rest_test REBINDS_PORTS
           keyspace_test.cc report_test.cc client_headers_test.cc
           redirect_test.cc request_state_test.cc
           rest_server_test.cc v1_keys_test.cc watch/position_text_test.cc watch_test.cc
-          routes/document_test.cc routes/match_test.cc retries_test.cc
+          routes/document_test.cc routes/match_test.cc retries_test.cc history/requests_test.cc
   DEPS mr_rest_testing mr_env_sim Boost::json
   DEFINES MULTIRAFT_API_DOCUMENT="${PROJECT_SOURCE_DIR}/docs/reference/http.md")

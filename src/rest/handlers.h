@@ -66,6 +66,19 @@ void v1_keys(Call& call);
 void run_transaction(Call& call);
 void run_batch(Call& call);
 
+// -- Snapshots of the keyspace (history/snapshot_handlers.cc).
+void create_snapshot(Call& call);
+void renew_snapshot(Call& call);
+void release_snapshot(Call& call);
+
+// -- Change feeds (history/feed_handlers.cc).
+void list_feeds(Call& call);
+void show_feed(Call& call);
+void put_feed(Call& call);
+void delete_feed(Call& call);
+void acknowledge_feed(Call& call);
+void restart_feed(Call& call);
+
 // -- Ranges (range_info_handlers.cc).
 void list_ranges(Call& call);
 void show_range(Call& call);

@@ -11,11 +11,15 @@
 namespace multiraft::rest {
 
 std::string take_bounds(const api::Query& query, KeyBounds& bounds) {
-  std::optional<std::string> prefix, start, end;
-  std::string wrong = query.take_bytes("prefix", prefix);
-  if (wrong.empty()) wrong = query.take_bytes("start", start);
-  if (wrong.empty()) wrong = query.take_bytes("end", end);
-  if (!wrong.empty()) return wrong;
+  api::SpanFields span;
+  std::string wrong = query.take_bytes("prefix", span.prefix);
+  if (wrong.empty()) wrong = query.take_bytes("start", span.start);
+  if (wrong.empty()) wrong = query.take_bytes("end", span.end);
+  return wrong.empty() ? take_bounds(std::move(span), bounds) : wrong;
+}
+
+std::string take_bounds(api::SpanFields span, KeyBounds& bounds) {
+  auto& [prefix, start, end] = span;
   bounds.given = prefix || start || end;
   if (prefix && (start || end)) return "\"prefix\" cannot be combined with \"start\" and \"end\"";
   if (prefix) {

@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "api/json_body.h"
 #include "api/query.h"
 
 namespace multiraft::rest {
@@ -16,8 +17,9 @@ struct KeyBounds {
   bool is_prefix = false;
 };
 
-/// Returns what is wrong, or an empty string.
+/// These two return what is wrong, or an empty string.
 std::string take_bounds(const api::Query& query, KeyBounds& bounds);
+std::string take_bounds(api::SpanFields span, KeyBounds& bounds);
 
 /// Encodes the border at which the next page begins, so it works on every node, at any time.
 /// `prefix_bytes`: of the request's prefix. A long one is left out, or the two would not fit into

@@ -6,11 +6,6 @@
 namespace multiraft::rest {
 namespace {
 
-void append_version(std::string& out, kv::Revision revision, kv::WallTime expires_at) {
-  api::append_number(out += ',', "etag", revision.value);
-  if (expires_at) out.append(",\"expires_at\":\"").append(api::time_text(expires_at.value)) += '"';
-}
-
 void append_result(TextWriter& writer, const kv::OperationResult& result) {
   std::string& out = writer.text();
   switch (result.kind) {
@@ -76,6 +71,11 @@ void append_batch_result(TextWriter& writer, const service::Error& error) {
 }
 
 }  // namespace
+
+void append_version(std::string& out, kv::Revision revision, kv::WallTime expires_at) {
+  api::append_number(out += ',', "etag", revision.value);
+  if (expires_at) out.append(",\"expires_at\":\"").append(api::time_text(expires_at.value)) += '"';
+}
 
 void write_key_text(TextWriter& writer, std::string_view key, const service::ReadAnswer& answer) {
   std::string& out = writer.text();

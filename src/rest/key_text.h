@@ -10,6 +10,8 @@
 
 namespace multiraft::rest {
 
+/// ,"etag":"7","expires_at":"..."; the time only if there is one.
+void append_version(std::string& out, kv::Revision revision, kv::WallTime expires_at);
 /// {"key":"k","value":"v","etag":"7","expires_at":"..."}
 void write_key_text(TextWriter& writer, std::string_view key, const service::ReadAnswer& answer);
 /// {"items":[...],"next_page_token":"...","index":"9"}; `token` may be empty.

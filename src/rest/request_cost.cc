@@ -11,6 +11,8 @@ constexpr admission::Cost kCostPerBackupByte = 4;
 constexpr admission::Cost kManagementCost = admission::Scheduler::kCostPerTurn / 4;
 /// A short description of a group becomes a record, a command and a result.
 constexpr size_t kParsedBytesPerJsonByte = 24;
+/// Reaching many ranges costs more, but the number of ranges is not known yet.
+constexpr admission::Cost kHistoryCost = admission::Scheduler::kCostPerTurn / 16;
 
 }  // namespace
 
@@ -22,7 +24,12 @@ RequestCost cost_of_request(const Route& route, size_t body_bytes) {
     case RouteClass::kKeyValueV1:
       if (route.takes != Body::kJsonValues || body_bytes < kChargedBytesMin) return {};
       return {kCostPerJsonByte * body_bytes, Size::kLarge};
+    case RouteClass::kHistory:
+      return {kHistoryCost + kCostPerJsonByte * body_bytes,
+              body_bytes < kChargedBytesMin ? Size::kSmall : Size::kLarge, body_bytes};
     case RouteClass::kWatch:
+      if (body_bytes < kChargedBytesMin) return {};
+      return {kCostPerJsonByte * body_bytes, Size::kLarge, body_bytes};
     case RouteClass::kProbe:
       return {};
     default:

@@ -6,6 +6,7 @@
 #include "rest/request_cost.h"
 #include "rest/safeguards.h"
 #include "rest/time_limits.h"
+#include "rest/watch/position_text.h"
 
 namespace multiraft::rest {
 namespace {
@@ -15,6 +16,7 @@ constexpr size_t kSmallBodyBytesMax = 64 * limits::kKiB;
 
 size_t bytes_max_of(Body body) {
   if (body == Body::kJsonValues) return limits::kHttpBodyBytesMax;
+  if (body == Body::kJsonPosition) return kLongPositionBytesMax + limits::kKiB;
   if (body == Body::kValue) return limits::kValueBytesMax;
   if (body == Body::kBackup) return limits::kProposalBytesMax;
   return body == Body::kJsonList ? 4 * limits::kMiB : kSmallBodyBytesMax;
@@ -43,6 +45,7 @@ Preference take_preference(std::string_view target, bool is_secure, RouteMatch& 
 
 Forwarding choose_forwarding(Preference preference, const RouteMatch& path,
                              const http::RequestHead& head, const Context& context) {
+  if (path.family().is_coordinated_here()) return Forwarding::kByRouter;
   if (preference == Preference::kRedirect) return Forwarding::kNone;
   const Subject subject = path.family().subject;
   if (subject == Subject::kKeyspace) return Forwarding::kByRouter;

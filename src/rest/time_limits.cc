@@ -65,7 +65,10 @@ void fill_timed_out(http::Exchange& late, http::Exchange& substitute) {
   state.failures = from.failures;
   // These name the cluster, and the group or range if it is known.
   substitute.response.headers = late.response.headers;
-  fill_problem(substitute, api::timed_out(!http::is_safe(late.method)));
+  // Only a request with a route gets a time limit.
+  api::Problem problem = api::timed_out(!from.route->only_reads());
+  problem.retryable |= from.route->family.counted_as == RouteClass::kHistory;
+  fill_problem(substitute, problem);
 }
 
 }  // namespace multiraft::rest

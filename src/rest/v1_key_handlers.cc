@@ -6,6 +6,7 @@
 #include "rest/accept.h"
 #include "rest/etag.h"
 #include "rest/handlers.h"
+#include "rest/history/requests.h"
 #include "rest/key_text.h"
 #include "rest/listed_write.h"
 
@@ -111,11 +112,19 @@ void v1_key(Call& call) {
   if (!take_key(call)) return;
   const std::string& key = call.context.key;
   if (!is_safe(call.head.method)) return write_key(call, key, call.body);
+  std::optional<keyspace::SnapshotId> snapshot;
+  if (std::string wrong = take_snapshot_parameter(call.query, snapshot); !wrong.empty()) {
+    return send_problem(*call.exchange, std::move(wrong));
+  }
   service::ReadOptions options;
   if (!begin_read(call, options)) return;
   RequestState& state = state_of(*call.exchange);
   state.wants_json = accepts_json(call.head.accept);
   if (state.wants_json) state.key = key;
+  if (snapshot) {
+    return call.context.router.snapshots().read(
+        call.caller, *snapshot, key, answer_routed_with<on_read_v1>(std::move(call.exchange)));
+  }
   if (!call.path.has_group) {
     return call.context.router.read(call.caller, key, options,
                                     answer_routed_with<on_read_v1>(std::move(call.exchange)));

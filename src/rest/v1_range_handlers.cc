@@ -4,6 +4,7 @@
 
 #include "api/transaction_body.h"
 #include "rest/handlers.h"
+#include "rest/history/requests.h"
 #include "rest/key_bounds.h"
 #include "rest/key_text.h"
 
@@ -15,10 +16,13 @@ constexpr uint64_t kPageMax = 10'000;
 /// A parsed operation of a batch, with its copies and its result.
 constexpr size_t kBatchItemBytes = 384;
 
-std::string take_scan(const api::Query& parameters, service::ScanQuery& query) {
+std::string take_scan(const api::Query& parameters,
+                      const std::optional<keyspace::SnapshotId>& snapshot,
+                      service::ScanQuery& query) {
   KeyBounds range;
   uint64_t limit = kPageDefault;
   std::string wrong = take_bounds(parameters, range);
+  if (wrong.empty() && snapshot) wrong = complete_bounds(*snapshot, range);
   if (wrong.empty()) wrong = parameters.take_number("limit", 1, kPageMax, limit);
   if (wrong.empty()) wrong = parameters.take_flag("keys_only", query.keys_only);
   if (wrong.empty()) wrong = parameters.take_flag("count_only", query.count_only);
@@ -66,7 +70,8 @@ void on_transaction(http::Exchange& exchange, const service::WriteAnswer& answer
   fill_charged_json(exchange, [&](TextWriter& out) { write_outcome(out, answer.outcome); });
 }
 
-void scan_keyspace(Call& call, service::ScanQuery query, const service::ReadOptions& options) {
+void scan_keyspace(Call& call, service::ScanQuery query, const service::ReadOptions& options,
+                   const std::optional<keyspace::SnapshotId>& snapshot) {
   const bool counts = query.count_only;
   keyspace::Router::Done<service::ScanAnswer> done =
       answer_routed_with<on_page>(std::move(call.exchange));
@@ -77,7 +82,9 @@ void scan_keyspace(Call& call, service::ScanQuery query, const service::ReadOpti
       done({{std::move(reply.result), {}}, std::move(failed)});
     };
   }
-  call.context.router.scan(call.caller, std::move(query), options, std::move(done));
+  keyspace::Router& router = call.context.router;
+  if (!snapshot) return router.scan(call.caller, std::move(query), options, std::move(done));
+  router.snapshots().scan(call.caller, *snapshot, std::move(query), std::move(done));
 }
 
 void erase_keyspace(Call& call, KeyBounds bounds, std::string_view token) {
@@ -105,14 +112,16 @@ void v1_keys(Call& call) {
   if (is_safe(call.head.method)) {
     service::ScanQuery query;
     service::ReadOptions options;
-    std::string wrong = take_scan(call.query, query);
+    std::optional<keyspace::SnapshotId> snapshot;
+    std::string wrong = take_snapshot_parameter(call.query, snapshot);
+    if (wrong.empty()) wrong = take_scan(call.query, snapshot, query);
     if (wrong.empty()) wrong = take_read_options(call, options);
     if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
     RequestState& state = state_of(*call.exchange);
     std::optional<std::string> prefix;
     (void)call.query.take_bytes("prefix", prefix);  // take_scan() has checked it.
     state.scan = {query.reverse, query.keys_only, query.count_only, prefix ? prefix->size() : 0};
-    if (!call.path.has_group) return scan_keyspace(call, std::move(query), options);
+    if (!call.path.has_group) return scan_keyspace(call, std::move(query), options, snapshot);
     return call.context.router.groups().scan(call.caller, call.path.group, std::move(query),
                                              options,
                                              answer_with<on_page>(std::move(call.exchange)));

@@ -90,15 +90,18 @@ def roles_for(method, path):
     """Who may use a route, according to the manual. None: it needs no credentials."""
     if path in ("/", "/livez", "/readyz") or path.startswith("/console"):
         return None
-    if path == "/v1/auth/whoami":
+    if (method, path) in [("PUT", "/v1/feeds/{feed}"), ("DELETE", "/v1/feeds/{feed}")]:
+        return ["operator", "admin"]
+    # Snapshots and feeds have owners, which test_keyspace_snapshots.py and test_feeds.py check.
+    if path == "/v1/auth/whoami" or path.startswith(("/v1/snapshots/", "/v1/feeds")):
         return ["nothing", *ROLES]
     if re.search(r"^/v1/(auth|unsafe)/|/(backup|renew|load|cut)$|/set-aside", path):
         return ["admin"]
     if (method, path) in [("DELETE", "/v1/groups/{group}"), ("POST", "/v1/restores")]:
         return ["admin"]
-    if re.search(r"/(txn|batch)$", path):
+    if re.search(r"/(txn|batch|snapshots|watch)$", path):
         return ["reader", "writer", "admin"]
-    if re.search(r"/(kv|watch|\{key\})$|^/\{group\}$", path):
+    if re.search(r"/(kv|\{key\})$|^/\{group\}$", path):
         return ["reader", "writer", "admin"] if method == "GET" else ["writer", "admin"]
     if method == "GET" or path == "/v1/ranges/lookup":
         return ["monitor", "operator", "admin"]

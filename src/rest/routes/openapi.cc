@@ -40,6 +40,7 @@ std::string_view media_types(Body body) {
     case Body::kJson:
     case Body::kJsonList:
     case Body::kJsonValues:
+    case Body::kJsonPosition:
       return "application/json";
     case Body::kValue:
     case Body::kBackup:
@@ -138,7 +139,7 @@ class OpenApiWriter {
       add(path.substr(at + 1, path.find('}', at) - at - 1), "path");
     }
     each_word(route.query, [&](std::string_view name) { add(name, "query"); });
-    if (route.family.subject == Subject::kKeyspace) {
+    if (route.family.subject == Subject::kKeyspace && !route.family.is_coordinated_here()) {
       add("redirect", "query");
     } else if (path.find("{group}") != std::string_view::npos) {
       add("forward", "query");
@@ -171,7 +172,8 @@ class OpenApiWriter {
       if (type.ends_with("octet-stream")) schema["format"] = "binary";
       if (type.ends_with("event-stream")) {
         schema["description"] = schema_name == "Change"
-                                    ? "The events put and delete with a Change, progress, lagging"
+                                    ? "The events put and delete with a Change, checkpoint with a "
+                                      "Checkpoint if requested, progress, lagging"
                                     : "Events that are named by their severity, with an Event";
       }
       out[type].emplace_object()["schema"] = std::move(schema);

@@ -35,9 +35,10 @@ enum class Access : uint8_t {
 enum class Body : uint8_t {
   kNone,
   kJson,
-  kJsonList,    ///< May describe thousands of groups, or hold certificates.
-  kJsonValues,  ///< Contains keys and values.
-  kValue,       ///< The bytes of one value.
+  kJsonList,      ///< May describe thousands of groups, or hold certificates.
+  kJsonValues,    ///< Contains keys and values.
+  kJsonPosition,  ///< Contains the position of a watch.
+  kValue,         ///< The bytes of one value.
   kValueOrJson,
   kText,
   kEvents,  ///< Server-sent events, without an end.
@@ -57,10 +58,11 @@ enum class RouteClass : uint8_t {
   kListing,
   kProbe,
   kMetrics,
+  kHistory,  ///< Creates, renews or releases a snapshot; acknowledges or restarts a feed.
 };
 /// The label of each class, in the order of the enumeration.
-inline constexpr std::array<std::string_view, 8> kRouteClassNames = {
-    "other", "kv", "kv_v1", "watch", "management", "listing", "probe", "metrics"};
+inline constexpr std::array<std::string_view, 9> kRouteClassNames = {
+    "other", "kv", "kv_v1", "watch", "management", "listing", "probe", "metrics", "history"};
 
 /// What a request is about, which decides how it finds its node.
 enum class Subject : uint8_t {
@@ -78,6 +80,8 @@ struct Family {
   bool is_vital() const {
     return counted_as == RouteClass::kProbe || counted_as == RouteClass::kMetrics;
   }
+  /// No node has all ranges of such a request, so a redirect would not help.
+  bool is_coordinated_here() const { return counted_as == RouteClass::kHistory; }
 };
 
 /// The safeguards of clients that a route obeys. It refuses the others (rest/safeguards.h).
@@ -86,6 +90,8 @@ enum class Guard : uint8_t {
   /// A POST that names the state that it wants, as PUT, PATCH and DELETE do. A repetition adds
   /// nothing to it, so an Idempotency-Key is accepted, although it is not remembered.
   kRepeatable,
+  /// Like kRepeatable, for a POST that only serves to read. Its outcome is never unknown.
+  kRead,
   kIdempotencyKey,  ///< It is remembered with the answer.
   kOneKey,          ///< If-Match and If-None-Match; in a write also Idempotency-Key.
 };
@@ -108,6 +114,7 @@ struct Route {
   void (*handler)(Call&);
   Guard guard = Guard::kNone;
 
+  bool only_reads() const { return http::is_safe(method) || guard == Guard::kRead; }
   bool takes_conditions() const { return guard == Guard::kOneKey; }
   bool remembers_idempotency_key() const {
     return guard == Guard::kIdempotencyKey || (guard == Guard::kOneKey && !http::is_safe(method));

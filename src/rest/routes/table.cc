@@ -20,6 +20,7 @@ std::span<const Route> all_routes() {
   constexpr Family kGroupWatch{RouteClass::kWatch, Subject::kGroupKeys};
   constexpr Family kKeyspace{RouteClass::kKeyValueV1, Subject::kKeyspace};
   constexpr Family kKeyspaceWatch{RouteClass::kWatch, Subject::kKeyspace};
+  constexpr Family kHistory{RouteClass::kHistory, Subject::kKeyspace};
   constexpr Family kSplits{RouteClass::kManagement, Subject::kKeyspace};
   constexpr Family kManagement{RouteClass::kManagement, Subject::kCluster};
   constexpr Family kLists{RouteClass::kListing, Subject::kCluster};
@@ -32,6 +33,12 @@ std::span<const Route> all_routes() {
   constexpr std::string_view kScanQuery =
       "prefix prefix_base64 start start_base64 end end_base64 limit order keys_only count_only "
       "page_token consistency max_staleness min_index";
+  constexpr std::string_view kKeyspaceScanQuery =
+      "prefix prefix_base64 start start_base64 end end_base64 limit order keys_only count_only "
+      "page_token consistency max_staleness min_index snapshot";
+  constexpr std::string_view kWatchQuery =
+      "key key_base64 prefix prefix_base64 start start_base64 end end_base64 from_index confirm "
+      "with_history checkpoint";
   constexpr std::string_view kChangeQuery = "wait force";
 
   // Method, path, access, family, request body, query, answer body, statuses, summary, handler,
@@ -76,14 +83,14 @@ std::span<const Route> all_routes() {
        "key key_base64 prefix prefix_base64 from_index with_history", Body::kEvents, "200 410",
        "Streams changes as server-sent events", watch_group},
 
-      {kGet, "/v1/kv/{key:rest}", kReader, kKeyspace, Body::kNone, kKeyReadQuery,
-       Body::kValueOrJson, "200 304 404 412", "Reads a key of the sharded keyspace", v1_key,
-       Guard::kOneKey},
+      {kGet, "/v1/kv/{key:rest}", kReader, kKeyspace, Body::kNone,
+       "consistency max_staleness min_index key_base64 snapshot", Body::kValueOrJson,
+       "200 304 404 410 412", "Reads a key of the sharded keyspace", v1_key, Guard::kOneKey},
       {kPut, "/v1/kv/{key:rest}", kWriter, kKeyspace, Body::kValue, "ttl key_base64", Body::kNone,
        "204 412 422", "Writes a key of the sharded keyspace", v1_key, Guard::kOneKey},
       {kDelete, "/v1/kv/{key:rest}", kWriter, kKeyspace, Body::kNone, "key_base64", Body::kNone,
        "204 412 422", "Removes a key of the sharded keyspace", v1_key, Guard::kOneKey},
-      {kGet, "/v1/kv", kReader, kKeyspace, Body::kNone, kScanQuery, Body::kJson, "200",
+      {kGet, "/v1/kv", kReader, kKeyspace, Body::kNone, kKeyspaceScanQuery, Body::kJson, "200 410",
        "Lists keys and values of the sharded keyspace, page by page", v1_keys},
       {kDelete, "/v1/kv", kWriter, kKeyspace, Body::kNone, kRangeQuery, Body::kNone, "204",
        "Removes keys of the sharded keyspace", v1_keys, Guard::kIdempotencyKey},
@@ -91,10 +98,32 @@ std::span<const Route> all_routes() {
        "Runs a transaction on any keys", run_transaction, Guard::kIdempotencyKey},
       {kPost, "/v1/batch", kReader, kKeyspace, Body::kJsonValues, "", Body::kJson, "200",
        "Runs several operations, atomically per range", run_batch},
-      {kGet, "/v1/watch", kReader, kKeyspaceWatch, Body::kNone,
-       "key key_base64 prefix prefix_base64 start start_base64 end end_base64 from_index confirm "
-       "with_history",
-       Body::kEvents, "200 409 410", "Streams changes of keys of the sharded keyspace", watch_keys},
+      {kGet, "/v1/watch", kReader, kKeyspaceWatch, Body::kNone, kWatchQuery, Body::kEvents,
+       "200 409 410", "Streams changes of keys of the sharded keyspace", watch_keys},
+      {kPost, "/v1/watch", kReader, kKeyspaceWatch, Body::kJsonPosition, kWatchQuery, Body::kEvents,
+       "200 409 410", "The same stream, from a position that may be too long for a header",
+       watch_keys, Guard::kRead},
+
+      {kPost, "/v1/snapshots", kReader, kHistory, Body::kJson, "", Body::kJson, "201 409",
+       "Takes a snapshot: the state of some keys at one instant", create_snapshot, Guard::kRead},
+      {kPatch, "/v1/snapshots/{snapshot}", kUser, kHistory, Body::kJson, "", Body::kNone, "204 410",
+       "Renews a snapshot", renew_snapshot},
+      {kDelete, "/v1/snapshots/{snapshot}", kUser, kHistory, Body::kNone, "", Body::kNone, "204",
+       "Releases a snapshot", release_snapshot},
+      {kGet, "/v1/feeds", kUser, kLists, Body::kNone, "", Body::kJson, "200",
+       "Lists the change feeds that the user may see", list_feeds},
+      {kGet, "/v1/feeds/{feed}", kUser, kLists, Body::kNone, "", Body::kJson, "200 404",
+       "Shows a change feed, with its lag", show_feed},
+      {kPut, "/v1/feeds/{feed}", kOperator, kManagement, Body::kJson, "", Body::kJson, "200 409",
+       "Creates a change feed, which keeps changes until they are acknowledged", put_feed},
+      {kDelete, "/v1/feeds/{feed}", kOperator, kManagement, Body::kNone, "", Body::kNone, "204 404",
+       "Deletes a change feed", delete_feed},
+      {kPost, "/v1/feeds/{feed}/ack", kUser, kHistory, Body::kJsonPosition, "", Body::kNone,
+       "204 404 410", "Lets a change feed forget the changes up to a position", acknowledge_feed,
+       Guard::kRepeatable},
+      {kPost, "/v1/feeds/{feed}/restart", kUser, kHistory, Body::kNone, "", Body::kNone, "204 404",
+       "Makes a lost change feed keep changes again", restart_feed, Guard::kRepeatable},
+
       {kGet, "/v1/ranges", kMonitor, kLists, Body::kNone,
        "key key_base64 start start_base64 node limit page_token", Body::kJson, "200",
        "Lists the ranges of the sharded keyspace", list_ranges},
@@ -155,7 +184,7 @@ std::span<const Route> all_routes() {
        Body::kJson, "200 307", "Takes a snapshot of this node's replica and compacts its log",
        take_snapshot, Guard::kRepeatable},
       {kGet, "/v1/groups/{group:any}/backup", kAdmin, kManagement, Body::kNone,
-       "view keeper locked", Body::kBackup, "200 307 409",
+       "view keeper locked snapshot", Body::kBackup, "200 307 409 410",
        "Streams a consistent backup of a group, with checksums", send_backup},
       {kPost, "/v1/groups/{group:any}/backup/renew", kAdmin, kManagement, Body::kNone,
        "view keeper", Body::kNone, "204 307 409",

@@ -10,8 +10,8 @@
 #include "rest/charged_text.h"
 #include "rest/handlers.h"
 #include "rest/in_turn.h"
+#include "rest/key_text.h"
 #include "rest/request_state.h"
-#include "rest/watch/position_text.h"
 
 namespace multiraft::rest {
 namespace {
@@ -28,7 +28,7 @@ constexpr int kMemoryPausesMax = 120;
 constexpr std::string_view kLaggingEvent = "event: lagging\ndata: {}\n\n";
 constexpr std::string_view kProgressEvent = "event: progress\ndata: {}\n\n";
 
-void append_event(TextWriter& writer, const kv::Change& change) {
+void append_event(TextWriter& writer, const kv::Change& change, bool with_expiry = false) {
   std::string& out = writer.text();
   out += change.removed ? "event: delete\ndata: {" : "event: put\ndata: {";
   writer.append_bytes("key", change.key);
@@ -36,7 +36,8 @@ void append_event(TextWriter& writer, const kv::Change& change) {
     out += ',';
     writer.append_bytes("value", change.value);
   }
-  api::append_number(out += ',', "etag", change.etag().value);
+  append_version(out, change.etag(),
+                 with_expiry && !change.removed ? change.expires_at : kv::WallTime());
   if (change.written) api::append_number(out += ',', "index", change.revision.value);
   out += "}\n\n";
 }
@@ -177,22 +178,40 @@ http::BodyStream::State WatchStream::next(size_t bytes_max, bool closing,
   return goes_on && state == service::Watch::State::kOpen ? State::kOpen : State::kEnd;
 }
 
+MergedStream::MergedStream(std::unique_ptr<keyspace::ChangeStream> changes, Form form, IdFormat ids,
+                           bool is_new, http::Exchange& exchange, Forwarder& timer)
+    : changes_(std::move(changes)),
+      form_(form),
+      ids_(std::move(ids)),
+      exchange_(exchange),
+      timer_(timer) {
+  // After a break a client without a position would begin again, and miss what lies between.
+  if (is_new) batch_.emplace().progress = true;
+}
+
 void MergedStream::write_batch(TextWriter& out) {
   const std::vector<kv::Change>& changes = batch_->changes;
-  std::string id;
-  if (is_one_range_) {
+  std::optional<std::string> id;
+  if (form_ == Form::kOneRange) {
     const kv::Revision through = changes_->position().begin()->second;
-    append_numbered_events(out, id_prefix_, changes,
+    append_numbered_events(out, ids_.prefix, changes,
                            changes.empty() || changes.back().revision <= through);
-    id = to_string(through);
+    id = ids_.prefix + to_string(through);
   } else {
-    for (const kv::Change& change : changes) append_event(out, change);
-    if (batch_->progress) id = position_text(changes_->position());
+    for (const kv::Change& change : changes) append_event(out, change, form_ == Form::kCheckpoints);
+    if (batch_->progress) id = ids_.id_of(changes_->position());
   }
-  // The client could not send it back. It learns the reason when it connects again.
-  is_last_batch_ |= id.size() > kPositionBytesMax;
-  if (batch_->progress && id.size() <= kPositionBytesMax) {
-    append_id(out.text(), id_prefix_, id);
+  if (!batch_->progress) return;
+  if (!id) {
+    // The client could not send it back. It learns the reason when it connects again.
+    is_last_batch_ = true;
+    return;
+  }
+  append_id(out.text(), {}, *id);
+  if (batch_->checkpoint) {
+    out.text().append("event: checkpoint\ndata: {\"time\":\"");
+    out.text().append(api::time_text(batch_->checkpoint->value)).append("\"}\n\n");
+  } else {
     out.text() += kProgressEvent;
   }
 }
@@ -200,12 +219,6 @@ void MergedStream::write_batch(TextWriter& out) {
 http::BodyStream::State MergedStream::next(size_t bytes_max, bool closing,
                                            std::vector<http::BodyPiece>& pieces) {
   if (is_pausing_) return closing ? State::kEnd : State::kOpen;
-  if (std::exchange(is_new_, false)) {
-    // After a break a client without a position would begin again, and miss what lies between.
-    const keyspace::WatchPosition position = changes_->position();
-    pieces.push_back(progress_event(
-        id_prefix_, is_one_range_ ? to_string(position.begin()->second) : position_text(position)));
-  }
   if (closing) changes_->report_position();
   if (!batch_) is_last_batch_ = changes_->next(bytes_max, batch_.emplace()).has_value();
   std::optional<http::BodyPiece> events =

@@ -16,6 +16,7 @@
 #include "keyspace/watch/watches.h"
 #include "rest/charged_text.h"
 #include "rest/forwarder.h"
+#include "rest/watch/position_text.h"
 #include "service/watch/watch.h"
 
 namespace multiraft::rest {
@@ -66,17 +67,16 @@ class WatchStream final : public http::BodyStream {
 /// The changes of any ranges, on any nodes.
 class MergedStream final : public http::BodyStream {
  public:
-  /// `is_one_range`: the events look like those of a WatchStream. Otherwise only `progress` has an
-  /// id, which is the position. `exchange` owns the stream. `is_new`: the client has no position
-  /// yet, and gets one before anything else.
-  MergedStream(std::unique_ptr<keyspace::ChangeStream> changes, bool is_one_range, bool is_new,
-               std::string id_prefix, http::Exchange& exchange, Forwarder& timer)
-      : changes_(std::move(changes)),
-        is_one_range_(is_one_range),
-        is_new_(is_new),
-        id_prefix_(std::move(id_prefix)),
-        exchange_(exchange),
-        timer_(timer) {}
+  enum class Form : uint8_t {
+    kOneRange,     ///< The events look like those of a WatchStream.
+    kRanges,       ///< Only `progress` has an id, which is the position.
+    kCheckpoints,  ///< Like kRanges, but with `checkpoint` events, and with the expiry of keys.
+  };
+
+  /// `exchange` owns the stream. `is_new`: the client has no position yet, and gets one before
+  /// anything else.
+  MergedStream(std::unique_ptr<keyspace::ChangeStream> changes, Form form, IdFormat ids,
+               bool is_new, http::Exchange& exchange, Forwarder& timer);
 
   State next(size_t bytes_max, bool closing, std::vector<http::BodyPiece>& pieces) override;
 
@@ -84,9 +84,8 @@ class MergedStream final : public http::BodyStream {
   void write_batch(TextWriter& out);
 
   const std::unique_ptr<keyspace::ChangeStream> changes_;
-  const bool is_one_range_;
-  bool is_new_;
-  const std::string id_prefix_;
+  const Form form_;
+  const IdFormat ids_;
   http::Exchange& exchange_;
   Forwarder& timer_;
   std::optional<keyspace::ChangeBatch> batch_;  ///< It waits for memory.

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "api/problem.h"
 #include "base/limits.h"
 #include "keyspace/watch/watches.h"
 
@@ -15,13 +16,44 @@ namespace multiraft::rest {
 inline constexpr size_t kPositionBytesMax = limits::kHttpHeaderBytesMax - 2 * limits::kKiB;
 /// No more ranges can fit into that, however short their borders are.
 inline constexpr size_t kPositionRangesMax = kPositionBytesMax / 4;
+/// The limits for a client that sends the id back in a body.
+inline constexpr size_t kLongPositionBytesMax = 4 * limits::kMiB;
+inline constexpr size_t kLongPositionRangesMax = 65'536;
 
 /// "17.bQ.25": revisions, with the borders between them in base64; or, for many ranges, a shorter
 /// form that begins with "~". Never a plain number: clients take that for the index of one range.
 std::string position_text(const keyspace::WatchPosition& position);
-/// Also accepts a plain number. nullopt unless it is a position for the keys in [start, end).
+/// Also accepts a plain number, and the suffix of a span. nullopt unless it is a position for the
+/// keys in [start, end).
 std::optional<keyspace::WatchPosition> parse_position(std::string_view text,
                                                       const std::string& start,
                                                       const std::string& end);
+/// What a parsed position counts in a memory budget.
+size_t memory_bytes_of(const keyspace::WatchPosition& position);
+
+/// The parts of an id that a client has sent. They point into it.
+struct EventId {
+  std::string_view history{};   ///< Empty if the id names none.
+  std::string_view position{};  ///< For parse_position().
+  bool names_span = false;      ///< parse_position() accepts it only for the span that it is from.
+};
+/// nullopt if a part is empty.
+std::optional<EventId> split_id(std::string_view id);
+/// The beginning of an id that names this history.
+std::string history_prefix(std::string_view history);
+
+/// How the positions of a stream or a snapshot are written.
+struct IdFormat {
+  std::string prefix{};  ///< A history_prefix(), or empty.
+  std::string suffix{};  ///< Names the span, or is empty.
+  bool is_long = false;  ///< The ids need not fit into a header.
+
+  /// For snapshots and watches with checkpoints. The caller adds the prefix.
+  static IdFormat of_span(const std::string& start, const std::string& end);
+  /// nullopt if the client could not send the id back.
+  std::optional<std::string> id_of(const keyspace::WatchPosition& position) const;
+  /// The error for that case.
+  api::Problem too_long() const;
+};
 
 }  // namespace multiraft::rest

@@ -53,5 +53,48 @@ TEST(WatchPosition, OfAThousandRanges_FitsIntoAHeader) {
   EXPECT_EQ(parse_position(text, position.begin()->first, ""), position);
 }
 
+TEST(WatchPosition, WithASpan_HasTheDocumentedText_AndFitsNoOtherSpan) {
+  IdFormat format = IdFormat::of_span("a", "x");
+  format.prefix = history_prefix("f00d");
+  const WatchPosition position{{"a", kv::Revision(17)}, {"m", kv::Revision(25)}};
+  EXPECT_EQ(format.id_of(position), "f00d:17.bQ.25@t4BarQ");
+  const EventId id = split_id("f00d:17.bQ.25@t4BarQ").value();
+  EXPECT_EQ(id.history, "f00d");
+  EXPECT_TRUE(id.names_span);
+  EXPECT_EQ(parse_position(id.position, "a", "x"), position);
+  EXPECT_FALSE(parse_position(id.position, "a", ""));
+  EXPECT_FALSE(parse_position(id.position, "", "x"));
+  EXPECT_FALSE(parse_position("17.bQ.25@", "a", "x"));
+  EXPECT_FALSE(split_id(":17"));
+  EXPECT_FALSE(split_id("f00d:"));
+}
+
+TEST(WatchPosition, OfASingleKey_ComesBackEqual) {
+  const std::string end("a\0", 2);
+  const WatchPosition position{{"a", kv::Revision(17)}};
+  EXPECT_EQ(parse_position(IdFormat::of_span("a", end).id_of(position).value(), "a", end),
+            position);
+}
+
+TEST(WatchPosition, OfTenThousandRanges_FitsOnlyIntoABody) {
+  WatchPosition position{{"", kv::Revision(1)}};
+  for (uint64_t i = 0; i < 10'000; ++i) {
+    position[std::to_string(i * 7'919) + std::string(200, 'k')] = kv::Revision(UINT64_MAX - i);
+  }
+  EXPECT_FALSE(IdFormat().id_of(position));
+  EXPECT_EQ(parse_position(IdFormat::of_span("", "").id_of(position).value(), "", ""), position);
+}
+
+TEST(WatchPosition, ShortTextForAHugePosition_IsNeitherWrittenNorParsed) {
+  WatchPosition position{{"", kv::Revision(1)}};
+  for (uint64_t i = 0; i < 5'000; ++i) {
+    position[std::string(4'000, 'k') + std::to_string(10'000 + i)] = kv::Revision(1);
+  }
+  const std::string text = position_text(position);
+  ASSERT_LT(text.size(), 64 * limits::kKiB);
+  EXPECT_FALSE(parse_position(text, "", ""));
+  EXPECT_FALSE(IdFormat::of_span("", "").id_of(position));
+}
+
 }  // namespace
 }  // namespace multiraft::rest

@@ -2,9 +2,11 @@
 
 #include <utility>
 
+#include "api/json_body.h"
 #include "api/text.h"
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "rest/answers.h"
 #include "rest/key_bounds.h"
 #include "rest/request_state.h"
 #include "rest/watch/position_text.h"
@@ -13,8 +15,7 @@
 namespace multiraft::rest {
 namespace {
 
-/// Follows the name of the history in an id. No position contains it.
-constexpr char kHistoryEnd = ':';
+constexpr int64_t kCheckpointNsMax = 86'400 * env::kSecond;
 
 std::string take_watch(const api::Query& query, service::WatchRequest& request) {
   std::optional<std::string> key, prefix;
@@ -42,23 +43,34 @@ std::string take_watch(const api::Query& query, service::WatchRequest& request) 
   return query.take_flag("confirm", request.confirm);
 }
 
+std::string take_checkpoint(const api::Query& query, const service::WatchRequest& request,
+                            int64_t& interval_ns) {
+  const std::string* text = query.find("checkpoint");
+  if (text == nullptr) return {};
+  interval_ns = api::parse_duration(*text).value_or(0);
+  if (interval_ns < keyspace::kCheckpointNsMin || interval_ns > kCheckpointNsMax) {
+    return "\"checkpoint\" must be a time from 100ms to 24h, such as 5s";
+  }
+  if (request.from || request.confirm) {
+    return "\"checkpoint\" cannot be combined with \"from_index\" or \"confirm\": start at the "
+           "position of a snapshot or a checkpoint instead";
+  }
+  return {};
+}
+
 void refuse_watch(http::Exchange& exchange, const api::Problem& problem) {
   fill_problem(exchange, problem);
   exchange.finish();
 }
 
-api::Problem not_an_event_id() {
-  return api::bad_request("Last-Event-ID is not the id of an event");
+api::Problem not_an_event_id(const Call& call) {
+  return api::bad_request(
+      std::string(call.head.last_event_id.empty() ? "\"position\"" : "Last-Event-ID") +
+      " is not the id of an event for these keys: a position belongs to the keys of the watch or "
+      "the snapshot that it came from");
 }
 
-api::Problem position_too_long() {
-  return api::cross_range(
-      "the keys are in so many ranges that the position of the watch would not fit into the " +
-      std::to_string(kPositionBytesMax) +
-      " bytes of a Last-Event-ID: divide the keys with \"start\" and \"end\"");
-}
-
-api::Problem watch_problem(service::Error error, bool is_one_range) {
+api::Problem watch_problem(service::Error error, bool is_one_range, const IdFormat& ids) {
   if (error.reason == keyspace::kCompacted) {
     api::Problem problem = api::history_compacted();
     if (!is_one_range) {
@@ -66,10 +78,15 @@ api::Problem watch_problem(service::Error error, bool is_one_range) {
           "no member has the changes after this position any more, or it comes from another "
           "history: start a watch without Last-Event-ID, and then read the keys again";
     }
+    if (!ids.suffix.empty()) {
+      problem.detail =
+          "no feed has kept the changes after this position, or it comes from another history: "
+          "restart the feed, read the keys at a new snapshot, and watch from its position";
+    }
     return problem;
   }
   if (error.reason == keyspace::kTooManyRanges) {
-    if (!is_one_range) return position_too_long();
+    if (!is_one_range) return ids.too_long();
     error = {StatusCode::kUnavailable,
              "the range has just been split: try again",
              {},
@@ -95,16 +112,15 @@ bool WatchHandler::take_request(Call& call, service::WatchRequest& request, Hist
   }
   state_of(*call.exchange).wants_heartbeats = call.head.wants_heartbeats;
   history.group = call.path.has_group ? call.path.group : kFirstRangeGroup;
-  // A client that reconnects repeats its request and sends the last event that it has received.
-  last_id = call.head.last_event_id;
   if (!last_id.empty() || request.from) history.named = call.head.history;
-  const size_t end = last_id.find(kHistoryEnd);
-  if (end == std::string_view::npos) return true;
-  history.named = last_id.substr(0, end);
-  last_id.remove_prefix(end + 1);
-  if (!history.named.empty() && !last_id.empty()) return true;
-  refuse_watch(*call.exchange, not_an_event_id());
-  return false;
+  const std::optional<EventId> id = split_id(last_id);
+  if (!id) {
+    refuse_watch(*call.exchange, not_an_event_id(call));
+    return false;
+  }
+  if (!id->history.empty()) history.named = id->history;
+  last_id = id->position;
+  return true;
 }
 
 std::optional<std::string> WatchHandler::confirm_history(http::Exchange& exchange,
@@ -122,16 +138,16 @@ std::optional<std::string> WatchHandler::confirm_history(http::Exchange& exchang
     return std::nullopt;
   }
   if (!name.empty()) exchange.response.add_header("Multiraft-History", name);
-  return history.in_ids ? name + kHistoryEnd : std::string();
+  return history.in_ids ? history_prefix(name) : std::string();
 }
 
 void WatchHandler::group(Call& call) {
   service::WatchRequest request;
   History history;
-  std::string_view last_id;
+  std::string_view last_id = call.head.last_event_id;
   if (!take_request(call, request, history, last_id)) return;
   if (!last_id.empty() && !api::parse_number(last_id, request.from.emplace().value)) {
-    return refuse_watch(*call.exchange, not_an_event_id());
+    return refuse_watch(*call.exchange, not_an_event_id(call));
   }
   watch_replica(call, call.path.group, std::move(request), std::move(history));
 }
@@ -140,9 +156,22 @@ void WatchHandler::keys(Call& call) {
   http::Exchange& exchange = *call.exchange;
   service::WatchRequest request;
   History history;
-  std::string_view last_id;
+  std::string posted;
+  if (call.head.method == http::Method::kPost) {
+    std::string wrong = api::parse_position_body(call.body, posted);
+    if (!wrong.empty()) return send_problem(exchange, std::move(wrong));
+  }
+  // A client that reconnects repeats its request and sends the last event that it has received.
+  std::string_view last_id = call.head.last_event_id.empty() ? posted : call.head.last_event_id;
   if (!take_request(call, request, history, last_id)) return;
   keyspace::WatchSpec spec{request.key, request.keys_end(), {}, kPositionRangesMax, {}};
+  if (std::string wrong = take_checkpoint(call.query, request, spec.checkpoint_ns);
+      !wrong.empty()) {
+    return send_problem(exchange, std::move(wrong));
+  }
+  if (spec.checkpoint_ns > 0 || call.head.method == http::Method::kPost) {
+    spec.ranges_max = kLongPositionRangesMax;
+  }
   // Before the lookup below, whose result shows in the answer.
   const auth::Interval watched{auth::Role::kReader, spec.start, spec.end};
   if (const service::Refusal refusal = service::authorize(call.caller, kFirstRangeGroup, watched)) {
@@ -150,9 +179,17 @@ void WatchHandler::keys(Call& call) {
   }
   if (!last_id.empty()) {
     auto last = parse_position(last_id, spec.start, spec.end);
-    if (!last) return refuse_watch(exchange, not_an_event_id());
+    if (!last) return refuse_watch(exchange, not_an_event_id(call));
     spec.from = std::move(*last);
     request.from = spec.from.begin()->second;
+    if (!hold_bytes(exchange, memory_bytes_of(spec.from))) return;
+  }
+  if (spec.checkpoint_ns > 0) {
+    history.in_ids = true;
+    // A checkpoint needs the leaders of all ranges, even if the client accepts redirects.
+    call.caller.forwarded = false;
+    return watch_anywhere(std::move(call.exchange), call.caller, std::move(spec),
+                          MergedStream::Form::kCheckpoints, std::move(history));
   }
   const std::optional<service::KeyRange> range = service_.ranges().find(spec.start);
   if (!range) return refuse_watch(exchange, api::no_owner());
@@ -170,7 +207,8 @@ void WatchHandler::keys(Call& call) {
             "\"from_index\" and \"confirm\" are for keys of one range. For several, start the "
             "watch without them and then read the keys; Last-Event-ID continues it"));
   }
-  watch_anywhere(std::move(call.exchange), call.caller, std::move(spec), std::move(history));
+  watch_anywhere(std::move(call.exchange), call.caller, std::move(spec),
+                 MergedStream::Form::kRanges, std::move(history));
 }
 
 void WatchHandler::watch_replica(Call& call, GroupId group, service::WatchRequest request,
@@ -197,7 +235,8 @@ void WatchHandler::watch_replica(Call& call, GroupId group, service::WatchReques
                                 reply.error().code == StatusCode::kUnavailable;
         const bool is_closed = !reply.is_ok() && reply.error().reason == service::kRestoring;
         if (is_elsewhere && asks_others && !is_closed) {
-          return watch_anywhere(std::move(exchange), caller, std::move(spec), std::move(history));
+          return watch_anywhere(std::move(exchange), caller, std::move(spec),
+                                MergedStream::Form::kOneRange, std::move(history));
         }
         add_position(*exchange, reply.position);
         if (!reply.is_ok()) {
@@ -216,27 +255,32 @@ void WatchHandler::watch_replica(Call& call, GroupId group, service::WatchReques
 }
 
 void WatchHandler::watch_anywhere(http::ExchangePtr exchange, const Caller& caller,
-                                  keyspace::WatchSpec spec, History history) {
-  const bool is_one_range = spec.ranges_max == 1;
+                                  keyspace::WatchSpec spec, MergedStream::Form form,
+                                  History history) {
+  IdFormat ids{.is_long = spec.ranges_max == kLongPositionRangesMax};
+  if (form == MergedStream::Form::kCheckpoints) ids = IdFormat::of_span(spec.start, spec.end);
   const bool is_new = spec.from.empty();
   Task wake = resumer_of(*exchange);
   watches_.open(
       caller, std::move(spec), std::move(wake),
-      [this, is_one_range, is_new, history = std::move(history), exchange = std::move(exchange)](
+      [this, form, is_new, ids = std::move(ids), history = std::move(history),
+       exchange = std::move(exchange)](
           keyspace::Routed<std::unique_ptr<keyspace::ChangeStream>> reply) mutable {
         if (exchange->is_abandoned()) return;
         if (!reply.is_ok()) {
+          const bool is_one_range = form == MergedStream::Form::kOneRange;
           if (!is_one_range) add_range(*exchange, reply.range);
-          return refuse_watch(*exchange, watch_problem(reply.error(), is_one_range));
+          return refuse_watch(*exchange, watch_problem(reply.error(), is_one_range, ids));
         }
-        if (position_text(reply.value()->position()).size() > kPositionBytesMax) {
-          return refuse_watch(*exchange, position_too_long());
+        std::optional<std::string> id_prefix = confirm_history(*exchange, history);
+        if (!id_prefix) return exchange->finish();
+        ids.prefix = std::move(*id_prefix);
+        if (form != MergedStream::Form::kOneRange && !ids.id_of(reply.value()->position())) {
+          return refuse_watch(*exchange, ids.too_long());
         }
-        if (std::optional<std::string> id_prefix = confirm_history(*exchange, history)) {
-          send_events(*exchange, std::make_unique<MergedStream>(
-                                     std::get<0>(std::move(reply.result)), is_one_range, is_new,
-                                     std::move(*id_prefix), *exchange, forwarder_));
-        }
+        send_events(*exchange,
+                    std::make_unique<MergedStream>(std::get<0>(std::move(reply.result)), form,
+                                                   std::move(ids), is_new, *exchange, forwarder_));
         exchange->finish();
       });
 }

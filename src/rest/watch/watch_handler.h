@@ -36,8 +36,8 @@ class WatchHandler {
     bool in_ids = false;  ///< The ids of events begin with the name.
   };
 
-  /// Reads the query. If it is wrong, answers and returns false. `last_id` gets Last-Event-ID
-  /// without its history.
+  /// Reads the query. If it is wrong, answers and returns false. `last_id` is the id of the event
+  /// after which the client continues, or empty. It loses its history.
   static bool take_request(Call& call, service::WatchRequest& request, History& history,
                            std::string_view& last_id);
   /// Call it once the watch is open. Names the history in the response, and returns the prefix for
@@ -46,7 +46,7 @@ class WatchHandler {
   /// Watches the replica here, or else one on another node.
   void watch_replica(Call& call, GroupId group, service::WatchRequest request, History history);
   void watch_anywhere(http::ExchangePtr exchange, const Caller& caller, keyspace::WatchSpec spec,
-                      History history);
+                      MergedStream::Form form, History history);
 
   service::Service& service_;
   keyspace::Watches& watches_;

@@ -1,0 +1,80 @@
+#include "rest/history/requests.h"
+
+#include <utility>
+
+#include "api/text.h"
+#include "base/range_groups.h"
+#include "kv/kv_engine.h"
+#include "rest/handlers.h"
+
+namespace multiraft::rest {
+
+std::string take_span(api::SpanFields fields, KeyBounds& span) {
+  if (std::string wrong = take_bounds(std::move(fields), span); !wrong.empty()) return wrong;
+  // This also applies to a feed, because its consumer begins with a snapshot.
+  const keyspace::SnapshotId longest{UINT64_MAX, UINT64_MAX, span.start, span.end};
+  if (keyspace::snapshot_id_text(longest).size() <= kSnapshotIdBytesMax) return {};
+  return "the bounds are too long for the id of a snapshot, which contains them and may have at "
+         "most " +
+         std::to_string(kSnapshotIdBytesMax) + " bytes: choose a wider span with shorter bounds";
+}
+
+void append_span(std::string& out, const std::string& start, const std::string& end) {
+  if (end == kv::prefix_end(start)) api::append_bytes(out += ',', "prefix", start);
+  if (!start.empty()) api::append_bytes(out += ',', "start", start);
+  if (!end.empty()) api::append_bytes(out += ',', "end", end);
+}
+
+std::string take_snapshot_id(std::string_view text, keyspace::SnapshotId& id) {
+  std::optional<keyspace::SnapshotId> parsed = keyspace::parse_snapshot_id(text);
+  if (!parsed) {
+    return api::quoted_name(text) +
+           " is not the id of a snapshot: send the \"id\" that POST /v1/snapshots has returned";
+  }
+  id = std::move(*parsed);
+  return {};
+}
+
+std::string take_snapshot_parameter(const api::Query& query,
+                                    std::optional<keyspace::SnapshotId>& id) {
+  const std::string* text = query.find("snapshot");
+  if (text == nullptr) return {};
+  for (const std::string_view name : {"consistency", "max_staleness", "min_index"}) {
+    if (query.find(name) == nullptr) continue;
+    return "leave out " + api::quoted_name(name) +
+           ": a read with \"snapshot\" returns the state of that snapshot on every node";
+  }
+  return take_snapshot_id(*text, id.emplace());
+}
+
+std::string complete_bounds(const keyspace::SnapshotId& snapshot, KeyBounds& bounds) {
+  // A prefix of bytes 0xff has no end, and still selects all keys that begin with it.
+  if (bounds.is_prefix && !bounds.start.empty()) return {};
+  bounds.is_prefix = false;
+  if (bounds.start.empty()) bounds.start = snapshot.start;
+  if (bounds.end.empty()) bounds.end = snapshot.end;
+  if (bounds.end.empty() || bounds.start < bounds.end) return {};
+  return "these keys are outside of the snapshot: read within its span, or take another snapshot";
+}
+
+std::optional<std::string> keyspace_history(http::Exchange& exchange) {
+  std::string name = context_of(exchange).service.history_of(kFirstRangeGroup);
+  if (!name.empty()) return name;
+  send_problem(exchange, api::no_cluster_yet());
+  return std::nullopt;
+}
+
+void send_history_error(http::Exchange& exchange, const service::Error& error) {
+  send_problem(exchange, api::status_problem(error, NodeId(), /*retry_is_safe=*/true));
+}
+
+keyspace::Router::Done<service::Done> no_content_if_ok(http::ExchangePtr exchange) {
+  return [exchange = std::move(exchange)](const keyspace::Routed<service::Done>& reply) {
+    if (exchange->is_abandoned()) return;
+    if (reply.is_ok()) return send_no_content(*exchange);
+    add_range(*exchange, reply.range);
+    send_history_error(*exchange, reply.error());
+  };
+}
+
+}  // namespace multiraft::rest

@@ -1,0 +1,121 @@
+// The requests below /v1/snapshots. Reads at a snapshot are with the other reads.
+
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "api/json_body.h"
+#include "api/text.h"
+#include "base/coverage.h"
+#include "http/uri.h"
+#include "keyspace/history/snapshots.h"
+#include "rest/handlers.h"
+#include "rest/history/requests.h"
+#include "rest/watch/position_text.h"
+
+namespace multiraft::rest {
+namespace {
+
+std::string take_snapshot_ttl(std::optional<uint64_t> given, uint32_t& seconds) {
+  const uint64_t wanted = given.value_or(keyspace::kSnapshotTtlSecondsDefault);
+  if (wanted < 1 || wanted > keyspace::kSnapshotTtlSecondsMax) {
+    return "\"ttl\" must be a number of seconds from 1 to " +
+           std::to_string(keyspace::kSnapshotTtlSecondsMax);
+  }
+  seconds = static_cast<uint32_t>(wanted);
+  return {};
+}
+
+std::string take_snapshot_in_path(const Call& call, keyspace::SnapshotId& id) {
+  std::string text;
+  if (!http::percent_decode(call.path.name, text)) text = call.path.name;
+  return take_snapshot_id(text, id);
+}
+
+/// Returns false if the client has got an error instead.
+bool send_snapshot(http::Exchange& exchange, const keyspace::Snapshot& snapshot,
+                   std::string_view history, uint32_t ttl_seconds) {
+  IdFormat format = IdFormat::of_span(snapshot.id.start, snapshot.id.end);
+  format.prefix = history_prefix(history);
+  const std::optional<std::string> position = format.id_of(snapshot.position);
+  if (!position) {
+    send_problem(exchange, format.too_long());
+    return false;
+  }
+  const auto write = [&](TextWriter& writer) {
+    std::string& out = writer.text();
+    api::append_quoted(out += "{\"id\":", keyspace::snapshot_id_text(snapshot.id));
+    out += ',';
+    writer.append_bytes("position", *position);
+    api::append_quoted(out += ",\"time\":", api::time_text(snapshot.time.value));
+    append_span(out, snapshot.id.start, snapshot.id.end);
+    out += ",\"ttl\":" + std::to_string(ttl_seconds) + "}\n";
+  };
+  fill_charged_json(exchange, write, /*only_read=*/true);
+  const bool is_filled = exchange.response.status == 200;
+  if (is_filled) exchange.response.status = 201;
+  exchange.finish();
+  return is_filled;
+}
+
+}  // namespace
+
+void create_snapshot(Call& call) {
+  api::SnapshotBody body;
+  KeyBounds span;
+  uint32_t ttl_seconds = 0;
+  std::string wrong = api::parse_snapshot_body(call.body, body);
+  if (wrong.empty()) wrong = take_span(std::move(body.span), span);
+  if (wrong.empty()) wrong = take_snapshot_ttl(body.ttl_seconds, ttl_seconds);
+  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+  std::optional<std::string> history = keyspace_history(*call.exchange);
+  if (!history) return;
+  // A client or a proxy that gives up only closes its connection.
+  call.exchange->abandon_when_client_closes();
+  keyspace::Router& router = call.context.router;
+  auto done = [&router, ttl_seconds, history = std::move(*history),
+               exchange = std::move(call.exchange)](keyspace::Routed<keyspace::Snapshot> reply) {
+    if (!reply.is_ok()) {
+      if (exchange->is_abandoned()) return;
+      // Without its id there is no snapshot, whatever pins the attempt has left to expire.
+      service::Error error = reply.error();
+      if (error.code == StatusCode::kUnknownOutcome) error.code = StatusCode::kUnavailable;
+      add_range(*exchange, reply.range);
+      return send_history_error(*exchange, error);
+    }
+    const keyspace::Snapshot& snapshot = reply.value();
+    if (!exchange->is_abandoned() && send_snapshot(*exchange, snapshot, history, ttl_seconds)) {
+      return;
+    }
+    // Nobody knows the id, so the snapshot would count against its user's limit until it expires.
+    // The account of the request has ended, and cannot be used for this.
+    MR_COVERAGE("rest: snapshot released for a client that did not get it");
+    router.snapshots().release(router.local_caller(), snapshot.id,
+                               [](const keyspace::Routed<service::Done>&) {});
+  };
+  router.snapshots().create(call.caller, std::move(span.start), std::move(span.end), ttl_seconds,
+                            std::move(done));
+}
+
+void renew_snapshot(Call& call) {
+  keyspace::SnapshotId id;
+  std::optional<uint64_t> given;
+  uint32_t ttl_seconds = 0;
+  std::string wrong = take_snapshot_in_path(call, id);
+  if (wrong.empty()) wrong = api::parse_renewal_body(call.body, given);
+  if (wrong.empty()) wrong = take_snapshot_ttl(given, ttl_seconds);
+  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+  call.context.router.snapshots().renew(call.caller, id, ttl_seconds,
+                                        no_content_if_ok(std::move(call.exchange)));
+}
+
+void release_snapshot(Call& call) {
+  keyspace::SnapshotId id;
+  if (std::string wrong = take_snapshot_in_path(call, id); !wrong.empty()) {
+    return send_problem(*call.exchange, std::move(wrong));
+  }
+  call.context.router.snapshots().release(call.caller, id,
+                                          no_content_if_ok(std::move(call.exchange)));
+}
+
+}  // namespace multiraft::rest
