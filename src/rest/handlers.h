@@ -18,6 +18,8 @@
 
 namespace multiraft::rest {
 
+class SnapshotCuts;
+
 /// What the handlers of one worker work with. Replies of the service may come after it is gone;
 /// then the exchange is abandoned.
 struct Context {
@@ -26,6 +28,7 @@ struct Context {
   keyspace::Router& router;
   Forwarder& forwarder;
   const TrafficHistory& traffic;
+  SnapshotCuts& cuts;
   const std::function<std::string()> http_metrics;  ///< Of all workers.
   service::Service& service = router.service();
   service::Administration& admin = service.administration();

@@ -13,6 +13,8 @@
 #include "rest/handlers.h"
 #include "rest/key_bounds.h"
 #include "rest/listing.h"
+#include "rest/snapshot_cuts.h"
+#include "service/authorization.h"
 
 namespace multiraft::rest {
 namespace {
@@ -127,6 +129,33 @@ std::string cut_text(const std::vector<kv::RangeCut>& cuts) {
   return text + "]}\n";
 }
 
+/// For a cluster that is too old for snapshots.
+void cut_with_fences(keyspace::Router& router, const Caller& caller, http::ExchangePtr request) {
+  router.cut(caller, [exchange = std::move(request)](
+                         const keyspace::Routed<std::vector<kv::RangeCut>>& reply) mutable {
+    if (exchange->is_abandoned()) return;
+    if (!reply.is_ok())
+      return send_problem(*exchange, api::status_problem(reply.error(), NodeId(), true));
+    send_json(*exchange, cut_text(reply.value()));
+  });
+}
+
+void send_views(Context& context, http::Exchange& exchange, const keyspace::Snapshot& snapshot) {
+  std::vector<service::KeyRange> ranges = context.service.ranges().list("", limits::kGroupsMax);
+  // The index may lag behind a split or a merge, but the views must cover the keyspace exactly.
+  for (size_t i = 0; i < ranges.size(); ++i) {
+    if (i == 0) ranges[i].start.clear();
+    ranges[i].end = i + 1 < ranges.size() ? ranges[i + 1].start : "";
+  }
+  uint64_t view = context.cuts.keep(context.router, snapshot, ranges);
+  std::vector<kv::RangeCut> cuts;
+  cuts.reserve(ranges.size());
+  for (const service::KeyRange& range : ranges) {
+    cuts.push_back({{}, {}, range.id, context.service.node(), view++});
+  }
+  send_json(exchange, cut_text(cuts));
+}
+
 /// Adds the field "locks" to the object of a range.
 std::string with_locks(std::string text, const keyspace::LockReport& locks) {
   text.back() = ',';
@@ -186,13 +215,19 @@ void cut_ranges(Call& call) {
   const std::vector<service::KeyRange> all =
       call.context.service.ranges().list("", limits::kGroupsMax);
   if (!hold_ranges(*call.exchange, all, 16, /*has_changed=*/false)) return;
-  call.context.router.cut(
-      call.caller, [exchange = std::move(call.exchange)](
-                       const keyspace::Routed<std::vector<kv::RangeCut>>& reply) mutable {
+  if (const auto refused = service::authorize(call.caller, auth::Role::kAdmin)) {
+    return send_error(*call.exchange, *refused);
+  }
+  call.context.router.snapshots().create(
+      call.caller, "", "", SnapshotCuts::kTtlSeconds,
+      [&context = call.context, caller = call.caller, exchange = std::move(call.exchange)](
+          const keyspace::Routed<keyspace::Snapshot>& reply) mutable {
         if (exchange->is_abandoned()) return;
-        if (!reply.is_ok())
-          return send_problem(*exchange, api::status_problem(reply.error(), NodeId(), true));
-        send_json(*exchange, cut_text(reply.value()));
+        if (reply.is_ok()) return send_views(context, *exchange, reply.value());
+        if (reply.error().code == StatusCode::kUnsupported) {
+          return cut_with_fences(context.router, caller, std::move(exchange));
+        }
+        send_problem(*exchange, api::status_problem(reply.error(), NodeId(), true));
       });
 }
 

@@ -12,17 +12,21 @@
 #include "http/body_stream.h"
 #include "kv/command.h"
 #include "rest/handlers.h"
+#include "rest/history/requests.h"
 #include "rest/operation_text.h"
+#include "rest/snapshot_cuts.h"
 #include "rest/stream_relay.h"
+#include "service/authorization.h"
 
 namespace multiraft::rest {
 namespace {
 
 /// The body of GET .../backup. At most one piece waits for the client; how many clients there are
-/// at a time is the service's to limit.
+/// at a time is the service's to limit. `Source` is a service::GroupBackup or a CutBackup.
+template <class Source>
 class BackupStream final : public http::BodyStream {
  public:
-  BackupStream(const backup::StreamHeader& header, std::unique_ptr<service::GroupBackup> backup)
+  BackupStream(const backup::StreamHeader& header, std::unique_ptr<Source> backup)
       : backup_(std::move(backup)) {
     writer_.header(header, text_);
   }
@@ -46,10 +50,44 @@ class BackupStream final : public http::BodyStream {
   }
 
  private:
-  const std::unique_ptr<service::GroupBackup> backup_;
+  const std::unique_ptr<Source> backup_;
   backup::StreamWriter writer_;
   std::string text_;  ///< Not handed out yet.
 };
+
+template <class Source>
+void stream_backup(http::Exchange& exchange, const backup::StreamHeader& header,
+                   std::unique_ptr<Source> source) {
+  http::Response& response = exchange.response;
+  response.content_type = "application/octet-stream";
+  response.add_header("Multiraft-Index", header.index.value);
+  response.headers.append("Cache-Control: no-store\r\n");
+  response.stream = std::make_unique<BackupStream<Source>>(header, std::move(source));
+  exchange.finish();
+}
+
+/// Returns what is wrong, or nothing.
+std::string take_backup_snapshot(const Call& call, service::KeptView& view) {
+  std::optional<keyspace::SnapshotId> id;
+  std::string wrong = take_snapshot_parameter(call.query, id);
+  if (!wrong.empty() || !id) return wrong;
+  if (view.number != 0 || view.skips_locks) {
+    return "\"snapshot\" cannot be combined with \"view\" or \"locked\"";
+  }
+  view.snapshot = id->number;
+  const auto range = call.context.service.ranges().get(call.path.group);
+  const bool is_outside =
+      range && (range->start < id->start ||
+                (!id->end.empty() && (range->end.empty() || range->end > id->end)));
+  return is_outside ? "the snapshot does not contain all keys of this range" : "";
+}
+
+/// True if this node keeps the cuts of the view, and the caller may use them. Otherwise the service
+/// deals with the request.
+bool is_keeper(const Call& call, const service::KeptView& view) {
+  return view.node == call.context.service.node() &&
+         !service::authorize(call.caller, auth::Role::kAdmin);
+}
 
 /// Returns what is wrong, or nothing.
 std::string take_view(const api::Query& query, bool is_required, service::KeptView& view) {
@@ -72,14 +110,9 @@ Callback<void(service::Reply<service::BackupAnswer>)> then_send_backup(Call& cal
     }
     if (!reply.is_ok()) return send_error(*exchange, reply.error(), reply.position.leader);
     auto& answer = std::get<service::BackupAnswer>(reply.result);
-    http::Response& response = exchange->response;
-    response.content_type = "application/octet-stream";
-    response.add_header("Multiraft-Index", answer.index.value);
-    response.headers.append("Cache-Control: no-store\r\n");
-    response.stream = std::make_unique<BackupStream>(
-        backup::StreamHeader{answer.cluster, answer.group, answer.index, answer.term, answer.store},
-        std::move(answer.backup));
-    exchange->finish();
+    stream_backup(*exchange,
+                  {answer.cluster, answer.group, answer.index, answer.term, answer.store},
+                  std::move(answer.backup));
   };
 }
 
@@ -90,9 +123,20 @@ void send_backup(Call& call) {
     view.skips_locks = true;
     if (*locked != "skip") wrong = "\"locked\" must be skip";
   }
+  if (wrong.empty()) wrong = take_backup_snapshot(call, view);
   if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
   // The exchange owns the stream that owns the backup, so it is there whenever that wakes it.
   Task wake = [stream = &*call.exchange] { stream->resume(); };
+  Context& context = call.context;
+  if (auto kept = is_keeper(call, view)
+                      ? context.cuts.take(context.router, call.path.group, view.number)
+                      : std::nullopt) {
+    const backup::StreamHeader header{
+        context.service.cluster(), call.path.group, kept->position.index, kept->position.term, {}};
+    return stream_backup(*call.exchange, header,
+                         std::make_unique<CutBackup>(context.cuts, context.router, std::move(*kept),
+                                                     std::move(wake)));
+  }
   call.context.admin.backup(call.caller, call.path.group, view, std::move(wake),
                             then_send_backup(call));
 }
@@ -101,6 +145,10 @@ void renew_cut(Call& call) {
   service::KeptView view;
   if (std::string wrong = take_view(call.query, /*is_required=*/true, view); !wrong.empty()) {
     return send_problem(*call.exchange, std::move(wrong));
+  }
+  if (is_keeper(call, view) &&
+      call.context.cuts.renew(call.context.router, call.path.group, view.number)) {
+    return send_no_content(*call.exchange);
   }
   const auto error = call.context.admin.renew_cut(call.caller, call.path.group, view);
   if (!error) return send_no_content(*call.exchange);

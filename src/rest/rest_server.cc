@@ -8,6 +8,7 @@
 #include "keyspace/watch/watches.h"
 #include "rest/forwarder.h"
 #include "rest/rest_handler.h"
+#include "rest/snapshot_cuts.h"
 
 namespace multiraft::rest {
 namespace {
@@ -43,7 +44,8 @@ class RestServerImpl final : public RestServer {
     for (size_t i = 0; i < routers_.size(); ++i) {
       const auto metrics = [this] { return render_metrics(); };
       handlers_.push_back(std::make_unique<RestHandler>(
-          Context{options_, env, *routers_[i], *forwarders_[i], *traffic_, metrics}, insecure_[i]));
+          Context{options_, env, *routers_[i], *forwarders_[i], *traffic_, cuts_, metrics},
+          insecure_[i]));
     }
   }
 
@@ -128,6 +130,7 @@ class RestServerImpl final : public RestServer {
   const RestOptions options_;
   const std::vector<keyspace::Router*> routers_;
   std::vector<Counter> insecure_;
+  SnapshotCuts cuts_;
   std::vector<std::unique_ptr<http::AccessStats>> stats_;
   std::unique_ptr<TrafficHistory> traffic_;
   std::vector<std::unique_ptr<Forwarder>> forwarders_;
