@@ -197,6 +197,29 @@ describe("an open cluster", () => {
     await eventually(async () => await page.locator(".events li").count() === 1, "one event");
   });
 
+  test("feeds show their state, lag and space", async () => {
+    await page.getByRole("link", { name: "Feeds" }).click();
+    await tab.sees("No feeds yet");
+    await node.ask("PUT", "/v1/feeds/billing", { prefix: HOSTILE });
+    await node.ask("PUT", "/v1/feeds/middle", { start: "m", end: "p" });
+    for (const fill of "ab") await put(`${HOSTILE}1`, fill.repeat(4_096));
+    await tab.sees("from m before p");
+    const row = page.getByRole("row").filter({ hasText: "billing" });
+    await row.getByText("active").waitFor();
+    await row.getByText(/^4\.\d KiB$/).waitFor();
+    await row.getByText(/^[1-9]\d* s$/).waitFor();
+
+    await page.route("**/v1/feeds", async (route) => {
+      const { feeds } = await node.ask("GET", "/v1/feeds");
+      await route.fulfill({ json: { feeds: feeds.map((feed) => ({ ...feed, state: "lost" })) } });
+    });
+    await row.getByText("lost").waitFor();
+    await tab.sees("must begin again");
+    await tab.inspect("feeds");
+    await page.unrouteAll({ behavior: "wait" });
+    for (const name of ["billing", "middle"]) await node.ask("DELETE", `/v1/feeds/${name}`);
+  });
+
   test("nodes are drained and removed", async () => {
     await tab.go("#/users");
     await tab.sees("This cluster is open");

@@ -25,9 +25,9 @@ export function Card(props: Children & { title?: string; actions?: ComponentChil
 }
 
 const TONES: Record<string, string[]> = {
-  good: ["ok", "live", "done"],
+  good: ["ok", "live", "done", "active"],
   warn: ["degraded", "suspect", "under_replicated", "draining", "leaving", "warning", "paused"],
-  bad: ["unavailable", "dead", "leaderless", "failed", "error", "offline"],
+  bad: ["unavailable", "dead", "leaderless", "failed", "error", "offline", "lost"],
   busy: ["running", "leader"],
 };
 
