@@ -130,12 +130,7 @@ void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView vi
     on(executor_, [this, group, place = std::move(place), wake = std::move(wake),
                    store = std::move(store), done = std::move(done), reader = std::move(reader),
                    term = permit.term, leader = permit.leader]() mutable {
-      if (kv::is_pin_missing(reader.status())) {
-        return done({Error{StatusCode::kNotFound,
-                           "range " + to_string(group) + " no longer has the snapshot",
-                           {},
-                           kSnapshotExpired}});
-      }
+      if (kv::is_pin_missing(reader.status())) return done({snapshot_expired()});
       if (!reader) {
         return finder_.refuse(GroupFinder::kGroup, group, reader.status(), std::move(done));
       }
