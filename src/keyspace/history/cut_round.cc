@@ -26,8 +26,11 @@ class Gathering {
     const bool has_news = !reports.empty();
     std::ranges::move(reports, std::back_inserter(reports_));
     if (--open_ > 0 && !(has_news && is_enough_ && is_enough_(reports_))) return;
+    end();
+  }
+  void end() {
     is_enough_ = nullptr;
-    std::exchange(done_, nullptr)(std::move(reports_));
+    if (done_) std::exchange(done_, nullptr)(std::move(reports_));
   }
 
  private:
@@ -101,8 +104,10 @@ void run_cut_round(RangeCaller& ranges, const service::CutRequest& request, Rang
     const bool is_here = each.first == ranges.service.node();
     return ranges.is_stopped() || (is_here ? here == nullptr : ranges.peers.is_silent(each.first));
   });
-  if (nodes.empty()) return ranges.later(0, [done = std::move(done)]() mutable { done({}); });
   const auto all = std::make_shared<Gathering>(nodes.size(), std::move(is_enough), std::move(done));
+  // This also ends the round if the router stops, or another worker of this node hangs.
+  const int64_t timeout_ns = request.hold_ns + kCutRoundTripNs;
+  ranges.later(nodes.empty() ? 0 : timeout_ns, [all] { all->end(); });
   for (auto& node : nodes) {
     service::CutRequest part = request;
     part.ranges = std::move(node.second);
@@ -110,7 +115,7 @@ void run_cut_round(RangeCaller& ranges, const service::CutRequest& request, Rang
       here->take_part(std::move(part), [all](RangeReports own) { all->take(std::move(own)); });
       continue;
     }
-    ranges.peers.ask(node.first, encode_cut_request(part), request.hold_ns + kCutRoundTripNs,
+    ranges.peers.ask(node.first, encode_cut_request(part), timeout_ns,
                      [all](const Result<SharedBytes>& answer) {
                        std::optional<RangeReports> reports;
                        if (answer) reports = decode_cut_reports(answer->view());

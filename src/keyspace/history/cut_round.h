@@ -30,7 +30,7 @@ std::optional<std::string> first_gap(const std::vector<const service::RangeRepor
                                      const std::string& start, const std::string& end);
 
 /// `done` gets the reports once all nodes have responded or failed, or as soon as `is_enough` holds
-/// for them. It comes once, after this returns. The ranges of `request` must be empty.
+/// for them. It comes once. The ranges of `request` must be empty.
 void run_cut_round(RangeCaller& ranges, const service::CutRequest& request, RangesByNode nodes,
                    Callback<bool(const RangeReports&)> is_enough,
                    Callback<void(RangeReports)> done);
