@@ -15,5 +15,6 @@ mr_module(keyspace
 
 mr_test(keyspace_test
   SOURCES range_codec_test.cc router_test.cc watch/poll_messages_test.cc watch/watches_test.cc
+          history/cut_messages_test.cc
   DEPS mr_keyspace mr_rest_testing mr_env_sim)
 mr_test(keyspace_txn_test SOURCES txn/model_test.cc DEPS mr_keyspace mr_kv_testing mr_env_sim)

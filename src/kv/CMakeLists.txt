@@ -60,3 +60,5 @@ mr_test(kv_levels_test SOURCES rocks/level0_compactor_test.cc DEPS mr_kv_testing
 
 mr_test(kv_txn_test SOURCES txn/formats_test.cc txn/steps_test.cc apply_cost_test.cc
   counter_test.cc txn/scan_backup_test.cc DEPS mr_kv_testing)
+
+mr_test(kv_pins_test SOURCES pins/pins_test.cc DEPS mr_kv_testing)

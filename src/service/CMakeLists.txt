@@ -30,7 +30,8 @@ mr_test(health_test SOURCES health/health_test.cc health/zones_test.cc DEPS mr_s
 
 mr_test(lock_queue_test SOURCES txn/lock_queue_test.cc DEPS mr_service mr_kv_testing mr_env_sim)
 
-mr_test(kept_views_test SOURCES txn/kept_views_test.cc DEPS mr_service mr_env_sim)
+mr_test(kept_views_test SOURCES txn/kept_views_test.cc history/write_holds_test.cc
+  DEPS mr_service mr_env_sim)
 
 mr_test(admitted_write_test SOURCES admitted_write_test.cc DEPS mr_service mr_host_testing)
 

@@ -1,0 +1,21 @@
+// A round of a cut or its reports, if they are accepted, are encoded to the same bytes.
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+
+#include "base/assert.h"
+#include "keyspace/history/cut_messages.h"
+
+using namespace multiraft;
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  const std::string_view bytes(reinterpret_cast<const char*>(data), size);
+  if (const auto request = keyspace::decode_cut_request(bytes)) {
+    MR_ASSERT(keyspace::encode_cut_request(*request).view() == bytes);
+  }
+  if (const auto reports = keyspace::decode_cut_reports(bytes)) {
+    MR_ASSERT(keyspace::encode_cut_reports(*reports).view() == bytes);
+  }
+  return 0;
+}
