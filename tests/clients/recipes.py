@@ -5,8 +5,13 @@ import re
 import types
 from typing import Any
 
+
+def blocks_of(page: pathlib.Path) -> list[str]:
+    return re.findall(r"^```python\n(.*?)^```$", page.read_text(), re.M | re.S)
+
+
 PAGE = pathlib.Path(__file__).resolve().parents[2] / "docs/use/recipes.md"
-BLOCKS: list[str] = re.findall(r"^```python\n(.*?)^```$", PAGE.read_text(), re.M | re.S)
+BLOCKS = blocks_of(PAGE)
 # A module starts with a comment that names its file.
 MODULES = {name[1]: block for block in BLOCKS if (name := re.match(r"# (\w+)\.py\n", block))}
 EXAMPLES = [block for block in BLOCKS if block not in MODULES.values()]

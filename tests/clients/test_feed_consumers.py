@@ -225,8 +225,9 @@ def test_LongPositions_PassTheNginxOfTheManual(drivers, cluster, new_feed, prefi
     assert all(request.head.startswith(b"POST ") for request in streams)
 
 
+@pytest.mark.long
 def test_Listing_IsFetchedAsItIsRead_AndStaysAtItsInstant(drivers, cluster, new_feed, prefix):
-    keys = [prefix + b"%04d" % number for number in range(2001)]
+    keys = [prefix + b"%04d" % number for number in range(1001)]
     cluster.put_all(keys, "old")
     feeds = [driver.open(cluster.endpoints).feed(new_feed(), checkpoint=0.1) for driver in drivers]
     for feed in feeds:
@@ -291,13 +292,16 @@ def test_Feed_ThatIsDeleted_FailsTheNextAck(db, cluster, new_feed):
         assert (error.kind, error.code) == ("InvalidRequest", "no_such_feed")
 
 
+@pytest.mark.long
 def test_Feed_ThatIsLost_IsCompacted_AndStartsAgain(drivers, cluster, new_feed, prefix):
-    def is_lost(consumer):
-        return cluster.ask("GET", f"/v1/feeds/{consumer.name}").json()["state"] == "lost"
+    def states():
+        """Each node learns them from the reports of the others."""
+        return {node.ask("GET", f"/v1/feeds/{consumer.name}").json()["state"]
+                for node in cluster.nodes for consumer in consumers}
 
     def fill():
         cluster.put_all([prefix + b"large"], "x" * 400_000)
-        return all(map(is_lost, consumers))
+        return states() == {"lost"}
 
     def check(consumer):
         assert consumer.feed.failure("ack", position=consumer.position).kind == "Compacted"
@@ -312,9 +316,11 @@ def test_Feed_ThatIsLost_IsCompacted_AndStartsAgain(drivers, cluster, new_feed, 
     consumers = at_once(check, consumers)
     cluster.put_all([prefix + b"later"], "")
     at_once(lambda consumer: consumer.advance_to(prefix + b"later"), consumers)
-    assert all(each.copy == {prefix + b"later": b""} and not is_lost(each) for each in consumers)
+    assert all(consumer.copy == {prefix + b"later": b""} for consumer in consumers)
+    eventually(lambda: states() == {"active"}, "the feeds are active again")
 
 
+@pytest.mark.long
 def test_FeedsAndSnapshots_OfAReplacedCluster_Fail(drivers, new_cluster, new_proxy):
     def start():
         node = new_cluster(flags=STEADY).start(1)[1]

@@ -55,11 +55,21 @@ def ids_in(txn, *cities, **page):
 
 
 @pytest.mark.smoke
-def test_Examples_PrintWhatThePageSays(run_program):
+def test_Examples_PrintWhatThePageSays(node, run_program):
+    assert node.ask("PUT", "/v1/feeds/stock", {"prefix": "stock/"}).status == 200
     assert len(recipes.EXAMPLES) == len(recipes.MODULES)
     for code in recipes.EXAMPLES:
         done = run_program(code)
         assert (done.returncode, done.stdout.splitlines()) == (0, re.findall("# prints (.*)", code))
+
+
+@pytest.mark.parametrize("page", ["snapshots.md", "feeds.md"])
+def test_Examples_OfOtherPages_PrintWhatTheySay(node, db, run_program, page):
+    db.delete_prefix("orders/")
+    assert node.ask("PUT", "/v1/feeds/billing", {"prefix": "orders/"}).status == 200
+    [code] = recipes.blocks_of(recipes.PAGE.with_name(page))
+    done = run_program(code)
+    assert (done.returncode, done.stdout.splitlines()) == (0, re.findall("# prints (.*)", code))
 
 
 def test_Email_HasOneOwner_UntilThatOneGivesItUp(db):

@@ -73,6 +73,13 @@ def test_Scan_OfSeveralPages_SurvivesLostResponses(db, cluster, prefix):
         assert found == sorted(keys[1:-1], reverse=reverse)
 
 
+def test_Snapshot_OfTheLongestPrefix_CanBeScanned(db, prefix):
+    longest = prefix.ljust(4096, b"x")
+    db.put(longest, b"")
+    snapshot, _ = db.snapshot(prefix=longest)
+    assert (snapshot.count(), snapshot.scan()) == (1, [snapshot.get(longest)])
+
+
 def test_Mistakes_AreRefusedWithoutARequest(db, cluster, prefix):
     snapshot, _ = db.snapshot(prefix=prefix + b"m")
     cluster.plan.requests.clear()
@@ -119,6 +126,7 @@ def test_Snapshot_ThatTheClusterHasDropped_IsExpired(db, cluster, prefix):
     snapshot.release()
 
 
+@pytest.mark.long
 def test_Renewals_ContinueAfterAFailure_AndEndAfterA410(drivers, cluster, new_proxy, prefix):
     def check(driver):
         def renewals():
