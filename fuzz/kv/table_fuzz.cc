@@ -4,13 +4,16 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/assert.h"
+#include "base/bytes.h"
 #include "fuzz/input.h"
 #include "kv/idempotency.h"
 #include "kv/outcome.h"
 #include "kv/rocks/idempotency_rows.h"
 #include "kv/rocks/rocks_keys.h"
+#include "kv/rocks/token_table.h"
 #include "kv/rocks/tombstone_spans.h"
 #include "kv/stored_value.h"
 #include "kv/txn/txn_rows.h"
@@ -47,6 +50,16 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     kv::encode_index_head(*head, again);
     const auto twice = kv::decode_index_head(again);
     MR_ASSERT(twice && twice->end() == head->end() && twice->last_page == head->last_page);
+  }
+  kv::IndexHead owner;
+  owner.begin = size;
+  owner.table_end = ByteReader(bytes).u64();
+  if (const auto row = kv::TokenTableRow::decode(bytes, owner)) {
+    std::vector<kv::HashedPlace> hashes;
+    row->append_to(hashes);
+    for (const kv::HashedPlace hashed : hashes) {
+      for (const kv::EntryPlace place : row->find(hashed.hash)) MR_ASSERT(place >= owner.begin);
+    }
   }
   if (const auto number = kv::decode_index_number(bytes)) {
     MR_ASSERT(kv::decode_index_number(kv::encode_index_number(*number)) == number);

@@ -18,7 +18,7 @@ mr_module(kv
           rocks/garbage_survey.cc rocks/tablet_times.cc rocks/tombstone_spans.cc
           counter.cc idempotency_horizon.cc idempotency_keeper.cc stamp.cc
           memory/idempotency_table.cc rocks/idempotency_disk.cc rocks/idempotency_rows.cc
-          rocks/rocks_idempotency.cc rocks/token_hashes.cc
+          rocks/rocks_idempotency.cc rocks/token_hashes.cc rocks/token_table.cc
           txn/backup_reader.cc txn/step.cc txn/step_runner.cc txn/txn_rows.cc txn/txn_table.cc
           transaction_limits.cc transaction_reads.cc txn/dry_run.cc rocks/rocks_counts.cc
           rocks/sorted_keys.cc rocks/sorted_runs.cc rocks/staged_tables.cc

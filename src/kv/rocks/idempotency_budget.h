@@ -13,23 +13,40 @@
 
 namespace multiraft::kv {
 
-/// Nothing is ever evicted: a token that finds no room gets a row in the database instead. Hashes
-/// that are not loaded yet count too, so the limit also bounds the work after a restart.
-/// Thread-safe. Threads that ask at the same time may together exceed the limit a little.
+/// What one group counts for.
+struct IdempotencyUse {
+  uint64_t tokens = 0;
+  uint64_t buffered = 0;  ///< Also if not loaded yet, so that the work after a restart is limited.
+  uint64_t filter_bytes = 0;
+};
+
+/// Nothing is ever evicted. With more tokens, groups write their tables more often, and make their
+/// filters smaller when they do. Thread-safe. Threads that ask at the same time may together exceed
+/// the limit a little.
 class IdempotencyBudget {
  public:
   explicit IdempotencyBudget(size_t bytes_max)
-      : tokens_max_(limit_of("hashed tokens", bytes_max / TokenHashes::kBytesPerToken, 0)) {}
+      : bytes_max_(limit_of("idempotency memory", bytes_max, 0)) {}
 
-  /// True if a group that hashes its tokens may continue.
-  bool has_room() const { return tokens() < tokens_max_; }
-  /// True if a group may begin with this many. A quarter is left for the others to grow.
-  bool has_ample_room(uint64_t added) const {
-    return tokens() + added <= tokens_max_ - tokens_max_ / 4;
+  /// A group with this many tokens writes its table again when its buffer has so many.
+  uint64_t buffered_max(uint64_t tokens) const {
+    const uint64_t used = buffered_bytes();
+    const uint64_t parts = used < bytes_max_ / 8 ? 2 : used < bytes_max_ / 8 * 3 ? 16 : 64;
+    const uint64_t counted = std::max<uint64_t>(tokens, limit_of("tokens per table", kTokensMin));
+    return (counted + parts - 1) / parts;
   }
-  /// A group has `now` hashed tokens instead of `before`.
-  void change(uint64_t before, uint64_t now) {
-    if (before != now) tokens_.fetch_add(now - before, std::memory_order_relaxed);
+  /// The limit for a new filter of this many tokens, which replaces one of `former_bytes`. The
+  /// shares of all tokens are half of the budget. Another eighth is for idle groups, whose filters
+  /// date from a time with larger shares.
+  uint64_t filter_bytes_max(uint64_t tokens, uint64_t former_bytes) const {
+    const uint64_t share = bytes_max_ / 2 * tokens / std::max({load(tokens_), tokens, uint64_t{1}});
+    const uint64_t limit = bytes_max_ / 8 * 5 + former_bytes;
+    return std::min(share, limit - std::min(limit, load(filter_bytes_)));
+  }
+  void change(const IdempotencyUse& before, const IdempotencyUse& now) {
+    add(tokens_, now.tokens - before.tokens);
+    add(buffered_, now.buffered - before.buffered);
+    add(filter_bytes_, now.filter_bytes - before.filter_bytes);
   }
 
   /// A group has remembered requests whose rows have keys of this size, the last one at `time`.
@@ -46,18 +63,28 @@ class IdempotencyBudget {
   }
 
   IdempotencyMemory memory() const {
-    return {tokens() * TokenHashes::kBytesPerToken,
+    return {buffered_bytes() + load(filter_bytes_),
             std::max(period_bytes_.load(), last_period_bytes_.load())};
   }
 
  private:
   /// What a node of 0.3.0 needs for a request, besides the key of its row.
   static constexpr uint64_t kTableBytesPerRequest = 80;
+  /// Smaller groups get the buffer of one with this many tokens.
+  static constexpr size_t kTokensMin = 2'048;
 
-  uint64_t tokens() const { return tokens_.load(std::memory_order_relaxed); }
+  static uint64_t load(const std::atomic<uint64_t>& sum) {
+    return sum.load(std::memory_order_relaxed);
+  }
+  static void add(std::atomic<uint64_t>& sum, uint64_t added) {
+    if (added != 0) sum.fetch_add(added, std::memory_order_relaxed);
+  }
+  uint64_t buffered_bytes() const { return load(buffered_) * TokenHashes::kBytesPerToken; }
 
-  const uint64_t tokens_max_;
+  const uint64_t bytes_max_;
   std::atomic<uint64_t> tokens_{0};
+  std::atomic<uint64_t> buffered_{0};
+  std::atomic<uint64_t> filter_bytes_{0};
   // For IdempotencyMemory::recent_bytes.
   std::atomic<uint64_t> period_{0};
   std::atomic<uint64_t> period_bytes_{0};

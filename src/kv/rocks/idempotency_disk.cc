@@ -1,10 +1,9 @@
 #include "kv/rocks/idempotency_disk.h"
 
+#include <absl/hash/hash.h>
 #include <rocksdb/iterator.h>
 
 #include <algorithm>
-#include <numeric>
-#include <tuple>
 #include <utility>
 
 #include "base/progress.h"
@@ -60,24 +59,44 @@ class PageReader {
   std::unique_ptr<rocksdb::Iterator> it_;
 };
 
-/// Appends the requests, and gives each token a row.
-void append_with_token_rows(std::span<const RememberedRequest> requests, IndexHead& head,
-                            IndexKeys& keys, PutIndexRow put) {
-  std::vector<size_t> by_token(requests.size());
-  std::iota(by_token.begin(), by_token.end(), size_t{0});
-  std::ranges::sort(by_token, {}, [&](size_t i) { return std::tuple(requests[i].token(), i); });
-  std::vector<bool> is_superseded(requests.size());
-  for (size_t i = 1; i < by_token.size(); ++i) {
-    const size_t older = by_token[i - 1];
-    is_superseded[older] = requests[older].token() == requests[by_token[i]].token();
+/// A ReadIndexRow for committed rows.
+class CommittedIndexRows {
+ public:
+  CommittedIndexRows(const RocksState& state, bool fills_cache) : state_(state) {
+    options_.fill_cache = fills_cache;
   }
-  std::vector<EntryPlace> places(requests.size());
-  for (size_t i = 0; i < requests.size(); ++i) {
-    places[i] = head.append(requests[i], is_superseded[i], keys, put);
+
+  Result<std::string_view> operator()(std::string_view key) const {
+    Progress::note();
+    return find_committed(state_, key, {}, options_, found_);
   }
-  for (const size_t i : by_token) {
-    if (!is_superseded[i]) put(keys.token(requests[i].token()), encode_index_number(places[i]));
+
+ private:
+  const RocksState& state_;
+  rocksdb::ReadOptions options_;
+  mutable rocksdb::PinnableSlice found_;
+};
+
+/// The hashes in the table whose requests are still remembered, in their order.
+Result<std::vector<HashedPlace>> read_token_table(GroupId group, IndexKeys& keys,
+                                                  const IndexHead& head, ReadIndexRow read) {
+  std::vector<HashedPlace> hashes;
+  hashes.reserve(head.totals.all.count);
+  for (uint64_t number = 0; number < head.table_rows; ++number) {
+    const Result<std::string_view> bytes = read(keys.table(number));
+    if (!bytes) return bytes.status();
+    const std::optional<TokenTableRow> row = TokenTableRow::decode(*bytes, head);
+    if (!row) return damaged_index(group);
+    row->append_to(hashes);
   }
+  // A request whose hash is missing would be executed again.
+  if (hashes.size() + head.buffered_count != head.totals.all.count) return damaged_index(group);
+  return hashes;
+}
+
+TokenFilter make_token_filter(const RocksState& state, std::span<const HashedPlace> hashes,
+                              size_t former_bytes) {
+  return {hashes, state.engine.idempotency_budget().filter_bytes_max(hashes.size(), former_bytes)};
 }
 
 /// Writes beside the workers' batches. A crash keeps a prefix of the database's writes, so the
@@ -124,14 +143,26 @@ Result<BuiltIndex> build_and_write_index(RocksState& state, IndexKeys& keys,
 void read_oldest_pages(const RocksState& state, IndexKeys& keys, const IndexHead& head,
                        OldestPages oldest, std::map<uint64_t, std::string>& pages) {
   PageReader reader(state, keys, head);
+  const size_t ahead_bytes_max = read_ahead_bytes(state, head);
   size_t ahead_bytes = 0;
   for (uint64_t number = page_of(oldest.place);
-       number < head.last_page_number && ahead_bytes < read_ahead_bytes(head); ++number) {
+       number < head.last_page_number && ahead_bytes < ahead_bytes_max; ++number) {
     const Result<std::string_view> page = reader.read(number);
     if (!page) return;
     if (ahead_bytes > 0 || !oldest.pass(*page)) ahead_bytes += page->size();
     pages.emplace(number, *page);
   }
+}
+
+std::vector<uint32_t> find_absent_hashes(const RocksState& state, IndexKeys& keys,
+                                         const IndexHead& head, std::vector<uint32_t> hashes) {
+  const CommittedIndexRows read(state, /*fills_cache=*/true);
+  std::erase_if(hashes, [&](uint32_t hash) {
+    const Result<std::string_view> bytes = read(keys.table(table_row_of(hash, head.table_rows)));
+    const auto row = bytes ? TokenTableRow::decode(*bytes, head) : std::nullopt;
+    return !row || !row->find(hash).empty();
+  });
+  return hashes;
 }
 
 }  // namespace
@@ -161,24 +192,41 @@ bool may_have_index(rocksdb::DB& db, IndexKeys& keys) {
   return !get_row(db, rocksdb::ReadOptions(), to_slice(keys.head()), found).IsNotFound();
 }
 
-Result<TokenHashes> read_token_hashes(const RocksState& state, IndexKeys& keys,
+Result<TokenMemory> read_token_memory(const RocksState& state, IndexKeys& keys,
                                       const IndexHead& head) {
-  TokenHashes hashes(head.hashed_count);
-  EntryPlace place = std::max(head.begin, head.hashed_begin);
+  const Result<std::vector<HashedPlace>> table =
+      read_token_table(state.group, keys, head, CommittedIndexRows(state, /*fills_cache=*/false));
+  if (!table) return table.status();
+  TokenMemory memory{TokenHashes(head.buffered_count), make_token_filter(state, *table, 0)};
+  EntryPlace place = std::max(head.begin, head.table_end);
   PageReader reader(state, keys, head);
   std::string row;
-  while (place < head.hashed_end) {
+  while (place < head.end()) {
     const uint64_t number = page_of(place);
     const Result<std::string_view> page = reader.read(number);
     if (!page) return page.status();
-    while (place < head.hashed_end && page_of(place) == number) {
+    while (place < head.end() && page_of(place) == number) {
       const std::optional<IndexEntry> entry = decode_index_entry(*page, offset_of(place), &row);
       if (!entry) return damaged_index(state.group);
-      hashes.add(entry->request.token(), place);
+      memory.buffer.add(hash_of_token(head.hash_seed, entry->request.token()), place);
       place = place_after(place, *entry);
     }
   }
-  return hashes;
+  return memory;
+}
+
+Result<NewTokenTable> merge_token_table(const RocksState& state, IndexKeys& keys,
+                                        const IndexHead& head, const TokenHashes& buffer,
+                                        size_t former_filter_bytes, ReadIndexRow read) {
+  Result<std::vector<HashedPlace>> hashes = read_token_table(state.group, keys, head, read);
+  if (!hashes) return hashes.status();
+  const auto stored = static_cast<std::ptrdiff_t>(hashes->size());
+  buffer.append_to(*hashes);
+  const auto by_hash = [](HashedPlace a, HashedPlace b) { return a.hash < b.hash; };
+  std::sort(hashes->begin() + stored, hashes->end(), by_hash);
+  std::inplace_merge(hashes->begin(), hashes->begin() + stored, hashes->end(), by_hash);
+  return NewTokenTable{encode_token_table(*hashes, head.end()),
+                       make_token_filter(state, *hashes, former_filter_bytes)};
 }
 
 Result<BuiltIndex> build_index(const RocksState& state, IndexKeys& keys, PutIndexRow put) {
@@ -188,21 +236,26 @@ Result<BuiltIndex> build_index(const RocksState& state, IndexKeys& keys, PutInde
   const std::span<const RememberedRequest> requests = loader.sort();
   IndexHead head;
   head.totals.merged_at = loader.merged_at();
-  if (!state.engine.idempotency_budget().has_ample_room(requests.size())) {
-    append_with_token_rows(requests, head, keys, put);
-    return BuiltIndex{std::move(head), TokenHashes()};
-  }
-  TokenHashes hashes(requests.size());
+  // This differs between processes, and clients cannot know it. No result depends on it.
+  head.hash_seed = static_cast<uint32_t>(absl::HashOf(state.group.value));
+  TokenHashes buffer(requests.size());
   for (const RememberedRequest& request : requests) {
-    hashes.add(request.token(), head.append(request, /*is_superseded=*/false, keys, put));
+    buffer.add(hash_of_token(head.hash_seed, request.token()), head.append(request, keys, put));
   }
-  head.hashed_count = requests.size();
-  head.hashed_end = head.end();
-  return BuiltIndex{std::move(head), std::move(hashes)};
+  if (requests.size() < state.engine.idempotency_budget().buffered_max(requests.size())) {
+    return BuiltIndex{std::move(head), {std::move(buffer), {}}};
+  }
+  Result<NewTokenTable> table = merge_token_table(state, keys, head, buffer, 0,
+                                                  CommittedIndexRows(state, /*fills_cache=*/false));
+  if (!table) return table.status();
+  for (uint64_t i = 0; i < table->rows.size(); ++i) put(keys.table(i), table->rows[i]);
+  head.set_table(table->rows.size());
+  return BuiltIndex{std::move(head), {TokenHashes(), std::move(table->filter)}};
 }
 
-size_t read_ahead_bytes(const IndexHead& head) {
-  return std::clamp<size_t>(head.hashed_count, 3 * limits::kKiB, 64 * limits::kKiB);
+size_t read_ahead_bytes(const RocksState& state, const IndexHead& head) {
+  const uint64_t buffered = state.engine.idempotency_budget().buffered_max(head.totals.all.count);
+  return std::clamp<size_t>(4 * buffered, 3 * limits::kKiB, 64 * limits::kKiB);
 }
 
 bool OldestPages::pass(std::string_view page) {
@@ -230,16 +283,25 @@ std::shared_ptr<FetchedIndex> fetch_index(RocksState& state, IndexReads reads) {
     Result<BuiltIndex> built = build_and_write_index(state, keys, reads);
     if (!built) return nullptr;
     fetched->built = reads.head = std::move(built->head);
-    fetched->hashes = std::move(built->hashes);
-  } else if (reads.loads_hashes) {
-    Result<TokenHashes> hashes = read_token_hashes(state, keys, *reads.head);
-    if (hashes) fetched->hashes = std::move(*hashes);
+    fetched->memory = std::move(built->memory);
+  } else if (reads.loads_memory) {
+    Result<TokenMemory> memory = read_token_memory(state, keys, *reads.head);
+    if (!memory) return nullptr;
+    fetched->memory = std::move(*memory);
   }
-  for (std::string& token : reads.tokens) {
-    const Result<std::string> row = read_index_row(db, state.group, keys.token(token));
-    if (row && row->empty()) fetched->tokens_without_rows.push_back(std::move(token));
+  if (reads.merges_table) {
+    Result<NewTokenTable> table = merge_token_table(
+        state, keys, *reads.head, fetched->memory ? fetched->memory->buffer : reads.buffer,
+        reads.filter_bytes, CommittedIndexRows(state, /*fills_cache=*/false));
+    if (table) fetched->table = std::move(*table);
   }
-  if (reads.head) read_oldest_pages(state, keys, *reads.head, reads.oldest, fetched->pages);
+  // A new table is in the worker's batch or in the memtable when the commands look their tokens up.
+  if (!fetched->table && !reads.hashes.empty()) {
+    fetched->absent_hashes = find_absent_hashes(state, keys, *reads.head, std::move(reads.hashes));
+  }
+  if (reads.builds || reads.reads_pages) {
+    read_oldest_pages(state, keys, *reads.head, reads.oldest, fetched->pages);
+  }
   if (!reads.horizon.empty()) (void)read_index_row(db, state.group, reads.horizon);
   return fetched;
 }

@@ -23,21 +23,37 @@ bool may_have_index(rocksdb::DB& db, IndexKeys& keys);
 /// The error for an index that contradicts itself.
 Status damaged_index(GroupId group);
 
-/// Hashes the tokens that have no rows. The pages must be committed.
-Result<TokenHashes> read_token_hashes(const RocksState& state, IndexKeys& keys,
+/// What a group keeps in memory to find its tokens.
+struct TokenMemory {
+  TokenHashes buffer;
+  TokenFilter filter;  ///< For the table.
+};
+/// Reads it after a restart. The index must be committed.
+Result<TokenMemory> read_token_memory(const RocksState& state, IndexKeys& keys,
                                       const IndexHead& head);
+
+struct NewTokenTable {
+  std::vector<std::string> rows;
+  TokenFilter filter;
+};
+/// The result is valid until the next call, and empty if there is no such row.
+using ReadIndexRow = absl::FunctionRef<Result<std::string_view>(std::string_view key)>;
+/// Merges the buffer with what the head still remembers of its table. It writes nothing.
+Result<NewTokenTable> merge_token_table(const RocksState& state, IndexKeys& keys,
+                                        const IndexHead& head, const TokenHashes& buffer,
+                                        size_t former_filter_bytes, ReadIndexRow read);
 
 struct BuiltIndex {
   IndexHead head;
-  TokenHashes hashes;
+  TokenMemory memory;
 };
 /// Builds an index from the committed rows of Space::kIdempotency. `put` gets all rows but the
 /// head, and the former ones must be deleted before these are written.
 Result<BuiltIndex> build_index(const RocksState& state, IndexKeys& keys, PutIndexRow put);
 
 /// How much of its oldest pages a group reads at once and keeps in memory. It grows with the
-/// hashes, so the node's budget limits it.
-size_t read_ahead_bytes(const IndexHead& head);
+/// buffer, so the node's budget limits it.
+size_t read_ahead_bytes(const RocksState& state, const IndexHead& head);
 
 /// Finds the pages whose requests some commands may forget. If it misses one, apply() reads it.
 struct OldestPages {
@@ -53,7 +69,7 @@ struct OldestPages {
 
 /// What has to be read before some commands with idempotency keys are applied.
 struct IndexReads {
-  bool empty() const { return !head && !builds && tokens.empty() && horizon.empty(); }
+  bool empty() const { return !head && !builds && horizon.empty(); }
 
   TabletId tablet;
   size_t commands = 0;
@@ -61,10 +77,15 @@ struct IndexReads {
   bool is_committed = false;
   bool builds = false;
   uint64_t build_number = 0;  ///< See RocksState::index_builds.
-  bool loads_hashes = false;
-  std::vector<std::string> tokens;
+  bool loads_memory = false;
+  bool merges_table = false;
+  /// For the merge, unless the memory is loaded first.
+  TokenHashes buffer;
+  size_t filter_bytes = 0;
+  std::vector<uint32_t> hashes;  ///< To be looked up in the table.
+  bool reads_pages = false;
   OldestPages oldest;
-  std::optional<IndexHead> head;  ///< Set if pages or hashes are needed.
+  std::optional<IndexHead> head;  ///< Set if anything of the index is needed.
   std::string horizon;            ///< A key of the database.
 };
 
@@ -72,8 +93,9 @@ struct FetchedIndex {
   TabletId tablet;
   uint64_t build_number = 0;
   std::optional<IndexHead> built;
-  std::optional<TokenHashes> hashes;
-  std::vector<std::string> tokens_without_rows;
+  std::optional<TokenMemory> memory;
+  std::optional<NewTokenTable> table;
+  std::vector<uint32_t> absent_hashes;  ///< They are not in the head's table.
   std::map<uint64_t, std::string> pages;
 };
 /// Leaves out what fails, because apply() tries that again and reports the error. May return null.

@@ -9,14 +9,13 @@ namespace multiraft::kv {
 namespace {
 
 /// Raise this if the rows or the size of a large response change. Indexes are then built again.
-constexpr uint8_t kIndexVersion = 2;
+constexpr uint8_t kIndexVersion = 3;
 constexpr size_t kIndexPrefixBytes = kTabletPrefixBytes + sizeof(uint64_t);
 
 constexpr uint8_t kEntryInherited = 1;
-constexpr uint8_t kEntrySuperseded = 2;
-constexpr uint8_t kEntryWasLarge = 4;
-constexpr uint8_t kEntrySucceeded = 8;
-constexpr uint8_t kEntryHexToken = 16;
+constexpr uint8_t kEntryWasLarge = 2;
+constexpr uint8_t kEntrySucceeded = 4;
+constexpr uint8_t kEntryHexToken = 8;
 
 constexpr std::string_view kHexDigits = "0123456789abcdef";
 
@@ -85,12 +84,12 @@ struct EntryDifference {
 template <class Head>
 auto numbers_of_head(Head& head) {
   auto& totals = head.totals;
-  return std::array{&head.applied.value,   &totals.merged_at.value,  &totals.row_bytes,
-                    &totals.all.count,     &totals.all.answer_bytes, &totals.all.large_answer_bytes,
-                    &totals.own.count,     &totals.own.answer_bytes, &totals.own.large_answer_bytes,
-                    &head.begin,           &head.large_begin,        &head.large_end,
-                    &head.hashed_begin,    &head.hashed_end,         &head.hashed_count,
-                    &head.last_page_number};
+  return std::array{&head.applied.value,  &totals.merged_at.value,  &totals.row_bytes,
+                    &totals.all.count,    &totals.all.answer_bytes, &totals.all.large_answer_bytes,
+                    &totals.own.count,    &totals.own.answer_bytes, &totals.own.large_answer_bytes,
+                    &head.begin,          &head.large_begin,        &head.large_end,
+                    &head.hash_seed,      &head.table_end,          &head.table_rows,
+                    &head.buffered_count, &head.last_page_number};
 }
 
 }  // namespace
@@ -120,6 +119,11 @@ std::string_view IndexKeys::page(uint64_t number) {
   return key_;
 }
 
+std::string_view IndexKeys::table(uint64_t number) {
+  append_big_endian(number, begin(4));
+  return key_;
+}
+
 void encode_index_entry(const IndexEntry& entry, std::string& page) {
   const RememberedRequest& request = entry.request;
   const std::string_view token = request.token();
@@ -133,9 +137,8 @@ void encode_index_entry(const IndexEntry& entry, std::string& page) {
   out.bytes(key.substr(shared));
   const bool is_hex = is_hex_token(token);
   out.u8(static_cast<uint8_t>(
-      (request.is_inherited ? kEntryInherited : 0) | (entry.is_superseded ? kEntrySuperseded : 0) |
-      (entry.was_large ? kEntryWasLarge : 0) | (request.has_succeeded ? kEntrySucceeded : 0) |
-      (is_hex ? kEntryHexToken : 0)));
+      (request.is_inherited ? kEntryInherited : 0) | (entry.was_large ? kEntryWasLarge : 0) |
+      (request.has_succeeded ? kEntrySucceeded : 0) | (is_hex ? kEntryHexToken : 0)));
   if (entry.was_large) {
     out.u32(request.answer_bytes);  // The entry keeps its size when the response shrinks.
     out.u64(request.revision.value);
@@ -159,7 +162,6 @@ std::optional<IndexEntry> decode_index_entry(std::string_view page, size_t offse
   request.time = WallTime(own.time_bits ^ first.time_bits);
   const uint8_t flags = in.u8();
   request.is_inherited = (flags & kEntryInherited) != 0;
-  entry.is_superseded = (flags & kEntrySuperseded) != 0;
   entry.was_large = (flags & kEntryWasLarge) != 0;
   request.has_succeeded = (flags & kEntrySucceeded) != 0;
   if (entry.was_large) {
@@ -206,18 +208,24 @@ std::optional<uint64_t> decode_index_number(std::string_view row) {
   return in.complete() ? std::optional(number) : std::nullopt;
 }
 
-EntryPlace IndexHead::append(const RememberedRequest& request, bool is_superseded, IndexKeys& keys,
-                             PutIndexRow put) {
+EntryPlace IndexHead::append(const RememberedRequest& request, IndexKeys& keys, PutIndexRow put) {
   const EntryPlace place = end();
   const bool is_large = request.has_large_answer();
   totals.add(request);
-  encode_index_entry({request, is_large, is_superseded}, last_page);
+  ++buffered_count;
+  encode_index_entry({request, is_large}, last_page);
   if (is_large) put(keys.large(large_end++), encode_index_number(place));
   if (last_page.size() >= kIndexPageBytes) {
     put(keys.page(last_page_number++), last_page);
     last_page.clear();
   }
   return place;
+}
+
+void IndexHead::set_table(uint64_t rows) {
+  table_end = end();
+  table_rows = rows;
+  buffered_count = 0;
 }
 
 void encode_index_head(const IndexHead& head, std::string& out) {
@@ -233,7 +241,8 @@ std::optional<IndexHead> decode_index_head(std::string_view row) {
   for (uint64_t* number : numbers_of_head(head)) *number = read_varint(in);
   head.last_page = in.bytes(in.remaining());
   if (in.failed() || head.last_page.size() >= kIndexPageBytes || head.begin > head.end() ||
-      head.hashed_end > head.end() || head.hashed_count > head.totals.all.count) {
+      head.table_end > head.end() || head.buffered_count > head.totals.all.count ||
+      (head.table_rows == 0) != (head.buffered_count == head.totals.all.count)) {
     return std::nullopt;
   }
   return head;

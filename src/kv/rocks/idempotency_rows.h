@@ -6,7 +6,7 @@
 //                      | 1           -> a later applied index at which the head was still right
 //                      | 2 | number  -> the place of a request with a large response
 //                      | 3 | number  -> a page: requests in the order in which they are forgotten
-//                      | 4 | token   -> the place of the newest such request that is not hashed
+//                      | 4 | number  -> a row of the table of hashed tokens (token_table.h)
 
 #include <absl/functional/function_ref.h>
 
@@ -42,7 +42,7 @@ class IndexKeys {
   std::string_view confirmation() { return begin(1); }
   std::string_view large(uint64_t number);
   std::string_view page(uint64_t number);
-  std::string_view token(std::string_view token) { return begin(4).append(token); }
+  std::string_view table(uint64_t number);
 
  private:
   std::string& begin(char kind);
@@ -53,9 +53,8 @@ class IndexKeys {
 /// A request in a page.
 struct IndexEntry {
   RememberedRequest request;
-  bool was_large = false;      ///< It has the fields of a large response, even after shrinking.
-  bool is_superseded = false;  ///< The row of its token belongs to a newer request.
-  size_t bytes = 0;            ///< Its size in the page; set by decoding.
+  bool was_large = false;  ///< It has the fields of a large response, even after shrinking.
+  size_t bytes = 0;        ///< Its size in the page; set by decoding.
 };
 /// Appends the entry, without what it has in common with the first one of the page.
 void encode_index_entry(const IndexEntry& entry, std::string& page);
@@ -74,11 +73,10 @@ using PutIndexRow = absl::FunctionRef<void(std::string_view key, std::string_vie
 
 struct IndexHead {
   EntryPlace end() const { return last_page_number * kIndexPageBytes + last_page.size(); }
-  bool is_hashed(EntryPlace place) const { return place >= hashed_begin && place < hashed_end; }
-  bool has_token_rows() const { return totals.all.count > hashed_count; }
-  /// Adds a request and returns its place. The caller hashes its token or writes the token's row.
-  EntryPlace append(const RememberedRequest& request, bool is_superseded, IndexKeys& keys,
-                    PutIndexRow put);
+  /// Adds a request and returns its place. The caller adds the hash of its token to the buffer.
+  EntryPlace append(const RememberedRequest& request, IndexKeys& keys, PutIndexRow put);
+  /// Replaces the table by one that includes the buffered tokens.
+  void set_table(uint64_t rows);
 
   /// The index describes the group at this entry. Older releases apply entries without changing it.
   LogIndex applied;
@@ -87,10 +85,11 @@ struct IndexHead {
   /// The numbers of the rows for large responses.
   uint64_t large_begin = 0;
   uint64_t large_end = 0;
-  /// The requests between these places have no row for their token, but a hash in memory.
-  EntryPlace hashed_begin = 0;
-  EntryPlace hashed_end = 0;
-  uint64_t hashed_count = 0;
+  uint64_t hash_seed = 0;
+  /// The hashes of the requests before this place are in the table, and the others in the buffer.
+  EntryPlace table_end = 0;
+  uint64_t table_rows = 0;  ///< 0 if all requests are in the buffer.
+  uint64_t buffered_count = 0;
   uint64_t last_page_number = 0;
   std::string last_page;  ///< It is not complete, and has no row of its own.
 };

@@ -55,17 +55,7 @@ void PendingRows::put(std::string_view prefix, std::string_view key, std::string
 void PendingRows::erase(std::string_view prefix, std::string_view key, Revision at) {
   const std::array<rocksdb::Slice, 2> keys{slice(prefix), slice(key)};
   check(batch_.Delete(rocksdb::SliceParts(keys.data(), 2)));
-  note_erased(prefix.size() + key.size(), at);
-}
-
-void PendingRows::erase_single(std::string_view prefix, std::string_view key) {
-  const std::array<rocksdb::Slice, 2> keys{slice(prefix), slice(key)};
-  check(batch_.SingleDelete(rocksdb::SliceParts(keys.data(), 2)));
-  note_erased(prefix.size() + key.size(), {});
-}
-
-void PendingRows::note_erased(size_t key_bytes, Revision at) {
-  const auto size = static_cast<uint32_t>(key_bytes);
+  const auto size = static_cast<uint32_t>(prefix.size() + key.size());
   rows_.push_back({{static_cast<uint32_t>(batch_.GetDataSize()) - size, size}, {}, at, false});
 }
 

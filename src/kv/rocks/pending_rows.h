@@ -31,9 +31,6 @@ class PendingRows {
   /// Watchers get the last row as a change at this revision.
   void report_at(Revision at) { rows_.back().removed_at = at; }
   void erase(std::string_view prefix, std::string_view key, Revision at);
-  /// For a key that was put exactly once since its last removal. The tombstone disappears as soon
-  /// as it meets that row. Such a key must never be passed to erase().
-  void erase_single(std::string_view prefix, std::string_view key);
   /// Removes everything in [start, end). `removed` lists the keys to be reported to watchers.
   void erase_range(const std::string& start, const std::string& end,
                    const std::vector<std::string>& removed, Revision at);
@@ -65,8 +62,6 @@ class PendingRows {
     std::string start;
     std::string end;
   };
-  /// The batch ends with the deletion of a key of this size.
-  void note_erased(size_t key_bytes, Revision at);
   std::string_view view(Span span, bool listed = false) const {
     return std::string_view(listed ? listed_ : batch_.Data()).substr(span.at, span.size);
   }

@@ -1,7 +1,6 @@
 #include "kv/rocks/rocks_idempotency.h"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 
 #include "base/assert.h"
@@ -21,7 +20,7 @@ RocksIdempotency::RocksIdempotency(RocksState& state, const StatePosition& posit
       keys_(position.tablet, state.group),
       applied_(position.position.index),
       head_(std::move(head)) {
-  if (head_ && head_->hashed_count == 0) hashes_.emplace();
+  if (head_ && empty()) memory_.emplace();
   update_budget();
 }
 
@@ -35,7 +34,7 @@ void RocksIdempotency::follow(TabletId tablet, LogIndex applied) {
 // The stored head is no longer confirmed, so a restart does not use it either.
 void RocksIdempotency::discard() {
   head_.reset();
-  hashes_.reset();
+  memory_.reset();
   is_loaded_ = false;
   pages_.clear();
   release_reads();
@@ -43,17 +42,19 @@ void RocksIdempotency::discard() {
 }
 
 void RocksIdempotency::update_budget() {
-  const uint64_t tokens = head_ ? head_->hashed_count : 0;
-  state_.engine.idempotency_budget().change(std::exchange(charged_tokens_, tokens), tokens);
+  IdempotencyUse use;
+  if (head_) use = {head_->totals.all.count, head_->buffered_count};
+  if (memory_) use.filter_bytes = memory_->filter.bytes();
+  state_.engine.idempotency_budget().change(std::exchange(charged_, use), use);
 }
 
 void RocksIdempotency::release_reads() {
   // clear() would keep the memory.
-  if (tokens_without_rows_.capacity() > 0)
-    absl::flat_hash_set<std::string>().swap(tokens_without_rows_);
+  if (absent_hashes_.capacity() > 0) absl::flat_hash_set<uint32_t>().swap(absent_hashes_);
   if (!std::exchange(has_new_pages_, false) || pages_.empty()) return;
+  const size_t bytes_max = read_ahead_bytes(state_, *head_);
   auto kept = pages_.begin();
-  for (size_t bytes = 0; kept != pages_.end() && bytes < read_ahead_bytes(*head_); ++kept) {
+  for (size_t bytes = 0; kept != pages_.end() && bytes < bytes_max; ++kept) {
     bytes += kept->second.size();
   }
   pages_.erase(kept, pages_.end());
@@ -85,14 +86,6 @@ void RocksIdempotency::put(std::string_view key, std::string_view contents) {
 void RocksIdempotency::erase(std::string_view key) {
   has_pending_rows_ = true;
   batch_->erase(key.substr(0, kTabletPrefixBytes), key.substr(kTabletPrefixBytes), {});
-}
-
-// Ordinary tombstones would stay until the last level, and would fill the Bloom filters that every
-// lookup needs.
-void RocksIdempotency::erase_token_row(std::string_view token) {
-  has_pending_rows_ = true;
-  const std::string_view key = keys_.token(token);
-  batch_->erase_single(key.substr(0, kTabletPrefixBytes), key.substr(kTabletPrefixBytes));
 }
 
 Result<std::string*> RocksIdempotency::page(uint64_t number, ReadTier tier) {
@@ -128,21 +121,40 @@ Status RocksIdempotency::replace(EntryPlace place, const IndexEntry& entry) {
   return load_oldest();
 }
 
-Result<std::optional<EntryPlace>> RocksIdempotency::find_token_row(std::string_view token,
-                                                                   ReadTier tier) {
-  const std::optional<EntryPlace> none;
-  const absl::string_view sought(token.data(), token.size());
-  if (!head_->has_token_rows() || tokens_without_rows_.contains(sought)) return none;
-  const Result<std::string_view> row = read(keys_.token(token), tier);
-  if (!row) return row.status();
-  if (row->empty()) {
-    tokens_without_rows_.emplace(token);
-    return none;
+// -- The hashes of tokens.
+
+Result<EntryPlaces> RocksIdempotency::find_places(uint32_t hash, ReadTier tier) {
+  EntryPlaces places = memory_->buffer.find(hash);
+  if (head_->table_rows == 0 || !memory_->filter.may_contain(hash) ||
+      absent_hashes_.contains(hash)) {
+    return places;
   }
-  const std::optional<EntryPlace> place = decode_index_number(*row);
-  if (!place || *place >= head_->end()) return damaged_index(state_.group);
-  // Single deletions do not guarantee that older versions of a row stay hidden.
-  return *place >= head_->begin ? place : none;
+  const Result<std::string_view> bytes =
+      read(keys_.table(table_row_of(hash, head_->table_rows)), tier);
+  if (!bytes) return bytes.status();
+  const std::optional<TokenTableRow> row = TokenTableRow::decode(*bytes, *head_);
+  if (!row) return damaged_index(state_.group);
+  const EntryPlaces stored = row->find(hash);
+  if (stored.empty() && tier == ReadTier::kCached) absent_hashes_.insert(hash);
+  places.insert(places.end(), stored.begin(), stored.end());
+  return places;
+}
+
+uint64_t RocksIdempotency::buffered_max() const {
+  return state_.engine.idempotency_budget().buffered_max(totals().all.count);
+}
+
+void RocksIdempotency::install(NewTokenTable table) {
+  for (uint64_t i = 0; i < table.rows.size(); ++i) put(keys_.table(i), table.rows[i]);
+  erase_table_rows(table.rows.size());
+  head_->set_table(table.rows.size());
+  memory_ = {TokenHashes(), std::move(table.filter)};
+  absent_hashes_.clear();
+  has_changed_ = true;
+}
+
+void RocksIdempotency::erase_table_rows(uint64_t first) {
+  while (head_->table_rows > first) erase(keys_.table(--head_->table_rows));
 }
 
 // -- Reading in advance.
@@ -154,13 +166,16 @@ void RocksIdempotency::want_token(const CommandView& command, IndexReads& reads,
   if (!command.stamp || command.stamp->saves_memory) reads.oldest.keeps_recent = false;
   if (!head_ || !reads.is_committed) return answers.add_unknown();
   has_pending_rows_ = false;
-  const std::string_view token = command.options.token;
-  const Result<std::optional<EntryPlace>> row = find_token_row(token, ReadTier::kCached);
-  if (!row) reads.tokens.emplace_back(token);
-  reads.loads_hashes = !hashes_;
-  if (!row || *row || !hashes_ || !hashes_->find(token).empty()) {
-    answers.add_retry(totals().answer_bytes_bound());
+  const uint32_t hash = hash_of_token(head_->hash_seed, command.options.token);
+  bool is_new = false;
+  if (memory_) {
+    const Result<EntryPlaces> places = find_places(hash, ReadTier::kCached);
+    if (!places) reads.hashes.push_back(hash);
+    is_new = places && places->empty();
+  } else if (head_->table_rows > 0) {
+    reads.hashes.push_back(hash);
   }
+  if (!is_new) answers.add_retry(totals().answer_bytes_bound());
   if (empty()) return;
   const Result<std::string*> first = page(page_of(head_->begin), ReadTier::kCached);
   const auto entry =
@@ -179,13 +194,21 @@ void RocksIdempotency::want_oldest(LogIndex last_index, IndexReads& reads) {
   oldest.place = head_->begin;
   oldest.displaced_max = std::min<uint64_t>(totals().surplus_with(reads.commands),
                                             reads.commands * kDisplacedPerCommandMax);
-  bool needs_pool = reads.loads_hashes;
-  for (size_t i = 0; !needs_pool && page_of(oldest.place) < head_->last_page_number; ++i) {
+  while (page_of(oldest.place) < head_->last_page_number) {
     const Result<std::string*> bytes = page(page_of(oldest.place), ReadTier::kCached);
-    needs_pool = !bytes || i == kPagesOnWorkerMax;
-    if (!needs_pool && !oldest.pass(**bytes)) break;
+    reads.reads_pages =
+        !bytes || page_of(oldest.place) >= page_of(head_->begin) + kPagesOnWorkerMax;
+    if (reads.reads_pages || !oldest.pass(**bytes)) break;
   }
-  if (needs_pool) reads.head = head_;
+  reads.loads_memory = !memory_;
+  reads.merges_table = head_->buffered_count >= buffered_max();
+  if (reads.merges_table && memory_) {
+    reads.buffer = memory_->buffer;
+    reads.filter_bytes = memory_->filter.bytes();
+  }
+  if (reads.reads_pages || reads.loads_memory || reads.merges_table || !reads.hashes.empty()) {
+    reads.head = head_;
+  }
 }
 
 // -- Applying.
@@ -204,11 +227,11 @@ void RocksIdempotency::begin_apply(PendingRows& batch, bool is_pending, FetchedI
     has_changed_ = true;
   }
   if (!head_) return;
-  if (fetched->hashes) hashes_ = std::move(fetched->hashes);
+  if (fetched->memory) memory_ = std::move(fetched->memory);
   has_new_pages_ = true;
   pages_.merge(fetched->pages);
-  tokens_without_rows_.insert(std::make_move_iterator(fetched->tokens_without_rows.begin()),
-                              std::make_move_iterator(fetched->tokens_without_rows.end()));
+  absent_hashes_.insert(fetched->absent_hashes.begin(), fetched->absent_hashes.end());
+  if (fetched->table) install(std::move(*fetched->table));
 }
 
 /// The rows go into the worker's batch, because a write of its own could block or fail.
@@ -227,7 +250,7 @@ Status RocksIdempotency::build() {
       state_, keys_, [this](std::string_view key, std::string_view row) { put(key, row); });
   if (!built) return built.status();
   head_ = std::move(built->head);
-  hashes_ = std::move(built->hashes);
+  memory_ = std::move(built->memory);
   has_changed_ = true;
   return Status::ok();
 }
@@ -235,10 +258,18 @@ Status RocksIdempotency::build() {
 Status RocksIdempotency::load() {
   if (is_loaded_) return Status::ok();
   if (!head_) MR_RETURN_IF_ERROR(build());
-  if (!hashes_) {
-    Result<TokenHashes> hashes = read_token_hashes(state_, keys_, *head_);
-    if (!hashes) return hashes.status();
-    hashes_ = std::move(*hashes);
+  if (!memory_) {
+    Result<TokenMemory> memory = read_token_memory(state_, keys_, *head_);
+    if (!memory) return memory.status();
+    memory_ = std::move(*memory);
+  }
+  // This is left to the pool, unless prefetch() has had no chance for a long time.
+  if (head_->buffered_count / 2 >= buffered_max()) {
+    Result<NewTokenTable> table =
+        merge_token_table(state_, keys_, *head_, memory_->buffer, memory_->filter.bytes(),
+                          [this](std::string_view key) { return read(key, ReadTier::kAny); });
+    if (!table) return table.status();
+    install(std::move(*table));
   }
   MR_RETURN_IF_ERROR(load_oldest());
   is_loaded_ = true;
@@ -261,10 +292,10 @@ void RocksIdempotency::end_apply(LogIndex last_index) {
     buffer_.clear();
     encode_index_head(*head_, buffer_);
     put(keys_.head(), buffer_);
-    update_budget();
   } else {
     put(keys_.confirmation(), encode_index_number(last_index.value));
   }
+  update_budget();
   if (added_ > 0) {
     state_.engine.idempotency_budget().note_added(std::exchange(added_, 0),
                                                   std::exchange(added_row_bytes_, 0), added_at_);
@@ -273,16 +304,13 @@ void RocksIdempotency::end_apply(LogIndex last_index) {
 }
 
 Result<std::optional<RememberedRequest>> RocksIdempotency::find(std::string_view token) {
-  const Result<std::optional<EntryPlace>> row = find_token_row(token, ReadTier::kAny);
-  if (!row) return row.status();
-  TokenHashes::Places places = hashes_->find(token);
-  if (*row) places.push_back(**row);
-  std::ranges::sort(places, std::greater<>());
-  for (const EntryPlace place : places) {
+  Result<EntryPlaces> places = find_places(hash_of_token(head_->hash_seed, token), ReadTier::kAny);
+  if (!places) return places.status();
+  std::ranges::sort(*places, std::greater<>());
+  for (const EntryPlace place : *places) {
     const Result<IndexEntry> entry = entry_at(place, found_row_);
     if (!entry) return entry.status();
     if (entry->request.token() == token) return std::optional(entry->request);
-    if (place == *row) return damaged_index(state_.group);
   }
   return std::optional<RememberedRequest>();
 }
@@ -293,39 +321,10 @@ Status RocksIdempotency::add(const RememberedRequest& request) {
   ++added_;
   added_row_bytes_ += request.row.size();
   added_at_ = request.time;
-  // The hashed requests must follow each other, so that a restart reads no other pages for them.
-  const IdempotencyBudget& budget = state_.engine.idempotency_budget();
-  const bool is_hashed = head.hashed_count == 0
-                             ? budget.has_ample_room(1)
-                             : head.hashed_end == head.end() && budget.has_room();
-  if (!is_hashed) return add_with_token_row(request);
-  const EntryPlace place =
-      head.append(request, /*is_superseded=*/false, keys_,
-                  [this](std::string_view key, std::string_view row) { put(key, row); });
-  if (head.hashed_count++ == 0) head.hashed_begin = place;
-  head.hashed_end = head.end();
-  hashes_->add(request.token(), place);
+  const EntryPlace place = head.append(
+      request, keys_, [this](std::string_view key, std::string_view row) { put(key, row); });
+  memory_->buffer.add(hash_of_token(head.hash_seed, request.token()), place);
   return place == head.begin ? load_oldest() : Status::ok();
-}
-
-Status RocksIdempotency::add_with_token_row(const RememberedRequest& request) {
-  const std::string_view token = request.token();
-  const Result<std::optional<EntryPlace>> older = find_token_row(token, ReadTier::kAny);
-  if (!older) return older.status();
-  if (*older) {
-    // The older request is forgotten first, and must not take the row with it.
-    Result<IndexEntry> entry = entry_at(**older, found_row_);
-    if (!entry) return entry.status();
-    entry->is_superseded = true;
-    MR_RETURN_IF_ERROR(replace(**older, *entry));
-    erase_token_row(token);
-  }
-  const EntryPlace place =
-      head_->append(request, /*is_superseded=*/false, keys_,
-                    [this](std::string_view key, std::string_view row) { put(key, row); });
-  put(keys_.token(token), encode_index_number(place));
-  tokens_without_rows_.erase(absl::string_view(token.data(), token.size()));
-  return place == head_->begin ? load_oldest() : Status::ok();
 }
 
 Status RocksIdempotency::drop_oldest() {
@@ -335,11 +334,12 @@ Status RocksIdempotency::drop_oldest() {
   const EntryPlace place = std::exchange(head.begin, place_after(head.begin, oldest_));
   head.totals.remove(oldest_.request);
   if (oldest_.request.has_large_answer()) erase(keys_.large(head.large_begin++));
-  if (head.is_hashed(place)) {
-    --head.hashed_count;
-    hashes_->drop(place);
-  } else if (!oldest_.is_superseded) {
-    erase_token_row(oldest_.request.token());
+  if (place >= head.table_end) {
+    --head.buffered_count;
+    memory_->buffer.drop(place);
+  } else if (head.begin >= head.table_end) {
+    erase_table_rows(0);
+    memory_->filter = TokenFilter();
   }
   if (page_of(head.begin) != page_of(place)) {
     erase(keys_.page(page_of(place)));

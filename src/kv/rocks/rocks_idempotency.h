@@ -2,9 +2,9 @@
 // RocksDB's index of idempotency keys (docs/adr/0064-an-index-of-idempotency-keys.md).
 //
 // The requests form a queue of pages in the database (idempotency_rows.h), which is changed in the
-// same batches as the group's rows. Only its two ends are in memory. A token is found by a hash in
-// memory if the node's budget had room for one, and otherwise by a row of its own. So a write reads
-// at most that row and, now and then, the oldest pages.
+// same batches as the group's rows. Only its two ends are in memory. The hashes of the newest
+// tokens are in a buffer, and the others in a table in the database (token_table.h), behind a
+// filter. So a write reads at most one row of that table and, now and then, the oldest pages.
 
 #include <absl/container/flat_hash_set.h>
 
@@ -59,19 +59,21 @@ class RocksIdempotency final : public IdempotencyIndex {
   Result<std::string_view> read(std::string_view key, ReadTier tier);
   void put(std::string_view key, std::string_view contents);
   void erase(std::string_view key);
-  void erase_token_row(std::string_view token);
 
   Result<std::string*> page(uint64_t number, ReadTier tier = ReadTier::kAny);
   /// The result refers to `row`.
   Result<IndexEntry> entry_at(EntryPlace place, std::string& row);
   /// The entry must keep its size.
   Status replace(EntryPlace place, const IndexEntry& entry);
-  /// The place that the token's row names, if there is one.
-  Result<std::optional<EntryPlace>> find_token_row(std::string_view token, ReadTier tier);
+  /// The places of all requests whose tokens have this hash.
+  Result<EntryPlaces> find_places(uint32_t hash, ReadTier tier);
+  /// At this size, the buffer is merged into the table.
+  uint64_t buffered_max() const;
+  void install(NewTokenTable table);
+  void erase_table_rows(uint64_t first);
   Result<EntryPlace> oldest_large_place();
   Status load_oldest();
   Status build();
-  Status add_with_token_row(const RememberedRequest& request);
   void update_budget();
   void release_reads();
 
@@ -79,11 +81,11 @@ class RocksIdempotency final : public IdempotencyIndex {
   IndexKeys keys_;
   LogIndex applied_;
   std::optional<IndexHead> head_;          ///< Empty if the index has to be built.
-  std::optional<TokenHashes> hashes_;      ///< Empty if they have to be read.
-  uint64_t charged_tokens_ = 0;            ///< What the budget counts for this group.
+  std::optional<TokenMemory> memory_;      ///< Empty if it has to be read.
+  IdempotencyUse charged_;                 ///< What the budget counts for this group.
   std::map<uint64_t, std::string> pages_;  ///< The oldest ones, and others that commands need.
   bool has_new_pages_ = false;             ///< `pages_` may exceed its limit.
-  absl::flat_hash_set<std::string> tokens_without_rows_;  ///< So that each is looked up only once.
+  absl::flat_hash_set<uint32_t> absent_hashes_;  ///< Prefetched, and not in the table.
   LogIndex prefetched_through_;
 
   // For the current apply().

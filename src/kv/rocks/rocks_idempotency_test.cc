@@ -5,6 +5,8 @@
 #include <rocksdb/iterator.h>
 #include <rocksdb/perf_context.h>
 
+#include <algorithm>
+#include <array>
 #include <map>
 #include <set>
 #include <span>
@@ -15,6 +17,7 @@
 #include "base/small_limits.h"
 #include "kv/rocks/rocks_engine.h"
 #include "kv/rocks/token_hashes.h"
+#include "kv/rocks/token_table.h"
 #include "kv/testing/keyspace_ranges.h"
 #include "kv/testing/rocks_fixture.h"
 
@@ -74,26 +77,34 @@ TEST(IndexRows, Bytes_AreGolden) {
   EXPECT_EQ(keys.confirmation(), prefix + '\1');
   EXPECT_EQ(keys.large(5), prefix + "\2\0\0\0\0\0\0\0\5"s);
   EXPECT_EQ(keys.page(6), prefix + "\3\0\0\0\0\0\0\0\6"s);
-  EXPECT_EQ(keys.token("t"), prefix + "\4t");
+  EXPECT_EQ(keys.table(8), prefix + "\4\0\0\0\0\0\0\0\x08"s);
 
   IndexHead head;
   head.applied = LogIndex(300);
   std::map<std::string, std::string> written;
   const auto put = [&](std::string_view key, std::string_view row) { written.emplace(key, row); };
   const std::string row = idempotency_row("k", "t");
-  head.append({row, WallTime(2), 9, 1, true, false, Revision(3), 4}, true, keys, put);
+  head.append({row, WallTime(2), 9, 1, true, false, Revision(3), 4}, keys, put);
+  head.hash_seed = 5;
+  head.set_table(6);
   const std::string hex_row = idempotency_row("kl", "9f");
-  head.append({hex_row, WallTime(3), 0x4000, 2, false, true, Revision(3), 4}, false, keys, put);
+  head.append({hex_row, WallTime(3), 0x4000, 2, false, true, Revision(3), 4}, keys, put);
   EXPECT_EQ(written, (decltype(written){{std::string(keys.large(0)), "\x0a"}}));
   const std::string numbers =
-      "\xac\2\0\x0a\2\x89\x80\1\x80\x80\1\1\x80\x80\1\x80\x80\1\0\0\1\0\0\0\0"s;
-  const std::string small = "\2\0\3k\0\0\3\x09\1t"s;
-  const std::string large = "\1\1\3l\0\0\x1c\0\x40\0\0\3\0\0\0\0\0\0\0\4\0\0\0\0\0\0\0\2\x9f"s;
+      "\xac\2\0\x0a\2\x89\x80\1\x80\x80\1\1\x80\x80\1\x80\x80\1\0\0\1\5\x0a\6\1\0"s;
+  const std::string small = "\2\0\3k\0\0\1\x09\1t"s;
+  const std::string large = "\1\1\3l\0\0\x0e\0\x40\0\0\3\0\0\0\0\0\0\0\4\0\0\0\0\0\0\0\2\x9f"s;
   std::string bytes;
   encode_index_head(head, bytes);
-  EXPECT_EQ(bytes, '\2' + numbers + small + large);
+  EXPECT_EQ(bytes, '\3' + numbers + small + large);
   EXPECT_EQ(decode_index_head(bytes)->end(), head.end());
   EXPECT_FALSE(decode_index_head(kUnfinishedIndex));
+
+  EXPECT_EQ(hash_of_token(5, "t"), 0xdd1b9e59U);
+  EXPECT_EQ(hash_of_token(5, "0123456789abcdef0"), 0x4612913U);
+  const std::vector<HashedPlace> hashes{{3, 0}, {0x01020305, 9}};
+  EXPECT_EQ(encode_token_table(hashes, 10),
+            std::vector{"\x0a\0\0\0\0\0\0\0\3\0\0\0\0\0\0\0\5\3\2\1\x09\0\0\0"s});
 }
 
 TEST(IndexRows, Entries_WithAnyTokenKeyAndTime_DecodeToWhatWasEncoded) {
@@ -126,11 +137,11 @@ TEST(TokenHashes, Places_BeyondFourBytes_AreFound_UntilTheyAreDropped) {
   constexpr uint64_t kKept = 100;
   const auto place_of = [](uint64_t i) { return (uint64_t{1} << 32) - 20'000 + 70 * i; };
   const auto is_found = [&](const TokenHashes& hashes, uint64_t i) {
-    return std::ranges::count(hashes.find(std::to_string(i)), place_of(i)) == 1;
+    return std::ranges::count(hashes.find(hash_of_token(0, std::to_string(i))), place_of(i)) == 1;
   };
   TokenHashes hashes;
   for (uint64_t i = 0; i < 1'000; ++i) {
-    hashes.add(std::to_string(i), place_of(i));
+    hashes.add(hash_of_token(0, std::to_string(i)), place_of(i));
     if (i < kKept) continue;
     ASSERT_TRUE(is_found(hashes, i - kKept));
     hashes.drop(place_of(i - kKept));
@@ -138,9 +149,54 @@ TEST(TokenHashes, Places_BeyondFourBytes_AreFound_UntilTheyAreDropped) {
   }
 }
 
+/// Their places are `first` and the following ones.
+std::vector<HashedPlace> sorted_hashes(size_t count, EntryPlace first = 0) {
+  std::vector<HashedPlace> hashes;
+  for (size_t i = 0; i < count; ++i) {
+    hashes.push_back({hash_of_token(0, std::to_string(i)), static_cast<uint32_t>(first + i)});
+  }
+  std::ranges::sort(hashes, {}, &HashedPlace::hash);
+  return hashes;
+}
+
+TEST(TokenTable, Places_BeyondFourBytes_AreFound_UnlessTheyAreForgotten) {
+  const EntryPlace first = (uint64_t{1} << 32) - 1'000;
+  IndexHead head;
+  head.begin = first + 100;
+  head.table_end = first + 3'000;
+  const std::vector<std::string> rows =
+      encode_token_table(sorted_hashes(3'000, first), head.table_end);
+  ASSERT_GT(rows.size(), 1U);
+  for (size_t i = 0; i < 3'100; ++i) {
+    const uint32_t hash = hash_of_token(0, std::to_string(i));
+    const auto row = TokenTableRow::decode(rows[table_row_of(hash, rows.size())], head);
+    ASSERT_TRUE(row);
+    ASSERT_EQ(row->find(hash), i >= 100 && i < 3'000 ? EntryPlaces{first + i} : EntryPlaces());
+  }
+  EXPECT_FALSE(TokenTableRow::decode(rows[0] + 'x', head));
+  ++head.table_end;
+  EXPECT_FALSE(TokenTableRow::decode(rows[0], head)) << "it belongs to an earlier table";
+}
+
+TEST(TokenFilter, OfAnySize_PassesAllItsHashes_AndFewerOthersIfItIsLarger) {
+  constexpr size_t kCount = 10'000;
+  const std::vector<HashedPlace> hashes = sorted_hashes(kCount);
+  for (const auto& [bits, percent_max] :
+       {std::pair<size_t, size_t>{0, 100}, {1, 66}, {4, 18}, {8, 5}, {100, 2}}) {
+    const TokenFilter filter(hashes, kCount * bits / 8);
+    EXPECT_LE(filter.bytes(), kCount * std::min(bits, TokenFilter::kBitsPerTokenMax) / 8);
+    for (const HashedPlace hashed : hashes) ASSERT_TRUE(filter.may_contain(hashed.hash));
+    size_t passed = 0;
+    for (size_t i = kCount; i < 2 * kCount; ++i) {
+      if (filter.may_contain(hash_of_token(0, std::to_string(i)))) ++passed;
+    }
+    EXPECT_LE(100 * passed, percent_max * kCount) << bits << " bits";
+  }
+}
+
 // -- The same history in both engines.
 
-/// The parameter is the seed. It also chooses whether no, some or all tokens are hashed.
+/// The parameter is the seed. It also chooses whether the budget is none, small or ample.
 class IndexHistory : public ::testing::TestWithParam<uint64_t> {
  protected:
   std::string any_key() {
@@ -216,7 +272,9 @@ class IndexHistory : public ::testing::TestWithParam<uint64_t> {
 
   static constexpr int kUnstampedSteps = 40;
   const SmallLimits limits_{[](std::string_view name, size_t usual, size_t) -> size_t {
-    if (name == "hashed tokens") return GetParam() % 3 == 0 ? 0 : GetParam() % 3 == 1 ? 30 : usual;
+    if (name == "idempotency memory") return std::array<size_t, 3>{0, 100, usual}[GetParam() % 3];
+    if (name == "tokens per table") return 8;
+    if (name == "hashes per row") return 4;
     if (name == "idempotency keys") return 25;
     if (name == "merged idempotency keys") return 40;
     if (name == "large answer") return 100;
@@ -267,10 +325,12 @@ TEST_P(IndexHistory, WithRestartsSplitsMergesAndSnapshots_BothEnginesAgree) {
 
 // -- Costs, crashes and removals.
 
-/// The parameter says whether the budget has room for hashes. Groups keep 1,000 keys.
+/// The parameter says whether there is a budget for buffers and filters. Groups keep 1,000 keys.
 class IndexCosts : public testing::RocksTest, public ::testing::WithParamInterface<bool> {
  protected:
   static constexpr size_t kKeys = 1'000;
+  static constexpr size_t kBudgetBytes = 64 * limits::kKiB;
+  static constexpr size_t kTableBytes = kKeys * sizeof(HashedPlace);
 
   struct Work {
     uint64_t bytes_read = 0;
@@ -303,6 +363,12 @@ class IndexCosts : public testing::RocksTest, public ::testing::WithParamInterfa
             (counts.iter_seek_count + counts.iter_next_count) * kIndexPageBytes,
             db_of(*engine_).GetLatestSequenceNumber() - sequence};
   }
+  Outcome send_token(const std::string& token) {
+    const WallTime now = time_of(written_);
+    const SharedBytes command = with_stamp(encode_put("k", token, {.token = token}), {now});
+    return run_as_host(*engine_, *machine_, {command}, now).front();
+  }
+  IndexHead stored_head() { return *decode_index_head(index_rows(*engine_).begin()->second); }
   void restart() {
     ASSERT_TRUE(engine_->flush().is_ok());
     crash();
@@ -315,31 +381,33 @@ class IndexCosts : public testing::RocksTest, public ::testing::WithParamInterfa
   }
 
   const SmallLimits limits_{[](std::string_view name, size_t usual, size_t) -> size_t {
-    if (name == "hashed tokens") return GetParam() ? 3 * kKeys / 2 : 0;
+    if (name == "idempotency memory") return GetParam() ? kBudgetBytes : 0;
+    if (name == "tokens per table") return kKeys;
     return name == "idempotency keys" ? kKeys : usual;
   }};
   uint64_t written_ = 0;
 };
 
-INSTANTIATE_TEST_SUITE_P(Hashed, IndexCosts, ::testing::Bool());
+INSTANTIATE_TEST_SUITE_P(Budget, IndexCosts, ::testing::Bool());
 
-TEST_P(IndexCosts, WriteToAFullWindow_ReadsOneEntry_AndWritesFewRows) {
+TEST_P(IndexCosts, WriteToAFullWindow_ReadsAtMostOneRowOfTheTable_AndWritesFewRows) {
   const Work work = write(*machine_, kKeys);
-  EXPECT_LT(work.bytes_read + work.bytes_iterated, 40 * kKeys);
-  // The value, the position, two rows of requests and the head; at times a page or the horizon.
-  const uint64_t token_rows = GetParam() ? 0 : 2 * kKeys;
-  EXPECT_LT(work.rows_written, 5 * kKeys + kKeys / 2 + token_rows);
+  EXPECT_LT(work.bytes_read + work.bytes_iterated, (GetParam() ? 150 : 4 * limits::kKiB) * kKeys);
+  // The value, the position, two rows of requests and the head; at times a page, the horizon or
+  // the table.
+  EXPECT_LT(work.rows_written, 5 * kKeys + (GetParam() ? kKeys / 2 : 3 * kKeys / 4));
 }
 
-TEST_P(IndexCosts, FirstWriteAfterARestart_BuildsNothing_AndReadsOnlyHashedPages) {
+TEST_P(IndexCosts, FirstWriteAfterARestart_BuildsNothing_AndReadsTheTableAndTheBufferedPages) {
+  write(*machine_, 5);
   testing::run(*engine_, *machine_, {encode_put("without", "a token")});
   restart();
   const Work work = write(*machine_, 1);
-  EXPECT_LE(work.rows_written, 10U);
-  EXPECT_LT(work.bytes_read, 4 * limits::kKiB);
-  EXPECT_LE(work.bytes_iterated, GetParam() ? 40 * kKeys : 4 * limits::kKiB);
-  EXPECT_TRUE(send(*machine_, written_ - kKeys).replayed);
+  EXPECT_LE(work.rows_written, 12U);
+  EXPECT_LT(work.bytes_read, 2 * kTableBytes + 4 * limits::kKiB);
+  EXPECT_LE(work.bytes_iterated, GetParam() ? 25 * kKeys : 6 * limits::kKiB);
   EXPECT_EQ(send(*machine_, written_ - kKeys - 1).code, ResultCode::kForgotten);
+  for (uint64_t i = written_ - kKeys; i < written_; ++i) ASSERT_TRUE(send(*machine_, i).replayed);
 }
 
 TEST_P(IndexCosts, OldestPagesOnTheDisk_AreReadManyAtATime) {
@@ -347,25 +415,64 @@ TEST_P(IndexCosts, OldestPagesOnTheDisk_AreReadManyAtATime) {
   write(*machine_, 1);
   const Work work = write(*machine_, kKeys / 2);
   EXPECT_LE(rocksdb::get_perf_context()->iter_seek_count, kKeys / 2 / 80);
-  EXPECT_LT(work.bytes_read, work.bytes_iterated);
   EXPECT_LT(work.bytes_iterated, 40 * kKeys / 2);
 }
 
-TEST_P(IndexCosts, MoreGroupsThanTheBudgetHolds_NeedNoMoreMemory_AndReloadNothing) {
+TEST_P(IndexCosts, ManyGroups_StayWithinTheBudget_AndRecognizeEveryRetry) {
+  constexpr size_t kGroups = 12;
   std::vector<std::unique_ptr<KvStateMachine>> others;
-  for (uint64_t group = 2; group < 5; ++group) {
+  for (uint64_t group = 2; group < 2 + kGroups; ++group) {
     write(*others.emplace_back(testing::open_group(*engine_, group)), kKeys);
   }
-  EXPECT_LE(engine_->idempotency_memory().used_bytes, 3 * kKeys / 2 * TokenHashes::kBytesPerToken);
+  const size_t least_bytes = (kGroups + 1) * (kKeys / 64 + 1) * TokenHashes::kBytesPerToken;
+  EXPECT_LE(engine_->idempotency_memory().used_bytes, GetParam() ? kBudgetBytes : least_bytes);
+  for (size_t i = 0; i < kGroups * kKeys; i += 7) {
+    ASSERT_TRUE(send(*others[i / kKeys], 2 * kKeys + i).replayed) << i;
+  }
   uint64_t bytes = 0;
-  for (size_t i = 0; i < 300; ++i) {
+  for (size_t i = 0; i < 600; ++i) {
     const Work work = write(*others[i % others.size()], 1);
     bytes += work.bytes_read + work.bytes_iterated;
   }
-  EXPECT_LT(bytes, 300 * 100U);
+  EXPECT_LT(bytes, 600 * (GetParam() ? 500 : 4 * limits::kKiB));
   others.clear();
   machine_.reset();
   EXPECT_EQ(engine_->idempotency_memory().used_bytes, 0U);
+}
+
+TEST_P(IndexCosts, TokensWithTheSameHash_AreEachExecutedOnce) {
+  const uint64_t seed = stored_head().hash_seed;
+  std::map<uint32_t, std::string> seen;
+  std::vector<std::string> tokens;  // In pairs.
+  for (uint64_t i = 0; tokens.size() < 4; ++i) {
+    const std::string token = "token " + std::to_string(i);
+    const auto [other, is_new] = seen.emplace(hash_of_token(seed, token), token);
+    if (!is_new) tokens.insert(tokens.end(), {other->second, token});
+  }
+  const auto expect_executed = [&](const std::string& token) {
+    const Outcome outcome = send_token(token);
+    EXPECT_TRUE(outcome.code == ResultCode::kApplied && !outcome.replayed) << token;
+  };
+  // The second token meets the first in the buffer, and the fourth meets the third in the table.
+  for (size_t i = 0; i < 3; ++i) expect_executed(tokens[i]);
+  write(*machine_, kKeys / 2 + 1);
+  expect_executed(tokens[3]);
+  for (int round = 0; round < 2; ++round, restart()) {
+    for (const std::string& token : tokens) EXPECT_TRUE(send_token(token).replayed) << token;
+  }
+}
+
+TEST_P(IndexCosts, RowOfTheTable_ThatIsLost_FailsTheCommand_InsteadOfExecutingItAgain) {
+  const TabletId tablet = tablet_of(index_rows(*engine_).begin()->first);
+  const std::string row(IndexKeys(tablet, GroupId(1)).table(0));
+  ASSERT_TRUE(db_of(*engine_).Delete(unlogged(false), row).ok());
+  restart();
+  const SharedBytes entry = testing::as_entry(request(written_ - kKeys), time_of(written_));
+  const Command command{machine_->applied_index() + 1, Term(1), entry.view()};
+  machine_->prefetch({&command, 1}).reads();
+  ApplyResult result;
+  EXPECT_EQ(machine_->apply({&command, 1}, command.index, Term(1), {&result, 1}).code(),
+            StatusCode::kCorruption);
 }
 
 TEST_P(IndexCosts, Prefetch_AfterAnIdleHour_LeavesNothingForApplyToRead) {
@@ -382,7 +489,7 @@ TEST_P(IndexCosts, Prefetch_AfterAnIdleHour_LeavesNothingForApplyToRead) {
   ASSERT_TRUE(machine_->apply({&command, 1}, command.index, Term(1), {&result, 1}).is_ok());
   EXPECT_EQ(rocksdb::get_perf_context()->block_read_count, 0U);
   ASSERT_TRUE(testing::commit(*engine_).is_ok());
-  EXPECT_LE(index_rows(*engine_).size(), 2U) << "only the head and one token are left";
+  EXPECT_LE(index_rows(*engine_).size(), 1U) << "only the head is left";
 }
 
 TEST_P(IndexCosts, PowerLoss_AfterAnIndexWasBuilt_ReplaysToTheSameState) {

@@ -43,7 +43,7 @@ struct Wanted {
 
   bool enough() const {
     return cold.size() >= kColdKeysAtOnce || known.size() >= kKeysAtOnce || range ||
-           answers.used_up() || index.tokens.size() >= kColdKeysAtOnce ||
+           answers.used_up() || index.hashes.size() >= kColdKeysAtOnce ||
            index.commands >= kKeysAtOnce;
   }
   bool needs_disk() const { return !cold.empty() || range || !counts.empty() || !index.empty(); }

@@ -1,7 +1,5 @@
 #include "kv/rocks/token_hashes.h"
 
-#include <absl/hash/hash.h>
-
 #include <utility>
 
 namespace multiraft::kv {
@@ -10,18 +8,13 @@ namespace {
 /// Keeps a small table from being rehashed with every change.
 constexpr size_t kSpareSlots = 8;
 
-/// The hash differs between processes, so it is never stored.
-uint32_t hash_of_token(std::string_view token) {
-  return static_cast<uint32_t>(absl::HashOf(token)) | 1;
-}
-
 }  // namespace
 
-void TokenHashes::add(std::string_view token, EntryPlace place) {
+void TokenHashes::add(uint32_t hash, EntryPlace place) {
   // Linear probing becomes slow when more than four fifths of the slots are in use.
   if (5 * (used_ + 1) > 4 * slots_.size()) rehash(2 * live_ + kSpareSlots);
   newest_ = place;
-  insert({hash_of_token(token), static_cast<uint32_t>(place)});
+  insert({hash, static_cast<uint32_t>(place)});
   ++live_;
 }
 
@@ -31,15 +24,20 @@ void TokenHashes::drop(EntryPlace place) {
   if (2 * slots_.size() > 5 * (live_ + kSpareSlots)) rehash(2 * live_ + kSpareSlots);
 }
 
-TokenHashes::Places TokenHashes::find(std::string_view token) const {
-  Places places;
+EntryPlaces TokenHashes::find(uint32_t hash) const {
+  EntryPlaces places;
   if (live_ == 0) return places;
-  const uint32_t hash = hash_of_token(token);
   for (size_t at = home_of(hash); slots_[at].hash != 0; at = after(at)) {
     const Slot slot = slots_[at];
-    if (slot.hash == hash && is_live(slot)) places.push_back(newest_ - age_of(slot));
+    if (slot.hash == hash && is_live(slot)) places.push_back(slot.before(newest_));
   }
   return places;
+}
+
+void TokenHashes::append_to(std::vector<HashedPlace>& hashes) const {
+  for (const Slot slot : slots_) {
+    if (is_live(slot)) hashes.push_back(slot);
+  }
 }
 
 void TokenHashes::insert(Slot slot) {

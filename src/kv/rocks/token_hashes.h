@@ -1,14 +1,11 @@
 #pragma once
-// Finds the places of requests by their tokens, without keeping the tokens in memory.
-
-#include <absl/container/inlined_vector.h>
+// The buffer for the hashes of a group's newest tokens, which are not in its table yet.
 
 #include <cstddef>
 #include <cstdint>
-#include <string_view>
 #include <vector>
 
-#include "kv/rocks/idempotency_rows.h"
+#include "kv/rocks/token_table.h"
 
 namespace multiraft::kv {
 
@@ -17,29 +14,23 @@ class TokenHashes {
  public:
   /// The usual memory for each token. It varies by a quarter.
   static constexpr size_t kBytesPerToken = 16;
-  using Places = absl::InlinedVector<EntryPlace, 2>;
 
   /// Makes room for this many tokens.
   explicit TokenHashes(size_t expected = 0) : slots_(2 * expected) {}
 
   /// Places must ascend, and those in the table must be less than 2^31 apart.
-  void add(std::string_view token, EntryPlace place);
+  void add(uint32_t hash, EntryPlace place);
   /// Removes the oldest token, which has this place.
   void drop(EntryPlace place);
-  /// The places of all requests with this token, and rarely those of others.
-  Places find(std::string_view token) const;
+  EntryPlaces find(uint32_t hash) const;
+  void append_to(std::vector<HashedPlace>& hashes) const;
 
  private:
-  struct Slot {
-    uint32_t hash = 0;   ///< 0 if the slot is empty.
-    uint32_t place = 0;  ///< The lower bits.
-  };
+  using Slot = HashedPlace;  ///< Its hash is 0 if it is empty.
 
   size_t home_of(uint32_t hash) const { return uint64_t{hash} * slots_.size() >> 32; }
   size_t after(size_t at) const { return at + 1 == slots_.size() ? 0 : at + 1; }
-  /// How far the slot's place lies before the newest one.
-  uint32_t age_of(Slot slot) const { return static_cast<uint32_t>(newest_) - slot.place; }
-  bool is_live(Slot slot) const { return slot.hash != 0 && newest_ - age_of(slot) >= begin_; }
+  bool is_live(Slot slot) const { return slot.hash != 0 && slot.before(newest_) >= begin_; }
   void insert(Slot slot);
   void rehash(size_t slots);
 
