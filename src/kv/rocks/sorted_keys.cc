@@ -24,6 +24,18 @@ size_t bytes_in_common(std::string_view a, std::string_view b) {
 
 }  // namespace
 
+SortedKeys::Boundary::Boundary(std::string_view whole) : key(whole) {
+  key.copy(reinterpret_cast<char*>(heads.data()), sizeof heads);
+  for (uint64_t& head : heads) head = __builtin_bswap64(head);
+}
+
+bool SortedKeys::Boundary::operator<(const Boundary& other) const {
+  for (size_t i = 0; i < heads.size(); ++i) {
+    if (heads[i] != other.heads[i]) return heads[i] < other.heads[i];
+  }
+  return key < other.key;
+}
+
 size_t SortedKeys::Leaf::rank(std::string_view key, bool counts_equal) const {
   const uint64_t head = head_of(key, shared_bytes);
   size_t low = 0;
@@ -69,7 +81,7 @@ void SortedKeys::Leaf::prefetch() const {
   }
 }
 
-SortedKeys::SortedKeys() { leaves_.emplace(std::string(), std::make_unique<Leaf>()); }
+SortedKeys::SortedKeys() { leaves_.emplace(Boundary(""), std::make_unique<Leaf>()); }
 
 void SortedKeys::add(const MemtableRow& row) {
   const MutexLock lock(mutex_);
@@ -78,7 +90,7 @@ void SortedKeys::add(const MemtableRow& row) {
 }
 
 SortedKeys::Leaves::iterator SortedKeys::leaf_of(const MemtableRow& row) {
-  return std::prev(leaves_.upper_bound(row.key()));
+  return std::prev(leaves_.upper_bound(Boundary(row.key())));
 }
 
 void SortedKeys::insert_waiting() {
@@ -109,16 +121,16 @@ void SortedKeys::split(Leaves::iterator full) {
   upper->shared_bytes = lower.shared_bytes;
   // Every key between two others begins with what those have in common.
   const std::string_view border = upper->rows[0]->key();
-  lower.share(bytes_in_common(full->first, border));
-  if (++full != leaves_.end()) upper->share(bytes_in_common(border, full->first));
-  memory_bytes_.fetch_add(sizeof(Leaf) + border.size(), std::memory_order_relaxed);
-  leaves_.emplace(std::string(border), std::move(upper));
+  lower.share(bytes_in_common(full->first.key, border));
+  if (++full != leaves_.end()) upper->share(bytes_in_common(border, full->first.key));
+  memory_bytes_.fetch_add(sizeof(Leaf) + sizeof(Boundary), std::memory_order_relaxed);
+  leaves_.emplace(Boundary(border), std::move(upper));
 }
 
 size_t SortedKeys::from(std::string_view key, Bound bound, Rows out) {
   const MutexLock lock(mutex_);
   insert_waiting();
-  const auto next = leaves_.upper_bound(key);
+  const auto next = leaves_.upper_bound(Boundary(key));
   const Leaf* leaf = std::prev(next)->second.get();
   size_t first = leaf->rank(key, /*counts_equal=*/bound == Bound::kExcluded);
   if (first == leaf->size && next != leaves_.end()) {
@@ -133,7 +145,7 @@ size_t SortedKeys::from(std::string_view key, Bound bound, Rows out) {
 size_t SortedKeys::up_to(std::optional<std::string_view> key, Bound bound, Rows out) {
   const MutexLock lock(mutex_);
   insert_waiting();
-  const auto found = std::prev(key ? leaves_.upper_bound(*key) : leaves_.end());
+  const auto found = std::prev(key ? leaves_.upper_bound(Boundary(*key)) : leaves_.end());
   const Leaf* leaf = found->second.get();
   size_t end = key ? leaf->rank(*key, /*counts_equal=*/bound == Bound::kIncluded) : leaf->size;
   if (end == 0 && found != leaves_.begin()) {

@@ -6,11 +6,9 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
-#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
-#include <string>
 #include <string_view>
 
 #include "base/mutex.h"
@@ -56,9 +54,18 @@ class SortedKeys {
     std::array<uint64_t, kLeafRows> heads;
     std::array<const MemtableRow*, kLeafRows> rows;
   };
+  /// A key of the directory. Most comparisons need only its first bytes, which are kept in place.
+  struct Boundary {
+    /// The key must outlive this object.
+    explicit Boundary(std::string_view whole);
+    bool operator<(const Boundary& other) const;
+
+    std::array<uint64_t, 4> heads{};
+    std::string_view key;
+  };
   /// By the lowest key that belongs to a leaf. Only the first leaf can be empty, and only it can
   /// lack that key.
-  using Leaves = absl::btree_map<std::string, std::unique_ptr<Leaf>, std::less<>>;
+  using Leaves = absl::btree_map<Boundary, std::unique_ptr<Leaf>>;
 
   Leaves::iterator leaf_of(const MemtableRow& row) MR_REQUIRES(mutex_);
   void insert_waiting() MR_REQUIRES(mutex_);
