@@ -17,6 +17,9 @@ namespace {
 /// change, or most of the stream would be positions.
 constexpr size_t kPartsReportedAtOnceMax = 32;
 constexpr int64_t kReportIntervalNs = 100 * env::kMillisecond;
+/// A feed delivers the changes of its other ranges while one cannot be watched. After using up its
+/// patience this often it ends, because another node may be able to reach that range.
+constexpr int kOutagesMax = 12;
 /// The interval is longer by that much for each so many parts.
 constexpr size_t kPartsPerReportInterval = 1'024;
 
@@ -224,15 +227,23 @@ void MergedWatch::check_leader(const std::string& key) {
 
 void MergedWatch::pause(PartAt at) {
   Part& part = at->second;
-  if (done_ && part.without_history == 0 && caller_.account.leader_wait_ns()) {
+  const bool may_go_without = checkpoints_ && part.position && parts_.size() > 1;
+  if (done_ && !may_go_without && part.without_history == 0 && caller_.account.leader_wait_ns()) {
     check_leader(at->first);
   }
   if (const std::optional<int64_t> pause_ns = part.retry.next_pause_ns(hub_->clock.now())) {
     return later(*pause_ns, &MergedWatch::look_up, at);
   }
-  fail(part.members > 0 && part.without_history > 0
-           ? history_is_gone()
-           : watch_unavailable("no member of one of the ranges can be watched now: try again"));
+  if (part.members > 0 && part.without_history > 0) return fail(history_is_gone());
+  const auto is_served = [](const auto& attempt) { return attempt.second->second.is_open; };
+  if (may_go_without && ++part.outages < kOutagesMax && std::ranges::any_of(attempts_, is_served)) {
+    MR_COVERAGE("watch: continues without a range");
+    mark_open(part);
+    part.retry.progress();
+    wake_soon();
+    return later(Retry::kLongestPauseNs, &MergedWatch::look_up, at);
+  }
+  fail(watch_unavailable("no member of one of the ranges can be watched now: try again"));
 }
 
 void MergedWatch::end_attempt(Part& part) {
@@ -346,6 +357,7 @@ size_t MergedWatch::take(PartUpdate& update, ChangeBatch& batch) {
   switch (update.kind) {
     case PartUpdate::Kind::kOpened:
       part.is_open = true;
+      part.outages = 0;
       if (!part.position) part.position = update.through;
       mark_open(part);
       return 0;

@@ -68,6 +68,7 @@ class MergedWatch final : public ChangeStream {
     size_t members = 0;  ///< 0: the registry on this node does not know them yet.
     size_t without_history = 0;
     Retry retry;
+    int outages = 0;  ///< How often `retry` has run out since the part was last open.
     // -- The current attempt.
     PartId attempt = 0;  ///< 0: there is none; it waits for a timer, a page or a checkpoint.
     NodeId node;
