@@ -32,6 +32,7 @@ class Application:
     # By default, it reaches only nginx and has a token. Otherwise it reaches the nodes, and has a
     # client certificate.
     is_direct: bool = False
+    feed_prefix: str = ""  # It gets a feed with its own name, once the cluster can have one.
 
 
 APPLICATIONS = (
@@ -50,6 +51,8 @@ APPLICATIONS = (
                 "writer:sharded:users/", ("users/city/Oslo/3", "users/id/")),
     Application("jobs", (sys.executable, PROGRAMS / "job_workers.py"), invariants.Queue,
                 "writer:sharded:jobs/", ("jobs/input/",)),
+    Application("ledger", (sys.executable, PROGRAMS / "ledger.py"), invariants.Ledger,
+                "writer:sharded:ledger/", ("ledger/1",), feed_prefix="ledger/"),
     Application("etcd", (sys.executable, PROGRAMS / "etcd_counter.py"), invariants.EtcdCounter,
                 is_direct=True),
 )

@@ -85,6 +85,7 @@ def run_steps(rig: Rig, arguments: argparse.Namespace) -> None:
     for name in plan(arguments):
         with rig.phase(name):
             STEPS[name](rig)
+            rig.check_export()
         if not arguments.short:
             with rig.phase("loss of a zone"):
                 rig.check_zone_loss()

@@ -44,7 +44,7 @@ class Versions:
 class Bank(Invariants):
     """Transfers keep the total of each branch, and each one is applied exactly once."""
 
-    BRANCH_TOTAL = 3000
+    BRANCHES, BRANCH_TOTAL = 8, 3000
 
     def __init__(self) -> None:
         self.sequences = Versions()
@@ -63,6 +63,40 @@ class Bank(Invariants):
         for teller, sequence in sequences.items():
             self.sequences.read(teller, sequence)
         self.is_complete = True
+
+
+class Ledger(Invariants):
+    """The copy in SQLite always has the whole total, and has applied each entry exactly once."""
+
+    TOTAL = 3000
+
+    def __init__(self) -> None:
+        self.entry: int | None = None  # The copy begins at any entry, because the feed starts late.
+
+    def copied(self, balances: list[int], entries: list[int]) -> None:
+        """`entries` has the numbers that the consumer has applied since the previous fact."""
+        require(sum(balances) == self.TOTAL,
+                f"the copy has the balances {balances}, and should have {self.TOTAL} in all")
+        for entry in entries:
+            require(self.entry in (None, entry - 1),
+                    f"the consumer has applied entry {entry} after {self.entry}")
+            self.entry = entry
+
+    def compared(self, copied: dict[str, int], stored: dict[str, int]) -> None:
+        require(copied == stored, f"the copy has {copied}, but the cluster has {stored}")
+        self.is_complete = True
+
+
+def check_export(items: dict[str, str]) -> None:
+    """An export of the bank, which was taken while its tellers were working."""
+    branches: dict[str, list[int]] = collections.defaultdict(list)
+    for key, value in items.items():
+        if not key.startswith("bank/teller/"):
+            branches[key.split("/")[-1]].append(int(value))
+    require(len(branches) == Bank.BRANCHES, f"an export has the branches {sorted(branches)}")
+    for balances in branches.values():
+        require(sum(balances) == Bank.BRANCH_TOTAL,
+                f"an export has a branch with {balances}, which should have {Bank.BRANCH_TOTAL}")
 
 
 class Archive(Invariants):

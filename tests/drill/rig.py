@@ -2,6 +2,7 @@
 
 import contextlib
 import dataclasses
+import json
 import pathlib
 import random
 import subprocess
@@ -9,9 +10,10 @@ import time
 from collections.abc import Callable, Iterator
 
 import checks
+import invariants
 from applications import APPLICATIONS, Process
 from client_files import ClientFiles
-from deployment import PATIENCE_S, Finding
+from deployment import PATIENCE_S, Finding, fetch
 from harness import Node
 from proxy import Proxy
 from zoned_cluster import ZONES, ZonedCluster, server_flags
@@ -20,6 +22,8 @@ POLL_S = 0.25
 # A fault may take this long to reach the applications. Calls after that show that they cope.
 ONSET_S = 3
 WAIT_GOAL_S = 5
+# Snapshots and feeds need this cluster version, so a run that upgrades begins without them.
+FEEDS_VERSION = 5
 
 
 @dataclasses.dataclass
@@ -76,15 +80,35 @@ class Rig:
         if split.status != 200:
             raise Finding(f"the ranges cannot be split: {split}")
         shared = {
-            "DRILL_SEED": str(self.settings.seed), "DRILL_DATA_MB": str(self.settings.data_mb)}
+            "DRILL_SEED": str(self.settings.seed), "DRILL_DATA_MB": str(self.settings.data_mb),
+            "DRILL_DIRECTORY": str(self.cluster.directory)}
         for application in APPLICATIONS:
             settings = shared | self.clients.admit(application)
             self.applications.append(Process(application, settings, self.cluster.directory))
+        self.create_feeds()
         self.wait_until(lambda: all(each.reports.is_ready for each in self.applications),
                         "the applications do not load their data",
                         PATIENCE_S + self.settings.data_mb)
         self.delay_line = self.cluster.network.add_latency(self.cluster.directory / "delay.log")
         self.say("the applications are running")
+
+    def has_feeds(self) -> bool:
+        for node in self.cluster.running:
+            if status := fetch(node, "/v1/cluster"):
+                return int(status["cluster_version"]) >= FEEDS_VERSION
+        raise Finding("no node reports the cluster version")
+
+    def create_feeds(self) -> None:
+        """Does nothing if they exist, or if the cluster cannot have any yet."""
+        for each in APPLICATIONS:
+            if each.feed_prefix and self.has_feeds():
+                self.cluster.run("feed", "create", each.name, each.feed_prefix, "--user", each.name)
+
+    def check_export(self) -> None:
+        if self.has_feeds():
+            lines = self.cluster.run("export", "bank/").splitlines()
+            rows = [json.loads(line) for line in lines if line.startswith("{")]
+            invariants.check_export({row["key"]: row["value"] for row in rows})
 
     def check(self) -> None:
         """Raises a Finding for a violated invariant, a failed call or a process that has ended."""

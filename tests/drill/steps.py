@@ -143,6 +143,7 @@ def upgrade(rig: Rig) -> None:
 
     rig.wait_until(lambda: all(map(has_risen, cluster.running)),
                    "the cluster version does not rise")
+    rig.create_feeds()
 
 
 def rotate(rig: Rig) -> None:

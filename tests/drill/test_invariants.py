@@ -5,6 +5,7 @@ import json
 import pytest
 from applications import APPLICATIONS, Reports
 from deployment import Finding
+from invariants import check_export
 
 
 def fact(name, **fields):
@@ -41,6 +42,10 @@ def listed(*users):
     return fact("listed", cities={"X": records}, ids=["1", "2"])
 
 
+def copied(*entries, balances=(1000, 2000)):
+    return fact("copied", balances=balances, entries=entries)
+
+
 SUBMITTED = fact("submitted", job="1", outcome="applied")
 FINISHED = fact("finished", job="1", worker="ada")
 REVISED = fact("revised", key="k", outcome="applied")
@@ -49,6 +54,7 @@ ALLOWED = {
     "bank": [transfer(0), transfer(None, "unknown"), transfer(2), transfer(None, "unknown"),
              transfer(3), fact("audit", balances=[0, 1000, 2000]),
              fact("closed", sequences={"ada": 4})],
+    "ledger": [copied(7), copied(), copied(8, 9), fact("compared", copied={}, stored={})],
     "archive": [read(0), REVISED, read(1), fact("scanned", found=5, stored=5)],
     "queue": [FINISHED, SUBMITTED, fact("submitted", job="2", outcome="unknown"),
               fact("submitted", job="3", outcome="unknown"),
@@ -69,6 +75,10 @@ VIOLATIONS = [
     ("bank", "only 1 were written", [transfer(0), transfer(2)]),
     ("bank", "only 0 were written", [transfer(None, "not_applied"), transfer(1)]),
     ("bank", "only 1 were written", [transfer(None, "unknown"), transfer(2)]),
+    ("ledger", "should have 3000", [copied(1, balances=[1000, 1993])]),
+    ("ledger", "entry 2 after 2", [copied(1, 2), copied(2)]),
+    ("ledger", "entry 3 after 1", [copied(1, 3)]),
+    ("ledger", "but the cluster has", [fact("compared", copied={"k": 1}, stored={})]),
     ("archive", "wrong contents", [read(0, is_intact=False)]),
     ("archive", "lost a write", [read(0), REVISED, read(0)]),
     ("archive", "4 of 5", [fact("scanned", found=4, stored=5)]),
@@ -116,6 +126,15 @@ def test_Invariants_Violation_IsRejectedAtItsLastFact(name, message, lines):
     reports_after(name, lines[:-1]).take_calls()
     with pytest.raises(Finding, match=message):
         reports_after(name, lines).take_calls()
+
+
+def test_Export_WithHalfATransferOrWithoutABranch_IsRejected():
+    items = {f"bank/{account}/{branch}": "1000" for account in range(3) for branch in range(8)}
+    check_export(items | {"bank/teller/ada": "5", "bank/0/1": "900", "bank/2/1": "1100"})
+    with pytest.raises(Finding, match="should have 3000"):
+        check_export(items | {"bank/0/1": "900"})
+    with pytest.raises(Finding, match="has the branches"):
+        check_export({key: value for key, value in items.items() if not key.endswith("/7")})
 
 
 def test_Reports_KeepAnOpenCallAndHandOverAnErrorOnce():
