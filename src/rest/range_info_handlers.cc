@@ -21,6 +21,8 @@ namespace {
 
 constexpr uint64_t kRangesPageDefault = 100;
 constexpr uint64_t kRangesPageMax = 1'000;
+constexpr int64_t kCutPauseNs = 500 * env::kMillisecond;
+constexpr int kCutPausesMax = 20;
 
 /// Holds the memory of a request that keeps `copies` of the boundaries of these ranges. Otherwise
 /// it responds and returns false. A request that is alone gets its memory, however many there are.
@@ -156,6 +158,29 @@ void send_views(Context& context, http::Exchange& exchange, const keyspace::Snap
   send_json(exchange, cut_text(cuts));
 }
 
+/// Programs that use this route do not expect a limit on the rate of cuts. So if holds have used up
+/// their share of the time, the request waits for more.
+void cut_at_snapshot(Context& context, const Caller& caller, http::ExchangePtr request,
+                     int pauses_left) {
+  auto done = [&context, caller, pauses_left, exchange = std::move(request)](
+                  const keyspace::Routed<keyspace::Snapshot>& reply) mutable {
+    if (exchange->is_abandoned()) return;
+    if (reply.is_ok()) return send_views(context, *exchange, reply.value());
+    if (reply.error().code == StatusCode::kUnsupported) {
+      return cut_with_fences(context.router, caller, std::move(exchange));
+    }
+    if (reply.error().reason != service::kTooManyHolds || pauses_left == 0) {
+      return send_problem(*exchange, api::status_problem(reply.error(), NodeId(), true));
+    }
+    context.forwarder.after(
+        kCutPauseNs, [&context, caller, pauses_left, waiting = std::move(exchange)]() mutable {
+          if (waiting->is_abandoned()) return;
+          cut_at_snapshot(context, caller, std::move(waiting), pauses_left - 1);
+        });
+  };
+  context.router.snapshots().create(caller, "", "", SnapshotCuts::kTtlSeconds, std::move(done));
+}
+
 /// Adds the field "locks" to the object of a range.
 std::string with_locks(std::string text, const keyspace::LockReport& locks) {
   text.back() = ',';
@@ -218,17 +243,7 @@ void cut_ranges(Call& call) {
   if (const auto refused = service::authorize(call.caller, auth::Role::kAdmin)) {
     return send_error(*call.exchange, *refused);
   }
-  call.context.router.snapshots().create(
-      call.caller, "", "", SnapshotCuts::kTtlSeconds,
-      [&context = call.context, caller = call.caller, exchange = std::move(call.exchange)](
-          const keyspace::Routed<keyspace::Snapshot>& reply) mutable {
-        if (exchange->is_abandoned()) return;
-        if (reply.is_ok()) return send_views(context, *exchange, reply.value());
-        if (reply.error().code == StatusCode::kUnsupported) {
-          return cut_with_fences(context.router, caller, std::move(exchange));
-        }
-        send_problem(*exchange, api::status_problem(reply.error(), NodeId(), true));
-      });
+  cut_at_snapshot(call.context, call.caller, std::move(call.exchange), kCutPausesMax);
 }
 
 void list_ranges(Call& call) {
