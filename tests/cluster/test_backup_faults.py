@@ -32,7 +32,7 @@ def proxy(node, decide):
             self.end_headers()
             self.wfile.write(body)
 
-        do_PUT = do_POST = do_GET
+        do_PUT = do_POST = do_PATCH = do_DELETE = do_GET
 
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler) as server:
         server.url = f"http://127.0.0.1:{server.server_port}"

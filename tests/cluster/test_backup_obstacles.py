@@ -52,19 +52,21 @@ def test_Save_WhoseFirstRangeTakesLong_KeepsItsCut_WhichExpiresWithoutIt(
         wanted = seen["renew"] + 2
         eventually(lambda: seen["renew"] >= wanted, "a renewal")
 
-    def delay_first_range(_: str, target: str) -> None:
+    def delay_first_range(_: str, target: str) -> tuple[int, str, bytes] | None:
+        if target == "/v1/snapshots":  # As an older node does, so that the command makes a cut.
+            return 404, "application/problem+json", b'{"code":"no_such_path"}'
         step = urllib.parse.urlsplit(target).path.rpartition("/")[2]
         seen[step] += 1
         if step == "backup" and "view=" in target and not clock.exists():
             for minutes in (10, 20):
                 clock.write_bytes(bytes(minutes))
                 await_renewal()
+        return None
 
     with proxy(node, delay_first_range) as front:
         ctl(front, "--timeout", 120, "backup", "save", tmp_path / "backup")
     assert seen["cut"] == 1 and clock.stat().st_size == 20
-    # A renewal would keep this cut too, so the test cannot poll. The node has swept since the
-    # last jump, because that has made its timers due.
+    # A renewal would keep this cut too, so the test cannot poll.
     renew = "/v1/groups/{id}/backup/renew?view={view}&keeper={keeper}".format(**unused)
     assert node.request("POST", renew).status == 409
 
@@ -81,6 +83,13 @@ def test_Renewal_ReachesTheKeeperThroughAnyNode(cluster: Cluster) -> None:
     assert keeper.request("GET", backup + query).status == 200
     gone = other.request("POST", f"{backup}/renew{query}&forward=1")
     assert (gone.status, gone.json()["code"]) == (409, "conflict")
+
+
+def test_CutsThatNobodyReads_NeverUseUpTheSnapshots(new_cluster: NewCluster) -> None:
+    node = one_node(new_cluster)
+    cuts = [node.request("POST", "/v1/ranges/cut").json()["ranges"][0] for _ in range(70)]
+    path = "/v1/groups/{id}/backup?view={view}&keeper={keeper}"
+    assert [node.request("GET", path.format(**cuts[i])).status for i in (0, -1)] == [409, 200]
 
 
 def test_Save_ToAUrlOrADash_WritesNothing(tmp_path: pathlib.Path) -> None:

@@ -152,6 +152,15 @@ def test_Backup_WhileASavedRangeAbsorbsTheNext_HasEachKeyOnce(new_cluster, tmp_p
     copies = []
 
     class MergesAfterTheFirstRange(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            body = b'{"code":"upgrade_needed"}' if self.path == "/v1/snapshots" else b""
+            self.send_response(503 if body else 501)
+            self.send_header("Content-Type", "application/problem+json")
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.wfile.write(body)
+
         def do_GET(self):
             answer = node.request("GET", self.path)
             if self.path.endswith("/backup") and int(self.path.split("/")[3]) >= FIRST_RANGE:
@@ -166,7 +175,7 @@ def test_Backup_WhileASavedRangeAbsorbsTheNext_HasEachKeyOnce(new_cluster, tmp_p
     with http.server.HTTPServer(("127.0.0.1", 0), MergesAfterTheFirstRange) as proxy:
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
         url = f"http://127.0.0.1:{proxy.server_port}"
-        # The proxy refuses the cut, so the ranges are saved one by one.
+        # The proxy refuses snapshots and cuts, so the ranges are saved one by one.
         ctl(types.SimpleNamespace(url=url), "backup", "save", tmp_path / "backup", "--partial")
         proxy.shutdown()
     assert len(copies) == 4  # The first range before the merge, twice after it, and the last one.

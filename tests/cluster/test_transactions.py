@@ -119,7 +119,7 @@ def test_Watch_ShowsEachValueWithItsEtag(nodes):
         assert all(int(event["index"]) > int(event["etag"]) for event in events[1:])
 
 
-def test_Cut_KeepsEachStateAcrossAMerge_AndSendsItOnce(nodes):
+def test_Cut_KeepsEachStateAcrossAMergeAndASplit_AndSendsItOnce(nodes):
     split(nodes[1], "u")
     transact(nodes[1], puts("w/key"))
     kept = nodes[0].ask("POST", "/v1/ranges/cut").json()["ranges"]
@@ -128,7 +128,8 @@ def test_Cut_KeepsEachStateAcrossAMerge_AndSendsItOnce(nodes):
     assert nodes[1].ask("PUT", "/v1/kv/v", b"after the cut").status == 204
     path = "/v1/groups/{id}/backup?view={view}&keeper={keeper}".format(**kept[-1])
     keeper = next(node for node in nodes if node.id == kept[-1]["keeper"])
-    assert nodes[0].request("GET", path).status == 307
+    assert next(node for node in nodes if node is not keeper).request("GET", path).status == 307
+    split(nodes[1], "w")
     state = keeper.request("GET", path)
     assert state.status == 200 and b"w/key" in state.body and b"after the cut" not in state.body
     assert keeper.request("GET", path).status == 409
