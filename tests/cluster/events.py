@@ -21,16 +21,19 @@ class Event:
 class Events:
     """One connection. Iterate over it, or take() the next change. Without a group: the keyspace."""
 
-    def __init__(self, node, query="", group=1, last_event_id=None, timeout=20, headers=None):
+    def __init__(self, node, query="", group=1, last_event_id=None, timeout=20, headers=None,
+                 position=None):
+        """A `position` is sent in the body of a POST."""
         self.connection = http_client.connect(node.address, node.api_port, timeout=timeout)
         headers = dict(headers or {})
         if last_event_id is not None:
             headers["Last-Event-ID"] = str(last_event_id)
         path = "/v1/watch" if group is None else f"/v1/groups/{group}/watch"
-        self.connection.request("GET", path + query, headers=headers)
+        body = json.dumps({"position": position}) if position else None
+        self.connection.request("POST" if body else "GET", path + query, body, headers)
         self.response = self.connection.getresponse()
         self.status = self.response.status
-        self.last_id = last_event_id
+        self.last_id = position if last_event_id is None else last_event_id
 
     def __iter__(self):
         """Until the stream ends, or breaks."""
