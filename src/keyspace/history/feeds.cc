@@ -4,8 +4,8 @@
 #include <optional>
 #include <utility>
 
-#include "base/cluster_version.h"
 #include "keyspace/history/feed_pins.h"
+#include "keyspace/history/pin_calls.h"
 #include "keyspace/range_caller.h"
 #include "service/administration.h"
 #include "service/authorization.h"
@@ -32,16 +32,9 @@ FeedStatus feed_status_of(const registry::FeedRecord& feed, const service::FeedH
   return {definition_of(feed), health.is_lost, health.history_bytes, health.lag_seconds};
 }
 
-service::Refusal check_feeds_available(const RangeCaller& ranges) {
-  if (has_feature(ranges.peers.cluster_version(), Feature::kPins)) return std::nullopt;
-  return service::Error{StatusCode::kUnsupported, "feeds need cluster version " +
-                                                      std::to_string(version_of(Feature::kPins)) +
-                                                      ": upgrade all nodes first"};
-}
-
 service::Refusal check_feed_operator(const RangeCaller& ranges, const Caller& caller) {
   const service::Refusal refused = service::authorize(caller, auth::Role::kOperator);
-  return refused ? refused : check_feeds_available(ranges);
+  return refused ? refused : pins_upgrade_error(ranges.peers);
 }
 
 /// The feed's own user needs no role.
@@ -60,7 +53,7 @@ void look_up_feed(RangeCaller& ranges, const Caller& caller, std::string name, a
   if (!caller.user) {
     if (service::Refusal refused = service::authorize(caller, role)) return done({{*refused}});
   }
-  if (service::Refusal refused = check_feeds_available(ranges)) return done({{*refused}});
+  if (service::Refusal refused = pins_upgrade_error(ranges.peers)) return done({{*refused}});
   ranges.service.administration().list_feeds(
       [caller, role, name = std::move(name),
        done = std::move(done)](const service::FeedList& list) mutable {
