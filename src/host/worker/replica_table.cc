@@ -108,7 +108,11 @@ void ReplicaTable::count(NodeId self, HostStats& stats) {
 
 void ReplicaTable::take_progress(ProgressChanges& out) {
   for (const GroupId group : std::exchange(removed_, {})) out.removed.push_back(group);
-  for (const GroupId group : std::exchange(fell_asleep_, {})) {
+  // Listeners act in this order, and that of a hash table would differ between two simulations.
+  std::vector<GroupId> asleep(fell_asleep_.begin(), fell_asleep_.end());
+  fell_asleep_ = {};
+  std::ranges::sort(asleep);
+  for (const GroupId group : asleep) {
     const Replica* replica = find(group);
     if (replica && !replica->scheduling.ticking) out.replicas.push_back(replica->progress());
   }
