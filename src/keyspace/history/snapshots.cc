@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/small_limits.h"
 #include "keyspace/history/cut_messages.h"
 #include "keyspace/history/cuts.h"
 #include "keyspace/history/pin_calls.h"
@@ -79,7 +80,9 @@ class SnapshotMaker : public std::enable_shared_from_this<SnapshotMaker> {
   }
 
   void start() {
-    const kv::Pin pin = pin_of(snapshot_.id, time_after(ranges_.clock, kOpenSnapshotSeconds));
+    const size_t seconds = limit_of("seconds of an open snapshot", kOpenSnapshotSeconds, 2);
+    const kv::Pin pin =
+        pin_of(snapshot_.id, time_after(ranges_.clock, static_cast<uint32_t>(seconds)));
     send_to_span(ranges_, caller_, {PinAction::kAdd, pin},
                  [self = shared_from_this()](const Routed<kv::ResultCode>& reply) {
                    if (self->has_succeeded(reply)) self->cut();

@@ -49,7 +49,7 @@ bool HistoryClients::leave_nothing(int64_t limit_ns, std::string& missing) {
     if (!delete_unread_feeds(missing)) return false;
     const std::vector<kv::Pin>& pins = scene_.truth().pins().parts();
     if (!pins.empty()) missing = "pin " + std::to_string(pins.front().id) + " is left";
-    return pins.empty();
+    return pins.empty() && scene_.truth().has_no_saved_rows(missing);
   };
   return machines_.wait(is_unpinned, limit_ns);
 }

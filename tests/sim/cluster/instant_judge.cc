@@ -51,10 +51,10 @@ std::string InstantJudge::judge(const Instant& instant) const {
     const kv::Revision through = covered(instant.position, key);
     for (const KeySpace::Version& version : truth_.versions(key)) {
       const bool is_covered = version.revision <= through;
-      if (is_covered ? version.moment > last_covered.moment
-                     : version.moment < first_lacking.moment) {
-        (is_covered ? last_covered : first_lacking) = {
-            version.moment, "revision " + to_string(version.revision) + " of key \"" + key + "\""};
+      Change& bound = is_covered ? last_covered : first_lacking;
+      if (is_covered ? version.moment > bound.moment : version.moment < bound.moment) {
+        bound.moment = version.moment;
+        bound.text = "revision " + to_string(version.revision) + " of key \"" + key + "\"";
       }
       if (!is_covered) break;
     }

@@ -313,8 +313,9 @@ bool KeySpace::is_current(const registry::RangeMap& ranges) const {
 bool KeySpace::has_no_saved_rows(std::string& missing) const {
   for (const auto& [start, id] : owners_) {
     kv::KvStateMachine& machine = *ranges_.at(id).machine;
-    missing = "range " + to_string(id) + " has saved rows, or says so";
-    if (machine.reader()->saved_through()) return false;
+    missing = "range " + to_string(id) + " says that it has saved rows";
+    if (ranges_.at(id).pins.empty() && machine.reader()->saved_through()) return false;
+    missing = "range " + to_string(id) + " has saved rows";
     for (const auto& [row, stored] : rows_of(machine).stored) {
       if (row.first == kv::Space::kHistory) return false;
     }

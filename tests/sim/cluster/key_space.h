@@ -92,7 +92,8 @@ class KeySpace final : kv::ChangeFeed {
   /// commit and before any client sees it, so moments order the changes of different ranges.
   uint64_t moment() const { return moment_; }
   const PinLedger& pins() const { return pins_; }
-  /// True if no range has a saved row; otherwise `missing` says which one has.
+  /// True if no range has a saved row, and those without pins know that. Otherwise `missing` says
+  /// which one is left.
   bool has_no_saved_rows(std::string& missing) const;
 
   size_t count() const { return owners_.size(); }

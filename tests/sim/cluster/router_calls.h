@@ -40,7 +40,10 @@ class RouterCalls {
   class Pending {
    public:
     Pending(RouterCalls& calls, Then<T> then)
-        : machines_(calls.machines_), owner_(calls.lifetime_.watch()), then_(std::move(then)) {}
+        : machines_(calls.machines_),
+          owner_(calls.lifetime_.watch()),
+          delay_ns_(++calls.calls_),
+          then_(std::move(then)) {}
     Pending(const Pending&) = delete;
     Pending& operator=(const Pending&) = delete;
     ~Pending() {
@@ -50,9 +53,11 @@ class RouterCalls {
     void end(const keyspace::Routed<T>& reply) {
       if (owner_.ended()) return;
       if (!then_) return machines_.violate("TWICE: a router calls a callback again");
-      // The client continues outside of the node's tasks, which may be being destroyed.
-      machines_.later(
-          0, [then = std::exchange(then_, nullptr), copy = detached(reply)] { then(copy); });
+      // The client continues outside of the node's tasks. A process that ends destroys its calls in
+      // any order, so each has a delay of its own.
+      machines_.later(delay_ns_, [then = std::exchange(then_, nullptr), copy = detached(reply)] {
+        then(copy);
+      });
     }
 
    private:
@@ -66,11 +71,13 @@ class RouterCalls {
 
     Machines& machines_;
     const Lifetime::Watch owner_;
+    const int64_t delay_ns_;
     Then<T> then_;
   };
 
   Machines& machines_;
   Prng& random_;
+  int64_t calls_ = 0;
   Lifetime lifetime_;
 };
 
