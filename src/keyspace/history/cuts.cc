@@ -18,6 +18,7 @@ using ReportState = service::RangeReport::State;
 
 /// Beyond this many failures, the limit for holds has reached every maximum.
 constexpr int kHoldDoublingsMax = 8;
+constexpr size_t kAttemptsPerTenantMax = 4;
 
 /// One attempt:
 ///
@@ -29,7 +30,7 @@ constexpr int kHoldDoublingsMax = 8;
 /// transaction that had committed by then had all of its locks, so it was finished everywhere.
 class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
  public:
-  CutAttempt(Cuts& cuts, const Caller& caller, std::shared_ptr<CutPlan> plan,
+  CutAttempt(Cuts& cuts, const std::string& tenant, std::shared_ptr<CutPlan> plan,
              Router::Done<Cut> done)
       : cuts_(cuts),
         ranges_(cuts.ranges),
@@ -40,7 +41,7 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
     request_.attempt = ranges_.new_number();
     request_.start = plan_->start;
     request_.end = plan_->end;
-    request_.tenant = ranges_.accounts->name_for_peer(caller.account);
+    request_.tenant = tenant;
     request_.is_checkpoint = plan_->is_checkpoint;
   }
 
@@ -203,7 +204,6 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
       cuts_.first_hold_ns = std::clamp(std::max(2 * took_ns, cuts_.first_hold_ns * 3 / 4),
                                        kFirstHoldNs, kUserHoldNsMax);
     }
-    plan_->failures = 0;
     cuts_.successes.add();
     done_({{std::move(cut)}});
   }
@@ -238,7 +238,6 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
       request_.hold_ns = 0;
       run_cut_round(ranges_, request_, held_ranges(), nullptr, [](const RangeReports&) {});
     }
-    ++plan_->failures;
     cuts_.failures.add();
     done_({{std::move(error)}});
   }
@@ -264,7 +263,57 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
 }  // namespace
 
 void Cuts::attempt(const Caller& caller, std::shared_ptr<CutPlan> plan, Router::Done<Cut> done) {
-  std::make_shared<CutAttempt>(*this, caller, std::move(plan), std::move(done))->start();
+  const std::string tenant(ranges.accounts->name_for_peer(caller.account));
+  Queue& queue = queues_[tenant];
+  const auto [span, is_new] =
+      queue.spans.try_emplace({plan->start, plan->end, plan->is_checkpoint});
+  // An attempt that is running may have begun too early for this caller.
+  span->second.push_back({std::move(plan), std::move(done)});
+  if (!is_new) return;
+  queue.waiting.push_back(span->first);
+  start_waiting(tenant);
+}
+
+void Cuts::start_waiting(const std::string& tenant) {
+  Queue& queue = queues_.at(tenant);
+  if (queue.running >= kAttemptsPerTenantMax || queue.waiting.empty()) return;
+  ++queue.running;
+  Kind kind = std::move(queue.waiting.front());
+  queue.waiting.pop_front();
+  const auto all = std::make_shared<std::vector<Waiter>>(std::exchange(queue.spans.at(kind), {}));
+  const CutPlan& first = *all->front().plan;
+  auto plan = std::make_shared<CutPlan>(
+      CutPlan{first.start, first.end, first.is_checkpoint, first.hold_ns_max});
+  for (const Waiter& each : *all) plan->failures = std::max(plan->failures, each.plan->failures);
+  if (all->size() > 1) MR_COVERAGE("cut: an attempt is shared");
+  plan->on_last_round = [all] {
+    for (const Waiter& each : *all) {
+      if (each.plan->on_last_round) each.plan->on_last_round();
+    }
+  };
+  auto share = [this, tenant, kind = std::move(kind), all](const Routed<Cut>& reply) {
+    for (Waiter& each : *all) {
+      each.plan->failures = reply.is_ok() ? 0 : each.plan->failures + 1;
+      each.done(reply);
+    }
+    finish(tenant, kind);
+  };
+  std::make_shared<CutAttempt>(*this, tenant, std::move(plan), std::move(share))->start();
+}
+
+void Cuts::finish(const std::string& tenant, const Kind& kind) {
+  Queue& queue = queues_.at(tenant);
+  --queue.running;
+  if (queue.spans.at(kind).empty()) {
+    queue.spans.erase(kind);
+  } else {
+    queue.waiting.push_back(kind);
+  }
+  if (queue.spans.empty()) {
+    queues_.erase(tenant);
+  } else {
+    start_waiting(tenant);
+  }
 }
 
 }  // namespace multiraft::keyspace

@@ -2,8 +2,12 @@
 // Finds a position that was the state of a span at one instant (README.md). One per router.
 
 #include <cstdint>
+#include <deque>
+#include <map>
 #include <memory>
 #include <string>
+#include <tuple>
+#include <vector>
 
 #include "base/counter.h"
 #include "keyspace/range_caller.h"
@@ -38,6 +42,9 @@ class Cuts {
   /// Makes one attempt, and updates the plan. The cut includes every write that was acknowledged
   /// before the call. kUnavailable: another attempt may succeed. kOverloaded with
   /// service::kTooManyHolds.
+  ///
+  /// A tenant has only a few attempts in progress. Its other calls wait, and those for the same
+  /// span share an attempt.
   void attempt(const Caller& caller, std::shared_ptr<CutPlan> plan, Router::Done<Cut> done);
 
   RangeCaller& ranges;
@@ -46,6 +53,25 @@ class Cuts {
   /// The limit for the first hold of a cut. It follows the time that recent cuts have needed, so
   /// that distant nodes do not fail the same short attempts every time.
   int64_t first_hold_ns = kFirstHoldNs;
+
+ private:
+  struct Waiter {
+    std::shared_ptr<CutPlan> plan;
+    Router::Done<Cut> done;
+  };
+  /// The start and end of a span, and CutPlan::is_checkpoint.
+  using Kind = std::tuple<std::string, std::string, bool>;
+  struct Queue {
+    /// A span is listed while its attempt runs or waits. These waiters get its next one.
+    std::map<Kind, std::vector<Waiter>> spans;
+    std::deque<Kind> waiting;
+    size_t running = 0;
+  };
+
+  void start_waiting(const std::string& tenant);
+  void finish(const std::string& tenant, const Kind& kind);
+
+  std::map<std::string, Queue> queues_;  ///< By tenant.
 };
 
 }  // namespace multiraft::keyspace

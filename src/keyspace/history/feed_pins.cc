@@ -108,11 +108,6 @@ void pin_feed(RangeCaller& ranges, const Caller& caller, const FeedSpan& feed,
   send_to_feed(ranges, caller, {kv::PinCommand::Action::kAdd, pin_of(feed)}, std::move(done));
 }
 
-void unpin_feed(RangeCaller& ranges, const Caller& caller, const FeedSpan& feed,
-                Router::Done<service::Done> done) {
-  send_to_feed(ranges, caller, {kv::PinCommand::Action::kDrop, pin_of(feed)}, std::move(done));
-}
-
 void advance_feed(RangeCaller& ranges, const Caller& caller, const FeedSpan& feed,
                   WatchPosition position, Router::Done<service::Done> done) {
   std::make_shared<Acknowledgement>(ranges, caller, feed, std::move(position), std::move(done))

@@ -19,8 +19,6 @@ struct FeedSpan {
 /// Pins the keys that are not pinned. Existing parts keep their revisions.
 void pin_feed(RangeCaller& ranges, const Caller& caller, const FeedSpan& feed,
               Router::Done<service::Done> done);
-void unpin_feed(RangeCaller& ranges, const Caller& caller, const FeedSpan& feed,
-                Router::Done<service::Done> done);
 /// Moves the pins forward to the position, in the ranges that have saved rows to release. The first
 /// boundary of `position` must be the feed's start. kNotFound with kCompacted: the feed has lost a
 /// pin, or the position is ahead of a range.

@@ -79,6 +79,17 @@ class SnapshotMaker : public std::enable_shared_from_this<SnapshotMaker> {
     if (snapshot_.id.owner == 0) plan_->hold_ns_max = kHoldNsMax;
   }
 
+  /// For a snapshot that has waited for its turn.
+  void start_by(env::MonotonicTime until) {
+    if (caller_.account.has_ended()) return done_({{abandoned_error()}});
+    if (ranges_.clock.now() < until) return start();
+    done_({{service::Error{StatusCode::kOverloaded,
+                           "too many snapshots of these keys are being created: share one "
+                           "snapshot among readers, or try again",
+                           {},
+                           service::kTooManyPins}}});
+  }
+
   void start() {
     const size_t seconds = limit_of("seconds of an open snapshot", kOpenSnapshotSeconds, 2);
     const kv::Pin pin =
@@ -179,8 +190,28 @@ void Snapshots::create(const Caller& caller, std::string start, std::string end,
   }
   SnapshotId id{std::max<uint64_t>(ranges_.new_number(), 1), service::snapshot_owner_of(caller),
                 std::move(start), std::move(end)};
-  std::make_shared<SnapshotMaker>(cuts_, caller, std::move(id), ttl_seconds, std::move(done))
-      ->start();
+  const auto [turn, is_first] = turns_.try_emplace({id.owner, id.start, id.end});
+  auto ended = [this, subject = turn->first,
+                done = std::move(done)](Routed<Snapshot> reply) mutable {
+    done(std::move(reply));
+    ranges_.later(0, [this, subject] { begin_next(subject); });
+  };
+  const auto maker =
+      std::make_shared<SnapshotMaker>(cuts_, caller, std::move(id), ttl_seconds, std::move(ended));
+  if (is_first) return maker->start();
+  turn->second.push_back(
+      [maker, until = caller.account.wait_until(ranges_.clock.now())] { maker->start_by(until); });
+}
+
+void Snapshots::begin_next(const Subject& subject) {
+  const auto turn = turns_.find(subject);
+  if (turn->second.empty()) {
+    turns_.erase(turn);
+    return;
+  }
+  Task start = std::move(turn->second.front());
+  turn->second.pop_front();
+  start();
 }
 
 void Snapshots::renew(const Caller& caller, const SnapshotId& id, uint32_t ttl_seconds,

@@ -5,9 +5,12 @@
 // Feature::kPins, every call fails with kUnsupported.
 
 #include <cstdint>
+#include <deque>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <tuple>
 
 #include "keyspace/router.h"
 #include "keyspace/watch/watches.h"
@@ -61,8 +64,16 @@ class Snapshots {
             Router::Done<service::ScanAnswer> done);
 
  private:
+  /// An owner, and the start and end of a span.
+  using Subject = std::tuple<uint64_t, std::string, std::string>;
+
+  void begin_next(const Subject& subject);
+
   RangeCaller& ranges_;
   Cuts& cuts_;
+  /// Snapshots of one subject are made in turn. Otherwise each of many could get the last pin of
+  /// another range, and all would fail. A subject is listed while one of its snapshots is made.
+  std::map<Subject, std::deque<Task>> turns_;
 };
 
 }  // namespace multiraft::keyspace
