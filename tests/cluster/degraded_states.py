@@ -373,6 +373,24 @@ def old_locks(site: Site) -> None:
         eventually(is_stuck, "a lock stays", 120)
 
 
+def fill_feed(site: Site, writes: int) -> None:
+    """Each write but the first saves a fifth of the limit, which no consumer acknowledges."""
+    site.start("-history_max_mb=1")
+    site.change("PUT", "/v1/feeds/dead", {"prefix": "dead"})
+    for _ in range(writes):
+        site.change("PUT", "/v1/kv/dead", bytes(MIB // 5))
+
+
+@state()
+def feed_lagging(site: Site) -> None:
+    fill_feed(site, 4)
+
+
+@state()
+def feed_lost(site: Site) -> None:
+    fill_feed(site, 8)
+
+
 def start_in_zones(site: Site, *flags_of_fourth: str) -> None:
     for node, zone in zip(site.cluster, "abc"):
         node.flags.append(f"-labels=zone={zone}")

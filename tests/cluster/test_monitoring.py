@@ -22,7 +22,9 @@ def metric_names(node):
 
 def test_EveryMetricOfAlertsAndBoard_Exists(cluster, new_cluster):
     cluster[1].put(1, "k", "v")
-    known = metric_names(cluster[1]) | metric_names(new_cluster(security="strict").start(1)[1])
+    secure = new_cluster(security="strict").start(1)[1]
+    assert secure.ask("PUT", "/v1/feeds/all", {}).status == 200
+    known = metric_names(cluster[1]) | metric_names(secure)
     known |= metric_names(Store.create(start_with_stores(new_cluster(), 1)).cluster[1])
     for path in ("packaging/prometheus/multiraft.rules.yml", "packaging/grafana/multiraft.json"):
         named = set(re.findall(r"\bmultiraft_[a-z_0-9]+", (ROOT / path).read_text()))

@@ -8,12 +8,12 @@ from collections.abc import Iterable, Iterator
 import harness
 import openapi
 
-from . import grpc_cases, key_cases, management_cases
+from . import grpc_cases, history_cases, key_cases, management_cases
 from .burst import Burst
 from .shape import Case, Fixed, Mode
 from .testbed import Form
 
-REST_CASES: dict[str, Case] = key_cases.CASES | management_cases.CASES
+REST_CASES: dict[str, Case] = {**key_cases.CASES, **history_cases.CASES, **management_cases.CASES}
 GRPC_CASES: dict[str, Case] = grpc_cases.CASES
 MIXTURE_DIVISOR, MIXTURE_DEPTH_DIVISOR = 40, 4
 METHOD_NAME = re.compile(r'"(/\w+(?:\.\w+)+/\w+)"')

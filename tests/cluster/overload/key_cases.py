@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from .http_requests import Http
-from .shape import Case, Client, Mode, Shape
+from .shape import Client, Mode, Shape
 from .testbed import GROUP, SPLIT_PREFIX, Testbed
 
 Json = dict[str, Any]
@@ -309,7 +309,7 @@ def backup_piece(client: Client) -> Http:
     return EXPLICIT.http(client, "POST", "/load", b"".join(pieces))
 
 
-def mostly_mixed(cases: dict[str, list[Shape]]) -> dict[str, Case]:
+def mostly_mixed(cases: dict[str, list[Shape]]) -> dict[str, list[Shape]]:
     """For routes that share their handlers with the keyspace, but not their way of forwarding."""
     return {
         route: [dataclasses.replace(each, alone=(READS,) if each.waits else ()) for each in shapes]
@@ -350,7 +350,7 @@ ORIGINAL_ROUTES = {
     ],
 }
 
-CASES: dict[str, Case] = {
+CASES: dict[str, list[Shape]] = {
     **{route: shapes + ACROSS_RANGES.get(route, []) for route, shapes in KEYSPACE.cases().items()},
     **mostly_mixed(EXPLICIT.cases() | ORIGINAL_ROUTES),
     "POST /v1/batch": [

@@ -24,7 +24,8 @@ MEMORY_MIB = 512
 MEMORY_RATIO_MAX = 1.25
 # The cap protects the machine. It is far above the bound, so that an excess can be measured.
 DATA_BYTES_MAX = 6 * MEMORY_MIB << 20
-FLAGS = (f"-memory_mb={MEMORY_MIB}", "-split_ops=0", "-range_max_mb=0", "-hibernate=false")
+FLAGS = (f"-memory_mb={MEMORY_MIB}", "-split_ops=0", "-range_max_mb=0", "-hibernate=false",
+         "-history_max_mb=64")
 
 GROUP = 7
 FIRST_BYSTANDER = 11
