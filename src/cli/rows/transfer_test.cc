@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "base/cluster_version.h"
 #include "base/crc32c.h"
 #include "base/range_groups.h"
 #include "base/testing/scratch.h"
@@ -473,7 +474,13 @@ TEST_F(UnsortedImportTest, RowsBeyondTheBuffer_AreSortedOnDisk_OrWrittenUnsorted
   EXPECT_EQ(std::distance(std::filesystem::directory_iterator(directory_), {}), 1);
 }
 
-TEST_F(TransferTest, Export_IsImportedUnchanged_WithoutANote) {
+/// The fake service has no pins, so these exports meet a cluster that is too old for snapshots.
+class ExportTest : public TransferTest {
+ protected:
+  ExportTest() { server_.links.set_cluster_version(version_of(Feature::kPins) - 1); }
+};
+
+TEST_F(ExportTest, Export_IsImportedUnchanged_WithoutANote) {
   Pairs pairs;
   for (const std::string& text : kOddTexts) pairs[text] = text;
   pairs["key"] = "value";
@@ -486,7 +493,7 @@ TEST_F(TransferTest, Export_IsImportedUnchanged_WithoutANote) {
   EXPECT_EQ(take_stored(), pairs);
 }
 
-TEST_F(TransferTest, ExportedCell_IsNeverAFormula) {
+TEST_F(ExportTest, ExportedCell_IsNeverAFormula) {
   store({{"=", ""}});
   for (const std::string& text : kOddTexts) store({{"=" + text, text}});
   const std::string table = succeed({"export", "--format", "csv"}).out;
@@ -502,7 +509,7 @@ TEST_F(TransferTest, ExportedCell_IsNeverAFormula) {
   }
 }
 
-TEST_F(TransferTest, Export_ContinuesWhereverItWasCut) {
+TEST_F(ExportTest, Export_ContinuesWhereverItWasCut) {
   store({{"j", "0"}, {"k/1", "Å\n€"}, {"k/4", "2"}, {"k/9", "3"}, {"l", "4"}});
   for (const std::string name : {"keys.csv", "keys.jsonl"}) {
     const std::string path = path_of(name);
@@ -519,7 +526,7 @@ TEST_F(TransferTest, Export_ContinuesWhereverItWasCut) {
   }
 }
 
-TEST_F(TransferTest, FinishedExport_IsNotContinuedWithStaleRows) {
+TEST_F(ExportTest, FinishedExport_IsNotContinuedWithStaleRows) {
   for (const std::string name : {"keys.csv", "keys.jsonl"}) {
     const std::string path = path_of(name);
     store({{"a", "old"}});
@@ -542,7 +549,7 @@ TEST_F(TransferTest, FinishedExport_IsNotContinuedWithStaleRows) {
   }
 }
 
-TEST_F(TransferTest, FilesOfTheUser_AreNotTakenForOurs) {
+TEST_F(ExportTest, FilesOfTheUser_AreNotTakenForOurs) {
   // With several batches, the import would record its progress.
   std::string table = "key,value\n";
   for (int i = 0; i < 2'500; ++i) table += std::to_string(i) + ",v\n";
