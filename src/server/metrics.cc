@@ -21,7 +21,8 @@ void add_groups(const host::HostStats& h, Families& f) {
   f.gauge("multiraft_groups", "Replicas hosted by this node", h.groups);
   f.gauge("multiraft_groups_led", "Groups that this node leads", h.groups_led);
   f.gauge("multiraft_groups_unfilled",
-          "Replicas on this node that are waiting for their first snapshot", h.groups_unfilled);
+          "Replicas on this node that are waiting for their first Raft snapshot",
+          h.groups_unfilled);
   f.gauge("multiraft_groups_hibernating", "Replicas of idle groups, which exchange no heartbeats.",
           h.groups_hibernating);
   f.gauge("multiraft_groups_without_leader", "Replicas on this node that know no leader",
@@ -66,8 +67,9 @@ void add_groups(const host::HostStats& h, Families& f) {
   f.counter("multiraft_log_backlogs_dropped_total",
             "Times that a group deleted its log backlog for lack of disk space or memory",
             h.log_backlogs_dropped);
-  f.counter("multiraft_snapshots_sent_total", "Snapshots sent", h.snapshots_sent);
-  f.counter("multiraft_snapshots_installed_total", "Snapshots installed", h.snapshots_installed);
+  f.counter("multiraft_snapshots_sent_total", "Raft snapshots sent", h.snapshots_sent);
+  f.counter("multiraft_snapshots_installed_total", "Raft snapshots installed",
+            h.snapshots_installed);
 }
 
 void add_disk(const host::HostStats& h, Families& f) {
@@ -140,21 +142,23 @@ void add_transport(const transport::TransportStats& t, Families& f) {
             "Frames rejected as malformed or with a wrong checksum", t.frames_rejected);
   f.counter("multiraft_peer_connections_refused_total", "Connections refused in the handshake",
             t.connections_refused);
-  f.gauge("multiraft_snapshots_sending", "Snapshots being sent", t.snapshots_sending);
-  f.gauge("multiraft_snapshots_receiving", "Snapshots being received", t.snapshots_receiving);
+  f.gauge("multiraft_snapshots_sending", "Raft snapshots being sent", t.snapshots_sending);
+  f.gauge("multiraft_snapshots_receiving", "Raft snapshots being received", t.snapshots_receiving);
   f.counter("multiraft_snapshots_resumed_total",
-            "Snapshot transfers that continued after a broken connection", t.snapshots_resumed);
+            "Raft snapshot transfers that continued after a broken connection",
+            t.snapshots_resumed);
   f.counter("multiraft_snapshots_refused_total",
-            "Snapshots that the receiver refused before they were sent", t.snapshots_refused);
+            "Raft snapshots that the receiver refused before they were sent", t.snapshots_refused);
   f.counter("multiraft_snapshots_abandoned_total",
-            "Snapshots that began to arrive but were never installed", t.snapshots_abandoned);
-  f.counter("multiraft_snapshot_chunks_sent_total", "Snapshot chunks sent", t.snapshot_chunks_sent);
+            "Raft snapshots that began to arrive but were never installed", t.snapshots_abandoned);
+  f.counter("multiraft_snapshot_chunks_sent_total", "Raft snapshot chunks sent",
+            t.snapshot_chunks_sent);
   f.counter("multiraft_snapshot_chunks_resent_total",
-            "Snapshot chunks sent again after a broken connection", t.snapshot_chunks_resent);
-  f.counter("multiraft_snapshot_bytes_sent_total", "Bytes of snapshots sent, before compression",
-            t.snapshot_bytes_sent);
+            "Raft snapshot chunks sent again after a broken connection", t.snapshot_chunks_resent);
+  f.counter("multiraft_snapshot_bytes_sent_total",
+            "Bytes of Raft snapshots sent, before compression", t.snapshot_bytes_sent);
   f.counter("multiraft_snapshot_bytes_received_total",
-            "Bytes of snapshots received, after decompression", t.snapshot_bytes_received);
+            "Bytes of Raft snapshots received, after decompression", t.snapshot_bytes_received);
 }
 
 void add_engine(const kv::KvEngineStats& e, Families& f) {

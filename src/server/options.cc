@@ -118,7 +118,7 @@ ABSL_FLAG(uint32_t, balance_leaders_s, 0,
           "seconds between rounds that spread the leaders of explicit groups evenly; 0: never");
 ABSL_FLAG(std::string, log_writer, "auto", "how the log is written: auto, pwrite or uring");
 ABSL_FLAG(uint32_t, snapshot_mb_per_s, 64,
-          "MiB per second for all snapshots that this node sends; 0: no limit");
+          "MiB per second for all Raft snapshots that this node sends; 0: no limit");
 ABSL_FLAG(
     uint32_t, memory_mb, 0,
     "MiB of memory used to size caches and queues; 0: the memory of the machine or container");
@@ -126,7 +126,7 @@ ABSL_FLAG(
     uint32_t, cache_mb, 0,
     "MiB of values that the engine caches in memory; 0: an eighth of the memory, at least 64");
 ABSL_FLAG(uint64_t, log_keep_entries, 1000,
-          "log entries kept per group, so that members that lag behind need no snapshot");
+          "log entries kept per group, so that members that lag behind need no Raft snapshot");
 ABSL_FLAG(uint32_t, log_keep_mb, 0,
           "limit in MiB per group for these entries, and for older ones that a member lacks; 0: "
           "based on the sizes of the group and the disk");

@@ -181,7 +181,7 @@ std::span<const Route> all_routes() {
        "200 307 409", "Transfers the leadership of a group", transfer_leadership,
        Guard::kRepeatable},
       {kPost, "/v1/groups/{group:any}/snapshot", kOperator, kManagement, Body::kNone, "",
-       Body::kJson, "200 307", "Takes a snapshot of this node's replica and compacts its log",
+       Body::kJson, "200 307", "Takes a Raft snapshot of this node's replica and compacts its log",
        take_snapshot, Guard::kRepeatable},
       {kGet, "/v1/groups/{group:any}/backup", kAdmin, kManagement, Body::kNone,
        "view keeper locked snapshot", Body::kBackup, "200 307 409 410",
