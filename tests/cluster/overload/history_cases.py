@@ -109,7 +109,7 @@ CASES: dict[str, Case] = {
     **{route: [*key_cases.CASES[route], *shapes] for route, shapes in UNDER_PINS.items()},
     "POST /v1/snapshots": [
         # A range with the longest boundaries has room for only seven snapshots.
-        Shape("cuts in a loop", take_snapshot(prefix=SPLIT_PREFIX), 4, 100, needs=(many_ranges,),
+        Shape("cuts in a loop", take_snapshot(prefix=SPLIT_PREFIX), 50, 8, needs=(many_ranges,),
               before=await_room_for_cuts, meanwhile=write_to_each_range),
         Shape("many at once", take_snapshot(prefix=LOCKED_KEY[0]), 200, 8,
               modes=Mode.FORWARDED | Mode.LOCKED),
