@@ -233,6 +233,11 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
 
   void fail(service::Error error) {
     MR_COVERAGE("cut: an attempt fails");
+    // A caller whose share of holds is nearly used up gets only one attempt, so the next caller
+    // must not begin with the same limit.
+    if (request_.stage != Stage::kSurvey && ranges_.clock.now() - holds_began_ >= hold_ns_) {
+      cuts_.first_hold_ns = std::clamp(2 * hold_ns_, cuts_.first_hold_ns, kUserHoldNsMax);
+    }
     if (has_held_) {
       request_.stage = Stage::kRelease;
       request_.hold_ns = 0;
