@@ -43,13 +43,23 @@ class CurrentRows {
   int misses_ = 0;
 };
 
+/// The consumer may have acknowledged the changes of the first key that earlier pages had.
+bool are_changes_kept(const Pins& pins, const ChangesRequest& request) {
+  if (request.first_key_after <= request.after) {
+    return pins.keeps_changes(request.start, request.end, request.after);
+  }
+  const std::string second = request.start + '\0';
+  return pins.keeps_changes(request.start, second, request.first_key_after) &&
+         (second == request.end || pins.keeps_changes(second, request.end, request.after));
+}
+
 }  // namespace
 
 Result<ChangesPage> read_changes(HistoryView& view, GroupId group, const ChangesRequest& request) {
   const RangeDescriptor& range = view.descriptor();
   if (!range.owns(request.start, request.end)) return not_owned_status(group);
   if (view.revision() < std::max(request.after, request.through) ||
-      !range.pins.keeps_changes(request.start, request.end, request.after)) {
+      !are_changes_kept(range.pins, request)) {
     return pin_missing();
   }
   ChangesPage page{{}, request.through ? request.through : view.revision()};
@@ -65,7 +75,9 @@ Result<ChangesPage> read_changes(HistoryView& view, GroupId group, const Changes
   while (saved.valid()) {
     if (!allowance.take(0)) return allowance.status();
     const Revision revision = saved.replaced_at();
-    if (bytes >= bytes_max && revision > request.after && revision <= page.through) {
+    // A page that has only skipped old rows of its first key would be requested again for ever.
+    const bool may_end = bytes_max == 0 || !page.changes.empty() || saved.key() != request.start;
+    if (bytes >= bytes_max && may_end && revision > request.after && revision <= page.through) {
       page.next = saved.key();
       if (saved.key() == request.start) page.next_after = request.first_key_after;
       if (!page.changes.empty() && page.changes.back().key == saved.key()) {

@@ -247,6 +247,22 @@ TEST_P(PinsTest, Feed_NeverMovesBackOrBeyondItsRange) {
   EXPECT_EQ(changes_after(second).size(), 1u);
 }
 
+TEST_P(PinsTest, CatchUp_ContinuesWithinAKey_AfterItsFirstPageIsAcknowledged) {
+  run_everywhere(PinAction::kAdd, {Pin::Kind::kFeed, kFeedId});
+  const Revision first = now().at("");
+  put("k", "1");
+  const Revisions second = now();
+  put("k", "2");
+  run_everywhere(PinAction::kAdvance, {Pin::Kind::kFeed, kFeedId}, second);
+  ChangesRequest request{"k", std::string("k") + '\0', first, {}, second.at("")};
+  const Result<ChangesPage> page = ranges_[""].reader()->changes(request);
+  ASSERT_TRUE(page.is_ok()) << page.status().to_string();
+  ASSERT_EQ(page->changes.size(), 1u);
+  EXPECT_EQ(page->changes.front().value.view(), "2");
+  request.end = "l";
+  EXPECT_TRUE(is_pin_missing(ranges_[""].reader()->changes(request).status()));
+}
+
 TEST_P(PinsTest, UnsafeRecovery_DropsAllPins) {
   take_snapshot(7);
   run_everywhere(PinAction::kAdd, {Pin::Kind::kFeed, kFeedId});
