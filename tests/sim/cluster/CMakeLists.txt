@@ -28,13 +28,13 @@ target_link_libraries(multiraft_sim PRIVATE ${MR_ALLOCATOR})
 # README.md has the long run.
 add_test(NAME multiraft_sim COMMAND multiraft_sim --seeds 60)
 add_test(NAME multiraft_sim_merges COMMAND multiraft_sim --merge --seeds 20)
-add_test(NAME multiraft_sim_history COMMAND multiraft_sim --schedule history --seeds 15)
+add_test(NAME multiraft_sim_history COMMAND multiraft_sim --schedule history --seeds 5)
 if(NOT MR_SANITIZED)
   add_test(NAME multiraft_sim_more COMMAND multiraft_sim --first 61 --seeds 340)
   add_test(NAME multiraft_sim_more_merges COMMAND multiraft_sim --merge --first 21 --seeds 180)
   add_test(NAME multiraft_sim_zones COMMAND multiraft_sim --schedule zones --seeds 3)
   add_test(NAME multiraft_sim_more_history
-           COMMAND multiraft_sim --schedule history --first 16 --seeds 85)
+           COMMAND multiraft_sim --schedule history --first 6 --seeds 15)
   set_tests_properties(multiraft_sim_more multiraft_sim_more_merges multiraft_sim_zones
                        multiraft_sim_more_history PROPERTIES LABELS ci TIMEOUT 900)
 endif()

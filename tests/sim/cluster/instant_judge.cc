@@ -16,7 +16,9 @@ kv::Revision covered(const keyspace::WatchPosition& position, const std::string&
 std::string position_text(const keyspace::WatchPosition& position) {
   std::string text;
   for (const auto& [start, revision] : position) {
-    text += (text.empty() ? "\"" : ", \"") + start + "\" " + to_string(revision);
+    std::string key = start;
+    std::ranges::replace(key, '\0', '_');  // It would end the line of the trace.
+    text += (text.empty() ? "\"" : ", \"") + key + "\" " + to_string(revision);
   }
   return text;
 }
