@@ -161,6 +161,7 @@ class Reference {
       case CommandKind::kThaw:
       case CommandKind::kStep:
       case CommandKind::kStore:
+      case CommandKind::kPin:
         return outcome(ResultCode::kApplied);
     }
     return {};
