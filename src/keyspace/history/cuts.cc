@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/coverage.h"
+#include "base/small_limits.h"
 #include "keyspace/history/cut_round.h"
 #include "keyspace/txn/questions.h"
 
@@ -17,8 +18,16 @@ using Stage = service::CutRequest::Stage;
 using ReportState = service::RangeReport::State;
 
 /// Beyond this many failures, the limit for holds has reached every maximum.
-constexpr int kHoldDoublingsMax = 8;
+constexpr int kHoldDoublingsMax = 12;
 constexpr size_t kAttemptsPerTenantMax = 4;
+
+int64_t hold_limit_ns(const Cuts& cuts, const CutPlan& plan) {
+  constexpr size_t kShortestHoldNs = 250'000;
+  const size_t first_ns = limit_of("nanoseconds of a first hold",
+                                   static_cast<size_t>(cuts.first_hold_ns), kShortestHoldNs);
+  return std::min(plan.hold_ns_max, static_cast<int64_t>(first_ns)
+                                        << std::min(plan.failures, kHoldDoublingsMax));
+}
 
 /// One attempt:
 ///
@@ -36,8 +45,7 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
         ranges_(cuts.ranges),
         plan_(std::move(plan)),
         done_(std::move(done)),
-        hold_ns_(std::min(plan_->hold_ns_max,
-                          cuts.first_hold_ns << std::min(plan_->failures, kHoldDoublingsMax))) {
+        hold_ns_(hold_limit_ns(cuts, *plan_)) {
     request_.attempt = ranges_.new_number();
     request_.start = plan_->start;
     request_.end = plan_->end;

@@ -19,6 +19,7 @@ constexpr std::string_view kLimitsOfHistory[] = {"history bytes",
                                                  "keys per piece of a deletion",
                                                  "bytes per page of changes",
                                                  "rows per trim",
+                                                 "nanoseconds of a first hold",
                                                  "history bytes per node",
                                                  "seconds of an open snapshot"};
 
