@@ -1,3 +1,6 @@
+// This file is long because one class implements every method of NodeHost, mostly by passing the
+// call to a worker.
+
 // Most methods only pass a request to the worker of its group. Its answer may come in the middle of
 // a replica, which a callback may destroy; so it is posted to `reply_on` even on that thread.
 
