@@ -135,12 +135,12 @@ TEST_F(HistoryRequestTest, BelowTheClusterVersion_AnUpgradeIsNeeded) {
 
 TEST_F(HistoryRequestTest, PostedPosition_StartsAWatchOfItsOwnSpanAndHistory) {
   for (const char* value : {"old", "new"}) {
-    server_.cluster.apply(kFirstRangeGroup.value, kv::encode_put("a", value));  // 11 and 12.
+    server_.cluster.apply(kFirstRangeGroup.value, kv::encode_put("a", value));  // 13 and 14.
   }
-  const std::string body = position_body("keys", "a", "b", 11);
+  const std::string body = position_body("keys", "a", "b", 13);
   const std::string events = post_watch("?prefix=a", body)->receive_until("\"etag\"");
-  EXPECT_THAT(events, HasSubstr("id: 12\nevent: put\ndata: {\"key\":\"a\",\"value\":\"new\""));
-  EXPECT_THAT(post_watch("?prefix=a", body, "Last-Event-ID: 10\r\n")->receive_until("\"etag\""),
+  EXPECT_THAT(events, HasSubstr("id: 14\nevent: put\ndata: {\"key\":\"a\",\"value\":\"new\""));
+  EXPECT_THAT(post_watch("?prefix=a", body, "Last-Event-ID: 12\r\n")->receive_until("\"etag\""),
               HasSubstr("\"old\""));
   expect_refusal("POST", "/v1/watch?start=a", body, 400, "not the id of an event for these keys");
   expect_refusal("POST", "/v1/watch?prefix=a", position_body("other", "a", "b", 11), 410,
