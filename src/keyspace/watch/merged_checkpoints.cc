@@ -22,7 +22,7 @@ constexpr int64_t kTargetPatienceNs = 3 * env::kSecond;
 }  // namespace
 
 void MergedWatch::make_checkpoints(int64_t interval_ns, std::string start, std::string end) {
-  checkpoints_.emplace();
+  checkpoints_ = Checkpoints();
   checkpoints_->interval_ns = std::max(interval_ns, kCheckpointNsMin);
   checkpoints_->plan = std::make_shared<CutPlan>(CutPlan{std::move(start), std::move(end), true});
   // The position of the cut covers what was read until now, but perhaps not what is read later.
