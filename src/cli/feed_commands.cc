@@ -121,6 +121,14 @@ Exit run_feed_read(Session& session, const Arguments& arguments) {
     session.complain("the feed has lost changes, so it begins again with a snapshot");
     end = reader.run("");
   }
+  if (end && client::problem_code(*end) == "bad_request" && !printer.first_position().empty()) {
+    return session.refuse_usage(
+        arguments.has("position-file")
+            ? arguments.text("position-file") +
+                  " does not contain a position of this feed: name this feed's file, or a new file "
+                  "to begin again with all keys"
+            : "--position is not a position of this feed: for a file, use --position-file");
+  }
   const bool is_lost = backup::is_history_gone(end);
   const Exit exit = explain_failure(session, std::move(end));
   if (!is_lost) return exit;

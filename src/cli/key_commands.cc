@@ -221,6 +221,10 @@ Exit run_scan(Session& session, const Arguments& arguments) {
   }
   if (arguments.has("snapshot")) {
     if (has_id) return session.refuse_usage("give either --snapshot or --snapshot-id");
+    if (looks_like_snapshot_id(arguments.text("PREFIX"))) {
+      return session.refuse_usage(
+          "--snapshot takes a new snapshot: to read an existing one, use --snapshot-id ID");
+    }
     CommandSnapshots snapshots(session);
     backup::Snapshot snapshot;
     if (auto failure = snapshots.holder().take(*span, snapshot)) {

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "base/base64.h"
+
 namespace multiraft::cli {
 
 Result<backup::KeySpan> span_in(const Arguments& arguments) {
@@ -12,6 +14,14 @@ Result<backup::KeySpan> span_in(const Arguments& arguments) {
     return Status(StatusCode::kInvalidArgument, "give either a prefix or --start and --end");
   }
   return backup::KeySpan{arguments.text("start"), arguments.text("end")};
+}
+
+bool looks_like_snapshot_id(std::string_view text) {
+  constexpr size_t kIdBytesMin = 21;
+  const std::string bytes = decode_base64(text).value_or("");
+  // After the version and two numbers come the sizes of the span, which are far below 2^13.
+  return bytes.size() >= kIdBytesMin && bytes[0] == 1 && static_cast<uint8_t>(bytes[18]) < 32 &&
+         static_cast<uint8_t>(bytes[20]) < 32;
 }
 
 bool require_sharded_keyspace(Session& session, const std::string& what) {

@@ -16,6 +16,8 @@ inline const OptionSpec kEndOption = {"end", "KEY", "the end key (exclusive)"};
 
 /// From PREFIX, or --start and --end. kInvalidArgument if both are given.
 Result<backup::KeySpan> span_in(const Arguments& arguments);
+/// True if the text is evidently the id of a snapshot (docs/formats/watch.md), and not a prefix.
+bool looks_like_snapshot_id(std::string_view text);
 /// For `what`, such as "a snapshot". Complains and returns false if there is a --group.
 bool require_sharded_keyspace(Session& session, const std::string& what);
 backup::SnapshotOptions snapshot_options(const Session& session);

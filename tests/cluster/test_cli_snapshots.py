@@ -240,3 +240,23 @@ def test_ExportAndBackup_HaveTheExactTotal_WhileEachNodeIsKilled(
         ctl(restored, "backup", "restore", tmp_path / str(victim.id), "--yes")
         assert total_at(restored) == TOTAL
         restored.kill()
+
+
+def test_IdAfterTheWrongFlag_IsNotTakenForAPrefix(node: Node) -> None:
+    snapshot = node.ask("POST", "/v1/snapshots", {"prefix": "k/"}).json()["id"]
+    mistaken = run([node], "scan", "--snapshot", snapshot)
+    assert (mistaken.returncode, mistaken.stdout) == (2, "")
+    assert "--snapshot-id" in mistaken.stderr
+    assert run([node], "scan", "--snapshot", "A" * len(snapshot)).returncode == 0
+    assert node.ask("DELETE", f"/v1/snapshots/{snapshot}").status == 204
+
+
+def test_PositionOfOtherKeys_NamesItsFile(node: Node, tmp_path: pathlib.Path) -> None:
+    assert node.ask("PUT", "/v1/feeds/other", {"prefix": "other/"}).status == 200
+    file = tmp_path / "position"
+    snapshot = node.ask("POST", "/v1/snapshots", {"prefix": "k/", "ttl": 1}).json()
+    file.write_text(snapshot["position"])
+    refused = run([node], "feed", "read", "other", "--position-file", file)
+    assert refused.returncode == 2
+    assert f"{file} does not contain a position of this feed" in refused.stderr
+    assert node.ask("DELETE", "/v1/feeds/other").status == 204

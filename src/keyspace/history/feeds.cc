@@ -59,8 +59,11 @@ void look_up_feed(RangeCaller& ranges, const Caller& caller, std::string name, a
        done = std::move(done)](const service::FeedList& list) mutable {
         const registry::FeedRecord* const feed = registry::find_feed(*list.feeds, name);
         if (feed == nullptr) {
-          return done({{service::Error{
-              StatusCode::kNotFound, "there is no feed with this name", {}, kNoSuchFeed}}});
+          return done({{service::Error{StatusCode::kNotFound,
+                                       "there is no feed with this name; GET /v1/feeds or "
+                                       "`multiraftctl feed list` shows the feeds",
+                                       {},
+                                       kNoSuchFeed}}});
         }
         if (auto refused = authorize_for_feed(caller, *feed, role)) return done({{*refused}});
         done({{FoundFeed{*feed, list.health.at(static_cast<size_t>(feed - list.feeds->data()))}}});
