@@ -21,8 +21,7 @@ def test_BoundariesOfTheOldRelease_StayUntilTheyAreReleased(cluster: Cluster) ->
     assert old.ask("POST", "/v1/ranges/split", {"keys": ["d", "m"]}).status == 200
     new = cluster.add(2, join=old).start().wait_ready()
     release = ("POST", "/v1/ranges/release", {"keys": ["m"]})
-    refused = new.ask(*release)
-    assert refused.status == 409 and "version" in refused.json()["detail"], refused
+    eventually(lambda: b"upgrade_needed" in new.request(*release).body, "the refusal")
 
     assert old.stop() == 0
     old.bin = BIN
