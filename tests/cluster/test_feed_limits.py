@@ -1,4 +1,4 @@
-"""A forgotten snapshot or a dead consumer harms nobody else, and whoever loses history gets 410."""
+"""A forgotten snapshot or a dead consumer affects no other client, and lost history returns 410."""
 
 import concurrent.futures
 import contextlib

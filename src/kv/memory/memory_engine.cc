@@ -495,13 +495,13 @@ Status MemoryEngine::commit(uint32_t) {
     }
     changes.clear();
     for (const OwnedChange& change : state->unreported) {
-      Change& told = changes.emplace_back(Change{change.revision, change.key.view()});
-      told.removed = change.stored.empty();
-      if (told.removed) continue;
+      Change& reported = changes.emplace_back(Change{change.revision, change.key.view()});
+      reported.removed = change.stored.empty();
+      if (reported.removed) continue;
       const StoredValue stored = *decode_stored(change.stored.view());
-      told.value = stored.value;
-      told.expires_at = stored.expires_at;
-      if (stored.revision != change.revision) told.written = stored.revision;
+      reported.value = stored.value;
+      reported.expires_at = stored.expires_at;
+      if (stored.revision != change.revision) reported.written = stored.revision;
     }
     listeners_.changes->committed(state->group, state->changed_after, through, changes);
     state->unreported.clear();

@@ -1,6 +1,7 @@
 #pragma once
 // The holds of one node: while a cut is made, leaders keep changes of its span out of their logs.
-// Holds only help a cut to succeed, so they live in memory and end by themselves. Thread-safe.
+// Holds only help a cut to succeed, so they live in memory and expire automatically.
+// The class is thread-safe.
 
 #include <atomic>
 #include <cstdint>

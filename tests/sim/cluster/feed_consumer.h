@@ -26,7 +26,7 @@ class FeedConsumer {
   /// Acknowledges a checkpoint that covers every change so far. True once that has succeeded;
   /// otherwise `missing` says what it lacks.
   bool has_caught_up(std::string& missing);
-  /// It stops for good, and leaves its feed behind.
+  /// Stops the consumer permanently without deleting its feed.
   void end() { disconnect(); }
   /// The process is gone, and with it its streams.
   void process_ended(uint64_t node);

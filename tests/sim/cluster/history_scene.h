@@ -42,7 +42,7 @@ class HistoryScene {
   /// during the next one.
   void provoke_writes();
   void end_writes() { provokes_writes_ = false; }
-  /// True once every key with a time to live is gone, and no write of this class is under way.
+  /// True once every key with a TTL has expired and no write of this class is in progress.
   bool have_writes_ended(std::string& missing) const;
 
   /// Creates a snapshot while keys are written, and judges its position.
