@@ -1,0 +1,33 @@
+#pragma once
+// What a restore reads: a saved backup, or a state that is computed from one.
+
+#include <memory>
+#include <string>
+
+#include "backup/archive.h"
+#include "backup/state_reader.h"
+#include "registry/view.h"
+#include "storage/storage.h"
+
+namespace multiraft::backup {
+
+/// Its methods block, and may be called on several threads at once.
+class Source {
+ public:
+  virtual ~Source() = default;
+
+  /// Names the source in messages.
+  virtual std::string describe() const = 0;
+  /// No row of a file has a revision above that of the file.
+  virtual const Archive& archive() const = 0;
+  virtual Result<registry::RegistryView> read_registry() = 0;
+  /// Reads and checks a file of archive(), and passes its rows to `sink`, which may be null. Each
+  /// call gives the same rows in the same order. An error of `sink` is returned with its code.
+  virtual Result<StateSummary> read(const ArchiveFile& file, const RecordSink& sink) = 0;
+};
+
+/// The backup at the top of `storage`, which outlives the result. kNotFound if there is no complete
+/// one.
+Result<std::unique_ptr<Source>> open_archive(storage::Storage& storage);
+
+}  // namespace multiraft::backup
