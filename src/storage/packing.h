@@ -1,5 +1,5 @@
 #pragma once
-// Compresses and encrypts the files of a storage (docs/formats/backup.md).
+// Compresses and encrypts the files of a storage (docs/formats/backup-storage.md).
 
 #include <array>
 #include <memory>

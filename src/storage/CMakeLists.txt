@@ -1,0 +1,9 @@
+# Where the files of backups are kept, and how they are compressed and encrypted.
+mr_module(storage COLD
+  PUBLIC names.h packing.h parts.h storage.h
+  SOURCES cipher.cc directory.cc key_file.cc names.cc packed_format.cc packing.cc parts.cc
+          storage.cc
+  DEPS mr_env mr_base absl::function_ref
+  PRIVATE_DEPS absl::strings OpenSSL::Crypto PkgConfig::ZSTD)
+
+mr_testing(mr_storage_testing SOURCES testing/memory_storage.cc DEPS mr_storage)
