@@ -1,0 +1,52 @@
+"""The benchmarks whose figures the manual shows, with the most important ones first."""
+
+import dataclasses
+from collections.abc import Callable
+
+import blocks
+from recording import Recording
+
+Block = Callable[[Recording], list[str]]
+
+
+@dataclasses.dataclass(frozen=True)
+class Benchmark:
+    command: str
+    smoke_flags: str  # Added to the command, they make the shortest run that has all figures.
+    blocks: dict[str, Block]  # By the name in their marker.
+
+
+ONCE = "--seconds 1 --rounds 1"
+BENCHMARKS = {
+    "http": Benchmark("bench/http/run --quick", ONCE,
+                      {"http": blocks.http, "http summary": blocks.http_summary}),
+    "latency": Benchmark("bench/latency/run --quick", ONCE, {"latency": blocks.latency}),
+    "ranges": Benchmark("bench/ranges/run --quick --parts spread,forwarding", ONCE,
+                        {"ranges": blocks.ranges, "ranges summary": blocks.ranges_summary}),
+    "split": Benchmark("bench/split/run --splits 50", "--splits 2", {"split": blocks.split}),
+    "library": Benchmark("bench/library/run --quick --parts groups", ONCE,
+                         {"library": blocks.library}),
+    "groups": Benchmark("bench/groups/run --parts idle,restart,kill,freeze --rounds 1",
+                        "--failover 1,3,6 --faults 1 --idle 20 --idle-seconds 1 --rest 0",
+                        {"groups": blocks.groups, "groups summary": blocks.groups_summary}),
+    "etcd": Benchmark("bench/etcd/run --cases read,page,write,seek,old,idle --seconds 2",
+                      f"{ONCE} --stores 2 --idle-seconds 1", {"etcd": blocks.etcd}),
+    "tls": Benchmark("bench/http/run --quick --secure --no-etcd --through spread", ONCE,
+                     {"tls": blocks.tls}),
+    "scale": Benchmark("bench/scale/run", f"{ONCE} --nodes 3,4 --ranges 1",
+                       {"scale": blocks.scale, "sizing": blocks.sizing}),
+    "ycsb": Benchmark("bench/ycsb/run --quick", f"{ONCE} --records 200", {"ycsb": blocks.ycsb}),
+    "import": Benchmark("bench/import/run --rows 200000", "--rows 2000 --rounds 1",
+                        {"import": blocks.import_}),
+    "transactions": Benchmark("bench/transactions/run --rounds 1", "--turns 1 --jobs 20",
+                              {"transactions": blocks.transactions}),
+    "clients": Benchmark("bench/clients/run --quick --parts rate", f"{ONCE} --clients python",
+                         {"clients": blocks.clients}),
+    "tail": Benchmark("bench/tail/run --quick --parts compactions,splits",
+                      f"{ONCE} --keys 1000", {"tail": blocks.tail}),
+    "history": Benchmark("bench/history/run --quick --parts feed,snapshots,reads,idle",
+                         f"{ONCE} --cache-mb 1 --keys 2000 --ranges 4 --checkpoints 1 --rate 200",
+                         {"history": blocks.history}),
+    "growth": Benchmark("bench/growth/run --quick", "--seconds 1 --data-mb 40 --ranges 20",
+                        {"growth": blocks.growth}),
+}
