@@ -1,4 +1,4 @@
-"""docs/reference/features.md names a test for each feature: that test has to exist."""
+"""docs/internals/features.md names a test for each feature: that test has to exist."""
 
 import re
 import subprocess
@@ -9,7 +9,7 @@ from harness import ROOT
 def test_EveryTestThatTheTableNames_Exists():
     rows = [
         line
-        for line in (ROOT / "docs/reference/features.md").read_text().splitlines()
+        for line in (ROOT / "docs/internals/features.md").read_text().splitlines()
         if line.startswith("| ") and not line.startswith("| feature |")
     ]
     assert len(rows) > 20

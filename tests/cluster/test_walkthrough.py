@@ -1,4 +1,4 @@
-"""The walk-through of docs/use/groups-tutorial.md, typed as a person would type it."""
+"""The short routes of docs/use/groups.md, typed as a person would type them."""
 
 import signal
 
