@@ -72,6 +72,14 @@ def test_Examples_OfOtherPages_PrintWhatTheySay(node, db, run_program, page):
     assert (done.returncode, done.stdout.splitlines()) == (0, re.findall("# prints (.*)", code))
 
 
+def test_Example_OfTheReadme_PrintsWhatItSays(node, run_program):
+    assert node.ask("PUT", "/v1/kv/seats/bob", b"17A").status == 204
+    assert node.ask("PUT", "/v1/feeds/bookings", {"prefix": "seats/"}).status == 200
+    [code] = recipes.blocks_of(ROOT / "README.md")
+    done = run_program(re.sub(r"localhost:\d+", node.url, code))
+    assert (done.returncode, done.stdout.splitlines()) == (0, re.findall("# prints (.*)", code))
+
+
 def test_Email_HasOneOwner_UntilThatOneGivesItUp(db):
     with ThreadPoolExecutor(8) as pool:
         saved = list(pool.map(lambda number: save(db, number, "wanted"), range(8)))
