@@ -15,6 +15,8 @@ if(MULTIRAFT_PROGRAMS)
   find_package(spdlog REQUIRED)
   find_package(prometheus-cpp REQUIRED)
   find_package(CLI11 REQUIRED)
+  pkg_check_modules(CURL REQUIRED libcurl>=7.88) # Only its headers: multiraftctl loads it on demand.
+  pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat)
   pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
   if(NOT MR_SANITIZED) # Sanitizers bring their own allocator.
     pkg_check_modules(JEMALLOC REQUIRED IMPORTED_TARGET jemalloc)

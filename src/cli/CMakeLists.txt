@@ -18,7 +18,7 @@ mr_module(cli COLD
   DEPS mr_client mr_base Boost::json
   PRIVATE_DEPS mr_backup mr_security mr_env mr_env_posix CLI11::CLI11 absl::strings
                absl::time absl::flat_hash_set absl::flat_hash_map absl::synchronization)
-target_link_libraries(mr_cli PRIVATE mr_commit mr_storage)
+target_link_libraries(mr_cli PRIVATE mr_commit mr_storage mr_s3)
 target_compile_definitions(mr_cli PRIVATE MULTIRAFT_VERSION="${MR_VERSION}")
 
 mr_binary(multiraftctl SOURCES main.cc DEPS mr_cli mr_env_posix)

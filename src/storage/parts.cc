@@ -110,9 +110,7 @@ class PartWriter final : public FileWriter {
       MR_RETURN_IF_ERROR(write_part());
       buffer_ = encode_index(index_);
     }
-    MR_RETURN_IF_ERROR(head_->append(buffer_));
-    buffer_ = std::string();
-    return head_->finish();
+    return head_->finish_with(std::exchange(buffer_, {}));
   }
 
  private:

@@ -41,8 +41,7 @@ class Subdirectory final : public Storage {
 Status write_small(Storage& storage, const std::string& name, std::string_view bytes) {
   auto writer = storage.create(name);
   if (!writer) return writer.status();
-  MR_RETURN_IF_ERROR((*writer)->append(bytes));
-  return (*writer)->finish();
+  return (*writer)->finish_with(bytes);
 }
 
 Result<std::string> read_small(Storage& storage, const std::string& name, size_t bytes_max) {

@@ -23,6 +23,11 @@ class FileWriter {
   virtual Status append(std::string_view bytes) = 0;
   /// Makes the file visible and durable. It replaces a file of the same name.
   virtual Status finish() = 0;
+  /// append() and finish() in one call, which may save a copy of the bytes.
+  virtual Status finish_with(std::string_view bytes) {
+    MR_RETURN_IF_ERROR(append(bytes));
+    return finish();
+  }
 };
 
 struct Listing {

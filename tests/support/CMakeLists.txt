@@ -1,4 +1,5 @@
 add_subdirectory(linearizability)
+add_subdirectory(storage_tool)
 add_test(NAME style COMMAND ${PROJECT_SOURCE_DIR}/scripts/check_style)
 add_test(NAME layering COMMAND ${PROJECT_SOURCE_DIR}/scripts/check_layering)
 add_test(NAME figures_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p no:cacheprovider

@@ -1,0 +1,29 @@
+#pragma once
+// Turns an s3:// URL, an endpoint and a region into the URLs of requests.
+
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "s3/s3.h"
+
+namespace multiraft::s3 {
+
+using Query = std::map<std::string, std::string>;
+
+struct Address {
+  std::string bucket;
+  std::string prefix;  ///< Without a slash at either end. It may be empty.
+  std::string region;
+  std::string bucket_url;  ///< Without a slash at the end.
+  bool has_bucket_in_host = false;
+
+  /// An empty `key` is the bucket itself. The URL is in the canonical form of Signature Version 4,
+  /// because libcurl 7.88 signs it as it is, without sorting or encoding anything.
+  std::string url_of(std::string_view key, const Query& query) const;
+};
+
+/// Errors do not repeat a URL, because it may contain a password.
+Result<Address> resolve_address(const Options& options);
+
+}  // namespace multiraft::s3

@@ -1,0 +1,35 @@
+#pragma once
+// The XML bodies of the S3 protocol.
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "multiraft/status.h"
+
+namespace multiraft::s3 {
+
+/// One response to ListObjectsV2. A page may be empty although more pages follow.
+struct ListPage {
+  std::vector<std::string> keys;
+  std::vector<std::string> prefixes;
+  std::string next_token;  ///< Empty on the last page.
+};
+/// Returns kIoError unless the body is a complete listing, so that no other response can pass for
+/// an empty directory.
+Result<ListPage> parse_list_page(std::string_view body);
+
+struct ErrorBody {
+  std::string code;
+  std::string message;
+  std::string region;  ///< The right one, if the request has named a wrong one.
+};
+std::optional<ErrorBody> parse_error_body(std::string_view body);
+
+/// The body of a DeleteObjects request.
+std::string encode_deletion(const std::vector<std::string>& keys);
+/// Whether the response to DeleteObjects says that all objects are deleted.
+bool is_complete_deletion(std::string_view body);
+
+}  // namespace multiraft::s3
