@@ -4,13 +4,15 @@ mr_module(backup COLD
          change_reader.h failure.h feed_reader.h key_span.h snapshot_holder.h
          answers.h archive.h placer.h restore.h retrying_client.h save.h state_reader.h
          set_aside.h stream_format.h restore_journal.h restore_json.h store_snapshot.h
+         archive_writer.h clients.h progress.h source.h source_check.h workers.h
   SOURCES answers.cc archive.cc restore.cc save.cc state_reader.cc stream_format.cc
           key_loader.cc restore_journal.cc restore_json.cc restore_keys.cc
           retrying_client.cc restore_users.cc restore_stores.cc placer.cc
           set_aside.cc store_snapshot.cc restore_placement.cc
           balance_wait.cc cut_renewer.cc restore_obstacles.cc
           change_reader.cc failure.cc feed_reader.cc json_fields.cc key_span.cc snapshot_holder.cc
-  DEPS mr_auth mr_kv mr_registry mr_env mr_base
+          archive_writer.cc clients.cc progress.cc source.cc source_check.cc workers.cc
+  DEPS mr_storage mr_auth mr_kv mr_registry mr_env mr_base
   PRIVATE_DEPS mr_client mr_etcd_snapshot mr_mvcc Boost::headers Boost::json absl::strings
                absl::time)
 

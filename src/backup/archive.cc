@@ -7,16 +7,16 @@
 #include <optional>
 
 #include "base/crc32c.h"
-#include "env/whole_file.h"
+#include "base/limits.h"
 
 namespace multiraft::backup {
 namespace {
 
 constexpr std::string_view kTitle = "multiraft backup ";
-constexpr std::string_view kWholeVersion = "1";
+constexpr std::string_view kPlainVersion = "1";
+constexpr std::string_view kPackedVersion = "2";
 /// Programs that do not know partial backups must not take one for a whole one.
-constexpr std::string_view kPartialVersion = "1 partial";
-constexpr std::string_view kLostAndFound = "lost+found";
+constexpr std::string_view kPartialSuffix = " partial";
 
 Status corrupt(const std::string& what) { return {StatusCode::kCorruption, what}; }
 
@@ -35,11 +35,11 @@ class Words {
     failed_ |= word.empty();
     return word;
   }
-  uint64_t number() {
+  uint64_t number(uint64_t max = UINT64_MAX) {
     const std::string_view word = next();
     uint64_t value = 0;
     const auto [end, error] = std::from_chars(word.data(), word.data() + word.size(), value);
-    failed_ |= error != std::errc() || end != word.data() + word.size();
+    failed_ |= error != std::errc() || end != word.data() + word.size() || value > max;
     return value;
   }
   bool complete() const { return !failed_ && left_.empty(); }
@@ -49,7 +49,8 @@ class Words {
   bool failed_ = false;
 };
 
-/// True for the names that this program gives its files. None of them leads out of the directory.
+}  // namespace
+
 bool is_file_name(std::string_view name) {
   if (name == kRegistryFile) return true;
   if (!name.starts_with("group-") && !name.starts_with("range-")) return false;
@@ -57,16 +58,20 @@ bool is_file_name(std::string_view name) {
   return !number.empty() && number.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
-}  // namespace
-
 std::string encode(const Archive& archive) {
   std::string text = std::string(kTitle);
-  text.append(archive.is_partial() ? kPartialVersion : kWholeVersion).append("\n");
+  text.append(archive.is_packed ? kPackedVersion : kPlainVersion);
+  text.append(archive.is_partial() ? kPartialSuffix : "").append("\n");
   text += "cluster " + to_string(archive.cluster) + "\n";
   text += "taken " + std::to_string(archive.taken_ms) + "\n";
+  if (archive.is_packed && archive.snapshot_ms != 0) {
+    text += "snapshot " + std::to_string(archive.snapshot_ms) + "\n";
+  }
   for (const ArchiveFile& file : archive.files) {
     text += "file " + file.name + " " + to_string(file.group) + " " + std::to_string(file.bytes) +
-            " " + to_string(file.revision) + "\n";
+            " " + to_string(file.revision);
+    if (archive.is_packed && file.checksum) text += " " + std::to_string(*file.checksum);
+    text += "\n";
   }
   for (const GroupId group : archive.missing) text += "missing " + to_string(group) + "\n";
   for (const GroupId range : archive.undecided) text += "undecided " + to_string(range) + "\n";
@@ -76,17 +81,19 @@ std::string encode(const Archive& archive) {
 Result<Archive> decode_archive(std::string_view text) {
   if (!text.starts_with(kTitle)) return corrupt("offset 0: this is not the file list of a backup");
   const size_t end_of_title = std::min(text.find('\n'), text.size());
-  const std::string_view version = text.substr(kTitle.size(), end_of_title - kTitle.size());
+  std::string_view version = text.substr(kTitle.size(), end_of_title - kTitle.size());
   const size_t last = text.rfind('\n', text.size() - 2);
   if (last == std::string_view::npos ||
       text.substr(last + 1) != checksum_line(text.substr(0, last + 1))) {
     return corrupt("offset 0: the list fails its checksum");
   }
-  if (version != kWholeVersion && version != kPartialVersion) {
+  if (version.ends_with(kPartialSuffix)) version.remove_suffix(kPartialSuffix.size());
+  if (version != kPlainVersion && version != kPackedVersion) {
     return Status(StatusCode::kUnsupported, "offset " + std::to_string(kTitle.size()) +
                                                 ": a newer version of multiraft has written it");
   }
   Archive archive;
+  archive.is_packed = version == kPackedVersion;
   size_t at = end_of_title + 1;
   while (at <= last) {
     const size_t end = text.find('\n', at);
@@ -96,6 +103,8 @@ Result<Archive> decode_archive(std::string_view text) {
       archive.cluster = ClusterId(words.number());
     } else if (kind == "taken") {
       archive.taken_ms = words.number();
+    } else if (kind == "snapshot" && archive.is_packed) {
+      archive.snapshot_ms = words.number();
     } else if (kind == "missing") {
       archive.missing.emplace_back(words.number());
     } else if (kind == "undecided") {
@@ -106,6 +115,9 @@ Result<Archive> decode_archive(std::string_view text) {
       file.group = GroupId(words.number());
       file.bytes = words.number();
       file.revision = kv::Revision(words.number());
+      if (archive.is_packed && !words.complete()) {
+        file.checksum = static_cast<uint32_t>(words.number(UINT32_MAX));
+      }
       if (!is_file_name(file.name)) return corrupt("offset " + std::to_string(at) + ": a bad name");
       archive.files.push_back(std::move(file));
     } else {
@@ -117,46 +129,22 @@ Result<Archive> decode_archive(std::string_view text) {
   return archive;
 }
 
-Result<Archive> read_archive(env::FileSystem& fs, const std::string& directory) {
-  const std::string path = directory + "/" + std::string(kListName);
-  auto exists = fs.exists(path);
-  if (!exists) return exists.status();
-  if (!*exists) {
+Result<Archive> read_archive(storage::Storage& storage) {
+  // A line per group, of which there are at most 100,000.
+  constexpr size_t kListBytesMax = 64 * limits::kMiB;
+  const std::string name(kListName);
+  const Result<std::string> text = storage::read_small(storage, name, kListBytesMax);
+  if (text.status().code() == StatusCode::kNotFound) {
     return Status(StatusCode::kNotFound,
-                  directory + " holds no backup, or one that was interrupted: there is no " +
-                      std::string(kListName) + " in it");
+                  storage.describe("") +
+                      " holds no backup, or one that was interrupted: there is no " + name +
+                      " in it");
   }
-  constexpr size_t kListMibMax = 64;  // A line per group, of which there are at most 100,000.
-  auto text = env::read_whole_file(fs, path, kListMibMax);
   if (!text) return text.status();
   auto archive = decode_archive(*text);
-  if (!archive) {
-    return Status(archive.status().code(), path + ": " + archive.status().message());
-  }
-  return archive;
-}
-
-Status begin_archive(env::FileSystem& fs, const std::string& directory) {
-  MR_RETURN_IF_ERROR(fs.create_directories(directory));
-  auto names = fs.list(directory);
-  if (!names) return names.status();
-  std::erase(*names, kLostAndFound);
-  for (const std::string& name : *names) {
-    if (is_file_name(name) || name == std::string(kListName) + ".tmp") continue;
-    return {StatusCode::kAlreadyExists, name == kListName
-                                            ? directory + " already holds a complete backup"
-                                            : directory + " is not empty: \"" + name + "\""};
-  }
-  for (const std::string& name : *names) {
-    MR_RETURN_IF_ERROR(fs.remove(directory + "/" + name));
-  }
-  return Status::ok();
-}
-
-Status finish_archive(env::FileSystem& fs, const std::string& directory, const Archive& archive) {
-  // The names of the files first: the list must not be there without one of them.
-  MR_RETURN_IF_ERROR(fs.sync_directory(directory));
-  return fs.write_file_atomically(directory + "/" + std::string(kListName), encode(archive));
+  if (archive) return archive;
+  return Status(archive.status().code(),
+                storage.describe(name) + ": " + archive.status().message());
 }
 
 }  // namespace multiraft::backup

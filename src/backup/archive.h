@@ -1,24 +1,26 @@
 #pragma once
-// A directory that holds the backup of a whole cluster (docs/formats/backup.md): a file per group,
+// The backup of a whole cluster (docs/formats/backup.md): a file per group,
 // and a list of them that is written last. Without the list it is no backup.
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "env/file_system.h"
 #include "kv/types.h"
 #include "multiraft/status.h"
 #include "multiraft/types.h"
+#include "storage/storage.h"
 
 namespace multiraft::backup {
 
 struct ArchiveFile {
   std::string name;  ///< "registry", "group-7", "range-12"; ranges in the order of their keys.
   GroupId group;
-  uint64_t bytes = 0;
-  kv::Revision revision;  ///< Of the state in it.
+  uint64_t bytes = 0;                  ///< Before compression.
+  kv::Revision revision;               ///< Of the state in it.
+  std::optional<uint32_t> checksum{};  ///< CRC-32C of those bytes. Only stored if `is_packed`.
   friend bool operator==(const ArchiveFile&, const ArchiveFile&) = default;
 };
 
@@ -29,6 +31,11 @@ struct Archive {
   std::vector<GroupId> missing{};  ///< Of a partial backup: groups and ranges that were not saved.
   /// Of a partial backup: ranges whose locked keys were saved with their earlier values.
   std::vector<GroupId> undecided{};
+  /// Its files may be compressed or encrypted, so 0.3.0 and earlier releases refuse it.
+  bool is_packed = false;
+  /// The time of the snapshot of the sharded keyspace, since 1970; 0 if there was none. Only stored
+  /// if `is_packed`.
+  uint64_t snapshot_ms = 0;
 
   bool is_partial() const { return !missing.empty() || !undecided.empty(); }
   friend bool operator==(const Archive&, const Archive&) = default;
@@ -41,12 +48,9 @@ std::string encode(const Archive& archive);
 /// kCorruption; kUnsupported where a newer program has written it.
 Result<Archive> decode_archive(std::string_view text);
 
-/// The list of a backup. kNotFound where the directory holds none, or one that was interrupted.
-Result<Archive> read_archive(env::FileSystem& fs, const std::string& directory);
-/// Makes the directory, and removes what an interrupted backup has left there. kAlreadyExists where
-/// it holds a whole one, or anything else but the lost+found of a file system.
-Status begin_archive(env::FileSystem& fs, const std::string& directory);
-/// From here on it is a whole one, also after a crash.
-Status finish_archive(env::FileSystem& fs, const std::string& directory, const Archive& archive);
+/// True for the names that a backup gives its files. None of them leads out of the directory.
+bool is_file_name(std::string_view name);
+/// The list of a backup. kNotFound if there is no backup, or one that was interrupted.
+Result<Archive> read_archive(storage::Storage& storage);
 
 }  // namespace multiraft::backup

@@ -5,6 +5,7 @@
 
 #include <string>
 
+#include "backup/archive_writer.h"
 #include "backup/state_reader.h"
 #include "env/sim/sim_environment.h"
 #include "kv/stored_value.h"
@@ -69,34 +70,36 @@ class ArchiveDirectoryTest : public ::testing::Test {
   Status read_group(const std::string& bytes) {
     EXPECT_TRUE(fs_.write_file_atomically("backup/group-7", bytes).is_ok());
     StateReader reader;
-    return read_file(fs_, "backup", {"group-7", GroupId(7), group_bytes().size(), kv::Revision(40)},
+    return read_file(*storage_, {"group-7", GroupId(7), group_bytes().size(), kv::Revision(40)},
                      reader);
   }
 
   env::SimEnvironment env_;
   env::FileSystem& fs_ = env_.file_system();
+  const std::unique_ptr<storage::Storage> storage_ = storage::open_directory(env_, "backup");
+  ArchiveWriter writer_{*storage_, "first"};
 };
 
 TEST_F(ArchiveDirectoryTest, InterruptedBackup_IsNone_AndIsStartedAgain) {
-  ASSERT_TRUE(begin_archive(fs_, "backup").is_ok());
+  ASSERT_TRUE(writer_.begin().is_ok());
   ASSERT_TRUE(fs_.write_file_atomically("backup/group-7", "half").is_ok());
-  EXPECT_EQ(read_archive(fs_, "backup").status().code(), StatusCode::kNotFound);
-  ASSERT_TRUE(begin_archive(fs_, "backup").is_ok());
+  EXPECT_EQ(read_archive(*storage_).status().code(), StatusCode::kNotFound);
+  ASSERT_TRUE(writer_.begin().is_ok());
   EXPECT_FALSE(*fs_.exists("backup/group-7"));
-  ASSERT_TRUE(finish_archive(fs_, "backup", kArchive).is_ok());
-  EXPECT_EQ(*read_archive(fs_, "backup"), kArchive);
-  EXPECT_THAT(begin_archive(fs_, "backup").message(), HasSubstr("a complete backup"));
+  ASSERT_TRUE(writer_.finish(kArchive).is_ok());
+  EXPECT_EQ(*read_archive(*storage_), kArchive);
+  EXPECT_THAT(writer_.begin().message(), HasSubstr("a complete backup"));
 }
 
 TEST_F(ArchiveDirectoryTest, DirectoryOfSomethingElse_IsLeftAlone) {
   ASSERT_TRUE(fs_.create_directories("backup").is_ok());
   ASSERT_TRUE(fs_.write_file_atomically("backup/thesis.tex", "").is_ok());
-  EXPECT_EQ(begin_archive(fs_, "backup").code(), StatusCode::kAlreadyExists);
+  EXPECT_EQ(writer_.begin().code(), StatusCode::kAlreadyExists);
   EXPECT_TRUE(*fs_.exists("backup/thesis.tex"));
 }
 
 TEST_F(ArchiveDirectoryTest, DamagedFile_IsNamedWithItsOffset) {
-  ASSERT_TRUE(begin_archive(fs_, "backup").is_ok());
+  ASSERT_TRUE(writer_.begin().is_ok());
   const std::string whole = group_bytes();
   EXPECT_TRUE(read_group(whole).is_ok());
   std::string changed = whole;
@@ -107,9 +110,50 @@ TEST_F(ArchiveDirectoryTest, DamagedFile_IsNamedWithItsOffset) {
               StartsWith("backup/group-7: offset " + std::to_string(cut.size()) + ": "));
 }
 
+TEST_F(ArchiveDirectoryTest, TwoWriters_OnlyTheLaterOneWrites) {
+  ASSERT_TRUE(writer_.begin().is_ok());
+  ArchiveWriter later(*storage_, "second");
+  ASSERT_TRUE(later.begin().is_ok());
+  const auto file = writer_.create("group-7");
+  ASSERT_TRUE(file.is_ok());
+  EXPECT_EQ(writer_.commit(**file).code(), StatusCode::kConflict);
+  EXPECT_FALSE(*fs_.exists("backup/group-7"));
+  ASSERT_TRUE(later.finish(kArchive).is_ok());
+  EXPECT_EQ(writer_.remove("registry").code(), StatusCode::kConflict);
+  EXPECT_EQ(writer_.finish({}).code(), StatusCode::kConflict);
+  EXPECT_EQ(*read_archive(*storage_), kArchive);
+}
+
+TEST_F(ArchiveDirectoryTest, FileOfAnotherBackup_FailsTheChecksumInTheList) {
+  ASSERT_TRUE(storage::write_small(*storage_, "group-7", group_bytes()).is_ok());
+  StateReader first;
+  ASSERT_TRUE(read_stored(*storage_, "group-7", first).is_ok());
+  ArchiveFile listed = first.as_file("group-7");
+  listed.checksum = listed.checksum.value_or(0) + 1;
+  StateReader second;
+  EXPECT_THAT(read_file(*storage_, listed, second).message(), HasSubstr("it is not the file"));
+}
+
+TEST(ArchiveList, PackedBackup_GoldenBytes) {
+  Archive archive = kArchive;
+  archive.snapshot_ms = 1'699'999'999'000;
+  archive.files[0].checksum = 11;
+  archive.files[1].checksum = UINT32_MAX;
+  EXPECT_EQ(encode(archive), encode(kArchive));
+  archive.is_packed = true;
+  EXPECT_THAT(encode(archive), StartsWith("multiraft backup 2\n"
+                                          "cluster 5\n"
+                                          "taken 1700000000000\n"
+                                          "snapshot 1699999999000\n"
+                                          "file registry 0 90 12 11\n"
+                                          "file group-7 7 100 40 4294967295\n"
+                                          "crc32c "));
+  EXPECT_EQ(*decode_archive(encode(archive)), archive);
+}
+
 TEST_F(ArchiveDirectoryTest, LostAndFound_IsNoObstacle_AndStays) {
   ASSERT_TRUE(fs_.create_directories("backup/lost+found").is_ok());
-  EXPECT_TRUE(begin_archive(fs_, "backup").is_ok());
+  EXPECT_TRUE(writer_.begin().is_ok());
   EXPECT_TRUE(*fs_.exists("backup/lost+found"));
 }
 

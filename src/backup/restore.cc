@@ -9,6 +9,7 @@
 #include "backup/answers.h"
 #include "backup/key_loader.h"
 #include "backup/restore_obstacles.h"
+#include "backup/source_check.h"
 #include "base/range_groups.h"
 #include "kv/revision_floor.h"
 #include "kv/snapshot_format.h"
@@ -26,10 +27,11 @@ constexpr size_t kGroupsAtOnce = 100;
 
 }  // namespace
 
-Restorer::Restorer(client::Client& client, env::Environment& env, Options options)
-    : direct_client_(client),
-      client_(client, env, kPatienceNs),
-      env_(env),
+Restorer::Restorer(Clients& clients, Options options)
+    : clients_(clients),
+      direct_client_(clients.make()),
+      client_(*direct_client_, clients.environment(), kPatienceNs),
+      env_(clients.environment()),
       options_(std::move(options)) {}
 
 uint64_t Restorer::now_ms() const {
@@ -38,10 +40,9 @@ uint64_t Restorer::now_ms() const {
 
 Status Restorer::run() {
   MR_RETURN_IF_ERROR(check());
-  StateReader registry_reader;
-  MR_RETURN_IF_ERROR(
-      read_file(env_.file_system(), options_.directory, archive_.files.front(), registry_reader));
-  const registry::RegistryView& former = registry_reader.registry();
+  const Result<registry::RegistryView> saved_registry = options_.source->read_registry();
+  if (!saved_registry) return saved_registry.status();
+  const registry::RegistryView& former = *saved_registry;
   MR_RETURN_IF_ERROR(await_turn());
   Result<bool> is_started = start(former);
   while (is_part() && is_started.status().code() == StatusCode::kConflict) {
@@ -118,9 +119,8 @@ Status Restorer::skip_unused_default_group() {
       !is_default_group_dispensable(client_)) {
     return Status::ok();
   }
-  StateReader reader;
-  MR_RETURN_IF_ERROR(read_file(env_.file_system(), options_.directory, *file, reader));
-  if (reader.summary().keys == 0) archive_.files.erase(file);
+  MR_RETURN_IF_ERROR(summarize({*file}));
+  if (summaries_.at(file->name).keys == 0) archive_.files.erase(file);
   return Status::ok();
 }
 
@@ -252,21 +252,26 @@ Status Restorer::choose_files() {
     const auto is_its = [&](const ArchiveFile& file) { return file.group == group; };
     if (group && std::any_of(archive_.files.begin(), archive_.files.end(), is_its)) continue;
     return {StatusCode::kNotFound,
-            options_.directory + " has no group or range " + to_string(group) +
+            options_.source->describe() + " has no group or range " + to_string(group) +
                 ". backup inspect lists what it has; --start and --end choose keys of any ranges"};
   }
   if (archive_.files.empty() || archive_.files.front().name != kRegistryFile) {
-    return {StatusCode::kCorruption, options_.directory + " has no registry"};
+    return {StatusCode::kCorruption, options_.source->describe() + " has no registry"};
   }
+  const auto names = [&](const ArchiveFile& file) {
+    return std::ranges::count(named, file.group) > 0;
+  };
+  std::vector<ArchiveFile> candidates = archive_.files;
+  std::erase_if(candidates, [&](const ArchiveFile& file) {
+    return !names(file) && !(is_range_group(file.group) && options_.only_keys);
+  });
+  MR_RETURN_IF_ERROR(summarize(candidates));
   std::vector<ArchiveFile> chosen = {archive_.files.front()};
-  for (const ArchiveFile& file : archive_.files) {
-    const bool is_named = std::find(named.begin(), named.end(), file.group) != named.end();
+  for (const ArchiveFile& file : candidates) {
+    const bool is_named = names(file);
     const bool is_range = is_range_group(file.group);
-    if (!is_named && !(is_range && options_.only_keys)) continue;
-    options_.progress("checking " + file.name);
-    StateReader reader;
-    MR_RETURN_IF_ERROR(read_file(env_.file_system(), options_.directory, file, reader));
-    Span keys{reader.summary().descriptor.start, reader.summary().descriptor.end};
+    const kv::RangeDescriptor& borders = summaries_.at(file.name).descriptor;
+    Span keys{borders.start, borders.end};
     if (!is_named) {
       const Span& wanted = *options_.only_keys;
       keys.start = std::max(keys.start, wanted.start);
@@ -289,10 +294,16 @@ Status Restorer::choose_files() {
   return Status::ok();
 }
 
+Status Restorer::summarize(std::vector<ArchiveFile> files) {
+  std::erase_if(files, [this](const ArchiveFile& file) { return summaries_.contains(file.name); });
+  const auto read = check_files(env_, *options_.source, files, options_.progress);
+  if (!read) return read.status();
+  for (size_t i = 0; i < files.size(); ++i) summaries_[files[i].name] = (*read)[i];
+  return Status::ok();
+}
+
 Status Restorer::check() {
-  auto archive = read_archive(env_.file_system(), options_.directory);
-  if (!archive) return archive.status();
-  archive_ = std::move(*archive);
+  archive_ = options_.source->archive();
   source_ = {archive_.cluster, archive_.taken_ms};
   for (const ArchiveFile& file : archive_.files) {
     file_numbers_.emplace(file.name, file_numbers_.size());
@@ -304,14 +315,15 @@ Status Restorer::check() {
   const bool is_partial =
       needs_all ? archive_.is_partial() : std::ranges::any_of(archive_.undecided, is_chosen);
   if (is_partial && !options_.accepts_partial) {
-    return {StatusCode::kConflict, options_.directory + " is a partial backup that lacks " +
+    return {StatusCode::kConflict, options_.source->describe() +
+                                       " is a partial backup that lacks " +
                                        std::to_string(archive_.missing.size()) +
                                        " groups or ranges, and has undecided transactions in " +
                                        std::to_string(archive_.undecided.size()) +
                                        " ranges. To restore it anyway, add --partial"};
   }
   // A user who has mistyped the endpoint should not have to wait.
-  const auto cluster = ask_cluster(options_.is_checked ? client_ : direct_client_);
+  const auto cluster = ask_cluster(options_.is_checked ? client_ : *direct_client_);
   if (!cluster) return cluster.status();
   if (*cluster == archive_.cluster && !is_part()) {
     return {StatusCode::kConflict,
@@ -321,9 +333,9 @@ Status Restorer::check() {
   if (is_part()) {
     MR_RETURN_IF_ERROR(choose_files());
   } else if (!options_.is_checked || archive_.files.empty()) {
-    MR_RETURN_IF_ERROR(check_archive(
-        env_.file_system(), options_.directory, archive_,
-        [&](const ArchiveFile& file) { options_.progress("checking " + file.name); }));
+    const auto read = check_source(env_, *options_.source, options_.progress);
+    if (!read) return read.status();
+    for (size_t i = 0; i < read->size(); ++i) summaries_[archive_.files[i].name] = (*read)[i];
   }
   kv::Revision highest;
   for (const ArchiveFile& file : archive_.files) highest = std::max(highest, file.revision);

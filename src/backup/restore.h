@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -12,10 +13,12 @@
 #include <vector>
 
 #include "backup/archive.h"
+#include "backup/clients.h"
 #include "backup/placer.h"
+#include "backup/progress.h"
 #include "backup/restore_journal.h"
 #include "backup/retrying_client.h"
-#include "backup/save.h"
+#include "backup/source.h"
 #include "backup/state_reader.h"
 #include "backup/store_snapshot.h"
 #include "env/env.h"
@@ -39,12 +42,13 @@ class Restorer {
  public:
   using Span = registry::RestoreSpan;
   struct Options {
-    std::string directory;
+    Source* source = nullptr;        ///< Outlives the Restorer.
+    size_t parallel = 0;             ///< Pieces in flight. 0 chooses by the number of nodes.
     bool goes_on = false;            ///< Resumes an unfinished restore. Groups need not be empty.
     bool repeats = false;            ///< Runs even if the same restore has ended before.
     bool accepts_abandoned = false;  ///< An abandoned restore counts as finished.
     bool accepts_partial = false;    ///< Groups and ranges that the backup lacks stay empty.
-    bool is_checked = false;         ///< The caller has run check_archive().
+    bool is_checked = false;         ///< The caller has run check_source().
     /// With either of these only a part is restored, and no rules or borders. Groups and ranges
     /// have their numbers in the backup.
     std::vector<GroupId> only_groups;
@@ -54,8 +58,8 @@ class Restorer {
     /// Called once the cluster has recorded this run, before any other change. May be null.
     std::function<void()> on_started;
   };
-  /// `client` and `env` outlive it. `client` takes no other calls meanwhile.
-  Restorer(client::Client& client, env::Environment& env, Options options);
+  /// `clients` outlives it, and its stop() ends a run with kCancelled.
+  Restorer(Clients& clients, Options options);
 
   /// Changes nothing before backup and cluster have been checked. kConflict: the cluster has keys
   /// already, or is the one that was saved and gets all of the backup, or the backup is partial,
@@ -79,6 +83,8 @@ class Restorer {
   Status check();
   /// Reduces the archive to the chosen files and checks them.
   Status choose_files();
+  /// Reads those of the files that have no entry in summaries_ yet.
+  Status summarize(std::vector<ArchiveFile> files);
   Status check_all_empty(const registry::RegistryView& former);
   /// Reads the recorded restores. A partial restore waits while another one makes progress.
   Status await_turn();
@@ -112,9 +118,9 @@ class Restorer {
   /// Lets merges remove the boundaries that were automatic in the saved cluster.
   void release_boundaries(const registry::RegistryView& former);
   Status load_files();
-  /// Loads these keys of the file that `read` reads. Group 0 stands for the sharded keyspace.
-  Status load(GroupId group, const Span& keys, uint64_t file_number,
-              const std::function<Status(StateReader&)>& read);
+  /// Loads these keys of the file. Group 0 stands for the sharded keyspace.
+  Status load(GroupId group, const Span& keys, uint64_t file_number, const RowSource& rows);
+  RowSource rows_of(const ArchiveFile& file) const;
   // -- restore_stores.cc
   /// Fills stores_, and drops from the archive the stores that need or can get no restoration.
   Status find_stores(const registry::RegistryView& former);
@@ -128,7 +134,8 @@ class Restorer {
   Status call(std::string target, std::string body, std::string method = "POST");
   uint64_t now_ms() const;
 
-  client::Client& direct_client_;
+  Clients& clients_;
+  const std::unique_ptr<client::Client> direct_client_;
   RetryingClient client_;
   env::Environment& env_;
   const Options options_;
@@ -137,7 +144,8 @@ class Restorer {
   registry::RestoreSource source_;
   registry::RestoreScope scope_;
   registry::RestorePosition resumed_at_;
-  std::map<std::string, uint64_t> file_numbers_;  ///< The place of each file in the manifest.
+  std::map<std::string, uint64_t> file_numbers_;   ///< The place of each file in the manifest.
+  std::map<std::string, StateSummary> summaries_;  ///< By the name of a file.
   std::map<std::string, Span> chosen_keys_;  ///< By the name of a file. The default is all keys.
   std::map<GroupId, registry::StoreSettings> stores_;
   kv::Revision floor_;

@@ -18,19 +18,24 @@ namespace {
 constexpr uint64_t kPiecesPerRecord = 8;
 
 /// Never 0.
-Result<uint64_t> checksum_of_rows(const std::function<Status(StateReader&)>& read,
-                                  const Progress& progress) {
-  const RecordSink report = reporting_sink([&] { progress("computing the checksum of a store"); });
+Result<uint64_t> checksum_of_rows(const RowSource& rows, const Progress& progress) {
+  const RecordSink report =
+      reporting_sink([&](size_t) { progress("computing the checksum of a store"); });
   uint64_t checksum = 0;
-  StateReader reader([&](const kv::Record& record) {
+  MR_RETURN_IF_ERROR(rows([&](const kv::Record& record) {
     checksum = kv::crc64(record.stored, kv::crc64(record.key, checksum));
     return report(record);
-  });
-  MR_RETURN_IF_ERROR(read(reader));
+  }));
   return std::max<uint64_t>(checksum, 1);
 }
 
 }  // namespace
+
+RowSource Restorer::rows_of(const ArchiveFile& file) const {
+  return [source = options_.source, file](const RecordSink& sink) {
+    return source->read(file, sink).status();
+  };
+}
 
 Status Restorer::load_files() {
   MR_RETURN_IF_ERROR(journal_.advance({1, 0}));
@@ -38,21 +43,19 @@ Status Restorer::load_files() {
     const uint64_t number = file_numbers_.at(file.name);
     if (file.name == kRegistryFile || number < resumed_at_.file) continue;
     const GroupId group = is_range_group(file.group) ? GroupId() : file.group;
-    MR_RETURN_IF_ERROR(load(group, chosen_keys_[file.name], number, [&](StateReader& reader) {
-      return read_file(env_.file_system(), options_.directory, file, reader);
-    }));
+    MR_RETURN_IF_ERROR(load(group, chosen_keys_[file.name], number, rows_of(file)));
   }
   return journal_.advance({file_numbers_.size(), 0});
 }
 
 Status Restorer::load(GroupId group, const Span& keys, uint64_t file_number,
-                      const std::function<Status(StateReader&)>& read) {
+                      const RowSource& rows) {
   KeyLoader loader(client_, env_, floor_);
   if (stores_.contains(group)) {
     const auto version = ask_cluster_version(client_);
     if (!version) return version.status();
     if (has_feature(*version, Feature::kRestoreMarks)) {
-      const Result<uint64_t> checksum = checksum_of_rows(read, options_.progress);
+      const Result<uint64_t> checksum = checksum_of_rows(rows, options_.progress);
       if (!checksum) return checksum.status();
       loader.set_file(*checksum);
       // Even a file without rows must not open a store that another command is filling.
@@ -70,9 +73,9 @@ Status Restorer::load(GroupId group, const Span& keys, uint64_t file_number,
     options_.progress(std::to_string(bytes_loaded_ / limits::kMiB) + " MiB loaded");
     return ++pieces_loaded_ % kPiecesPerRecord == 0 ? journal_.advance(position) : Status::ok();
   };
-  const RecordSink skip =
-      reporting_sink([this] { options_.progress("skipping the keys that are already loaded"); });
-  StateReader reader([&](const kv::Record& record) -> Status {
+  const RecordSink skip = reporting_sink(
+      [this](size_t) { options_.progress("skipping the keys that are already loaded"); });
+  MR_RETURN_IF_ERROR(rows([&](const kv::Record& record) -> Status {
     if (record.space != kv::Space::kData) return Status::ok();  // Follows from the keys, or ends.
     ++position.row;
     if (position <= resumed_at_) return skip(record);
@@ -80,8 +83,7 @@ Status Restorer::load(GroupId group, const Span& keys, uint64_t file_number,
       return Status::ok();
     }
     return loader.add(record) ? send() : Status::ok();
-  });
-  MR_RETURN_IF_ERROR(read(reader));
+  }));
   return send();
 }
 

@@ -116,14 +116,15 @@ Status check_settings(const boost::json::object& store, const StoreSnapshot& sna
 
 Status Restorer::find_stores(const registry::RegistryView& former) {
   std::map<GroupId, RowSource> rows;
-  for (const ArchiveFile& file : archive_.files) {
-    if (!file.name.starts_with("group-")) continue;
-    const auto header = read_header(env_.file_system(), options_.directory + "/" + file.name);
-    if (!header) return header.status();
-    if (!header->store) continue;
-    stores_[file.group] = header->store->settings;
-    rows[file.group] = rows_of_backup(env_.file_system(), options_.directory + "/" + file.name);
-    if (header->store->restoring) {
+  std::vector<ArchiveFile> files = archive_.files;
+  std::erase_if(files, [](const ArchiveFile& file) { return !file.name.starts_with("group-"); });
+  MR_RETURN_IF_ERROR(summarize(files));
+  for (const ArchiveFile& file : files) {
+    const std::optional<registry::StoreRecord>& store = summaries_.at(file.name).header.store;
+    if (!store) continue;
+    stores_[file.group] = store->settings;
+    rows[file.group] = rows_of(file);
+    if (store->restoring) {
       options_.warn("store " + to_string(file.group) + " was saved during its own restore");
     }
   }
@@ -204,7 +205,7 @@ Status Restorer::run(const StoreFile& file) {
   if (!snapshot) return snapshot.status();
   floor_ = kv::revision_floor(snapshot->revision, now_ms());
   // A user who has mistyped the endpoint should not have to wait.
-  MR_RETURN_IF_ERROR(ask_cluster(direct_client_).status());
+  MR_RETURN_IF_ERROR(ask_cluster(*direct_client_).status());
   const Result<bool> is_needed = needs_restoration(file.group, snapshot->rows);
   if (!is_needed || !*is_needed) return is_needed.status();
 
@@ -229,8 +230,7 @@ Status Restorer::run(const StoreFile& file) {
   if (!epoch) return epoch.status();
   stores_[file.group] = snapshot->settings;
   stores_[file.group].client_ca = client_ca;
-  MR_RETURN_IF_ERROR(
-      load(file.group, {}, 0, [&](StateReader& reader) { return snapshot->rows(reader.sink()); }));
+  MR_RETURN_IF_ERROR(load(file.group, {}, 0, snapshot->rows));
   options_.progress("");
   MR_RETURN_IF_ERROR(check_same_store(client_, file.group, *epoch));
   return open_store(file.group);

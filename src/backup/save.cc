@@ -1,5 +1,7 @@
 #include "backup/save.h"
 
+#include <absl/time/time.h>
+
 #include <memory>
 #include <utility>
 #include <vector>
@@ -19,6 +21,8 @@ namespace {
 /// Attempts per file before its group counts as unreachable. Each may take as long as a call.
 constexpr int kSaveAttempts = 5;
 constexpr int kSnapshotAttempts = 3;
+/// A frozen node delays the renewal of a cut on the other nodes by this much.
+constexpr int64_t kRenewalTimeoutMs = 5'000;
 constexpr uint64_t kReportBytes = 4 * limits::kMiB;  ///< Between two reports.
 
 /// The index learns of a split or a merge a moment after the range does.
@@ -33,12 +37,28 @@ bool reaches_beyond(const kv::RangeDescriptor& state, const RangeAnswer& listed)
   return !listed.end.empty() && (state.end.empty() || state.end > listed.end);
 }
 
+/// 0 if the text is no time.
+uint64_t unix_ms_of(const std::string& rfc3339) {
+  absl::Time time;
+  if (!absl::ParseTime(absl::RFC3339_full, rfc3339, &time, nullptr)) return 0;
+  return static_cast<uint64_t>(std::max<int64_t>(absl::ToUnixMillis(time), 0));
+}
+
 }  // namespace
 
-Result<Archive> Saver::run(Extent extent) {
-  extent_ = extent;
-  env::FileSystem& fs = env_.file_system();
-  MR_RETURN_IF_ERROR(begin_archive(fs, directory_));
+Saver::Saver(Clients& clients, storage::Storage& storage, Options options)
+    : clients_(clients),
+      env_(clients.environment()),
+      own_client_(clients.make()),
+      client_(*own_client_),
+      options_(std::move(options)),
+      writer_(storage, std::to_string(env_.random_u64())),
+      progress_(options_.progress ? options_.progress : [](const std::string&) {}),
+      extent_(options_.extent) {}
+
+Result<Archive> Saver::run() {
+  MR_RETURN_IF_ERROR(writer_.begin());
+  archive_.is_packed = options_.is_packed;
   StateReader registry_reader;
   const auto saved = save(registry::kRegistryGroup, std::string(kRegistryFile), registry_reader);
   if (!saved) return saved.status();
@@ -46,9 +66,11 @@ Result<Archive> Saver::run(Extent extent) {
   const registry::RegistryView& registry = registry_reader.registry();
   archive_.cluster = registry.cluster();
   MR_RETURN_IF_ERROR(save_groups(registry));
-  if (registry.ranges().size() > 0) MR_RETURN_IF_ERROR(save_keyspace());
+  if (options_.saves_ranges && registry.ranges().size() > 0) MR_RETURN_IF_ERROR(save_keyspace());
+  MR_RETURN_IF_ERROR(clients_.check_running());
+  if (options_.before_manifest) MR_RETURN_IF_ERROR(options_.before_manifest());
   archive_.taken_ms = static_cast<uint64_t>(env_.clock().wall_ns() / env::kMillisecond);
-  MR_RETURN_IF_ERROR(finish_archive(fs, directory_, archive_));
+  MR_RETURN_IF_ERROR(writer_.finish(archive_));
   progress_("");
   return archive_;
 }
@@ -98,7 +120,8 @@ Status Saver::save_keyspace() {
   for (int attempt = 0; attempt < kSnapshotAttempts; ++attempt) {
     if (attempt > 0) progress_("saving all ranges again, because the snapshot has expired");
     Snapshot snapshot;
-    if (const MaybeFailure failure = snapshots_.take({}, snapshot)) {
+    if (const MaybeFailure failure = options_.take_snapshot(snapshot)) {
+      if (options_.needs_first_snapshot) return status_of(*failure);
       if (is_too_old(*failure)) return save_from_cut();
       const Status why = status_of(*failure);
       return save_one_by_one({why.code(), "cannot take a snapshot: " + why.message()});
@@ -107,8 +130,14 @@ Status Saver::save_keyspace() {
     has_snapshot_expired_ = false;
     Status saved = save_ranges();
     view_.clear();
-    snapshots_.release();
-    if (!has_snapshot_expired_) return saved;
+    if (options_.release_snapshot) options_.release_snapshot();
+    if (!has_snapshot_expired_) {
+      archive_.snapshot_ms = unix_ms_of(snapshot.time);
+      return saved;
+    }
+    if (options_.needs_first_snapshot) {
+      return {StatusCode::kUnavailable, "the snapshot has expired before all ranges were saved"};
+    }
     while (archive_.files.size() > files) MR_RETURN_IF_ERROR(drop_last_file());
     archive_.missing.resize(missing);
   }
@@ -147,7 +176,8 @@ Status Saver::save_one_by_one(const Status& why) {
 }
 
 Status Saver::save_cut(const std::vector<KeptRange>& ranges) {
-  CutRenewer renewer(renewal_client_, env_, ranges);
+  const auto renewal_client = clients_.make(kRenewalTimeoutMs);
+  CutRenewer renewer(*renewal_client, env_, ranges);
   for (size_t i = 0; i < ranges.size(); ++i) {
     MR_RETURN_IF_ERROR(renewer.begin_reading(i));
     StateReader reader;
@@ -246,22 +276,18 @@ Result<std::optional<StateSummary>> Saver::save_range(GroupId range, const std::
 }
 
 Status Saver::drop_last_file() {
-  const std::string path = directory_ + "/" + archive_.files.back().name;
+  const std::string name = archive_.files.back().name;
   archive_.files.pop_back();
-  return env_.file_system().remove(path);
+  return writer_.remove(name);
 }
 
 Result<std::optional<StateSummary>> Saver::save(GroupId group, const std::string& name,
                                                 StateReader& reader) {
   const auto bytes = fetch(group, name, reader);
-  if (!bytes || !*bytes) {
-    const Status removed = env_.file_system().remove(directory_ + "/" + name);
-    if (!bytes) return bytes.status();
-    if (!removed) return removed;
-    return std::optional<StateSummary>();
-  }
+  if (!bytes) return bytes.status();
+  if (!*bytes) return std::optional<StateSummary>();
   const StateSummary summary = reader.summary();
-  archive_.files.push_back({name, group, **bytes, summary.revision()});
+  archive_.files.push_back(reader.as_file(name));
   bytes_saved_ += **bytes;
   return std::optional<StateSummary>(summary);
 }
@@ -270,9 +296,9 @@ Result<std::optional<uint64_t>> Saver::fetch(GroupId group, const std::string& n
                                              StateReader& reader) {
   Status last;
   for (int attempt = 0; attempt < kSaveAttempts; ++attempt) {
-    std::unique_ptr<env::File> file;
+    std::unique_ptr<storage::FileWriter> file;
     if (!name.empty()) {
-      auto opened = env_.file_system().open(directory_ + "/" + name, env::OpenMode::kCreate);
+      auto opened = writer_.create(name);
       if (!opened) return opened.status();
       file = std::move(*opened);
     }
@@ -286,13 +312,14 @@ Result<std::optional<uint64_t>> Saver::fetch(GroupId group, const std::string& n
     if (asks_for_forwarding_) request.target += view_.empty() ? "?forward=1" : "&forward=1";
     const Result<client::Response> answer =
         client_.call(std::move(request), [&](std::string_view bytes) {
-          if (file) written = file->write_at(received, std::span(&bytes, 1));
+          if (file) written = file->append(bytes);
           last = written ? reader.append(bytes) : written;
           received += bytes.size();
           report(name, received);
           return last.is_ok();
         });
     if (!written) return written;
+    MR_RETURN_IF_ERROR(clients_.check_running());
     if (answer && answer->status != 200) {
       if (client::problem_code(*answer) == "no_such_group") return std::optional<uint64_t>();
       has_snapshot_expired_ = is_history_gone(answer);
@@ -309,10 +336,7 @@ Result<std::optional<uint64_t>> Saver::fetch(GroupId group, const std::string& n
     if (reader.summary().header.group != group) {
       return Status(StatusCode::kInternal, answer->endpoint + " has sent another group");
     }
-    if (file) {
-      MR_RETURN_IF_ERROR(file->truncate(received));  // What a broken attempt has written is longer.
-      MR_RETURN_IF_ERROR(file->sync_all());
-    }
+    if (file) MR_RETURN_IF_ERROR(writer_.commit(*file));
     return std::optional(received);
   }
   return Status(last.code(),

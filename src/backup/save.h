@@ -1,5 +1,5 @@
 #pragma once
-// Copies a running cluster into a directory, group after group.
+// Copies a running cluster into a storage.
 
 #include <cstdint>
 #include <functional>
@@ -10,6 +10,9 @@
 
 #include "backup/answers.h"
 #include "backup/archive.h"
+#include "backup/archive_writer.h"
+#include "backup/clients.h"
+#include "backup/progress.h"
 #include "backup/snapshot_holder.h"
 #include "backup/state_reader.h"
 #include "env/env.h"
@@ -17,9 +20,6 @@
 #include "multiraft/status.h"
 
 namespace multiraft::backup {
-
-/// How far it is, for a person; called often.
-using Progress = std::function<void(const std::string&)>;
 
 /// Each group is saved as of one moment, which has everything that was acknowledged before; two
 /// groups are not saved as of the same one. Blocks; one thread.
@@ -30,23 +30,33 @@ using Progress = std::function<void(const std::string&)>;
 /// old for snapshots makes a cut, which holds all of a transaction or nothing of it.
 class Saver {
  public:
-  /// All outlive it. The clients take no other calls meanwhile. `renewal_client` is used on another
-  /// thread to keep the cut from expiring, and should have a short timeout.
-  Saver(client::Client& client, client::Client& renewal_client, SnapshotHolder& snapshots,
-        env::Environment& env, std::string directory, Progress progress)
-      : client_(client),
-        renewal_client_(renewal_client),
-        snapshots_(snapshots),
-        env_(env),
-        directory_(std::move(directory)),
-        progress_(std::move(progress)) {}
-
   enum class Extent : uint8_t {
     kWhole,      ///< Everything, or an error.
     kReachable,  ///< Groups and ranges that are unavailable are listed in Archive::missing.
   };
-  /// kAlreadyExists: the directory holds something. After another error it holds no backup.
-  Result<Archive> run(Extent extent);
+  /// The functions are called on the thread of run(), except for `progress`.
+  struct Options {
+    Extent extent = Extent::kWhole;
+    bool is_packed = true;  ///< False if the storage neither compresses nor encrypts.
+    /// False saves only the registry, explicit groups and stores, which cannot be restored alone.
+    bool saves_ranges = true;
+    size_t parallel = 0;  ///< Groups and ranges at once. 0 chooses by the number of nodes.
+    /// Gives a snapshot of all keys, which the caller keeps from expiring. It is called after the
+    /// explicit groups have been saved, and only if the cluster has ranges and they are saved.
+    std::function<MaybeFailure(Snapshot&)> take_snapshot;
+    std::function<void()> release_snapshot;  ///< After the last read at a snapshot. May be null.
+    /// Fails if the first snapshot cannot be taken or expires, and uses no other one and no cut.
+    bool needs_first_snapshot = false;
+    /// Called when all other files are durable. An error leaves no backup. May be null.
+    std::function<Status()> before_manifest;
+    Progress progress;  ///< May be null.
+  };
+  /// `clients` and `storage` outlive it. Clients::stop() ends a run with kCancelled.
+  Saver(Clients& clients, storage::Storage& storage, Options options);
+
+  /// Call it once. kAlreadyExists: the storage holds something. kConflict: another backup has been
+  /// started there. After an error it holds no backup from this run.
+  Result<Archive> run();
   /// After a run for kReachable: the keys that were saved with their earlier values, because the
   /// transactions that hold their locks could not be decided.
   const std::vector<LockedKeys>& undecided() const { return undecided_; }
@@ -73,13 +83,14 @@ class Saver {
   Status drop_last_file();
   void report(const std::string& name, uint64_t bytes);
 
-  client::Client& client_;
-  client::Client& renewal_client_;
-  SnapshotHolder& snapshots_;
+  Clients& clients_;
   env::Environment& env_;
-  const std::string directory_;
+  const std::unique_ptr<client::Client> own_client_;
+  client::Client& client_;
+  const Options options_;
+  ArchiveWriter writer_;
   const Progress progress_;
-  Extent extent_ = Extent::kWhole;
+  const Extent extent_;
   Archive archive_;
   std::vector<LockedKeys> undecided_;
   uint64_t bytes_saved_ = 0;

@@ -1,50 +1,52 @@
 #include "backup/set_aside.h"
 
-#include <span>
+#include <memory>
 #include <utility>
 
 #include "backup/answers.h"
+#include "backup/archive_writer.h"
 #include "backup/state_reader.h"
 #include "base/range_groups.h"
 
 namespace multiraft::backup {
 namespace {
 
-/// Passes the response to `reader`, and to `file` unless that is null. Returns its length.
-Result<uint64_t> download_state(client::Client& client, const std::string& target,
-                                StateReader& reader, env::File* file) {
+/// Passes the response to `reader`, and then to `copy`.
+Status download_state(client::Client& client, const std::string& target, StateReader& reader,
+                      storage::ByteSink copy) {
   client::Request request;
   request.target = target;
   Status taken;
-  uint64_t length = 0;
   const auto response = client.call(std::move(request), [&](std::string_view bytes) {
     taken = reader.append(bytes);
-    if (taken && file) taken = file->write_at(length, std::span(&bytes, 1));
-    length += bytes.size();
+    if (taken) taken = copy(bytes);
     return taken.is_ok();
   });
   MR_RETURN_IF_ERROR(taken);
   if (!response) return response.status();
   if (response->status != 200) return problem_of(*response);
-  MR_RETURN_IF_ERROR(reader.finish());
-  return length;
+  return reader.finish();
 }
 
 Result<ArchiveFile> download_file(client::Client& client, const std::string& target,
-                                  env::FileSystem& fs, const std::string& directory,
-                                  StateReader& reader) {
-  // The group is known only afterwards. No backup has this name, but begin_archive() cleans it up.
-  const std::string temporary = directory + "/group-0";
-  const auto file = fs.open(temporary, env::OpenMode::kCreateNew);
-  if (!file) return file.status();
-  const Result<uint64_t> bytes = download_state(client, target, reader, file->get());
-  if (!bytes) return bytes.status();
-  MR_RETURN_IF_ERROR((*file)->sync_all());
-  const GroupId group = reader.summary().header.group;
-  std::string name = is_range_group(group) ? "range-1" : "group-" + to_string(group);
-  if (group == registry::kRegistryGroup) name = kRegistryFile;
-  MR_RETURN_IF_ERROR(fs.rename(temporary, directory + "/" + name));
-  return ArchiveFile{name, group, *bytes, reader.summary().revision()};
+                                  ArchiveWriter& writer, StateReader& reader) {
+  std::string name;
+  std::string unwritten;  // The name of the file is known only after the header.
+  std::unique_ptr<storage::FileWriter> file;
+  MR_RETURN_IF_ERROR(download_state(client, target, reader, [&](std::string_view bytes) {
+    if (file) return file->append(bytes);
+    unwritten += bytes;
+    if (reader.header() == nullptr) return Status::ok();
+    const GroupId group = reader.header()->group;
+    name = is_range_group(group) ? "range-1" : "group-" + to_string(group);
+    if (group == registry::kRegistryGroup) name = kRegistryFile;
+    auto created = writer.create(name);
+    if (!created) return created.status();
+    file = std::move(*created);
+    return file->append(unwritten);
+  }));
+  MR_RETURN_IF_ERROR(writer.commit(*file));
+  return reader.as_file(name);
 }
 
 }  // namespace
@@ -60,33 +62,36 @@ Status read_set_aside(client::Client& client, const std::string& target, const K
     sink(record.key, *value);
     return Status::ok();
   });
-  const Result<uint64_t> read = download_state(client, target, reader, nullptr);
-  if (!is_store.value_or(false)) return read.status();
+  Status read =
+      download_state(client, target, reader, [](std::string_view) { return Status::ok(); });
+  if (!is_store.value_or(false)) return read;
   return {StatusCode::kConflict,
           "this is the copy of an etcd store. To read it, use set-aside export, and create a new "
           "store from the exported file with group restore"};
 }
 
 Result<ArchiveFile> export_set_aside(client::Client& client, const std::string& target,
-                                     env::FileSystem& fs, const std::string& directory,
-                                     uint64_t now_ms) {
-  MR_RETURN_IF_ERROR(begin_archive(fs, directory));
+                                     env::Environment& env, const std::string& directory) {
+  const auto files = storage::open_directory(env, directory);
+  ArchiveWriter writer(*files, std::to_string(env.random_u64()));
+  MR_RETURN_IF_ERROR(writer.begin());
   StateReader cluster;
-  const auto registry_file = download_file(client, "/v1/groups/0/backup", fs, directory, cluster);
+  const auto registry_file = download_file(client, "/v1/groups/0/backup", writer, cluster);
   if (!registry_file) return registry_file;
   if (registry_file->group != registry::kRegistryGroup) {
     return Status(StatusCode::kInternal,
                   "the node has sent another group in place of the registry");
   }
   StateReader state;
-  const auto copy = download_file(client, target, fs, directory, state);
+  const auto copy = download_file(client, target, writer, state);
   if (!copy) return copy;
+  const auto now_ms = static_cast<uint64_t>(env.clock().wall_ns() / env::kMillisecond);
   Archive archive{cluster.registry().cluster(), now_ms, {*registry_file, *copy}};
   for (const registry::GroupRecord* group : cluster.registry().groups()) {
     if (group->id == registry::kRegistryGroup || group->is_reserved()) continue;
     if (group->id != copy->group) archive.missing.push_back(group->id);
   }
-  MR_RETURN_IF_ERROR(finish_archive(fs, directory, archive));
+  MR_RETURN_IF_ERROR(writer.finish(archive));
   return copy;
 }
 

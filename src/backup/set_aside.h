@@ -20,7 +20,6 @@ Status read_set_aside(client::Client& client, const std::string& target, const K
 /// Writes a partial backup that consists of the copy and the cluster's current registry. Returns
 /// the copy's file in it. After an error the directory holds no backup.
 Result<ArchiveFile> export_set_aside(client::Client& client, const std::string& target,
-                                     env::FileSystem& fs, const std::string& directory,
-                                     uint64_t now_ms);
+                                     env::Environment& env, const std::string& directory);
 
 }  // namespace multiraft::backup

@@ -1,8 +1,10 @@
 #include "backup/state_reader.h"
 
 #include <span>
+#include <utility>
 #include <vector>
 
+#include "base/crc32c.h"
 #include "base/limits.h"
 #include "kv/stored_value.h"
 #include "mvcc/rows.h"
@@ -32,6 +34,8 @@ bool is_live_store_key(const kv::Record& record) {
 }  // namespace
 
 Status StateReader::append(std::string_view bytes) {
+  bytes_ += bytes.size();
+  checksum_ = crc32c(bytes, checksum_);
   return stream_.append(bytes, [this](std::string_view piece) { return take(piece); });
 }
 
@@ -67,13 +71,22 @@ StateSummary StateReader::summary() const {
   return {*stream_.header(), decoder_ ? decoder_->descriptor() : kv::RangeDescriptor(), keys_};
 }
 
-Result<uint64_t> read_path(env::FileSystem& fs, const std::string& path, StateReader& reader) {
-  auto opened = fs.open(path, env::OpenMode::kRead);
-  if (!opened) return opened.status();
-  return read_open_file(**opened, path, reader);
+ArchiveFile StateReader::as_file(std::string name) const {
+  return {std::move(name), stream_.header()->group, bytes_, summary().revision(), checksum_};
 }
 
-Result<uint64_t> read_open_file(env::File& file, const std::string& path, StateReader& reader) {
+Status read_stored(storage::Storage& storage, const std::string& name, StateReader& reader) {
+  Status taken;
+  Status read = storage.read(name, [&](std::string_view bytes) {
+    taken = reader.append(bytes);
+    return taken;
+  });
+  if (taken && !read) return read;
+  if (taken) taken = reader.finish();
+  return taken ? taken : in_file(storage.describe(name), taken);
+}
+
+Status read_open_file(env::File& file, const std::string& path, StateReader& reader) {
   std::vector<char> buffer(kReadBytes);
   uint64_t offset = 0;
   while (true) {
@@ -84,77 +97,27 @@ Result<uint64_t> read_open_file(env::File& file, const std::string& path, StateR
     if (Status status = reader.append({buffer.data(), *n}); !status) return in_file(path, status);
   }
   if (Status status = reader.finish(); !status) return in_file(path, status);
-  return offset;
-}
-
-Result<StreamHeader> read_header(env::FileSystem& fs, const std::string& path) {
-  auto opened = fs.open(path, env::OpenMode::kRead);
-  if (!opened) return opened.status();
-  std::vector<char> buffer(4 * limits::kKiB);
-  StreamReader stream;
-  for (uint64_t offset = 0; stream.header() == nullptr;) {
-    auto n = (*opened)->read_at(offset, std::span(buffer));
-    if (!n) return n.status();
-    offset += *n;
-    const Status status =
-        *n == 0 ? stream.finish()
-                : stream.append({buffer.data(), *n}, [](std::string_view) { return Status::ok(); });
-    if (!status) return in_file(path, status);
-  }
-  return *stream.header();
-}
-
-Status read_file(env::FileSystem& fs, const std::string& directory, const ArchiveFile& file,
-                 StateReader& reader) {
-  const std::string path = directory + "/" + file.name;
-  const Result<uint64_t> bytes = read_path(fs, path, reader);
-  if (!bytes) return bytes.status();
-  const StateSummary found = reader.summary();
-  if (*bytes != file.bytes || found.header.group != file.group ||
-      found.revision() != file.revision) {
-    return in_file(
-        path, {StatusCode::kCorruption,
-               "offset 0: it is not the file that the list of the backup names, but one of group " +
-                   to_string(found.header.group) + " with " + std::to_string(*bytes) + " bytes"});
-  }
   return Status::ok();
 }
 
-RecordSink reporting_sink(std::function<void()> report) {
+Status read_file(storage::Storage& storage, const ArchiveFile& file, StateReader& reader) {
+  MR_RETURN_IF_ERROR(read_stored(storage, file.name, reader));
+  ArchiveFile found = reader.as_file(file.name);
+  if (!file.checksum) found.checksum.reset();
+  if (found == file) return Status::ok();
+  return in_file(
+      storage.describe(file.name),
+      {StatusCode::kCorruption,
+       "offset 0: it is not the file that the list of the backup names, but one of group " +
+           to_string(found.group) + " with " + std::to_string(found.bytes) + " bytes"});
+}
+
+RecordSink reporting_sink(std::function<void(size_t bytes)> report) {
   return [report = std::move(report), bytes = size_t{0}](const kv::Record& record) mutable {
     bytes += record.key.size() + record.stored.size();
-    if (bytes >= 4 * limits::kMiB) {
-      bytes = 0;
-      report();
-    }
+    if (bytes >= limits::kMiB) report(std::exchange(bytes, 0));
     return Status::ok();
   };
-}
-
-Status check_archive(env::FileSystem& fs, const std::string& directory, const Archive& archive,
-                     const std::function<void(const ArchiveFile&)>& on_file) {
-  if (archive.files.empty() || archive.files.front().name != kRegistryFile ||
-      archive.files.front().group != registry::kRegistryGroup) {
-    return {StatusCode::kCorruption, directory + ": the backup has no registry"};
-  }
-  bool has_hole = false;
-  std::optional<std::string> next_key;  // Where the next range must begin, if there must be one.
-  for (const ArchiveFile& file : archive.files) {
-    if (on_file) on_file(file);
-    StateReader reader(on_file ? reporting_sink([&] { on_file(file); }) : nullptr);
-    MR_RETURN_IF_ERROR(read_file(fs, directory, file, reader));
-    if (file.group == registry::kRegistryGroup && reader.registry().ranges().size() > 0) {
-      next_key = "";
-    }
-    if (!file.name.starts_with("range-")) continue;
-    const kv::RangeDescriptor borders = reader.summary().descriptor;
-    has_hole |= next_key != borders.start;
-    next_key = borders.end.empty() ? std::nullopt : std::optional(borders.end);
-  }
-  if ((has_hole || next_key) && archive.missing.empty()) {
-    return {StatusCode::kCorruption, directory + ": the ranges do not cover the keyspace"};
-  }
-  return Status::ok();
 }
 
 }  // namespace multiraft::backup

@@ -20,8 +20,8 @@ namespace multiraft::backup {
 
 using RecordSink = std::function<Status(const kv::Record&)>;
 
-/// Discards the rows, but calls `report` every few MiB, so that a long read shows progress.
-RecordSink reporting_sink(std::function<void()> report);
+/// Discards the rows, but reports their bytes after each MiB, so that a long read shows progress.
+RecordSink reporting_sink(std::function<void(size_t bytes)> report);
 
 struct StateSummary {
   StreamHeader header;
@@ -36,15 +36,17 @@ class StateReader {
  public:
   /// `sink` gets all rows, but for the registry's; may be null.
   explicit StateReader(RecordSink sink = nullptr) : sink_(std::move(sink)) {}
-  /// For rows that come from a file in another format.
-  const RecordSink& sink() const { return sink_; }
 
   /// kCorruption and kUnsupported say the offset.
   Status append(std::string_view bytes);
+  /// Null until it has arrived.
+  const StreamHeader* header() const { return stream_.header(); }
   /// Ok where all of it has come and agrees.
   Status finish();
   /// After finish().
   StateSummary summary() const;
+  /// After finish(): the entry for the list of a backup.
+  ArchiveFile as_file(std::string name) const;
   /// After finish(), of group 0.
   const registry::RegistryView& registry() const { return *registry_; }
 
@@ -55,27 +57,17 @@ class StateReader {
   StreamReader stream_;
   std::unique_ptr<kv::SnapshotDecoder> decoder_;
   uint64_t keys_ = 0;
+  uint64_t bytes_ = 0;
+  uint32_t checksum_ = 0;
   std::string registry_bytes_;
   std::optional<registry::RegistryView> registry_;
 };
 
-/// Reads the backup of one group into `reader`, to its end, and returns its length. An error names
-/// file and offset.
-Result<uint64_t> read_path(env::FileSystem& fs, const std::string& path, StateReader& reader);
+/// Reads the backup of one group into `reader`, to its end. An error names file and offset.
+Status read_stored(storage::Storage& storage, const std::string& name, StateReader& reader);
 /// The same for an open file, which errors call `path`.
-Result<uint64_t> read_open_file(env::File& file, const std::string& path, StateReader& reader);
-/// Reads only the beginning of such a file.
-Result<StreamHeader> read_header(env::FileSystem& fs, const std::string& path);
-
-/// Reads a file of a backup into `reader`, to its end. An error names file and offset; also where
-/// it is not as long as the list says, or another group's.
-Status read_file(env::FileSystem& fs, const std::string& directory, const ArchiveFile& file,
-                 StateReader& reader);
-
-/// Reads all of a backup, and checks that its files belong together: it has a registry, a file for
-/// each range's keys, and nothing is damaged. `on_file` is called before each file, and
-/// repeatedly within a large one; may be null.
-Status check_archive(env::FileSystem& fs, const std::string& directory, const Archive& archive,
-                     const std::function<void(const ArchiveFile&)>& on_file = nullptr);
+Status read_open_file(env::File& file, const std::string& path, StateReader& reader);
+/// Like read_stored(), but also fails if the file is not the one that the list describes.
+Status read_file(storage::Storage& storage, const ArchiveFile& file, StateReader& reader);
 
 }  // namespace multiraft::backup

@@ -20,17 +20,17 @@ bool has_either_format(std::string_view start) {
   return etcd_snapshot::has_etcd_format(start) || has_backup_format(start);
 }
 
-Result<StoreSnapshot> open_backup(const std::shared_ptr<env::File>& file, const std::string& path) {
-  StateReader reader;
-  MR_RETURN_IF_ERROR(read_open_file(*file, path, reader).status());
+/// `reader` has read the file that `read_again` reads.
+Result<StoreSnapshot> describe_backup(const std::string& path, const StateReader& reader,
+                                      std::function<Status(StateReader&)> read_again) {
   const StateSummary summary = reader.summary();
   if (!summary.header.store) {
     return Status(StatusCode::kInvalidArgument,
                   path + " is the backup of a group that is not an etcd store");
   }
-  const auto rows = [file, path](const RecordSink& sink) {
+  const auto rows = [read = std::move(read_again)](const RecordSink& sink) {
     StateReader again(sink);
-    return read_open_file(*file, path, again).status();
+    return read(again);
   };
   StoreSnapshot snapshot{rows, summary.revision(), summary.header.store->settings};
   if (summary.header.store->restoring) {
@@ -39,6 +39,29 @@ Result<StoreSnapshot> open_backup(const std::shared_ptr<env::File>& file, const 
         "file instead if you still have it";
   }
   return snapshot;
+}
+
+Result<StoreSnapshot> open_backup(const std::shared_ptr<env::File>& file, const std::string& path) {
+  StateReader reader;
+  MR_RETURN_IF_ERROR(read_open_file(*file, path, reader));
+  return describe_backup(path, reader, [file, path](StateReader& again) {
+    return read_open_file(*file, path, again);
+  });
+}
+
+Result<StoreSnapshot> open_packed_backup(env::Environment& env, const std::string& path,
+                                         const StoreSnapshotOptions& options) {
+  const size_t slash = path.rfind('/');
+  const bool is_bare = slash == std::string::npos;
+  const std::string name = is_bare ? path : path.substr(slash + 1);
+  const std::string directory = is_bare ? "." : path.substr(0, std::max<size_t>(slash, 1));
+  const std::shared_ptr<storage::Storage> files =
+      storage::with_packing(env, storage::open_directory(env, directory), {.key = options.key});
+  StateReader reader;
+  MR_RETURN_IF_ERROR(read_stored(*files, name, reader));
+  return describe_backup(path, reader, [files, file = reader.as_file(name)](StateReader& again) {
+    return read_file(*files, file, again);
+  });
 }
 
 Result<StoreSnapshot> open_database(env::Environment& env, const std::shared_ptr<env::File>& file,
@@ -84,13 +107,6 @@ Result<StoreSnapshot> open_database(env::Environment& env, const std::shared_ptr
 
 }  // namespace
 
-RowSource rows_of_backup(env::FileSystem& fs, std::string path) {
-  return [&fs, path = std::move(path)](const RecordSink& sink) {
-    StateReader reader(sink);
-    return read_path(fs, path, reader).status();
-  };
-}
-
 Result<StoreSnapshot> open_store_snapshot(env::Environment& env, const std::string& path,
                                           const StoreSnapshotOptions& options) {
   const auto with_path = [&path](const Status& error) {
@@ -106,7 +122,9 @@ Result<StoreSnapshot> open_store_snapshot(env::Environment& env, const std::stri
   std::array<char, etcd_snapshot::UnpackOptions::kStartBytes> start{};
   const Result<size_t> bytes = file->read_at(0, start);
   if (!bytes) return bytes.status();
-  if (!etcd_snapshot::has_etcd_format({start.data(), *bytes})) return open_backup(file, path);
+  const std::string_view first(start.data(), *bytes);
+  if (options.key || !has_either_format(first)) return open_packed_backup(env, path, options);
+  if (has_backup_format(first)) return open_backup(file, path);
   Result<StoreSnapshot> snapshot = open_database(env, file, options);
   if (!snapshot) return with_path(snapshot.status());
   return snapshot;

@@ -11,19 +11,18 @@
 #include "env/env.h"
 #include "multiraft/status.h"
 #include "registry/store.h"
+#include "storage/packing.h"
 
 namespace multiraft::backup {
 
 /// Passes the rows of a file to a sink, in the order of their keys. May be called repeatedly.
 using RowSource = std::function<Status(const RecordSink&)>;
 
-/// The rows of a file in the format of backups. `fs` must outlive the result.
-RowSource rows_of_backup(env::FileSystem& fs, std::string path);
-
 struct StoreSnapshotOptions {
   std::string temporary_directory;
   bool skips_hash_check = false;  ///< For files in etcd's format.
   bool ignores_auth = false;      ///< Accepts the file of an etcd that has authentication enabled.
+  std::optional<storage::EncryptionKey> key{};  ///< For a file of an encrypted backup.
 };
 
 struct StoreSnapshot {

@@ -9,20 +9,20 @@
 #include "backup/archive.h"
 #include "backup/restore.h"
 #include "backup/save.h"
-#include "backup/state_reader.h"
+#include "backup/source.h"
+#include "backup/workers.h"
 #include "base/typed_text.h"
 #include "cli/input.h"
+#include "cli/location.h"
 #include "cli/session.h"
 #include "cli/snapshot_use.h"
 #include "cli/store_options.h"
-#include "env/posix/posix_env.h"
 
 namespace multiraft::cli {
 namespace {
 
-const ArgumentSpec kDirectory = {"DIR", "the backup directory"};
-/// A frozen node delays the renewal of a cut on the other nodes by this much.
-constexpr int64_t kRenewalTimeoutMs = 5'000;
+const OptionSpec kParallel = {"parallel", "N",
+                              "requests at once, from 1 to 64; the default grows with the cluster"};
 
 Exit explain(Session& session, const Status& status) {
   session.show_progress("");
@@ -57,6 +57,19 @@ Exit explain_remote(Session& session, const Status& status) {
 
 backup::Progress progress_of(Session& session) {
   return [&session](const std::string& text) { session.show_progress(text); };
+}
+
+backup::Clients clients_of(Session& session) {
+  return {session.environment(), session.access(), session.options().client};
+}
+
+/// 0 without --parallel.
+Result<size_t> read_parallel(const Arguments& arguments) {
+  if (!arguments.has("parallel")) return size_t{0};
+  const uint64_t count = parse_number(arguments.text("parallel")).value_or(0);
+  if (count >= 1 && count <= backup::kParallelMax) return size_t{count};
+  return Status(StatusCode::kInvalidArgument,
+                "--parallel takes a number from 1 to " + std::to_string(backup::kParallelMax));
 }
 
 json::object describe(const backup::ArchiveFile& file) {
@@ -96,15 +109,23 @@ void show(Session& session, const backup::Archive& archive) {
 }
 
 Exit run_save(Session& session, const Arguments& arguments) {
-  const auto env = env::make_posix_environment();
-  using Extent = backup::Saver::Extent;
-  client::Options limits = session.options().client;
-  limits.timeout_ms = std::min(limits.timeout_ms, kRenewalTimeoutMs);
-  const auto renewal_client = client::make_client(session.environment(), session.access(), limits);
+  const Result<size_t> parallel = read_parallel(arguments);
+  if (!parallel) return session.refuse_usage(parallel.status().message());
+  const auto files = open_location(session.environment(), arguments);
+  if (!files) return session.refuse_usage(files.status().message());
   CommandSnapshots snapshots(session);
-  backup::Saver saver(session.client(), *renewal_client, snapshots.holder(), *env,
-                      arguments.text("DIR"), progress_of(session));
-  const auto saved = saver.run(arguments.has("partial") ? Extent::kReachable : Extent::kWhole);
+  backup::Saver::Options options;
+  if (arguments.has("partial")) options.extent = backup::Saver::Extent::kReachable;
+  options.is_packed = !arguments.has("uncompressed") || arguments.has("key-file");
+  options.parallel = *parallel;
+  options.take_snapshot = [&](backup::Snapshot& taken) {
+    return snapshots.holder().take({}, taken);
+  };
+  options.release_snapshot = [&] { snapshots.holder().release(); };
+  options.progress = progress_of(session);
+  backup::Clients clients = clients_of(session);
+  backup::Saver saver(clients, **files, std::move(options));
+  const auto saved = saver.run();
   if (!saved) return explain_remote(session, saved.status());
   show(session, *saved);
   for (const backup::LockedKeys& locked : saver.undecided()) {
@@ -119,36 +140,37 @@ Exit run_save(Session& session, const Arguments& arguments) {
 }
 
 Exit run_inspect(Session& session, const Arguments& arguments) {
-  const auto env = env::make_posix_environment();
-  const auto archive = backup::read_archive(env->file_system(), arguments.text("DIR"));
-  if (!archive) return explain(session, archive.status());
-  show(session, *archive);
+  const auto location = open_location(session.environment(), arguments);
+  if (!location) return session.refuse_usage(location.status().message());
+  const auto source = backup::open_archive(**location);
+  if (!source) return explain(session, source.status());
+  show(session, (*source)->archive());
   return Exit::kOk;
 }
 
 /// Goes on behind a file that is damaged, so that all of them are named.
 Exit run_verify(Session& session, const Arguments& arguments) {
-  const auto env = env::make_posix_environment();
-  const std::string& directory = arguments.text("DIR");
-  const auto archive = backup::read_archive(env->file_system(), directory);
-  if (!archive) return explain(session, archive.status());
+  const auto location = open_location(session.environment(), arguments);
+  if (!location) return session.refuse_usage(location.status().message());
+  const auto source = backup::open_archive(**location);
+  if (!source) return explain(session, source.status());
+  const backup::Archive& archive = (*source)->archive();
   json::array files;
   Exit exit = Exit::kOk;
-  for (const backup::ArchiveFile& file : archive->files) {
+  for (const backup::ArchiveFile& file : archive.files) {
     session.show_progress("checking " + file.name);
-    backup::StateReader reader;
-    const Status read = backup::read_file(env->file_system(), directory, file, reader);
+    const Result<backup::StateSummary> read = (*source)->read(file, nullptr);
     if (!read) {
-      exit = explain(session, read);
+      exit = explain(session, read.status());
       continue;
     }
     json::object row = describe(file);
-    row["keys"] = reader.summary().keys;
+    row["keys"] = read->keys;
     files.push_back(std::move(row));
   }
   session.show_progress("");
-  show(session, *archive, std::move(files));
-  return exit == Exit::kOk && archive->is_partial() ? Exit::kUnhealthy : exit;
+  show(session, archive, std::move(files));
+  return exit == Exit::kOk && archive.is_partial() ? Exit::kUnhealthy : exit;
 }
 
 /// Reads --only, --start and --end. Returns what is wrong, or nothing.
@@ -181,26 +203,30 @@ backup::Restorer::Options restorer_options(Session& session, const Arguments& ar
 }
 
 Exit run_restore(Session& session, const Arguments& arguments) {
-  const auto env = env::make_posix_environment();
-  const std::string& directory = arguments.text("DIR");
-  const auto archive = backup::read_archive(env->file_system(), directory);
-  if (!archive) return explain(session, archive.status());
+  const Result<size_t> parallel = read_parallel(arguments);
+  if (!parallel) return session.refuse_usage(parallel.status().message());
+  const auto location = open_location(session.environment(), arguments);
+  if (!location) return session.refuse_usage(location.status().message());
+  const auto source = backup::open_archive(**location);
+  if (!source) return explain(session, source.status());
+  const backup::Archive& archive = (*source)->archive();
   backup::Restorer::Options options = restorer_options(session, arguments);
   if (const std::string wrong = read_part(arguments, options); !wrong.empty()) {
     return session.refuse_usage(wrong);
   }
   const bool is_part = options.only_keys || !options.only_groups.empty();
-  const std::string what = is_part
-                               ? "the chosen part"
-                               : std::to_string(archive->files.size() - 1) + " groups and ranges";
-  const std::string plan = "This restores " + what + " of cluster " + to_string(archive->cluster) +
+  const std::string what =
+      is_part ? "the chosen part" : std::to_string(archive.files.size() - 1) + " groups and ranges";
+  const std::string plan = "This restores " + what + " of cluster " + to_string(archive.cluster) +
                            " into the cluster at " + session.options().client.endpoints.front();
   if (!session.is_confirmed(arguments, plan)) return Exit::kUsage;
-  options.directory = directory;
+  options.source = source->get();
+  options.parallel = *parallel;
   options.accepts_partial = arguments.has("partial");
   options.repeats = arguments.has("again");
   options.goes_on |= options.repeats;
-  const Status restored = backup::Restorer(session.client(), *env, std::move(options)).run();
+  backup::Clients clients = clients_of(session);
+  const Status restored = backup::Restorer(clients, std::move(options)).run();
   return restored ? Exit::kOk : explain_remote(session, restored);
 }
 
@@ -241,9 +267,14 @@ Exit run_restore_store(Session& session, const Arguments& arguments) {
                   .skips_hash_check = arguments.has("skip-hash-check"),
                   .ignores_auth = arguments.has("ignore-auth")};
   file.settings_json = json::serialize(*settings);
-  const auto env = env::make_posix_environment();
-  const Status restored =
-      backup::Restorer(session.client(), *env, restorer_options(session, arguments)).run(file);
+  if (arguments.has("key-file")) {
+    const auto key =
+        storage::read_key_file(session.environment().file_system(), arguments.text("key-file"));
+    if (!key) return session.refuse_usage(key.status().message());
+    file.reading.key = *key;
+  }
+  backup::Clients clients = clients_of(session);
+  const Status restored = backup::Restorer(clients, restorer_options(session, arguments)).run(file);
   if (!restored) return explain_remote(session, restored);
   return show_endpoints(session, to_string(file.group));
 }
@@ -257,26 +288,35 @@ Exit explain_backup_error(Session& session, const Status& status) {
 std::vector<Command> backup_commands() {
   return {
       {"backup save",
-       "Backs up all groups, ranges and the registry to a directory while the cluster runs.",
-       {kDirectory},
-       {{"partial", "", "skip unavailable data, and exit with status 8 if any was skipped"}},
+       "Backs up all groups, ranges and the registry while the cluster runs.",
+       {kLocation},
+       location_options(
+           {{"partial", "", "skip unavailable data, and exit with status 8 if any was skipped"},
+            {"uncompressed", "", "do not compress, so that 0.3.0 and earlier can restore it"},
+            kParallel}),
        run_save},
-      {"backup inspect", "Lists the contents of a backup.", {kDirectory}, {}, run_inspect},
+      {"backup inspect",
+       "Lists the contents of a backup.",
+       {kLocation},
+       location_options({}),
+       run_inspect},
       {"backup verify",
        "Reads a whole backup and reports any corruption.",
-       {kDirectory},
-       {},
+       {kLocation},
+       location_options({}),
        run_verify},
       {"backup restore",
        "Restores a backup into a new cluster, or a part of it into any cluster.",
-       {kDirectory},
-       {{"continue", "", "resume an interrupted restore, or keep the keys that exist"},
-        {"again", "", "like --continue, even if the same restore has already ended"},
-        {"only", "GROUPS", "only these groups and ranges of the backup, such as 7,8"},
-        {"start", "KEY", "only the keys of the sharded keyspace at or after this key"},
-        {"end", "KEY", "only the keys of the sharded keyspace before this key"},
-        {"partial", "", "accept a partial backup; the missing parts stay empty"},
-        {"yes", "", "do not ask for confirmation"}},
+       {kLocation},
+       location_options(
+           {{"continue", "", "resume an interrupted restore, or keep the keys that exist"},
+            {"again", "", "like --continue, even if the same restore has already ended"},
+            {"only", "GROUPS", "only these groups and ranges of the backup, such as 7,8"},
+            {"start", "KEY", "only the keys of the sharded keyspace at or after this key"},
+            {"end", "KEY", "only the keys of the sharded keyspace before this key"},
+            {"partial", "", "accept a partial backup; the missing parts stay empty"},
+            kParallel,
+            {"yes", "", "do not ask for confirmation"}}),
        run_restore},
       {"backup status",
        "Lists the restores of this cluster, with their progress.",
@@ -296,6 +336,7 @@ std::vector<Command> backup_commands() {
          "from `etcdctl snapshot save` on a store or an etcd, or a store's file of a backup"}},
        store_options({{"continue", "", "resume an interrupted restore"},
                       {"ignore-auth", "", "accept the file of an etcd with authentication enabled"},
+                      {"key-file", "FILE", "the key of an encrypted backup"},
                       {"skip-hash-check", "",
                        "accept a file from etcd's data directory, which has no checksum"}}),
        run_restore_store},

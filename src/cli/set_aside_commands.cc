@@ -9,7 +9,6 @@
 #include "backup/set_aside.h"
 #include "base/base64.h"
 #include "cli/session.h"
-#include "env/posix/posix_env.h"
 
 namespace multiraft::cli {
 namespace {
@@ -100,10 +99,8 @@ Exit run_read_copy(Session& session, const Arguments& arguments) {
 
 Exit run_export_copy(Session& session, const Arguments& arguments) {
   return download_copy(session, arguments, [&](const std::string& target) -> Status {
-    const auto system = env::make_posix_environment();
-    const auto file = backup::export_set_aside(
-        session.client(), target, system->file_system(), arguments.text("DIR"),
-        static_cast<uint64_t>(system->clock().wall_ns() / env::kMillisecond));
+    const auto file = backup::export_set_aside(session.client(), target, session.environment(),
+                                               arguments.text("DIR"));
     if (!file) return file.status();
     session.show_fields(
         {{"file", file->name}, {"group", to_string(file->group)}, {"bytes", file->bytes}});

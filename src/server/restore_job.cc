@@ -2,11 +2,10 @@
 
 #include <utility>
 
-#include "backup/archive.h"
 #include "backup/restore.h"
-#include "backup/state_reader.h"
+#include "backup/source_check.h"
 #include "client/access.h"
-#include "multiraft/client.h"
+#include "storage/packing.h"
 
 namespace multiraft::server {
 namespace {
@@ -24,37 +23,30 @@ Result<std::string> read_marker(env::FileSystem& fs, const std::string& path) {
   return *exists ? fs.read_file(path) : std::string();
 }
 
-/// Makes no further calls once the node stops.
-class StoppableClient final : public client::Client {
- public:
-  StoppableClient(std::unique_ptr<client::Client> inner, const std::atomic<bool>& stops)
-      : inner_(std::move(inner)), stops_(stops) {}
-  Result<client::Response> call(client::Request request, client::BodySink sink) override {
-    if (stops_) return Status(StatusCode::kCancelled, "this node stops");
-    return inner_->call(std::move(request), std::move(sink));
-  }
-
- private:
-  const std::unique_ptr<client::Client> inner_;
-  const std::atomic<bool>& stops_;
-};
+std::unique_ptr<storage::Storage> open_files(env::Environment& env, const std::string& directory) {
+  return storage::with_packing(env, storage::open_directory(env, directory), {});
+}
 
 }  // namespace
 
-Status RestoreJob::check(env::FileSystem& fs, const std::string& state_dir,
+Status RestoreJob::check(env::Environment& env, const std::string& state_dir,
                          const std::string& directory,
                          const std::function<void(const std::string&)>& on_progress) {
-  const auto has_state = fs.exists(state_dir + "/node");
+  const auto has_state = env.file_system().exists(state_dir + "/node");
   if (!has_state) return has_state.status();
   if (*has_state) return Status::ok();  // begin() decides.
-  const auto archive = backup::read_archive(fs, directory);
-  const auto on_file = [&](const backup::ArchiveFile& file) {
-    on_progress("checking " + file.name);
-  };
+  const auto files = open_files(env, directory);
+  const auto source = backup::open_archive(*files);
+  if (source.status().code() == StatusCode::kInvalidArgument) {
+    return {StatusCode::kConflict,
+            "-restore: " + source.status().message() +
+                ". For an encrypted backup, start without -restore, then run multiraftctl backup "
+                "restore --key-file"};
+  }
   const Status status =
-      archive ? backup::check_archive(fs, directory, *archive, on_file) : archive.status();
+      source ? backup::check_source(env, **source, on_progress).status() : source.status();
   if (!status) return {StatusCode::kConflict, "-restore: " + status.message()};
-  if (!archive->is_partial()) return Status::ok();
+  if (!(*source)->archive().is_partial()) return Status::ok();
   return {StatusCode::kConflict, "-restore: " + directory +
                                      " is a partial backup. Start without -restore, then run "
                                      "multiraftctl backup restore --partial"};
@@ -86,19 +78,22 @@ RestoreJob::RestoreJob(env::Environment& env, std::string directory, Options opt
     : env_(env),
       directory_(std::move(directory)),
       options_(std::move(options)),
+      clients_(std::make_unique<backup::Clients>(
+          env, client::Access{{options_.endpoint}, {nullptr, options_.token}},
+          client::Options{.endpoints = {}, .timeout_ms = kCallMs})),
       thread_(env.start_blocking_executor("restore")) {}
 
 RestoreJob::~RestoreJob() {
-  stops_ = true;
+  clients_->stop();
   thread_->stop();
 }
 
 void RestoreJob::run() {
-  const client::Access access{{options_.endpoint}, {nullptr, options_.token}};
-  StoppableClient stoppable(
-      client::make_client(env_, access, {.endpoints = {}, .timeout_ms = kCallMs}), stops_);
+  const auto files = open_files(env_, directory_);
+  const auto source = backup::open_archive(*files);
+  if (!source) return options_.on_end(source.status());
   backup::Restorer::Options restore;
-  restore.directory = directory_;
+  restore.source = source->get();
   // A part of it may be here from before a restart: nobody else has written anything yet.
   restore.goes_on = true;
   restore.is_checked = true;
@@ -106,12 +101,12 @@ void RestoreJob::run() {
   restore.warn = options_.on_warning;
   restore.accepts_abandoned = true;
   restore.on_started = options_.on_started;
-  Status status = backup::Restorer(stoppable, env_, restore).run();
+  Status status = backup::Restorer(*clients_, restore).run();
   // An operator may have abandoned the restore or taken it over. The record says what is left.
   if (status.code() == StatusCode::kConflict) {
-    status = backup::Restorer(stoppable, env_, restore).run();
+    status = backup::Restorer(*clients_, restore).run();
   }
-  if (stops_) return;
+  if (!clients_->check_running()) return;
   // Durable before the node serves, or a second load could bring back keys that clients deleted.
   env::FileSystem& fs = env_.file_system();
   const std::string& state_dir = options_.state_dir;

@@ -2,13 +2,16 @@
 // Fills a new cluster from a backup, as `multiraftctl backup restore` does, over this node's own
 // API.
 
-#include <atomic>
 #include <functional>
 #include <memory>
 #include <string>
 
 #include "env/env.h"
 #include "multiraft/status.h"
+
+namespace multiraft::backup {
+class Clients;
+}  // namespace multiraft::backup
 
 namespace multiraft::server {
 
@@ -30,7 +33,7 @@ class RestoreJob {
 
   /// Before the state directory is opened, so that a refusal leaves it empty. Reads all of the
   /// backup if the node is new. kConflict if it is missing, damaged or partial.
-  static Status check(env::FileSystem& fs, const std::string& state_dir,
+  static Status check(env::Environment& env, const std::string& state_dir,
                       const std::string& directory,
                       const std::function<void(const std::string&)>& on_progress);
   /// At every start, before the cluster is made; `directory` is empty without -restore. A flag that
@@ -57,7 +60,7 @@ class RestoreJob {
   env::Environment& env_;
   const std::string directory_;
   const Options options_;
-  std::atomic<bool> stops_{false};
+  const std::unique_ptr<backup::Clients> clients_;
   const std::unique_ptr<env::Executor> thread_;
 };
 

@@ -197,7 +197,7 @@ Status ServerImpl::open_state() {
   MR_RETURN_IF_ERROR(legacy::migrate(
       env_, {options_.state_dir, options_.state_dir + "/kv", options_.id, options_.memory_engine}));
   if (!options_.restore.empty()) {
-    MR_RETURN_IF_ERROR(RestoreJob::check(env_.file_system(), options_.state_dir, options_.restore,
+    MR_RETURN_IF_ERROR(RestoreJob::check(env_, options_.state_dir, options_.restore,
                                          RestoreProgress(env_.clock())));
   }
   if (Status status = node_.open(options_.id, options_.state_dir, options_.join.empty()); !status) {

@@ -145,6 +145,7 @@ def backup(new_shared_cluster):
     node = cluster.add(1).start().wait_ready()
     fill(node, "/v1/groups/1")
     ctl(node, "backup", "save", cluster.folder / "whole")
+    ctl(node, "backup", "save", cluster.folder / "uncompressed", "--uncompressed")
     node.kill()
     return cluster.folder / "whole"
 
@@ -154,18 +155,20 @@ class Nobody:
 
 
 @pytest.mark.parametrize("damage", ["flipped", "cut", "missing", "interrupted"])
-def test_DamagedBackup_IsNamedByFileAndOffset(backup, tmp_path, damage):
+@pytest.mark.parametrize("kind", ["whole", "uncompressed"])
+def test_DamagedBackup_IsNamedByFileAndOffset(backup, tmp_path, kind, damage):
     copy = tmp_path / "copy"
-    subprocess.run(["cp", "-r", backup, copy], check=True)
+    subprocess.run(["cp", "-r", backup.with_name(kind), copy], check=True)
     file = copy / "group-1"
     content = bytearray(file.read_bytes())
-    expected = f"{file}: offset "
+    expected = f"{file} is damaged at offset " if kind == "whole" else f"{file}: offset "
     status = 1
     if damage == "flipped":
         content[len(content) // 2] ^= 1
         file.write_bytes(content)
     elif damage == "cut":
         file.write_bytes(content[:-100])
+        expected = f"{file} is truncated: it ends after " if kind == "whole" else expected
         expected += str(len(content) - 100)
     elif damage == "missing":
         file.unlink()

@@ -1,0 +1,83 @@
+#include "backup/archive_writer.h"
+
+#include <utility>
+#include <vector>
+
+namespace multiraft::backup {
+namespace {
+
+constexpr const char* kClaimName = "WRITER";
+constexpr size_t kClaimBytesMax = 256;
+
+}  // namespace
+
+Result<std::vector<std::string>> ArchiveWriter::list_remains() {
+  Result<storage::Listing> listing = storage_.list("");
+  if (!listing) return listing.status();
+  const auto not_empty = [this](const std::string& name) {
+    return Status(StatusCode::kAlreadyExists,
+                  storage_.describe("") + (name == kListName ? " already holds a complete backup"
+                                                             : " is not empty: \"" + name + "\""));
+  };
+  std::vector<std::string> remains = std::move(listing->leftovers);
+  for (const std::string& name : listing->files) {
+    if (name == kClaimName) continue;
+    if (!is_file_name(name) && name != std::string(kListName) + ".tmp") return not_empty(name);
+    remains.push_back(name);
+  }
+  for (const std::string& name : listing->directories) {
+    if (name != "lost+found") return not_empty(name);
+  }
+  return remains;
+}
+
+Status ArchiveWriter::begin() {
+  MR_RETURN_IF_ERROR(list_remains().status());
+  // We claim and then look for a MANIFEST, while finish() writes a MANIFEST and then looks at the
+  // claim. So at least one of two writers notices the other.
+  MR_RETURN_IF_ERROR(storage::write_small(storage_, kClaimName, token_));
+  const Result<std::vector<std::string>> remains = list_remains();
+  if (!remains) {
+    (void)storage_.remove(kClaimName);
+    return remains.status();
+  }
+  for (const std::string& name : *remains) MR_RETURN_IF_ERROR(remove(name));
+  return Status::ok();
+}
+
+Status ArchiveWriter::check_claim() {
+  const Result<std::string> claim = storage::read_small(storage_, kClaimName, kClaimBytesMax);
+  if (claim && *claim == token_) return Status::ok();
+  const StatusCode code = claim.status().code();
+  // The other writer may have finished, or may use another key.
+  if (!claim && code != StatusCode::kNotFound && code != StatusCode::kInvalidArgument) {
+    return claim.status();
+  }
+  return {StatusCode::kConflict, "another backup has been started in " + storage_.describe("") +
+                                     ", so this one stops. Give each backup a location of its own"};
+}
+
+Result<std::unique_ptr<storage::FileWriter>> ArchiveWriter::create(const std::string& name) {
+  return storage_.create(name);
+}
+
+Status ArchiveWriter::commit(storage::FileWriter& file) {
+  MR_RETURN_IF_ERROR(check_claim());
+  return file.finish();
+}
+
+Status ArchiveWriter::remove(const std::string& name) {
+  MR_RETURN_IF_ERROR(check_claim());
+  return storage_.remove(name);
+}
+
+Status ArchiveWriter::finish(const Archive& archive) {
+  const std::string list_name(kListName);
+  MR_RETURN_IF_ERROR(check_claim());
+  MR_RETURN_IF_ERROR(storage::write_small(storage_, list_name, encode(archive)));
+  Status claimed = check_claim();
+  if (claimed.code() == StatusCode::kConflict) (void)storage_.remove(list_name);
+  return claimed ? storage_.remove(kClaimName) : claimed;
+}
+
+}  // namespace multiraft::backup

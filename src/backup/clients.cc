@@ -1,0 +1,50 @@
+#include "backup/clients.h"
+
+#include <algorithm>
+
+#include "backup/retrying_client.h"
+
+namespace multiraft::backup {
+namespace {
+
+class StoppableClient final : public client::Client {
+ public:
+  StoppableClient(std::unique_ptr<client::Client> inner, const Clients& owner)
+      : inner_(std::move(inner)), owner_(owner) {}
+
+  Result<client::Response> call(client::Request request, client::BodySink sink) override {
+    MR_RETURN_IF_ERROR(owner_.check_running());
+    if (!sink) return inner_->call(std::move(request));
+    Result<client::Response> response = inner_->call(
+        std::move(request),
+        [&](std::string_view bytes) { return owner_.check_running().is_ok() && sink(bytes); });
+    MR_RETURN_IF_ERROR(owner_.check_running());
+    return response;
+  }
+
+ private:
+  const std::unique_ptr<client::Client> inner_;
+  const Clients& owner_;
+};
+
+}  // namespace
+
+std::unique_ptr<client::Client> Clients::make(int64_t timeout_ms_max) const {
+  client::Options limits = limits_;
+  limits.timeout_ms = std::min(limits.timeout_ms, timeout_ms_max);
+  return std::make_unique<StoppableClient>(client::make_client(env_, access_, limits), *this);
+}
+
+Status Clients::check_running() const {
+  return stops_ ? Status(StatusCode::kCancelled, "the program is stopping") : Status::ok();
+}
+
+Status Clients::pause(int64_t duration_ns) const {
+  constexpr int64_t kStepNs = 250 * env::kMillisecond;
+  for (int64_t left_ns = duration_ns; left_ns > 0 && !stops_; left_ns -= kStepNs) {
+    wait_for(env_, std::min(left_ns, kStepNs));
+  }
+  return check_running();
+}
+
+}  // namespace multiraft::backup

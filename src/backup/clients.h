@@ -1,0 +1,40 @@
+#pragma once
+// Makes the clients of one backup or restore, and stops all of them at once.
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <utility>
+
+#include "client/access.h"
+#include "env/env.h"
+#include "multiraft/client.h"
+
+namespace multiraft::backup {
+
+/// It outlives its clients. Its methods may be called on any thread.
+class Clients {
+ public:
+  /// `env` outlives it. Only the time limits of `limits` count.
+  Clients(env::Environment& env, client::Access access, client::Options limits)
+      : env_(env), access_(std::move(access)), limits_(std::move(limits)) {}
+
+  env::Environment& environment() const { return env_; }
+  std::unique_ptr<client::Client> make(int64_t timeout_ms_max = INT64_MAX) const;
+
+  /// From now on, calls and downloads end with kCancelled. A call that is waiting for its response
+  /// first runs into its time limit.
+  void stop() { stops_ = true; }
+  /// kCancelled after stop().
+  Status check_running() const;
+  /// Blocks, but ends early with kCancelled after stop().
+  Status pause(int64_t duration_ns) const;
+
+ private:
+  env::Environment& env_;
+  const client::Access access_;
+  const client::Options limits_;
+  std::atomic<bool> stops_{false};
+};
+
+}  // namespace multiraft::backup

@@ -1,0 +1,55 @@
+#include "backup/progress.h"
+
+#include <utility>
+
+#include "base/limits.h"
+
+namespace multiraft::backup {
+
+Meter::Meter(env::Environment& env, Progress progress, std::string verb, std::string unit,
+             uint64_t total)
+    : env_(env),
+      progress_(std::move(progress)),
+      verb_(std::move(verb)),
+      unit_(std::move(unit)),
+      began_(env.clock().now()),
+      due_(began_),
+      total_(static_cast<int64_t>(total)) {}
+
+void Meter::add_bytes(uint64_t bytes) {
+  const MutexLock lock(mutex_);
+  bytes_ += bytes;
+  report();
+}
+
+void Meter::add_done() {
+  const MutexLock lock(mutex_);
+  ++done_;
+  report();
+}
+
+void Meter::add_total(int64_t parts) {
+  const MutexLock lock(mutex_);
+  total_ += parts;
+}
+
+void Meter::say(const std::string& text) {
+  const MutexLock lock(mutex_);
+  if (progress_) progress_(text);
+}
+
+void Meter::report() {
+  const env::MonotonicTime now = env_.clock().now();
+  if (!progress_ || now < due_) return;
+  due_ = now + env::kSecond;
+  std::string text = verb_ + ": " + std::to_string(done_) + " of " + std::to_string(total_) + " " +
+                     unit_ + ", " + std::to_string(bytes_ / limits::kMiB) + " MiB";
+  if (now - began_ >= env::kSecond) {
+    const auto elapsed_ms = static_cast<uint64_t>((now - began_) / env::kMillisecond);
+    const uint64_t tenths = bytes_ / elapsed_ms * 10'000 / limits::kMiB;
+    text += ", " + std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " MiB/s";
+  }
+  progress_(text);
+}
+
+}  // namespace multiraft::backup

@@ -1,0 +1,40 @@
+#include "backup/workers.h"
+
+#include <algorithm>
+#include <atomic>
+#include <latch>
+#include <memory>
+#include <utility>
+#include <vector>
+
+namespace multiraft::backup {
+
+Status run_parallel(env::Environment& env, size_t workers, size_t count,
+                    const std::function<Status(size_t index, size_t worker)>& task) {
+  std::atomic<size_t> next{0};
+  std::atomic<bool> has_failed{false};
+  Status first_error;
+  const auto work = [&](size_t worker) {
+    for (size_t index = next++; index < count && !has_failed; index = next++) {
+      Status status = task(index, worker);
+      if (!status && !has_failed.exchange(true)) first_error = std::move(status);
+    }
+  };
+  // The calling thread is worker 0.
+  const size_t others = std::max<size_t>(std::min(workers, count), 1) - 1;
+  std::latch ended(static_cast<std::ptrdiff_t>(others));
+  std::vector<std::unique_ptr<env::Executor>> threads;
+  for (size_t worker = 1; worker <= others; ++worker) {
+    threads.push_back(env.start_blocking_executor("backup"));
+    threads.back()->post([&work, &ended, worker] {
+      work(worker);
+      ended.count_down();
+    });
+  }
+  work(0);
+  ended.wait();
+  for (const auto& thread : threads) thread->stop();
+  return first_error;
+}
+
+}  // namespace multiraft::backup
