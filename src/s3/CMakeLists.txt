@@ -5,3 +5,5 @@ mr_module(s3 COLD
   DEPS mr_storage mr_env mr_base
   PRIVATE_DEPS absl::strings absl::time OpenSSL::Crypto PkgConfig::EXPAT ${CMAKE_DL_LIBS})
 target_include_directories(mr_s3 SYSTEM PRIVATE ${CURL_INCLUDE_DIRS})
+
+mr_test(s3_test SOURCES settings_test.cc DEPS mr_s3)

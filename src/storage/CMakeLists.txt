@@ -7,3 +7,6 @@ mr_module(storage COLD
   PRIVATE_DEPS absl::strings OpenSSL::Crypto PkgConfig::ZSTD)
 
 mr_testing(mr_storage_testing SOURCES testing/memory_storage.cc DEPS mr_storage)
+mr_test(storage_test
+  SOURCES directory_test.cc packing_test.cc parts_test.cc
+  DEPS mr_storage_testing mr_env_posix mr_env_sim absl::strings)

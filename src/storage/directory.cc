@@ -94,7 +94,9 @@ class Directory final : public Storage {
     Listing listing;
     for (std::string& name : *names) {
       const std::string path = describe(join_names(directory, name));
-      if (is_directory(path)) {
+      const Result<bool> has_entries = is_directory(path);
+      if (!has_entries) return has_entries.status();
+      if (*has_entries) {
         listing.directories.push_back(std::move(name));
         continue;
       }
@@ -139,11 +141,11 @@ class Directory final : public Storage {
     return names;
   }
 
-  bool is_directory(const std::string& path) {
-    // Only a directory has the entry ".", and only a directory can refuse the search for it. File
-    // systems in memory have no such entry.
-    const Result<bool> has_dot = fs_.exists(path + "/.");
-    return !has_dot || *has_dot || fs_.list(path).is_ok();
+  Result<bool> is_directory(const std::string& path) {
+    const auto entries = fs_.list(path);
+    if (entries.status().code() == StatusCode::kOverloaded) return entries.status();
+    // A directory of another user cannot be listed, but unlike a file it also refuses a lookup.
+    return entries.is_ok() || !fs_.exists(path + "/.").is_ok();
   }
 
   Status create_durably(const std::string& path) MR_REQUIRES(creation_mutex_) {

@@ -20,6 +20,7 @@ namespace {
 constexpr std::string_view kIndexTitle = "multiraft parts ";
 constexpr std::string_view kPartInfix = ".part-";
 constexpr size_t kIndexBytesMax = 4096;
+constexpr size_t kSkippedBytesMax = size_t{128} << 10;
 constexpr uint64_t kPartsMax = uint64_t{1} << 20;
 
 struct PartIndex {
@@ -259,12 +260,14 @@ class PartStorage final : public Storage {
 
   /// Empty if the file is not split or does not exist. Reads only the beginning of a file.
   Result<std::optional<PartIndex>> index_of(const std::string& name) {
-    bool is_content = false;
-    auto index = read_head(name, [&](std::string_view) {
-      is_content = true;
+    size_t skipped = 0;
+    auto index = read_head(name, [&](std::string_view bytes) {
+      // A small file is read to its end, because cancelling a download closes its connection.
+      skipped += bytes.size();
+      if (skipped <= kSkippedBytesMax) return Status::ok();
       return Status(StatusCode::kCancelled, "the content is not needed");
     });
-    if (!is_content && index.status().code() != StatusCode::kNotFound) return index;
+    if (skipped == 0 && index.status().code() != StatusCode::kNotFound) return index;
     return std::optional<PartIndex>();
   }
 

@@ -154,8 +154,9 @@ class S3Server:
     def is_ready(self) -> bool:
         assert self.process and self.process.poll() is None, self.log.read_text()[-4000:]
         try:
+            # A new master accepts one write, and delays the next until it has run for 15 seconds.
             return (self.request("PUT", "")[0] in (200, 409)
-                    and self.request("PUT", ".ready", body=b"ready")[0] == 200
+                    and all(self.request("PUT", ".ready", body=b"x")[0] == 200 for _ in range(2))
                     and self.request("DELETE", ".ready")[0] == 204)
         except (OSError, http.client.HTTPException):
             return False
