@@ -43,7 +43,7 @@ BENCHMARKS = {
     "clients": Benchmark("bench/clients/run --quick --parts rate", f"{ONCE} --clients python",
                          {"clients": blocks.clients}),
     "tail": Benchmark("bench/tail/run --quick --parts compactions,splits",
-                      f"{ONCE} --keys 1000", {"tail": blocks.tail}),
+                      f"{ONCE} --keys 1000 --rate 1000", {"tail": blocks.tail}),
     "history": Benchmark("bench/history/run --quick --parts feed,snapshots,reads,idle",
                          f"{ONCE} --cache-mb 1 --keys 2000 --ranges 4 --checkpoints 1 --rate 200",
                          {"history": blocks.history}),
