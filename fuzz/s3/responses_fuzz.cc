@@ -1,0 +1,25 @@
+// Reads any bytes as the body of an S3 response. A body has at most one meaning.
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+
+#include "base/assert.h"
+#include "fuzz/input.h"
+#include "s3/responses.h"
+
+using namespace multiraft;
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  const std::string_view body = fuzz::view_of(data, size);
+  const auto page = s3::parse_list_page(body);
+  const bool is_error = s3::parse_error_body(body).has_value();
+  const bool is_deletion = s3::is_complete_deletion(body);
+  MR_ASSERT(int{page.is_ok()} + int{is_error} + int{is_deletion} <= 1);
+  if (page) {
+    MR_ASSERT(page->keys.size() + page->prefixes.size() < size);
+  } else {
+    MR_ASSERT(page.status().code() == StatusCode::kIoError);
+  }
+  return 0;
+}
