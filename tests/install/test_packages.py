@@ -3,6 +3,7 @@
 import os
 import pathlib
 import re
+import socket
 import subprocess
 
 import pytest
@@ -116,6 +117,24 @@ def test_ProgramOfTheArchive_LoadsOnlyGlibcFromTheSystem(unpacked, program):
     loaded = re.findall(r"(\S+) => (\S+)", run("ldd", unpacked / "archive/bin" / program))
     outside = {name for name, path in loaded if not path.startswith(str(unpacked / "archive"))}
     assert outside in ({"libc.so.6"}, {"libc.so.6", "libm.so.6"})
+
+
+def test_Libcurl_IsADependency_AndIsInTheArchive(unpacked):
+    assert re.search("Depends: .*libcurl4", (unpacked / "programs/DEBIAN/control").read_text())
+    # Nothing listens there, and a backup in S3 is the only thing that loads the library.
+    with socket.socket() as unused:
+        unused.bind(("127.0.0.1", 0))
+        done = subprocess.run(
+            [unpacked / "archive/bin/multiraftctl", "backup", "verify", "s3://bucket/prefix",
+             "--s3-endpoint", f"http://127.0.0.1:{unused.getsockname()[1]}"],
+            env={"AWS_ACCESS_KEY_ID": "id", "AWS_SECRET_ACCESS_KEY": "secret",
+                 "AWS_MAX_ATTEMPTS": "1", "LD_DEBUG": "files"},
+            capture_output=True, text=True, check=False)
+    loaded = re.findall(r"calling init: (\S+)", done.stderr)
+    outside = {path.rpartition("/")[2] for path in loaded if not path.startswith(str(unpacked))}
+    assert any(path.endswith("/libcurl.so.4") for path in loaded)
+    assert all(name.startswith(("ld-", "libc.", "libm.", "libresolv.")) for name in outside)
+    assert "(1 attempt)" in done.stderr
 
 
 def test_Archive_HasTheNoticesOfItsLibraries(unpacked):
