@@ -242,6 +242,12 @@ void read_rows(const RocksState& state, std::vector<std::string> keys,
       if (it->Valid()) it->Next();
       misses += is_there() ? -1 : 1;
       if (!is_there()) it->Seek(to_slice(key));
+      // A piece of a backup usually goes where there are no rows, which this one seek has shown.
+      if (&key == &keys.front() && it->status().ok() &&
+          (!it->Valid() || to_view(it->key()) > keys.back())) {
+        for (const std::string& absent : keys) take(absent, {});
+        return;
+      }
       const bool taken = is_there() && !it->value().empty();
       if (taken) take(key, to_view(it->value()));
       if (misses > kMissesMax) it.reset();

@@ -422,6 +422,14 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
   while (covered < commands.size() && !wanted.enough() && !is_merge_step(commands[covered].data) &&
          !is_store_command(commands[covered].data)) {
     if (decode_command(commands[covered++].data, view) != ResultCode::kApplied) continue;
+    if (view.kind == CommandKind::kLoad && view.load.rows.size() >= kColdKeysAtOnce) {
+      // read_rows() needs a single seek if none of the keys exists, instead of a lookup for each.
+      for (const LoadedRow& row : view.load.rows) {
+        const TabletPrefix prefix(tablet_of_row(layout_, Space::kData, row.key), Space::kData);
+        wanted.cold.push_back(prefix.with(row.key));
+      }
+      break;
+    }
     for_each_key(view, descriptor_.pins, [&](std::string_view key) {
       if (const auto [it, is_new] = sizes.try_emplace(key); is_new) it->second = want(key, wanted);
     });
