@@ -5,6 +5,8 @@ mr_module(backup COLD
          answers.h archive.h placer.h restore.h retrying_client.h save.h state_reader.h
          set_aside.h stream_format.h restore_journal.h restore_json.h store_snapshot.h
          archive_writer.h clients.h progress.h source.h source_check.h workers.h
+         group_fetcher.h key_cover.h key_loader.h load_pipeline.h low_water_mark.h node_clients.h
+         piece.h
   SOURCES answers.cc archive.cc restore.cc save.cc state_reader.cc stream_format.cc
           key_loader.cc restore_journal.cc restore_json.cc restore_keys.cc
           retrying_client.cc restore_users.cc restore_stores.cc placer.cc
@@ -12,6 +14,8 @@ mr_module(backup COLD
           balance_wait.cc cut_renewer.cc restore_obstacles.cc
           change_reader.cc failure.cc feed_reader.cc json_fields.cc key_span.cc snapshot_holder.cc
           archive_writer.cc clients.cc progress.cc source.cc source_check.cc workers.cc
+          group_fetcher.cc key_cover.cc load_pipeline.cc low_water_mark.cc node_clients.cc
+          range_saver.cc
   DEPS mr_storage mr_auth mr_kv mr_registry mr_env mr_base
   PRIVATE_DEPS mr_client mr_etcd_snapshot mr_mvcc Boost::headers Boost::json absl::strings
                absl::time)
@@ -21,5 +25,5 @@ mr_test(backup_test
   DEPS mr_backup mr_env_sim Boost::json)
 mr_test(backup_steps_test
   SOURCES balance_wait_test.cc cut_renewer_test.cc restore_obstacles_test.cc
-          feed_reader_test.cc
+          feed_reader_test.cc parallel_test.cc
   DEPS mr_backup mr_env_posix)

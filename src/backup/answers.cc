@@ -48,6 +48,12 @@ std::vector<NodeId> listed_voters_of(const json::value& group) {
   return voters;
 }
 
+RangeAnswer listed_range(const json::value& range) {
+  return {GroupId(number_of(range, "id").value_or(0)), bytes_of(range, "start"),
+          bytes_of(range, "end"), listed_voters_of(range),
+          NodeId(number_of(range, "leader").value_or(0))};
+}
+
 Status status_for(uint64_t http_status, std::string message) {
   const bool may_pass = http_status >= 500 || http_status == 429 || http_status == 421;
   const StatusCode code = may_pass             ? StatusCode::kUnavailable
@@ -143,9 +149,29 @@ Result<RangeAnswer> ask_ranges(client::Client& client, std::string_view wanted) 
     return no_answer("a range");
   }
   const json::value& range = ranges->as_array().front();
-  const auto id = number_of(range, "id");
-  if (!id) return no_answer("a range");
-  return RangeAnswer{GroupId(*id), bytes_of(range, "start"), bytes_of(range, "end")};
+  if (!number_of(range, "id")) return no_answer("a range");
+  return listed_range(range);
+}
+
+Result<std::vector<RangeAnswer>> list_ranges(client::Client& client) {
+  std::vector<RangeAnswer> ranges;
+  MR_RETURN_IF_ERROR(for_each_listed(
+      client, "ranges", [&](const json::value& range) { ranges.push_back(listed_range(range)); }));
+  if (std::ranges::count(ranges, GroupId(), &RangeAnswer::group) > 0) {
+    return no_answer("a list of ranges");
+  }
+  std::ranges::stable_sort(ranges, {}, &RangeAnswer::start);
+  return ranges;
+}
+
+Result<std::map<NodeId, std::string>> ask_live_addresses(client::Client& client) {
+  std::map<NodeId, std::string> addresses;
+  MR_RETURN_IF_ERROR(for_each_listed(client, "nodes", [&](const json::value& node) {
+    const auto id = number_of(node, "id");
+    if (id && text_of(node, "state") == "live")
+      addresses[NodeId(*id)] = text_of(node, "api_address");
+  }));
+  return addresses;
 }
 
 Result<LockedKeys> ask_for_locks(client::Client& client, GroupId range) {

@@ -19,6 +19,8 @@ struct RangeAnswer {
   GroupId group;
   std::string start;
   std::string end;  ///< Empty: the end of the key space.
+  std::vector<NodeId> voters{};
+  NodeId leader{};  ///< 0 if it is not known.
 };
 
 /// A state of a range that a node keeps for a backup.
@@ -34,6 +36,10 @@ Status problem_of(const client::Response& response);
 
 /// The range that holds the key, as one node knows it.
 Result<RangeAnswer> ask_ranges(client::Client& client, std::string_view key);
+/// All ranges, by their first keys. If they change meanwhile, the list may have gaps and overlaps.
+Result<std::vector<RangeAnswer>> list_ranges(client::Client& client);
+/// The API addresses of the nodes that are live.
+Result<std::map<NodeId, std::string>> ask_live_addresses(client::Client& client);
 /// Makes nodes keep states of all ranges that hold no half transaction. In the order of their keys;
 /// empty if the cluster is too old for transactions across ranges.
 Result<std::vector<KeptRange>> ask_for_cut(client::Client& client);

@@ -35,6 +35,14 @@ std::unique_ptr<client::Client> Clients::make(int64_t timeout_ms_max) const {
   return std::make_unique<StoppableClient>(client::make_client(env_, access_, limits), *this);
 }
 
+std::unique_ptr<client::Client> Clients::make_for(std::vector<env::Address> endpoints) const {
+  client::Access access = access_;
+  access.endpoints = std::move(endpoints);
+  access.starts_at_random = false;
+  return std::make_unique<StoppableClient>(client::make_client(env_, std::move(access), limits_),
+                                           *this);
+}
+
 Status Clients::check_running() const {
   return stops_ ? Status(StatusCode::kCancelled, "the program is stopping") : Status::ok();
 }

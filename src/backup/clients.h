@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <utility>
+#include <vector>
 
 #include "client/access.h"
 #include "env/env.h"
@@ -21,6 +22,9 @@ class Clients {
 
   env::Environment& environment() const { return env_; }
   std::unique_ptr<client::Client> make(int64_t timeout_ms_max = INT64_MAX) const;
+  /// A client with the same credentials that tries these endpoints in their order.
+  std::unique_ptr<client::Client> make_for(std::vector<env::Address> endpoints) const;
+  const std::vector<env::Address>& endpoints() const { return access_.endpoints; }
 
   /// From now on, calls and downloads end with kCancelled. A call that is waiting for its response
   /// first runs into its time limit.

@@ -3,9 +3,7 @@
 #include <absl/strings/numbers.h>
 
 #include <algorithm>
-#include <utility>
 
-#include "backup/answers.h"
 #include "backup/retrying_client.h"
 #include "base/assert.h"
 #include "base/limits.h"
@@ -15,10 +13,11 @@
 namespace multiraft::backup {
 namespace {
 
-constexpr size_t kPieceBytes = 1 * limits::kMiB;
 /// A node learns of a new group, a split or a merge a moment after it has happened.
 constexpr int kLookupsMax = 150;
 constexpr int64_t kLookupPauseNs = 200 * env::kMillisecond;
+/// A restore works in only a few ranges at a time.
+constexpr size_t kRememberedGroupsMax = 1'024;
 
 Status not_found_in_time(GroupId group) {
   return {StatusCode::kUnavailable,
@@ -26,27 +25,60 @@ Status not_found_in_time(GroupId group) {
                 : std::string("the ranges change faster than they can be found")};
 }
 
+uint64_t number_in_field(const client::Response& response, std::string_view name) {
+  uint64_t number = 0;
+  return absl::SimpleAtoi(std::string(response.field(name)), &number) ? number : 0;
+}
+
 }  // namespace
 
-Status KeyLoader::raise_group(GroupId group) {
+Result<RangeAnswer> KeyLoader::look_up(std::string_view key) {
+  NodeClients::Route any_node(nodes_, NodeId());
+  RetryingClient client(any_node, clients_.environment(), kPatienceNs);
+  Result<RangeAnswer> range = ask_ranges(client, key);
+  if (!range) return range;
+  const MutexLock lock(mutex_);
+  if (ranges_.size() >= kRememberedGroupsMax) ranges_.clear();
+  if (leaders_.size() >= kRememberedGroupsMax) leaders_.clear();
+  // These ranges have been merged into this one.
+  ranges_.erase(ranges_.lower_bound(range->start),
+                range->end <= range->start ? ranges_.end() : ranges_.lower_bound(range->end));
+  ranges_[range->start] = *range;
+  if (range->leader) leaders_.emplace(range->group, range->leader);
+  return range;
+}
+
+Result<RangeAnswer> KeyLoader::range_of(std::string_view key) {
+  {
+    const MutexLock lock(mutex_);
+    auto found = ranges_.upper_bound(key);
+    if (found != ranges_.begin()) {
+      const RangeAnswer& range = (--found)->second;
+      if (range.end.empty() || key < range.end) return range;
+    }
+  }
+  return look_up(key);
+}
+
+Status KeyLoader::raise_group(GroupId group, const kv::Load& marks) {
   MR_ASSERT(group != GroupId());
-  return send_piece(group, rows_.size()).status();
+  return send_first(group, marks, {}).status();
 }
 
 /// A range passes its revisions on when it splits or merges, so every later range is raised too.
-Status KeyLoader::raise_ranges(const registry::RestoreSpan& keys) {
+Status KeyLoader::raise_ranges(const registry::RestoreSpan& keys, const kv::Load& marks) {
   std::string key = keys.start;
   for (int lookups = 0; lookups < kLookupsMax;) {
-    const auto range = ask_ranges(client_, key);
+    const auto range = look_up(key);
     if (!range) return range.status();
-    const Result<bool> raised = post(range->group, kv::Load{floor_});
+    const Result<bool> raised = post(range->group, marks);
     if (!raised) return raised.status();
     // If it has split meanwhile, the new range may have begun below the floor.
-    const auto again = ask_ranges(client_, key);
+    const auto again = look_up(key);
     if (!again) return again.status();
     if (!*raised || again->group != range->group) {
       ++lookups;
-      wait_for(env_, kLookupPauseNs);
+      MR_RETURN_IF_ERROR(clients_.pause(kLookupPauseNs));
       continue;
     }
     lookups = 0;
@@ -56,86 +88,95 @@ Status KeyLoader::raise_ranges(const registry::RestoreSpan& keys) {
   return not_found_in_time(GroupId());
 }
 
-bool KeyLoader::add(const kv::Record& record) {
-  rows_.emplace_back(record.key, record.stored);
-  row_bytes_ += record.key.size() + record.stored.size();
-  return row_bytes_ >= kPieceBytes || rows_.size() == limits::kTransactionItemsMax;
-}
-
-Status KeyLoader::drop_existing(GroupId group) {
-  if (rows_.empty()) return Status::ok();
-  const std::string& last = rows_.back().first;
+Status KeyLoader::drop_existing(GroupId group, std::vector<kv::LoadedRow>& rows) {
+  if (rows.empty()) return Status::ok();
+  const std::string last(rows.back().key);
   const std::string end = last.size() < limits::kKeyBytesMax ? last + '\0' : kv::prefix_end(last);
-  const std::string start = rows_.front().first;
-  return ask_keys(client_, group ? "/v1/groups/" + to_string(group) : "/v1", start, end,
-                  [this](const std::vector<std::string>& page) {
-                    std::erase_if(rows_, [&page](const auto& row) {
-                      return std::ranges::binary_search(page, row.first);
+  NodeClients::Route any_node(nodes_, NodeId());
+  RetryingClient client(any_node, clients_.environment(), kPatienceNs);
+  return ask_keys(client, group ? "/v1/groups/" + to_string(group) : "/v1", rows.front().key, end,
+                  [&rows](const std::vector<std::string>& page) {
+                    std::erase_if(rows, [&page](const kv::LoadedRow& row) {
+                      return std::binary_search(page.begin(), page.end(), row.key);
                     });
                   });
 }
 
-Status KeyLoader::send(GroupId group) {
-  for (size_t first = 0; first < rows_.size();) {
-    const Result<size_t> end = send_piece(group, first);
-    if (!end) return end.status();
-    first = *end;
+Status KeyLoader::send(GroupId group, const kv::Load& piece) {
+  for (std::span<const kv::LoadedRow> rows = piece.rows; !rows.empty();) {
+    const Result<size_t> sent = send_first(group, piece, rows);
+    if (!sent) return sent.status();
+    rows = rows.subspan(*sent);
   }
-  row_bytes_ = 0;
-  rows_.clear();
   return Status::ok();
 }
 
-Result<size_t> KeyLoader::send_piece(GroupId group, size_t first) {
+Result<size_t> KeyLoader::send_first(GroupId group, const kv::Load& piece,
+                                     std::span<const kv::LoadedRow> rows) {
   for (int lookups = 0; lookups < kLookupsMax; ++lookups) {
-    if (lookups > 0) wait_for(env_, kLookupPauseNs);
+    // The first failure only shows that what we remember is old.
+    if (lookups > 1) MR_RETURN_IF_ERROR(clients_.pause(kLookupPauseNs));
     GroupId to = group;
-    size_t end = rows_.size();
+    auto end = rows.end();
     if (!group) {
-      const auto range = ask_ranges(client_, rows_[first].first);
+      const auto range = lookups == 0 ? range_of(rows.front().key) : look_up(rows.front().key);
       if (!range) return range.status();
       to = range->group;
       if (!range->end.empty()) {
-        const auto behind = std::lower_bound(
-            rows_.begin() + static_cast<std::ptrdiff_t>(first), rows_.end(), range->end,
-            [](const auto& row, const std::string& border) { return row.first < border; });
-        end = static_cast<size_t>(behind - rows_.begin());
+        end = std::ranges::lower_bound(rows, std::string_view(range->end), {}, &kv::LoadedRow::key);
       }
-      if (end == first) continue;  // The range is not the key's any more.
+      if (end == rows.begin()) continue;  // The range is not the key's any more.
     }
-    kv::Load piece{floor_};
-    for (size_t i = first; i < end; ++i) piece.rows.push_back({rows_[i].first, rows_[i].second});
-    const Result<bool> loaded = post(to, std::move(piece));
+    const Result<bool> loaded =
+        post(to, {piece.floor, {rows.begin(), end}, piece.closes, piece.file});
     if (!loaded) return loaded.status();
-    if (*loaded) return end;
+    if (*loaded) return static_cast<size_t>(end - rows.begin());
   }
   return not_found_in_time(group);
 }
 
+/// After a 429 or a 503 this thread waits as long as the node asks, so fewer pieces are in flight.
+Result<client::Response> KeyLoader::call(GroupId group, client::Request request) {
+  NodeId leader;
+  {
+    const MutexLock lock(mutex_);
+    if (const auto found = leaders_.find(group); found != leaders_.end()) leader = found->second;
+  }
+  NodeClients::Route route(nodes_, leader);
+  Result<client::Response> response =
+      RetryingClient(route, clients_.environment(), kPatienceNs).call(std::move(request));
+  if (const NodeId named(response ? number_in_field(*response, "Multiraft-Leader") : 0); named) {
+    const MutexLock lock(mutex_);
+    if (leaders_.size() >= kRememberedGroupsMax) leaders_.clear();
+    leaders_[group] = named;
+  }
+  return response;
+}
+
 /// A piece that was applied already changes nothing when it comes again.
-Result<bool> KeyLoader::post(GroupId group, kv::Load piece) {
-  piece.file = file_;
-  for (const auto& span : closed_keys_) piece.closes.emplace_back(span.start, span.end);
-  SharedBytes command = kv::encode_load(piece);
-  if (piece.needs_stamp()) command = kv::with_stamp(command, {});
-  const std::string target = "/v1/groups/" + to_string(group) + "/load";
-  const auto send_to = [&](std::string route) {
-    return client_.call(
-        {"POST", std::move(route), {}, std::string(command.view()), "application/octet-stream"});
+Result<bool> KeyLoader::post(GroupId group, const kv::Load& piece) {
+  const auto send_to = [&](bool is_forwarded) {
+    std::string body(piece.needs_stamp() ? kv::with_stamp(kv::encode_load(piece), {}).view()
+                                         : kv::encode_load(piece).view());
+    std::string target =
+        "/v1/groups/" + to_string(group) + (is_forwarded ? "/load?forward=1" : "/load");
+    return call(group,
+                {"POST", std::move(target), {}, std::move(body), "application/octet-stream"});
   };
-  auto answer = send_to(asks_for_forwarding_ ? target + "?forward=1" : target);
+  const bool is_forwarded = asks_for_forwarding_;
+  auto answer = send_to(is_forwarded);
   // A node with -redirect=false refuses the groups of other nodes, unless it is asked to forward.
-  if (answer && answer->status == 421 && !std::exchange(asks_for_forwarding_, true)) {
-    answer = send_to(target + "?forward=1");
+  if (answer && answer->status == 421 && !is_forwarded) {
+    asks_for_forwarding_ = true;
+    answer = send_to(true);
   }
   if (!answer) return answer.status();
   if (answer->status == 204) return true;
   const std::string_view code = client::problem_code(*answer);
   if (code == "range_moved" || code == "no_such_group") return false;
-  const bool is_fenced =
-      answer->status == 409 &&
-      absl::SimpleAtoi(std::string(answer->field("Multiraft-Index")), &fence_.value);
-  if (is_fenced && file_ != 0) {
+  const uint64_t fence = answer->status == 409 ? number_in_field(*answer, "Multiraft-Index") : 0;
+  if (fence != 0) fence_ = fence;
+  if (fence != 0 && piece.file != 0) {
     return Status(StatusCode::kConflict, "store " + to_string(group) +
                                              " is being restored from another backup. Continue "
                                              "with that backup, or delete the store first");

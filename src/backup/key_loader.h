@@ -1,67 +1,64 @@
 #pragma once
-// Sends the rows of a backup to their groups, in pieces that each become one log entry.
+// Sends the rows of a backup to the leaders of their groups, in pieces that each become one log
+// entry.
 
-#include <cstddef>
+#include <atomic>
+#include <map>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
 
-#include "env/env.h"
+#include "backup/answers.h"
+#include "backup/node_clients.h"
 #include "kv/command.h"
-#include "kv/record.h"
-#include "multiraft/client.h"
-#include "multiraft/status.h"
 #include "registry/restore.h"
 
 namespace multiraft::backup {
 
-/// Group 0 stands for the sharded keyspace, whose ranges may split and merge meanwhile.
-/// Blocks; one thread.
+/// For one step of a restore: long enough for an election, a move or a slow disk.
+inline constexpr int64_t kPatienceNs = 300 * env::kSecond;
+
+/// Group 0 stands for the sharded keyspace, whose ranges may split and merge meanwhile. Blocks, and
+/// retries temporary failures. Several threads may call it at once.
 class KeyLoader {
  public:
-  /// `client` and `env` outlive it. All pieces carry `floor` (kv::Load).
-  KeyLoader(client::Client& client, env::Environment& env, kv::Revision floor)
-      : client_(client), env_(env), floor_(floor) {}
+  /// The references outlive it.
+  KeyLoader(const Clients& clients, NodeClients& nodes) : clients_(clients), nodes_(nodes) {}
 
-  /// Makes the pieces close these keys. Needs cluster version 4.
-  void set_closed_keys(std::vector<registry::RestoreSpan> spans) {
-    closed_keys_ = std::move(spans);
-  }
-  /// Sets kv::Load::file for the pieces of a store. Needs cluster version 4.
-  void set_file(uint64_t checksum) { file_ = checksum; }
-  /// After a group has refused a piece as too late: a revision that is above its fence. Otherwise
-  /// 0.
-  kv::Revision fence() const { return fence_; }
-
-  /// Sends a piece without rows, which only sets the floor.
-  Status raise_group(GroupId group);
+  /// Sends `marks`, which has no rows and so only sets the floor and the marks of a restore.
+  Status raise_group(GroupId group, const kv::Load& marks);
   /// The same for every range that has any of these keys.
-  Status raise_ranges(const registry::RestoreSpan& keys);
+  Status raise_ranges(const registry::RestoreSpan& keys, const kv::Load& marks);
+  /// Removes the rows whose keys exist. Below cluster version 4 a piece replaces keys with lower
+  /// revisions. Raise the group first, so that all later writes have higher ones.
+  Status drop_existing(GroupId group, std::vector<kv::LoadedRow>& rows);
+  /// The keys of the rows ascend.
+  Status send(GroupId group, const kv::Load& piece);
 
-  /// Gathers a row. Keys must ascend. Returns true if it is time for send().
-  bool add(const kv::Record& record);
-  size_t gathered_bytes() const { return row_bytes_; }
-  /// Drops the gathered rows whose keys exist. Below cluster version 4 a piece replaces keys with
-  /// lower revisions. Raise the group first, so that all later writes have higher ones.
-  Status drop_existing(GroupId group);
-  Status send(GroupId group);
+  /// If a group has refused a piece as too late since the last call: a revision that is above its
+  /// fence. Otherwise 0.
+  kv::Revision take_fence() { return kv::Revision(fence_.exchange(0)); }
 
  private:
-  /// Sends the rows from `first` on that belong to one group, at least one if there are any.
-  /// Returns where the next piece begins.
-  Result<size_t> send_piece(GroupId group, size_t first);
+  /// Sends the first rows, as far as they belong to one group, and returns their number.
+  Result<size_t> send_first(GroupId group, const kv::Load& piece,
+                            std::span<const kv::LoadedRow> rows);
   /// False if the group is not, or not yet, the one to ask.
-  Result<bool> post(GroupId group, kv::Load piece);
+  Result<bool> post(GroupId group, const kv::Load& piece);
+  Result<client::Response> call(GroupId group, client::Request request);
+  /// Asks the cluster, and remembers the response.
+  Result<RangeAnswer> look_up(std::string_view key);
+  /// Like look_up(), unless it remembers the range.
+  Result<RangeAnswer> range_of(std::string_view key);
 
-  client::Client& client_;
-  env::Environment& env_;
-  const kv::Revision floor_;
-  std::vector<registry::RestoreSpan> closed_keys_;
-  uint64_t file_ = 0;
-  kv::Revision fence_;
-  std::vector<std::pair<std::string, std::string>> rows_;  ///< Keys and what is stored for them.
-  size_t row_bytes_ = 0;
-  bool asks_for_forwarding_ = false;
+  const Clients& clients_;
+  NodeClients& nodes_;
+  std::atomic<uint64_t> fence_{0};
+  std::atomic<bool> asks_for_forwarding_{false};
+  Mutex mutex_;
+  std::map<std::string, RangeAnswer, std::less<>> ranges_ MR_GUARDED_BY(mutex_);  ///< By `start`.
+  std::map<GroupId, NodeId> leaders_ MR_GUARDED_BY(mutex_);
 };
 
 }  // namespace multiraft::backup

@@ -14,7 +14,7 @@ Meter::Meter(env::Environment& env, Progress progress, std::string verb, std::st
       unit_(std::move(unit)),
       began_(env.clock().now()),
       due_(began_),
-      total_(static_cast<int64_t>(total)) {}
+      total_(total) {}
 
 void Meter::add_bytes(uint64_t bytes) {
   const MutexLock lock(mutex_);
@@ -28,9 +28,15 @@ void Meter::add_done() {
   report();
 }
 
-void Meter::add_total(int64_t parts) {
+void Meter::set_remaining(uint64_t parts) {
   const MutexLock lock(mutex_);
-  total_ += parts;
+  total_ = done_ + parts;
+}
+
+void Meter::finish() {
+  const MutexLock lock(mutex_);
+  due_ = began_;
+  report();
 }
 
 void Meter::say(const std::string& text) {
@@ -42,9 +48,10 @@ void Meter::report() {
   const env::MonotonicTime now = env_.clock().now();
   if (!progress_ || now < due_) return;
   due_ = now + env::kSecond;
-  std::string text = verb_ + ": " + std::to_string(done_) + " of " + std::to_string(total_) + " " +
-                     unit_ + ", " + std::to_string(bytes_ / limits::kMiB) + " MiB";
-  if (now - began_ >= env::kSecond) {
+  std::string text =
+      verb_ + ": " + std::to_string(done_) + " of " + std::to_string(total_) + " " + unit_;
+  if (bytes_ >= limits::kMiB) text += ", " + std::to_string(bytes_ / limits::kMiB) + " MiB";
+  if (bytes_ >= limits::kMiB && now - began_ >= 100 * env::kMillisecond) {
     const auto elapsed_ms = static_cast<uint64_t>((now - began_) / env::kMillisecond);
     const uint64_t tenths = bytes_ / elapsed_ms * 10'000 / limits::kMiB;
     text += ", " + std::to_string(tenths / 10) + "." + std::to_string(tenths % 10) + " MiB/s";

@@ -24,7 +24,9 @@ class Meter {
   void add_bytes(uint64_t bytes);
   void add_done();
   /// For parts that turn out to be more or fewer.
-  void add_total(int64_t parts);
+  void set_remaining(uint64_t parts);
+  /// Reports the final numbers.
+  void finish();
   /// Shows a text in place of the numbers.
   void say(const std::string& text);
 
@@ -38,7 +40,7 @@ class Meter {
   const env::MonotonicTime began_;
   Mutex mutex_;
   env::MonotonicTime due_ MR_GUARDED_BY(mutex_);
-  int64_t total_ MR_GUARDED_BY(mutex_);
+  uint64_t total_ MR_GUARDED_BY(mutex_);
   uint64_t done_ MR_GUARDED_BY(mutex_) = 0;
   uint64_t bytes_ MR_GUARDED_BY(mutex_) = 0;
 };

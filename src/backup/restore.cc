@@ -7,7 +7,6 @@
 #include <boost/json/serialize.hpp>
 
 #include "backup/answers.h"
-#include "backup/key_loader.h"
 #include "backup/restore_obstacles.h"
 #include "backup/source_check.h"
 #include "base/range_groups.h"
@@ -20,8 +19,6 @@ namespace {
 
 namespace json = boost::json;
 
-/// For one step: long enough for an election, a move or a slow disk.
-constexpr int64_t kPatienceNs = 300 * env::kSecond;
 constexpr int64_t kTurnPollNs = 500 * env::kMillisecond;
 constexpr size_t kGroupsAtOnce = 100;
 
@@ -180,40 +177,29 @@ Status Restorer::restore(const registry::RegistryView& former) {
     MR_RETURN_IF_ERROR(create_groups(former));
   }
   has_groups_ = true;
+  connect_to_nodes();
   // Also where there are no keys, the revisions continue above those of the former cluster.
   MR_RETURN_IF_ERROR(close_groups(former));
   MR_RETURN_IF_ERROR(is_part() ? load_files() : restore_all(former));
   // The seal opens the keys, and keeps a delayed copy of a piece from bringing back a key that a
   // client deletes afterwards.
-  KeyLoader sealer(client_, env_, floor_ + 1);
-  if (journal_.is_recorded()) MR_RETURN_IF_ERROR(raise_floors(former, sealer, /*closes=*/false));
+  if (journal_.is_recorded())
+    MR_RETURN_IF_ERROR(raise_floors(former, floor_ + 1, /*closes=*/false));
   for (const auto& store : stores_) MR_RETURN_IF_ERROR(open_store(store.first));
   return journal_.finish();
 }
 
 Status Restorer::close_groups(const registry::RegistryView& former) {
   for (;;) {
-    KeyLoader loader(client_, env_, floor_);
-    Status closed = raise_floors(former, loader, journal_.is_recorded());
-    if (closed || !loader.fence() || !journal_.is_recorded()) return closed;
+    Status closed = raise_floors(former, floor_, journal_.is_recorded());
+    const kv::Revision fence = loader_->take_fence();
+    if (closed || !fence || !journal_.is_recorded()) return closed;
     // If a later run has set the fence, the registry refuses this step. Otherwise the fence is from
     // a restore whose record was lost with an earlier registry.
-    const auto floor = journal_.renumber(source_, kv::revision_floor(loader.fence(), now_ms()));
+    const auto floor = journal_.renumber(source_, kv::revision_floor(fence, now_ms()));
     if (!floor) return floor.status();
     floor_ = *floor;
   }
-}
-
-Status Restorer::raise_floors(const registry::RegistryView& former, KeyLoader& loader,
-                              bool closes) {
-  if (closes) loader.set_closed_keys({Span()});
-  for (const GroupId group : explicit_groups()) {
-    options_.progress("raising the revisions of group " + to_string(group));
-    MR_RETURN_IF_ERROR(loader.raise_group(group));
-  }
-  if (closes && is_part()) loader.set_closed_keys(scope_.spans);
-  for (const Span& keys : scope_.spans) MR_RETURN_IF_ERROR(loader.raise_ranges(keys));
-  return !is_part() && former.ranges().size() > 0 ? loader.raise_ranges({}) : Status::ok();
 }
 
 Status Restorer::check_all_empty(const registry::RegistryView& former) {

@@ -14,6 +14,7 @@
 
 #include "backup/archive.h"
 #include "backup/clients.h"
+#include "backup/load_pipeline.h"
 #include "backup/placer.h"
 #include "backup/progress.h"
 #include "backup/restore_journal.h"
@@ -30,14 +31,12 @@
 
 namespace multiraft::backup {
 
-class KeyLoader;
-
 /// Every key comes back with its value, its revision and its time to live. Later revisions of a
 /// group are above all that the former cluster can have given out: a client that has seen an ETag
 /// there never meets it on another value here. Idempotency keys are not brought back.
 ///
-/// Blocks; one thread. After an error, a new Restorer with `goes_on` resumes from the position that
-/// the cluster has recorded. An existing key is never replaced.
+/// Blocks, and starts threads of its own. After an error, a new Restorer with `goes_on` resumes
+/// from the position that the cluster has recorded. An existing key is never replaced.
 class Restorer {
  public:
   using Span = registry::RestoreSpan;
@@ -75,7 +74,7 @@ class Restorer {
     std::string settings_json;  ///< An object with the settings that replace those of the file.
     StoreSnapshotOptions reading;
   };
-  /// Of the options it only uses `goes_on` and `progress`. kConflict: the group exists.
+  /// Of the options it only uses `goes_on`, `progress` and `warn`. kConflict: the group exists.
   Status run(const StoreFile& file);
 
  private:
@@ -109,17 +108,18 @@ class Restorer {
   Status create_listed_groups(std::string list_json);
   /// Makes the groups close the keys of this restore. It may raise floor_.
   Status close_groups(const registry::RegistryView& former);
-  /// Sends a piece without rows to each group of this restore.
-  Status raise_floors(const registry::RegistryView& former, KeyLoader& loader, bool closes);
   Status set_rules(const std::vector<placement::Rule>& rules);
   Status set_users(const auth::UserTable& users);                    ///< In restore_users.cc.
   Status restore_revocations(const registry::RegistryView& former);  ///< In restore_users.cc.
   Status divide_ranges(const registry::RegistryView& former);
   /// Lets merges remove the boundaries that were automatic in the saved cluster.
   void release_boundaries(const registry::RegistryView& former);
+  // -- restore_keys.cc
+  void connect_to_nodes();
+  /// Sends a piece without rows to each group of this restore.
+  Status raise_floors(const registry::RegistryView& former, kv::Revision floor, bool closes);
   Status load_files();
-  /// Loads these keys of the file. Group 0 stands for the sharded keyspace.
-  Status load(GroupId group, const Span& keys, uint64_t file_number, const RowSource& rows);
+  Status load(std::vector<LoadPipeline::File> files);
   RowSource rows_of(const ArchiveFile& file) const;
   // -- restore_stores.cc
   /// Fills stores_, and drops from the archive the stores that need or can get no restoration.
@@ -150,8 +150,10 @@ class Restorer {
   std::map<GroupId, registry::StoreSettings> stores_;
   kv::Revision floor_;
   bool has_groups_ = false;  ///< The groups exist, so keys may have been closed or loaded.
-  uint64_t pieces_loaded_ = 0;
-  uint64_t bytes_loaded_ = 0;
+  // -- Set by connect_to_nodes().
+  std::optional<NodeClients> nodes_;
+  std::optional<KeyLoader> loader_;
+  size_t parallel_ = 1;
 };
 
 }  // namespace multiraft::backup

@@ -1,35 +1,71 @@
-// The part of Restorer that loads the keys of the files.
+// The part of Restorer that raises the revisions of groups, and loads the keys of the files.
 
 #include <algorithm>
 
 #include "backup/answers.h"
-#include "backup/key_loader.h"
 #include "backup/restore.h"
+#include "backup/workers.h"
 #include "base/cluster_version.h"
-#include "base/limits.h"
 #include "base/range_groups.h"
-#include "kv/snapshot_format.h"
 
 namespace multiraft::backup {
 namespace {
 
-/// Each record of progress is a write to the registry. A resumed run repeats at most so many
-/// pieces.
-constexpr uint64_t kPiecesPerRecord = 8;
+/// Enough to keep a node busy while its pieces wait for replicas in other regions.
+constexpr size_t kPiecesPerNode = 8;
+constexpr size_t kDefaultPiecesMax = 48;
+/// More files at once reach more leaders, but a resumed run repeats the work of all but the first.
+constexpr size_t kPiecesPerReader = 4;
 
-/// Never 0.
-Result<uint64_t> checksum_of_rows(const RowSource& rows, const Progress& progress) {
-  const RecordSink report =
-      reporting_sink([&](size_t) { progress("computing the checksum of a store"); });
-  uint64_t checksum = 0;
-  MR_RETURN_IF_ERROR(rows([&](const kv::Record& record) {
-    checksum = kv::crc64(record.stored, kv::crc64(record.key, checksum));
-    return report(record);
-  }));
-  return std::max<uint64_t>(checksum, 1);
+/// Cuts the keys at the boundaries of the ranges, which are in the order of their keys.
+void cut_span(const Restorer::Span& keys, const std::vector<RangeAnswer>& ranges,
+              std::vector<Restorer::Span>& parts) {
+  parts.push_back(keys);
+  for (auto range = std::ranges::upper_bound(ranges, keys.start, {}, &RangeAnswer::start);
+       range != ranges.end() && (keys.end.empty() || range->start < keys.end); ++range) {
+    if (range->start <= parts.back().start) continue;
+    parts.back().end = range->start;
+    parts.push_back({range->start, keys.end});
+  }
 }
 
 }  // namespace
+
+void Restorer::connect_to_nodes() {
+  nodes_.emplace(clients_, client_);
+  loader_.emplace(clients_, *nodes_);
+  parallel_ = options_.parallel != 0
+                  ? options_.parallel
+                  : std::min(kPiecesPerNode * nodes_->live_nodes(), kDefaultPiecesMax);
+}
+
+Status Restorer::raise_floors(const registry::RegistryView& former, kv::Revision floor,
+                              bool closes) {
+  const std::vector<GroupId> groups = explicit_groups();
+  std::vector<Span> wanted = scope_.spans;
+  if (!is_part() && former.ranges().size() > 0) wanted = {Span()};
+  std::vector<Span> spans;
+  if (!wanted.empty()) {
+    const Result<std::vector<RangeAnswer>> ranges = list_ranges(client_);
+    if (!ranges) return ranges.status();
+    for (const Span& keys : wanted) cut_span(keys, *ranges, spans);
+  }
+  kv::Load group_marks{floor};
+  kv::Load range_marks{floor};
+  if (closes) {
+    group_marks.closes.emplace_back();
+    for (const Span& keys : wanted) range_marks.closes.emplace_back(keys.start, keys.end);
+  }
+  const size_t count = groups.size() + spans.size();
+  Meter meter(env_, options_.progress, "raising revisions", "groups and ranges", count);
+  return run_parallel(env_, parallel_, count, [&](size_t i) {
+    MR_RETURN_IF_ERROR(i < groups.size()
+                           ? loader_->raise_group(groups[i], group_marks)
+                           : loader_->raise_ranges(spans[i - groups.size()], range_marks));
+    meter.add_done();
+    return Status::ok();
+  });
+}
 
 RowSource Restorer::rows_of(const ArchiveFile& file) const {
   return [source = options_.source, file](const RecordSink& sink) {
@@ -39,52 +75,33 @@ RowSource Restorer::rows_of(const ArchiveFile& file) const {
 
 Status Restorer::load_files() {
   MR_RETURN_IF_ERROR(journal_.advance({1, 0}));
+  std::vector<LoadPipeline::File> files;
   for (const ArchiveFile& file : archive_.files) {
     const uint64_t number = file_numbers_.at(file.name);
     if (file.name == kRegistryFile || number < resumed_at_.file) continue;
     const GroupId group = is_range_group(file.group) ? GroupId() : file.group;
-    MR_RETURN_IF_ERROR(load(group, chosen_keys_[file.name], number, rows_of(file)));
+    files.push_back(
+        {number, group, rows_of(file), chosen_keys_[file.name], stores_.contains(group)});
   }
+  MR_RETURN_IF_ERROR(load(std::move(files)));
   return journal_.advance({file_numbers_.size(), 0});
 }
 
-Status Restorer::load(GroupId group, const Span& keys, uint64_t file_number,
-                      const RowSource& rows) {
-  KeyLoader loader(client_, env_, floor_);
-  if (stores_.contains(group)) {
+Status Restorer::load(std::vector<LoadPipeline::File> files) {
+  LoadPipeline::Options options{
+      .floor = floor_,
+      .parallel = parallel_,
+      .readers = (parallel_ + kPiecesPerReader - 1) / kPiecesPerReader,
+      .resumed_at = resumed_at_,
+      .drops_existing = !journal_.is_recorded(),
+      .record = [this](registry::RestorePosition position) { return journal_.advance(position); },
+      .progress = options_.progress};
+  if (!stores_.empty()) {
     const auto version = ask_cluster_version(client_);
     if (!version) return version.status();
-    if (has_feature(*version, Feature::kRestoreMarks)) {
-      const Result<uint64_t> checksum = checksum_of_rows(rows, options_.progress);
-      if (!checksum) return checksum.status();
-      loader.set_file(*checksum);
-      // Even a file without rows must not open a store that another command is filling.
-      MR_RETURN_IF_ERROR(loader.raise_group(group));
-    }
+    options.marks_stores = has_feature(*version, Feature::kRestoreMarks);
   }
-  registry::RestorePosition position{file_number, 0};
-  const auto send = [&]() -> Status {
-    if (loader.gathered_bytes() == 0) return Status::ok();
-    bytes_loaded_ += loader.gathered_bytes();
-    if (!journal_.is_recorded() && !stores_.contains(group)) {
-      MR_RETURN_IF_ERROR(loader.drop_existing(group));
-    }
-    MR_RETURN_IF_ERROR(loader.send(group));
-    options_.progress(std::to_string(bytes_loaded_ / limits::kMiB) + " MiB loaded");
-    return ++pieces_loaded_ % kPiecesPerRecord == 0 ? journal_.advance(position) : Status::ok();
-  };
-  const RecordSink skip = reporting_sink(
-      [this](size_t) { options_.progress("skipping the keys that are already loaded"); });
-  MR_RETURN_IF_ERROR(rows([&](const kv::Record& record) -> Status {
-    if (record.space != kv::Space::kData) return Status::ok();  // Follows from the keys, or ends.
-    ++position.row;
-    if (position <= resumed_at_) return skip(record);
-    if (record.key < keys.start || (!keys.end.empty() && record.key >= keys.end)) {
-      return Status::ok();
-    }
-    return loader.add(record) ? send() : Status::ok();
-  }));
-  return send();
+  return LoadPipeline(env_, *nodes_, *loader_, std::move(files), std::move(options)).run();
 }
 
 }  // namespace multiraft::backup

@@ -230,7 +230,8 @@ Status Restorer::run(const StoreFile& file) {
   if (!epoch) return epoch.status();
   stores_[file.group] = snapshot->settings;
   stores_[file.group].client_ca = client_ca;
-  MR_RETURN_IF_ERROR(load(file.group, {}, 0, snapshot->rows));
+  connect_to_nodes();
+  MR_RETURN_IF_ERROR(load({{.group = file.group, .rows = snapshot->rows, .is_store = true}}));
   options_.progress("");
   MR_RETURN_IF_ERROR(check_same_store(client_, file.group, *epoch));
   return open_store(file.group);

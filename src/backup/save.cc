@@ -2,39 +2,35 @@
 
 #include <absl/time/time.h>
 
+#include <algorithm>
 #include <memory>
 #include <utility>
 #include <vector>
 
 #include "backup/answers.h"
 #include "backup/cut_renewer.h"
-#include "backup/retrying_client.h"
-#include "base/backoff.h"
-#include "base/limits.h"
-#include "client/problem.h"
+#include "backup/range_saver.h"
+#include "backup/workers.h"
 #include "registry/types.h"
 #include "registry/view.h"
 
 namespace multiraft::backup {
 namespace {
 
-/// Attempts per file before its group counts as unreachable. Each may take as long as a call.
-constexpr int kSaveAttempts = 5;
+constexpr int kCutAttempts = 5;
 constexpr int kSnapshotAttempts = 3;
 /// A frozen node delays the renewal of a cut on the other nodes by this much.
 constexpr int64_t kRenewalTimeoutMs = 5'000;
-constexpr uint64_t kReportBytes = 4 * limits::kMiB;  ///< Between two reports.
+/// A node sends at most four backups per worker, and must also serve its clients.
+constexpr size_t kDownloadsPerNode = 2;
+constexpr size_t kDefaultDownloadsMax = 16;
 
-/// The index learns of a split or a merge a moment after the range does.
-void wait_for_index(env::Environment& env, int failures) {
-  const Backoff pauses(200 * env::kMillisecond, 5 * env::kSecond);
-  wait_for(env, pauses.after_ns(static_cast<uint32_t>(failures)));
-}
-
-/// True if the state has keys that the index gives to the next range. Its copies of them may be
-/// old.
-bool reaches_beyond(const kv::RangeDescriptor& state, const RangeAnswer& listed) {
-  return !listed.end.empty() && (state.end.empty() || state.end > listed.end);
+std::vector<NodeId> settled_voters_of(const registry::GroupRecord& group) {
+  std::vector<NodeId> voters;
+  for (const registry::MemberRecord& member : group.members) {
+    if (member.voter && !member.leaving) voters.push_back(member.replica.node());
+  }
+  return voters;
 }
 
 /// 0 if the text is no time.
@@ -53,16 +49,22 @@ Saver::Saver(Clients& clients, storage::Storage& storage, Options options)
       client_(*own_client_),
       options_(std::move(options)),
       writer_(storage, std::to_string(env_.random_u64())),
-      progress_(options_.progress ? options_.progress : [](const std::string&) {}),
-      extent_(options_.extent) {}
+      progress_(options_.progress ? options_.progress : [](const std::string&) {}) {}
 
 Result<Archive> Saver::run() {
   MR_RETURN_IF_ERROR(writer_.begin());
   archive_.is_packed = options_.is_packed;
   StateReader registry_reader;
-  const auto saved = save(registry::kRegistryGroup, std::string(kRegistryFile), registry_reader);
+  nodes_.emplace(clients_, client_);
+  fetcher_.emplace(clients_, *nodes_, writer_);
+  parallel_ = options_.parallel != 0
+                  ? options_.parallel
+                  : std::min(kDownloadsPerNode * nodes_->live_nodes(), kDefaultDownloadsMax);
+  const std::string registry_name(kRegistryFile);
+  const auto saved = fetcher_->fetch({registry::kRegistryGroup, registry_name}, registry_reader);
   if (!saved) return saved.status();
   if (!*saved) return Status(StatusCode::kUnavailable, "the node does not know the registry yet");
+  archive_.files.push_back(registry_reader.as_file(registry_name));
   const registry::RegistryView& registry = registry_reader.registry();
   archive_.cluster = registry.cluster();
   MR_RETURN_IF_ERROR(save_groups(registry));
@@ -76,47 +78,55 @@ Result<Archive> Saver::run() {
 }
 
 Status Saver::save_groups(const registry::RegistryView& registry) {
-  std::vector<GroupId> unknown;
+  struct Task {
+    GroupFetcher::Order order;
+    std::optional<ArchiveFile> file{};
+    bool is_unknown = false;
+  };
+  std::vector<Task> tasks;
   for (const registry::GroupRecord* group : registry.groups()) {
     if (group->id == registry::kRegistryGroup || group->range) continue;
     if (group->id == registry::kDefaultGroup && is_default_group_dispensable(client_)) continue;
-    StateReader reader;
-    const auto saved = save(group->id, "group-" + to_string(group->id), reader);
-    if (!saved) {
-      MR_RETURN_IF_ERROR(leave_out(group->id, saved.status()));
-    } else if (!*saved) {
-      unknown.push_back(group->id);
-    }
+    tasks.push_back({{group->id, "group-" + to_string(group->id), settled_voters_of(*group)}});
   }
-  if (unknown.empty()) return Status::ok();
+  Meter meter(env_, progress_, "saving", "groups", tasks.size());
+  MR_RETURN_IF_ERROR(run_parallel(env_, parallel_, tasks.size(), [&](size_t index) {
+    Task& task = tasks[index];
+    task.order.meter = &meter;
+    StateReader reader;
+    const Result<bool> exists = fetcher_->fetch(task.order, reader);
+    meter.add_done();
+    if (!exists) return judge_unsaved(task.order.group, exists.status(), accepts_missing(), meter);
+    task.is_unknown = !*exists;
+    if (*exists) task.file = reader.as_file(task.order.name);
+    return Status::ok();
+  }));
 
   // A node whose copy of the registry lags does not know a new group. Only the registry itself can
   // say that a group has been deleted.
   StateReader now;
-  const auto fetched = fetch(registry::kRegistryGroup, "", now);
-  if (!fetched) return fetched.status();
-  for (const GroupId group : unknown) {
-    if (*fetched && now.registry().group(group) == nullptr) continue;
-    MR_RETURN_IF_ERROR(leave_out(
-        group, {StatusCode::kUnavailable, "it exists, but the node does not know it yet"}));
+  Result<bool> has_registry = false;
+  if (std::ranges::any_of(tasks, &Task::is_unknown)) {
+    has_registry = fetcher_->fetch({registry::kRegistryGroup, ""}, now);
+    if (!has_registry) return has_registry.status();
   }
-  return Status::ok();
-}
-
-Status Saver::leave_out(GroupId group, const Status& why) {
-  const std::string text = "group " + to_string(group) + " cannot be saved: " + why.message();
-  if (why.code() != StatusCode::kUnavailable) return {why.code(), text};
-  if (extent_ == Extent::kWhole) {
-    return {why.code(), text + ". To save all that can be reached, add --partial"};
+  for (const Task& task : tasks) {
+    const GroupId group = task.order.group;
+    if (task.file) {
+      archive_.files.push_back(*task.file);
+      continue;
+    }
+    if (task.is_unknown) {
+      if (*has_registry && now.registry().group(group) == nullptr) continue;
+      const Status why(StatusCode::kUnavailable, "it exists, but the node does not know it yet");
+      MR_RETURN_IF_ERROR(judge_unsaved(group, why, accepts_missing(), meter));
+    }
+    archive_.missing.push_back(group);
   }
-  progress_(text);
-  archive_.missing.push_back(group);
   return Status::ok();
 }
 
 Status Saver::save_keyspace() {
-  const size_t files = archive_.files.size();
-  const size_t missing = archive_.missing.size();
   for (int attempt = 0; attempt < kSnapshotAttempts; ++attempt) {
     if (attempt > 0) progress_("saving all ranges again, because the snapshot has expired");
     Snapshot snapshot;
@@ -126,20 +136,15 @@ Status Saver::save_keyspace() {
       const Status why = status_of(*failure);
       return save_one_by_one({why.code(), "cannot take a snapshot: " + why.message()});
     }
-    view_ = snapshot.parameter();
-    has_snapshot_expired_ = false;
-    Status saved = save_ranges();
-    view_.clear();
+    Status saved = save_ranges(snapshot.parameter());
     if (options_.release_snapshot) options_.release_snapshot();
-    if (!has_snapshot_expired_) {
+    if (!fetcher_->take_expiry() || saved) {
       archive_.snapshot_ms = unix_ms_of(snapshot.time);
       return saved;
     }
     if (options_.needs_first_snapshot) {
       return {StatusCode::kUnavailable, "the snapshot has expired before all ranges were saved"};
     }
-    while (archive_.files.size() > files) MR_RETURN_IF_ERROR(drop_last_file());
-    archive_.missing.resize(missing);
   }
   return save_one_by_one(
       {StatusCode::kUnavailable,
@@ -151,12 +156,11 @@ Status Saver::save_from_cut() {
   const size_t files = archive_.files.size();
   Status saved;
   // A state is sent only once, and ends with its node. After a failure all ranges begin again.
-  for (int attempt = 0; attempt < kSaveAttempts; ++attempt) {
+  for (int attempt = 0; attempt < kCutAttempts; ++attempt) {
     if (!saved) progress_("saving all ranges again: " + saved.message());
     const Result<std::vector<KeptRange>> cut = ask_for_cut(client_);
-    if (cut && cut->empty()) return save_ranges();
+    if (cut && cut->empty()) return save_ranges("");
     saved = cut ? save_cut(*cut) : cut.status();
-    view_.clear();
     if (saved) return saved;
     while (archive_.files.size() > files) MR_RETURN_IF_ERROR(drop_last_file());
     if (saved.code() != StatusCode::kUnavailable && saved.code() != StatusCode::kConflict)
@@ -168,22 +172,28 @@ Status Saver::save_from_cut() {
 
 Status Saver::save_one_by_one(const Status& why) {
   if (why.code() != StatusCode::kUnavailable) return why;
-  if (extent_ == Extent::kWhole) {
+  if (!accepts_missing()) {
     return {why.code(), why.message() + ". To save all that can be reached, add --partial"};
   }
   progress_("the ranges are saved one by one, so a transaction may be saved in part");
-  return save_ranges();
+  return save_ranges("");
 }
 
 Status Saver::save_cut(const std::vector<KeptRange>& ranges) {
   const auto renewal_client = clients_.make(kRenewalTimeoutMs);
   CutRenewer renewer(*renewal_client, env_, ranges);
+  Meter meter(env_, progress_, "saving", "ranges", ranges.size());
   for (size_t i = 0; i < ranges.size(); ++i) {
     MR_RETURN_IF_ERROR(renewer.begin_reading(i));
     StateReader reader;
-    view_ = ranges[i].query;
-    const auto saved = save(ranges[i].group, "range-" + std::to_string(i + 1), reader);
-    if (saved && *saved) continue;
+    const std::string name = "range-" + std::to_string(i + 1);
+    const auto saved =
+        fetcher_->fetch({ranges[i].group, name, {}, ranges[i].query, &meter}, reader);
+    if (saved && *saved) {
+      archive_.files.push_back(reader.as_file(name));
+      meter.add_done();
+      continue;
+    }
     const Status why = saved ? Status(StatusCode::kUnavailable, "it is gone") : saved.status();
     return {why.code(),
             "group " + to_string(ranges[i].group) + " cannot be saved: " + why.message()};
@@ -191,164 +201,30 @@ Status Saver::save_cut(const std::vector<KeptRange>& ranges) {
   return Status::ok();
 }
 
-Status Saver::save_ranges() {
-  struct Part {
-    std::string start;
-    bool is_saved = true;  ///< Otherwise it is missing.
-  };
-  std::vector<Part> parts;
-  std::string key;
-  int attempts = 0;
-  for (;;) {
-    const Result<RangeAnswer> range = ask_ranges(client_, key);
-    if (!range) return range.status();
-    StateReader reader;
-    const auto saved =
-        save_range(range->group, "range-" + std::to_string(parts.size() + 1), reader);
+Status Saver::save_ranges(const std::string& snapshot) {
+  RangeSaver saver(clients_, *nodes_, *fetcher_, writer_,
+                   {snapshot, parallel_, accepts_missing(), progress_});
+  Status saved = saver.run();
+  for (const auto& [start, span] : saver.cover().spans()) {
     if (!saved) {
-      // A snapshot outlasts the failure of a node, so the range is worth waiting for.
-      if (!view_.empty() && saved.status().code() == StatusCode::kUnavailable &&
-          ++attempts < kSaveAttempts) {
-        wait_for_index(env_, attempts);
-        continue;
-      }
-      MR_RETURN_IF_ERROR(leave_out(range->group, saved.status()));
-      attempts = 0;
-      parts.push_back({std::exchange(key, range->end), false});
-      if (key.empty()) return Status::ok();
-      continue;
+      // The files must go before another attempt. If they cannot, the next backup removes them.
+      if (span.file && !writer_.remove(span.file->name)) break;
+    } else if (!span.file) {
+      archive_.missing.push_back(span.range);
+    } else {
+      archive_.files.push_back(*span.file);
+      if (!span.undecided) continue;
+      archive_.undecided.push_back(span.range);
+      undecided_.push_back(*span.undecided);
     }
-    // The range may have divided between the question and the copy. A border never moves over a key
-    // without the version growing, so that it is found sooner or later.
-    const bool has_key = *saved && (*saved)->descriptor.owns(key);
-    if (!has_key || reaches_beyond((*saved)->descriptor, *range)) {
-      if (*saved) MR_RETURN_IF_ERROR(drop_last_file());
-      if (++attempts < kSaveAttempts) {
-        wait_for_index(env_, attempts);
-        continue;
-      }
-      const char* why = has_key ? "its boundaries are not those in the list of ranges"
-                                : "no range is found that holds the next key";
-      MR_RETURN_IF_ERROR(leave_out(range->group, {StatusCode::kUnavailable, why}));
-      attempts = 0;
-      parts.push_back({std::exchange(key, range->end), false});
-      if (key.empty()) return Status::ok();
-      continue;
-    }
-    attempts = 0;
-    const kv::RangeDescriptor& borders = (*saved)->descriptor;
-    if (borders.start < key) {
-      // A merge has removed the border. The files must not overlap, so those keys are saved again.
-      MR_RETURN_IF_ERROR(drop_last_file());
-      for (; !parts.empty() && key > borders.start; parts.pop_back()) {
-        if (parts.back().is_saved) {
-          MR_RETURN_IF_ERROR(drop_last_file());
-        } else {
-          archive_.missing.pop_back();
-        }
-        key = parts.back().start;
-      }
-      continue;
-    }
-    parts.push_back({std::exchange(key, borders.end)});
-    if (key.empty()) return Status::ok();
   }
-}
-
-/// A key stays locked while the range that decides about its transaction is down. A partial backup
-/// must not lose the other keys of the range because of that.
-Result<std::optional<StateSummary>> Saver::save_range(GroupId range, const std::string& name,
-                                                      StateReader& reader) {
-  auto saved = save(range, name, reader);
-  if (saved || saved.status().code() != StatusCode::kUnavailable || extent_ == Extent::kWhole ||
-      !view_.empty()) {
-    return saved;
-  }
-  Result<LockedKeys> locked = ask_for_locks(client_, range);
-  if (!locked || locked->count == 0) return saved;
-  view_ = "locked=skip";
-  auto without_locks = save(range, name, reader);
-  view_.clear();
-  if (!without_locks) return saved;  // Older nodes do not know the parameter.
-  archive_.undecided.push_back(range);
-  undecided_.push_back(std::move(*locked));
-  return without_locks;
+  return saved;
 }
 
 Status Saver::drop_last_file() {
   const std::string name = archive_.files.back().name;
   archive_.files.pop_back();
   return writer_.remove(name);
-}
-
-Result<std::optional<StateSummary>> Saver::save(GroupId group, const std::string& name,
-                                                StateReader& reader) {
-  const auto bytes = fetch(group, name, reader);
-  if (!bytes) return bytes.status();
-  if (!*bytes) return std::optional<StateSummary>();
-  const StateSummary summary = reader.summary();
-  archive_.files.push_back(reader.as_file(name));
-  bytes_saved_ += **bytes;
-  return std::optional<StateSummary>(summary);
-}
-
-Result<std::optional<uint64_t>> Saver::fetch(GroupId group, const std::string& name,
-                                             StateReader& reader) {
-  Status last;
-  for (int attempt = 0; attempt < kSaveAttempts; ++attempt) {
-    std::unique_ptr<storage::FileWriter> file;
-    if (!name.empty()) {
-      auto opened = writer_.create(name);
-      if (!opened) return opened.status();
-      file = std::move(*opened);
-    }
-    reader = StateReader();
-    last = Status::ok();
-    Status written;
-    uint64_t received = 0;
-    client::Request request;
-    request.target = "/v1/groups/" + to_string(group) + "/backup";
-    if (!view_.empty()) request.target += "?" + view_;
-    if (asks_for_forwarding_) request.target += view_.empty() ? "?forward=1" : "&forward=1";
-    const Result<client::Response> answer =
-        client_.call(std::move(request), [&](std::string_view bytes) {
-          if (file) written = file->append(bytes);
-          last = written ? reader.append(bytes) : written;
-          received += bytes.size();
-          report(name, received);
-          return last.is_ok();
-        });
-    if (!written) return written;
-    MR_RETURN_IF_ERROR(clients_.check_running());
-    if (answer && answer->status != 200) {
-      if (client::problem_code(*answer) == "no_such_group") return std::optional<uint64_t>();
-      has_snapshot_expired_ = is_history_gone(answer);
-      last = problem_of(*answer);
-      if (answer->status != 421 || std::exchange(asks_for_forwarding_, true)) return last;
-      continue;
-    }
-    // A connection that broke, or bytes that changed on the way: once more.
-    if (!answer) last = answer.status();
-    // Perhaps the members cannot be reached from here, but only the node that names them.
-    asks_for_forwarding_ |= !answer && received == 0;
-    if (last) last = reader.finish();
-    if (!last) continue;
-    if (reader.summary().header.group != group) {
-      return Status(StatusCode::kInternal, answer->endpoint + " has sent another group");
-    }
-    if (file) MR_RETURN_IF_ERROR(writer_.commit(*file));
-    return std::optional(received);
-  }
-  return Status(last.code(),
-                last.message() + ". If that node is up, its log says why it cannot send the group");
-}
-
-void Saver::report(const std::string& name, uint64_t bytes) {
-  const uint64_t total = bytes_saved_ + bytes;
-  if (total < reported_ + kReportBytes) return;
-  reported_ = total;
-  progress_(std::to_string(archive_.files.size()) + " groups saved, " +
-            std::to_string(total / limits::kMiB) + " MiB; now " + name);
 }
 
 }  // namespace multiraft::backup

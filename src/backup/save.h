@@ -12,6 +12,7 @@
 #include "backup/archive.h"
 #include "backup/archive_writer.h"
 #include "backup/clients.h"
+#include "backup/group_fetcher.h"
 #include "backup/progress.h"
 #include "backup/snapshot_holder.h"
 #include "backup/state_reader.h"
@@ -22,12 +23,11 @@
 namespace multiraft::backup {
 
 /// Each group is saved as of one moment, which has everything that was acknowledged before; two
-/// groups are not saved as of the same one. Blocks; one thread.
+/// groups are not saved as of the same one. Blocks, and starts threads of its own.
 ///
 /// The registry comes first and names the groups; those that are made meanwhile are not saved. The
-/// ranges come from one snapshot. They are found by their keys, each behind the last one that was
-/// saved, so that no key is missing however they divide and merge meanwhile. A cluster that is too
-/// old for snapshots makes a cut, which holds all of a transaction or nothing of it.
+/// ranges come from one snapshot, several at once. A cluster that is too old for snapshots makes a
+/// cut, which holds all of a transaction or nothing of it, and is read one range at a time.
 class Saver {
  public:
   enum class Extent : uint8_t {
@@ -62,26 +62,16 @@ class Saver {
   const std::vector<LockedKeys>& undecided() const { return undecided_; }
 
  private:
-  /// Its summary; nothing where the group has been deleted.
-  Result<std::optional<StateSummary>> save(GroupId group, const std::string& name,
-                                           StateReader& reader);
-  /// Passes the bytes of the group's backup to `reader`, and to the file `name` unless that is
-  /// empty. Returns their number; nothing if a node says that there is no such group.
-  Result<std::optional<uint64_t>> fetch(GroupId group, const std::string& name,
-                                        StateReader& reader);
   Status save_groups(const registry::RegistryView& registry);
   Status save_keyspace();
   Status save_from_cut();
   /// Continues without a snapshot or a cut if that is allowed; otherwise returns the error.
   Status save_one_by_one(const Status& why);
   Status save_cut(const std::vector<KeptRange>& ranges);
-  Status save_ranges();
-  Result<std::optional<StateSummary>> save_range(GroupId range, const std::string& name,
-                                                 StateReader& reader);
-  /// Lists the group as missing if that is allowed; otherwise returns the error.
-  Status leave_out(GroupId group, const Status& why);
+  /// `snapshot` is a Snapshot::parameter(), or empty. After an error no file of a range is left.
+  Status save_ranges(const std::string& snapshot);
   Status drop_last_file();
-  void report(const std::string& name, uint64_t bytes);
+  bool accepts_missing() const { return options_.extent == Extent::kReachable; }
 
   Clients& clients_;
   env::Environment& env_;
@@ -90,14 +80,12 @@ class Saver {
   const Options options_;
   ArchiveWriter writer_;
   const Progress progress_;
-  const Extent extent_;
+  // -- Set by run().
+  std::optional<NodeClients> nodes_;
+  std::optional<GroupFetcher> fetcher_;
+  size_t parallel_ = 1;
   Archive archive_;
   std::vector<LockedKeys> undecided_;
-  uint64_t bytes_saved_ = 0;
-  uint64_t reported_ = 0;  ///< Bytes.
-  bool asks_for_forwarding_ = false;
-  std::string view_;  ///< The query for fetch(), such as a KeptRange::query; or empty.
-  bool has_snapshot_expired_ = false;
 };
 
 }  // namespace multiraft::backup

@@ -18,7 +18,7 @@ Result<std::vector<StateSummary>> check_files(env::Environment& env, Source& sou
                                               const Progress& progress) {
   std::vector<StateSummary> summaries(files.size());
   Meter meter(env, progress, "checking", "files", files.size());
-  MR_RETURN_IF_ERROR(run_parallel(env, kFilesAtOnce, files.size(), [&](size_t index, size_t) {
+  MR_RETURN_IF_ERROR(run_parallel(env, kFilesAtOnce, files.size(), [&](size_t index) {
     if (files[index].name != kRegistryFile) {
       Result<StateSummary> summary =
           source.read(files[index], reporting_sink([&](size_t bytes) { meter.add_bytes(bytes); }));

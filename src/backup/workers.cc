@@ -10,28 +10,28 @@
 namespace multiraft::backup {
 
 Status run_parallel(env::Environment& env, size_t workers, size_t count,
-                    const std::function<Status(size_t index, size_t worker)>& task) {
+                    const std::function<Status(size_t index)>& task) {
   std::atomic<size_t> next{0};
   std::atomic<bool> has_failed{false};
   Status first_error;
-  const auto work = [&](size_t worker) {
+  const auto work = [&] {
     for (size_t index = next++; index < count && !has_failed; index = next++) {
-      Status status = task(index, worker);
+      Status status = task(index);
       if (!status && !has_failed.exchange(true)) first_error = std::move(status);
     }
   };
-  // The calling thread is worker 0.
+  // The calling thread is one of the workers.
   const size_t others = std::max<size_t>(std::min(workers, count), 1) - 1;
   std::latch ended(static_cast<std::ptrdiff_t>(others));
   std::vector<std::unique_ptr<env::Executor>> threads;
-  for (size_t worker = 1; worker <= others; ++worker) {
+  while (threads.size() < others) {
     threads.push_back(env.start_blocking_executor("backup"));
-    threads.back()->post([&work, &ended, worker] {
-      work(worker);
+    threads.back()->post([&work, &ended] {
+      work();
       ended.count_down();
     });
   }
-  work(0);
+  work();
   ended.wait();
   for (const auto& thread : threads) thread->stop();
   return first_error;

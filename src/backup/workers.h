@@ -11,10 +11,10 @@ namespace multiraft::backup {
 
 inline constexpr size_t kParallelMax = 64;
 
-/// Calls `task(index, worker)` for each index below `count`, beginning them in order, on at most
-/// `workers` threads. Calls with the same `worker` do not overlap. After an error no further task
-/// begins, and the first error is returned once the others have ended.
+/// Calls `task` for each index below `count`, beginning them in order, on at most `workers`
+/// threads. After an error no further task begins, and the first error is returned once the others
+/// have ended.
 Status run_parallel(env::Environment& env, size_t workers, size_t count,
-                    const std::function<Status(size_t index, size_t worker)>& task);
+                    const std::function<Status(size_t index)>& task);
 
 }  // namespace multiraft::backup

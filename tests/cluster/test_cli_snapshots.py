@@ -191,7 +191,7 @@ def test_Backup_WhoseRangesChange_IsOneInstant(
             eventually(lambda: node.request("POST", merge).status == 200, "a merge")
 
     with between_reads(node, change) as front:
-        ctl(front, "--timeout", 120, "backup", "save", tmp_path / "backup")
+        ctl(front, "--timeout", 120, "backup", "save", tmp_path / "backup", "--parallel", 1)
     assert len(set(front.snapshots)) == 2 and is_gone(node, front.snapshots[-1])
     restored = one_node(new_cluster)
     ctl(restored, "backup", "restore", tmp_path / "backup", "--yes")

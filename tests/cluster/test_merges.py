@@ -176,10 +176,11 @@ def test_Backup_WhileASavedRangeAbsorbsTheNext_HasEachKeyOnce(new_cluster, tmp_p
         threading.Thread(target=proxy.serve_forever, daemon=True).start()
         url = f"http://127.0.0.1:{proxy.server_port}"
         # The proxy refuses snapshots and cuts, so the ranges are saved one by one.
-        ctl(types.SimpleNamespace(url=url), "backup", "save", tmp_path / "backup", "--partial")
+        ctl(types.SimpleNamespace(url=url), "backup", "save", tmp_path / "backup", "--partial",
+            "--parallel", 1)
         proxy.shutdown()
-    assert len(copies) == 4  # The first range before the merge, twice after it, and the last one.
-    assert sorted(p.name for p in (tmp_path / "backup").glob("range-*")) == ["range-1", "range-2"]
+    assert len(copies) == 4  # The three ranges that were listed, and then the merged one.
+    assert len(list((tmp_path / "backup").glob("range-*"))) == 2
     ctl(node, "backup", "verify", tmp_path / "backup")
 
 

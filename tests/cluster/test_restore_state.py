@@ -24,7 +24,7 @@ LAST_PIECE = b"last of all"
 
 
 @contextlib.contextmanager
-def relay(nodes, before=lambda path, body: None):
+def relay(nodes, before=lambda path, body: None, kind_of_server=http.server.HTTPServer):
     """Passes requests to the first node that does not redirect them, and keeps the pieces of the
     backup. If before(path, body) returns a status and a code, the request gets those instead."""
 
@@ -52,7 +52,7 @@ def relay(nodes, before=lambda path, body: None):
 
         do_PUT = do_POST = do_GET
 
-    with http.server.HTTPServer(("127.0.0.1", 0), Handler) as server:
+    with kind_of_server(("127.0.0.1", 0), Handler) as server:
         server.url = f"http://127.0.0.1:{server.server_port}"
         server.pieces = []
         threading.Thread(target=server.serve_forever, args=(0.01,)).start()
@@ -89,7 +89,7 @@ def restore(node, saved, *flags, status=0):
 def interrupt(nodes, saved, *flags):
     """Runs a restore whose last piece does not arrive, and returns the path and body of that."""
     with relay(nodes, lambda _, body: LAST_PIECE in body and (400, "bad_request")) as front:
-        assert "--continue" in restore(front, saved, *flags, status=1)
+        assert "--continue" in restore(front, saved, "--parallel", 1, *flags, status=1)
     return front.pieces[-1]
 
 

@@ -1,0 +1,99 @@
+#include "backup/group_fetcher.h"
+
+#include <memory>
+#include <utility>
+
+#include "backup/answers.h"
+#include "backup/failure.h"
+#include "client/problem.h"
+
+namespace multiraft::backup {
+namespace {
+
+/// Each may take as long as a call.
+constexpr int kDownloadAttempts = 5;
+constexpr int64_t kBusyPauseNs = 500 * env::kMillisecond;
+
+}  // namespace
+
+NodeId GroupFetcher::begin_download(const std::vector<NodeId>& voters, NodeId last) {
+  const MutexLock lock(mutex_);
+  NodeId best;
+  for (const NodeId node : voters) {
+    if (!nodes_.reaches(node)) continue;
+    if (!best || best == last || (node != last && downloads_[node] < downloads_[best])) best = node;
+  }
+  ++downloads_[best].first;
+  ++downloads_[best].second;
+  return best;
+}
+
+GroupFetcher::Attempt GroupFetcher::download(const Order& order, NodeId& last_node,
+                                             storage::FileWriter* file, StateReader& reader) {
+  client::Request request;
+  request.target = "/v1/groups/" + to_string(order.group) + "/backup";
+  if (!order.view.empty()) request.target += "?" + order.view;
+  if (asks_for_forwarding_) request.target += order.view.empty() ? "?forward=1" : "&forward=1";
+  Attempt attempt;
+  last_node = begin_download(order.voters, last_node);
+  attempt.response = nodes_.call(last_node, std::move(request), [&](std::string_view bytes) {
+    if (file != nullptr) attempt.written = file->append(bytes);
+    attempt.taken = reader.append(bytes);
+    attempt.bytes += bytes.size();
+    bytes_received_ += bytes.size();
+    if (order.meter != nullptr) order.meter->add_bytes(bytes.size());
+    return attempt.written.is_ok() && attempt.taken.is_ok();
+  });
+  const MutexLock lock(mutex_);
+  --downloads_[last_node].first;
+  return attempt;
+}
+
+Result<bool> GroupFetcher::fetch(const Order& order, StateReader& reader) {
+  Status last;
+  NodeId node;
+  for (int failures = 0; failures < kDownloadAttempts;) {
+    std::unique_ptr<storage::FileWriter> file;
+    if (!order.name.empty()) {
+      auto created = writer_.create(order.name);
+      if (!created) return created.status();
+      file = std::move(*created);
+    }
+    reader = StateReader();
+    const bool was_forwarded = asks_for_forwarding_;
+    const uint64_t received_before = bytes_received_;
+    const Attempt attempt = download(order, node, file.get(), reader);
+    MR_RETURN_IF_ERROR(attempt.written);
+    MR_RETURN_IF_ERROR(clients_.check_running());
+    const Result<client::Response>& response = attempt.response;
+    if (response && response->status != 200) {
+      if (client::problem_code(*response) == "no_such_group") return false;
+      // A node sends only a few backups at once, and the others of this command are moving.
+      if (response->status == 429 && bytes_received_ != received_before) {
+        MR_RETURN_IF_ERROR(clients_.pause(kBusyPauseNs));
+        continue;
+      }
+      if (is_history_gone(response)) has_snapshot_expired_ = true;
+      if (response->status != 421 || was_forwarded) return problem_of(*response);
+      asks_for_forwarding_ = true;
+      continue;
+    }
+    // Perhaps the members cannot be reached from here, but only the node that names them.
+    if (!response && attempt.bytes == 0) asks_for_forwarding_ = true;
+    last = response ? attempt.taken : response.status();
+    if (last) last = reader.finish();
+    if (!last) {
+      ++failures;  // The connection has broken, or bytes have changed on the way.
+      continue;
+    }
+    if (reader.summary().header.group != order.group) {
+      return Status(StatusCode::kInternal, response->endpoint + " has sent another group");
+    }
+    if (file) MR_RETURN_IF_ERROR(writer_.commit(*file));
+    return true;
+  }
+  return Status(last.code(),
+                last.message() + ". If that node is up, its log says why it cannot send the group");
+}
+
+}  // namespace multiraft::backup
