@@ -52,7 +52,8 @@ Exit explain_remote(Session& session, const Status& status) {
   request.retry = false;
   const auto response = session.client().call(std::move(request));
   if (!response || exit_of(response->status) != Exit::kNotAllowed) return exit;
-  return session.fail(Exit::kNotAllowed, "backups need the role admin");
+  return session.fail(Exit::kNotAllowed,
+                      "saving needs the role backup or admin, and restoring needs the role admin");
 }
 
 backup::Progress progress_of(Session& session) {

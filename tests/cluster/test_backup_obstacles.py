@@ -93,7 +93,7 @@ def test_CutsThatNobodyReads_NeverUseUpTheSnapshots(new_cluster: NewCluster) -> 
 
 
 def test_Save_ToAUrlOrADash_WritesNothing(tmp_path: pathlib.Path) -> None:
-    for name in ("s3://bucket/x", "-"):
+    for name in ("gs://bucket/x", "-"):
         command = [str(BIN / "multiraftctl"), "backup", "save", name]
         done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
         assert done.returncode == 2 and "./" in done.stderr

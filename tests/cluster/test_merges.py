@@ -168,6 +168,7 @@ def test_Backup_WhileASavedRangeAbsorbsTheNext_HasEachKeyOnce(new_cluster, tmp_p
                 if len(copies) == 1:
                     merge(node)
             self.send_response(answer.status)
+            self.send_header("Content-Type", answer.headers.get("Content-Type", ""))
             self.send_header("Content-Length", str(len(answer.body)))
             self.end_headers()
             self.wfile.write(answer.body)
@@ -177,9 +178,9 @@ def test_Backup_WhileASavedRangeAbsorbsTheNext_HasEachKeyOnce(new_cluster, tmp_p
         url = f"http://127.0.0.1:{proxy.server_port}"
         # The proxy refuses snapshots and cuts, so the ranges are saved one by one.
         ctl(types.SimpleNamespace(url=url), "backup", "save", tmp_path / "backup", "--partial",
-            "--parallel", 1)
+            "--parallel", "1")
         proxy.shutdown()
-    assert len(copies) == 4  # The three ranges that were listed, and then the merged one.
+    assert copies.count(copies[0]) == 2  # Before the merge, and after it.
     assert len(list((tmp_path / "backup").glob("range-*"))) == 2
     ctl(node, "backup", "verify", tmp_path / "backup")
 
