@@ -1,7 +1,7 @@
 # Backups of groups and clusters: formats, and the programs that save and restore over HTTP.
 mr_module(backup COLD
   PUBLIC balance_wait.h cut_renewer.h restore_obstacles.h
-         change_reader.h failure.h feed_reader.h key_span.h snapshot_holder.h
+         change_reader.h failure.h feed_reader.h json_fields.h key_span.h snapshot_holder.h
          answers.h archive.h placer.h restore.h retrying_client.h save.h state_reader.h
          set_aside.h stream_format.h restore_journal.h restore_json.h store_snapshot.h
          archive_writer.h clients.h progress.h source.h source_check.h workers.h

@@ -12,6 +12,7 @@ struct KeySpan {
   std::string end{};
 
   static KeySpan of_prefix(std::string prefix);
+  bool contains(std::string_view key) const { return key >= start && (end.empty() || key < end); }
   /// Each parameter begins with "&". Empty for all keys.
   std::string query() const;
 };

@@ -1,0 +1,29 @@
+// Any bytes as a small file of a continuous backup, as a name in it, and as a time that a user has
+// typed. Whatever is accepted can be written and read again.
+
+#include <cstddef>
+#include <cstdint>
+
+#include "base/assert.h"
+#include "continuous/layout.h"
+#include "continuous/times.h"
+#include "fuzz/input.h"
+
+using namespace multiraft;
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  const std::string_view bytes = fuzz::view_of(data, size);
+  if (const auto identity = continuous::decode_identity(bytes)) {
+    MR_ASSERT(encode(*identity) == bytes);
+  }
+  if (const auto start = continuous::decode_start(bytes)) MR_ASSERT(encode(*start) == bytes);
+  if (const auto id = continuous::RunId::parse(bytes)) MR_ASSERT(id->text() == bytes);
+  if (const auto point = continuous::Point::parse({}, bytes)) {
+    MR_ASSERT(point->path().ends_with(bytes));
+  }
+  if (const auto time_ms = continuous::typed_time(bytes)) {
+    const auto again = continuous::typed_time(continuous::time_text(*time_ms));
+    MR_ASSERT(again && *again == *time_ms);
+  }
+  return 0;
+}

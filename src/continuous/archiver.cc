@@ -1,0 +1,199 @@
+#include "continuous/archiver.h"
+
+#include <absl/strings/str_cat.h>
+
+#include <algorithm>
+#include <chrono>
+#include <utility>
+
+#include "backup/save.h"
+#include "base/backoff.h"
+#include "continuous/catalog.h"
+#include "continuous/retention.h"
+#include "continuous/times.h"
+
+namespace multiraft::continuous {
+namespace {
+
+constexpr int64_t kArchiverPollNs = 200 * env::kMillisecond;
+constexpr int64_t kConfirmPatienceNs = 300 * env::kSecond;
+
+uint64_t in_ms(int64_t duration_ns) {
+  return static_cast<uint64_t>(duration_ns / env::kMillisecond);
+}
+
+}  // namespace
+
+Archiver::Archiver(backup::Clients& clients, storage::Storage& storage,
+                   backup::SnapshotHolder& snapshots, Reporter& reporter,
+                   const FollowOptions& options, uint64_t base_ms, uint64_t groups_ms)
+    : clients_(clients),
+      env_(clients.environment()),
+      storage_(storage),
+      snapshots_(snapshots),
+      reporter_(reporter),
+      options_(options),
+      groups_ms_(groups_ms),
+      tidy_at_(env_.clock().now()),
+      base_ms_(base_ms),
+      thread_(env_.start_blocking_executor("backup-bases")) {
+  thread_->post([this] { run(); });
+}
+
+Archiver::~Archiver() {
+  clients_.stop();
+  {
+    const MutexLock lock(mutex_);
+    stops_ = true;
+    changed_.notify_all();
+  }
+  thread_->stop();
+}
+
+void Archiver::note_point(const Point& point) {
+  const MutexLock lock(mutex_);
+  tip_ = point;
+  if (base_ms_ > 0 && point.number > 0) reporter_.set_restore_point(point.time_ms);
+}
+
+void Archiver::lose_chain() {
+  const MutexLock lock(mutex_);
+  ++chain_;
+  base_ms_ = 0;
+  tip_.reset();
+}
+
+bool Archiver::wants_snapshot(int64_t timeout_ns) {
+  const MutexLock lock(mutex_);
+  const auto is_wanted = [this]() MR_REQUIRES(mutex_) { return request_ != nullptr; };
+  if (timeout_ns == 0) return is_wanted();
+  return changed_.wait_for(mutex_, std::chrono::nanoseconds(timeout_ns), is_wanted);
+}
+
+void Archiver::serve_snapshot(BeginBase begin) {
+  SnapshotRequest* request = nullptr;
+  {
+    const MutexLock lock(mutex_);
+    request = std::exchange(request_, nullptr);
+  }
+  MR_ASSERT(request != nullptr);
+  backup::MaybeFailure failure = begin(request->base, request->snapshot);
+  const MutexLock lock(mutex_);
+  request->failure = std::move(failure);
+  request->chain = chain_;
+  request->time_ms = tip_ ? tip_->time_ms : 0;
+  request->is_served = true;
+  changed_.notify_all();
+}
+
+backup::MaybeFailure Archiver::request_snapshot(SnapshotRequest& request) {
+  const MutexLock lock(mutex_);
+  request_ = &request;
+  changed_.notify_all();
+  while (!request.is_served && !stops_) changed_.wait(mutex_);
+  request_ = nullptr;
+  return request.is_served ? request.failure : clients_.check_running();
+}
+
+void Archiver::run() {
+  Backoff pauses(env::kSecond, 300 * env::kSecond);
+  const int64_t tidy_ns = std::clamp(options_.keep_ns / 4, env::kSecond, 3'600 * env::kSecond);
+  for (env::MonotonicTime save_at = env_.clock().now(); clients_.pause(kArchiverPollNs);) {
+    if (env_.clock().now() >= tidy_at_) {
+      const Status tidied = tidy();
+      if (!tidied && clients_.check_running()) {
+        options_.log("cannot remove old files: " + tidied.message());
+      }
+      tidy_at_ = env_.clock().now() + tidy_ns;
+    }
+    if (env_.clock().now() < save_at) continue;
+    const Status saved = save_if_due();
+    if (saved) pauses.reset();
+    if (saved || !clients_.check_running()) continue;
+    const int64_t pause_ns = pauses.next_ns();
+    options_.log(saved.message() + ". The next attempt is in " + rough_duration(in_ms(pause_ns)));
+    save_at = env_.clock().now() + pause_ns;
+  }
+}
+
+Status Archiver::save_if_due() {
+  const uint64_t now_ms = wall_ms(env_.clock());
+  bool is_base_due = false;
+  {
+    const MutexLock lock(mutex_);
+    is_base_due = base_ms_ == 0 || now_ms >= base_ms_ + in_ms(options_.base_every_ns);
+  }
+  const bool are_groups_due =
+      options_.groups_every_ns > 0 && now_ms >= groups_ms_ + in_ms(options_.groups_every_ns);
+  if (!is_base_due && !are_groups_due) return Status::ok();
+  const Status saved = save(is_base_due);
+  if (saved) return saved;
+  return {saved.code(), absl::StrCat("cannot save ", is_base_due ? "a base" : "the explicit groups",
+                                     ": ", saved.message())};
+}
+
+Status Archiver::save(bool is_base) {
+  const RunId id{wall_ms(env_.clock()), static_cast<uint32_t>(env_.random_u64())};
+  const std::string directory = is_base ? base_directory(id) : groups_directory(id);
+  SnapshotRequest request{id};
+  backup::Saver::Options saving;
+  saving.saves_ranges = is_base;
+  saving.parallel = options_.parallel;
+  saving.needs_first_snapshot = true;
+  saving.take_snapshot = [&](backup::Snapshot& snapshot) {
+    backup::MaybeFailure failure = request_snapshot(request);
+    snapshot = request.snapshot;
+    return failure;
+  };
+  // A follower that has taken over deletes unfinished archives.
+  saving.before_manifest = [&]() -> Status {
+    if (is_base && !request.is_served) {
+      return {StatusCode::kUnavailable, "the cluster has no ranges yet"};
+    }
+    const env::MonotonicTime deadline = env_.clock().now() + kConfirmPatienceNs;
+    for (;;) {
+      Status confirmed = reporter_.confirm();
+      const bool may_pass = confirmed.code() == StatusCode::kUnavailable;
+      if (!may_pass || env_.clock().now() >= deadline) return confirmed;
+      MR_RETURN_IF_ERROR(clients_.pause(env::kSecond));
+    }
+  };
+  const auto inner = storage::subdirectory(storage_, directory);
+  const Result<backup::Archive> saved = backup::Saver(clients_, *inner, std::move(saving)).run();
+  snapshots_.release();
+  // This also removes the files of an attempt that has failed.
+  if (is_base || !saved) tidy_at_ = env_.clock().now();
+  if (!saved) return saved.status();
+  groups_ms_ = id.time_ms;
+  if (!is_base) return Status::ok();
+  options_.log("saved the base " + storage_.describe(directory) + ", whose keys are those of " +
+               time_text(request.time_ms));
+  const MutexLock lock(mutex_);
+  const bool is_current = request.chain == chain_;
+  if (is_current) base_ms_ = id.time_ms;
+  reporter_.set_restore_point(is_current && tip_ ? tip_->time_ms : request.time_ms);
+  return Status::ok();
+}
+
+Status Archiver::tidy() {
+  std::optional<Point> tip;
+  {
+    const MutexLock lock(mutex_);
+    if (base_ms_ > 0) tip = tip_;
+  }
+  const Result<Catalog> catalog = Catalog::load(storage_);
+  if (!catalog) return catalog.status();
+  if (const Status chain = tip ? catalog->check_chain(*tip) : Status::ok(); !chain) {
+    options_.log("a new base is needed, because " + chain.message());
+    const MutexLock lock(mutex_);
+    base_ms_ = 0;
+  }
+  for (const Obsolete& obsolete :
+       find_obsolete(*catalog, wall_ms(env_.clock()), in_ms(options_.keep_ns))) {
+    MR_RETURN_IF_ERROR(reporter_.confirm());
+    MR_RETURN_IF_ERROR(remove_obsolete(storage_, obsolete));
+  }
+  return Status::ok();
+}
+
+}  // namespace multiraft::continuous

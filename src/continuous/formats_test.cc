@@ -1,0 +1,125 @@
+#include <absl/strings/escaping.h>
+#include <gtest/gtest.h>
+
+#include "continuous/test_location.h"
+#include "continuous/times.h"
+
+namespace multiraft::continuous {
+namespace {
+
+constexpr uint64_t kNoonMs = 1'927'627'200'000;
+
+Status ignore_change(std::string_view /*key*/, std::string_view /*row*/) { return Status::ok(); }
+
+TEST(TypedTime, AcceptsWhatDateAndLogsPrint) {
+  for (const char* text :
+       {"2031-01-31T12:00:00Z", "2031-01-31t12:00:00z", "2031-01-31 12:00:00 UTC",
+        "2031-01-31T12:00Z", "2031-01-31 14:00:00+02", "2031-01-31 07:00:00 -0500",
+        "2031-01-31T17:30:00,000999999+05:30", " 2031-01-31T12:00:00.000Z\r\n"}) {
+    const Result<uint64_t> time_ms = typed_time(text);
+    ASSERT_TRUE(time_ms.is_ok()) << text;
+    EXPECT_EQ(time_text(*time_ms), "2031-01-31T12:00:00.000Z") << text;
+  }
+}
+
+TEST(TypedTime, RefusesToGuess) {
+  for (const char* text : {"2031-01-31 12:00:00", "2031-01-31T12:00"}) {
+    EXPECT_NE(typed_time(text).status().message().find("no time zone"), std::string::npos) << text;
+  }
+  for (const char* text : {"", "2031-01-31", "12:00Z", "2031-02-30T12:00:00Z", "infinite-future",
+                           "1969-01-01T00:00:00Z", "2031-01-31 12:00:00 CET", "1927627200"}) {
+    EXPECT_FALSE(typed_time(text).is_ok()) << text;
+  }
+}
+
+TEST(Layout, NamesHaveOneForm) {
+  const Point point{{kNoonMs, 0xa1b2c3d}, 12, kNoonMs + 5'001};
+  EXPECT_EQ(point.path(), "changes/20310131T120000.000Z-0a1b2c3d/0000000012-20310131T120005.001Z");
+  EXPECT_EQ(RunId::parse("20310131T120000.000Z-0a1b2c3d"), point.segment);
+  EXPECT_EQ(Point::parse(point.segment, "0000000012-20310131T120005.001Z"), point);
+  for (const char* name : {"START", "12-20310131T120005.001Z", "0000000000-20310131T120005.001Z",
+                           "0000000012-20310131T120005.001Z.bak", "0000000012-x"}) {
+    EXPECT_FALSE(Point::parse(point.segment, name)) << name;
+  }
+  EXPECT_FALSE(RunId::parse("20310131T120000.000Z-0a1b2c3d (copy)"));
+}
+
+TEST(Layout, SmallFilesHaveTheirGoldenBytes) {
+  const Identity identity{ClusterId(5), "b"};
+  const std::string identity_bytes = absl::HexStringToBytes(
+      "4d524d54434f4e5401000000"
+      "0500000000000000"
+      "0100000062");
+  EXPECT_EQ(encode(identity), identity_bytes);
+  EXPECT_EQ(*decode_identity(identity_bytes), identity);
+
+  const SegmentStart start{ClusterId(5), {9, 1}, "p", Point{{6, 2}, 3, 7}, RunId{8, 4}, 10};
+  const std::string start_bytes = absl::HexStringToBytes(
+      "4d524d545345474d01000000"
+      "0500000000000000"
+      "090000000000000001000000"
+      "0100000070"
+      "01"
+      "060000000000000002000000"
+      "0300000000000000"
+      "0700000000000000"
+      "01"
+      "080000000000000004000000"
+      "0a00000000000000");
+  EXPECT_EQ(encode(start), start_bytes);
+  EXPECT_EQ(*decode_start(start_bytes), start);
+
+  std::string newer = start_bytes;
+  newer[8] = 2;
+  EXPECT_EQ(decode_start(newer).status().code(), StatusCode::kUnsupported);
+  SegmentStart cycle = start;
+  cycle.previous->time_ms = start.id.time_ms;
+  EXPECT_EQ(decode_start(encode(cycle)).status().code(), StatusCode::kCorruption);
+}
+
+TEST(ChangeFile, HasItsGoldenBytes_AndNoPrefixOfThemIsAccepted) {
+  storage::MemoryStorage storage;
+  const ChangeFileHeader header{{{6, 2}, 3, 7}, 9, "p"};
+  ASSERT_TRUE(write_change_file(storage, header, [](ChangeSink sink) {
+                MR_RETURN_IF_ERROR(sink("a", test_row(4, "v")));
+                return sink("b", "");
+              }).is_ok());
+  const std::string bytes = absl::HexStringToBytes(
+      "4d524d5443484e4701000000"
+      "29000000"
+      "060000000000000002000000"
+      "0300000000000000"
+      "0700000000000000"
+      "0900000000000000"
+      "0100000070"
+      "12000000"
+      "0100000061"
+      "09000000040000000000000076"
+      "09000000"
+      "0100000062"
+      "00000000"
+      "00000000");
+  EXPECT_EQ(storage.files().at(header.point.path()), bytes);
+  storage.set_read_bytes(1);
+  Rows rows;
+  const auto read = read_change_file(storage, header.point, [&](auto key, auto row) {
+    rows.emplace(key, row);
+    return Status::ok();
+  });
+  EXPECT_EQ(*read, header);
+  EXPECT_EQ(rows, (Rows{{"a", test_row(4, "v")}, {"b", ""}}));
+
+  for (size_t size = 0; size <= bytes.size(); ++size) {
+    storage.put(header.point.path(), size < bytes.size() ? bytes.substr(0, size) : bytes + '\0');
+    const Status refused = read_change_file(storage, header.point, ignore_change).status();
+    EXPECT_EQ(refused.code(), StatusCode::kCorruption) << size;
+    EXPECT_NE(refused.message().find(header.point.path()), std::string::npos);
+  }
+  const Point other{{6, 2}, 4, 8};
+  storage.put(other.path(), bytes);
+  EXPECT_EQ(read_change_file(storage, other, ignore_change).status().code(),
+            StatusCode::kCorruption);
+}
+
+}  // namespace
+}  // namespace multiraft::continuous

@@ -1,0 +1,93 @@
+#pragma once
+// The names and the small files of a continuous backup (docs/formats/continuous-backup.md).
+
+#include <compare>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/field_codec.h"
+#include "multiraft/status.h"
+#include "multiraft/types.h"
+
+namespace multiraft::continuous {
+
+inline const std::string kIdentityFile = "CONTINUOUS";
+inline const std::string kBasesDirectory = "bases";
+inline const std::string kGroupsDirectory = "groups";
+inline const std::string kChangesDirectory = "changes";
+inline const std::string kStartFile = "START";
+/// A position takes at most 4 MiB.
+inline constexpr size_t kSmallFileBytesMax = size_t{5} << 20;
+
+/// Names a directory that only one process ever writes: a segment, a base or a set of groups.
+struct RunId {
+  uint64_t time_ms = 0;
+  uint32_t nonce = 0;
+
+  /// "20310131T120000.000Z-0a1b2c3d".
+  std::string text() const;
+  static std::optional<RunId> parse(std::string_view text);
+  friend auto operator<=>(const RunId&, const RunId&) = default;
+};
+
+/// The state of the keyspace after the change files 1 to `number` of a segment. Number 0 is the
+/// state at the segment's start.
+struct Point {
+  RunId segment{};
+  uint64_t number = 0;
+  uint64_t time_ms = 0;
+
+  /// The path of its change file, or of the START file for number 0.
+  std::string path() const;
+  /// From the name of a change file.
+  static std::optional<Point> parse(const RunId& segment, std::string_view file_name);
+  friend bool operator==(const Point&, const Point&) = default;
+};
+
+std::string segment_directory(const RunId& segment);
+std::string base_directory(const RunId& base);
+std::string groups_directory(const RunId& groups);
+
+/// Says whose backup a location is.
+struct Identity {
+  ClusterId cluster;
+  std::string name;  ///< Of the feed, and of the cluster's record of this backup.
+  friend bool operator==(const Identity&, const Identity&) = default;
+};
+
+/// A segment has a base, a previous point, or both. All of its checkpoints were cut after the
+/// snapshot of its base, and `previous` was cut before that.
+struct SegmentStart {
+  ClusterId cluster{};
+  RunId id{};
+  std::string position{};           ///< The first change file has the changes after it.
+  std::optional<Point> previous{};  ///< Has the same position, and an earlier time than `id`.
+  std::optional<RunId> base{};      ///< Its keys are those at the time of `id`.
+  uint64_t every_ms = 0;            ///< The interval of the checkpoints.
+  friend bool operator==(const SegmentStart&, const SegmentStart&) = default;
+};
+
+template <class Io, MaybeConst<RunId> T>
+void fields(Io& io, T& id) {
+  io(id.time_ms, id.nonce);
+}
+
+template <class Io, MaybeConst<Point> T>
+void fields(Io& io, T& point) {
+  io(point.segment, point.number, point.time_ms);
+}
+
+std::string encode(const Identity& identity);
+std::string encode(const SegmentStart& start);
+/// These return kCorruption, or kUnsupported if a newer version has written the file.
+Result<Identity> decode_identity(std::string_view bytes);
+Result<SegmentStart> decode_start(std::string_view bytes);
+
+/// Each file begins with eight bytes that name its kind, and its version.
+inline constexpr size_t kPreambleBytes = 12;
+std::string preamble(std::string_view magic);
+Status check_preamble(std::string_view bytes, std::string_view magic);
+
+}  // namespace multiraft::continuous

@@ -1,0 +1,136 @@
+#include "continuous/point_source.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "continuous/times.h"
+
+namespace multiraft::continuous {
+namespace {
+
+bool is_range_file(const backup::ArchiveFile& file) { return file.name.starts_with("range-"); }
+
+}  // namespace
+
+Result<PointSource::Part> PointSource::open_part(storage::Storage& storage,
+                                                 const std::string& directory) {
+  Part part{storage::subdirectory(storage, directory), nullptr};
+  auto source = backup::open_archive(*part.storage);
+  if (!source) return source.status();
+  part.source = std::move(*source);
+  return part;
+}
+
+Result<std::unique_ptr<PointSource>> PointSource::open_saved(storage::Storage& storage) {
+  Result<Part> base = open_part(storage, "");
+  if (!base) return base.status();
+  std::unique_ptr<PointSource> self(new PointSource());
+  self->name_ = storage.describe("");
+  self->base_ = std::move(*base);
+  self->archive_ = self->base_.source->archive();
+  return self;
+}
+
+Result<std::unique_ptr<PointSource>> PointSource::open(env::Environment& env,
+                                                       storage::Storage& storage,
+                                                       const RestorePlan& plan,
+                                                       const backup::KeySpan& span,
+                                                       const std::string& temporary_directory,
+                                                       const backup::Progress& progress) {
+  std::unique_ptr<PointSource> self(new PointSource());
+  self->name_ = storage.describe("") + " at " + time_text(plan.point.time_ms);
+  Result<Part> base = open_part(storage, base_directory(plan.base));
+  if (!base) return base.status();
+  self->base_ = std::move(*base);
+  if (plan.groups) {
+    Result<Part> groups = open_part(storage, groups_directory(*plan.groups));
+    if (!groups) return groups.status();
+    self->groups_ = std::move(*groups);
+  }
+  Result<ChangeSet> changes =
+      ChangeSet::collect(env, storage, plan, span, temporary_directory, progress);
+  if (!changes) return changes.status();
+  self->changes_ = std::move(*changes);
+
+  backup::Archive& archive = self->archive_;
+  archive = self->groups().archive();
+  std::erase_if(archive.files, is_range_file);
+  for (backup::ArchiveFile file : self->base_.source->archive().files) {
+    file.revision = std::max(file.revision, self->changes_.highest_revision());
+    if (is_range_file(file)) archive.files.push_back(std::move(file));
+  }
+  // The cluster's record of a restore tells sources apart by this time.
+  archive.taken_ms = std::max(plan.point.time_ms, plan.groups_until_ms);
+  archive.snapshot_ms = plan.point.time_ms;
+  return self;
+}
+
+Result<backup::KeySpan> PointSource::keys_of(const backup::ArchiveFile& file) {
+  bool has_row = false;
+  backup::StateReader reader([&](const kv::Record&) {
+    has_row = true;
+    return Status(StatusCode::kCancelled, "only the boundaries are needed");
+  });
+  const Status read = backup::read_stored(*base_.storage, file.name, reader);
+  if (!read && !has_row) return read;
+  const kv::RangeDescriptor range = reader.summary().descriptor;
+  return backup::KeySpan{range.start, range.end};
+}
+
+Result<backup::StateSummary> PointSource::read(const backup::ArchiveFile& file,
+                                               const backup::RecordSink& sink) {
+  if (!is_range_file(file)) return groups().read(file, sink);
+  const std::vector<backup::ArchiveFile>& saved = base_.source->archive().files;
+  const auto original = std::ranges::find(saved, file.name, &backup::ArchiveFile::name);
+  MR_ASSERT(original != saved.end());
+  const Result<backup::KeySpan> span = keys_of(*original);
+  if (!span) return span.status();
+
+  uint64_t keys = 0;
+  const auto emit = [&](std::string_view key, std::string_view row) {
+    if (row.empty()) return Status::ok();
+    ++keys;
+    return sink ? sink({kv::Space::kData, key, row}) : Status::ok();
+  };
+  ChangeSet::Cursor changes(changes_, span->start);
+  Result<backup::StateSummary> summary =
+      base_.source->read(*original, [&](const kv::Record& record) -> Status {
+        if (record.space != kv::Space::kData) return Status::ok();
+        MR_RETURN_IF_ERROR(changes.advance_to(record.key, emit));
+        return changes.is_at(record.key) ? Status::ok() : emit(record.key, record.stored);
+      });
+  if (!summary) return summary;
+  MR_RETURN_IF_ERROR(changes.advance_to(span->end, emit));
+  summary->keys = keys;
+  return summary;
+}
+
+Status PointSource::read_keys(const backup::KeySpan& span, ChangeSink sink) {
+  std::vector<backup::ArchiveFile> ranges = archive_.files;
+  std::erase_if(ranges, [](const backup::ArchiveFile& file) { return !is_range_file(file); });
+  size_t first = 0;
+  for (size_t end = ranges.size(); end - first > 1;) {
+    const size_t middle = first + (end - first) / 2;
+    const Result<backup::KeySpan> keys = keys_of(ranges[middle]);
+    if (!keys) return keys.status();
+    (keys->start <= span.start ? first : end) = middle;
+  }
+  std::string next_key = span.start;
+  for (size_t i = first; i < ranges.size(); ++i) {
+    const Result<backup::KeySpan> keys = keys_of(ranges[i]);
+    if (!keys) return keys.status();
+    if (!keys->contains(next_key)) break;
+    const auto summary = read(ranges[i], [&](const kv::Record& record) {
+      return span.contains(record.key) ? sink(record.key, record.stored) : Status::ok();
+    });
+    if (!summary) return summary.status();
+    next_key = keys->end;
+    if (next_key.empty() || !span.contains(next_key)) return Status::ok();
+  }
+  return {StatusCode::kConflict, name_ +
+                                     " lacks a range with some of these keys: choose other keys "
+                                     "or another backup"};
+}
+
+}  // namespace multiraft::continuous

@@ -1,0 +1,57 @@
+#pragma once
+// The state of a cluster at a restore point, read as if it were one saved backup.
+
+#include <memory>
+#include <string>
+
+#include "backup/key_span.h"
+#include "backup/source.h"
+#include "continuous/catalog.h"
+#include "continuous/change_set.h"
+
+namespace multiraft::continuous {
+
+/// It has the range files of its base, with the later changes laid over their rows while they are
+/// read. `storage` outlives it.
+class PointSource final : public backup::Source {
+ public:
+  /// Reads and checks all change files. Only the keys in `span` get their changes, so use no
+  /// others.
+  static Result<std::unique_ptr<PointSource>> open(env::Environment& env, storage::Storage& storage,
+                                                   const RestorePlan& plan,
+                                                   const backup::KeySpan& span,
+                                                   const std::string& temporary_directory,
+                                                   const backup::Progress& progress);
+  /// The backup that `backup save` has written to `storage`.
+  static Result<std::unique_ptr<PointSource>> open_saved(storage::Storage& storage);
+
+  std::string describe() const override { return name_; }
+  const backup::Archive& archive() const override { return archive_; }
+  Result<registry::RegistryView> read_registry() override { return groups().read_registry(); }
+  Result<backup::StateSummary> read(const backup::ArchiveFile& file,
+                                    const backup::RecordSink& sink) override;
+
+  /// Passes on the keys in `span` with their rows, in order, and reads only the files that have
+  /// them. kConflict if a partial backup lacks some of the span.
+  Status read_keys(const backup::KeySpan& span, ChangeSink sink);
+
+ private:
+  struct Part {
+    std::unique_ptr<storage::Storage> storage;
+    std::unique_ptr<backup::Source> source;
+  };
+
+  PointSource() = default;
+  static Result<Part> open_part(storage::Storage& storage, const std::string& directory);
+  backup::Source& groups() { return groups_.source ? *groups_.source : *base_.source; }
+  /// Reads only the beginning of a range's file.
+  Result<backup::KeySpan> keys_of(const backup::ArchiveFile& file);
+
+  std::string name_;
+  Part base_;
+  Part groups_;  ///< Empty if they come from the base.
+  ChangeSet changes_;
+  backup::Archive archive_;
+};
+
+}  // namespace multiraft::continuous

@@ -1,0 +1,68 @@
+#include "continuous/retention.h"
+
+#include <algorithm>
+#include <limits>
+#include <ranges>
+#include <set>
+
+#include "backup/archive.h"
+
+namespace multiraft::continuous {
+namespace {
+
+/// The time of the oldest restore point that must stay, or 0 if all must.
+uint64_t oldest_needed_ms(const Catalog& catalog, uint64_t now_ms, uint64_t keep_ms) {
+  const std::vector<Point> points = catalog.restore_points();
+  if (points.empty()) return 0;
+  const uint64_t newest_ms = std::min(now_ms, points.back().time_ms);
+  if (newest_ms < keep_ms) return 0;
+  const auto later = std::ranges::upper_bound(points, newest_ms - keep_ms, {}, &Point::time_ms);
+  return later == points.begin() ? 0 : std::prev(later)->time_ms;
+}
+
+}  // namespace
+
+std::vector<Obsolete> find_obsolete(const Catalog& catalog, uint64_t now_ms, uint64_t keep_ms) {
+  const uint64_t oldest_ms = oldest_needed_ms(catalog, now_ms, keep_ms);
+  // Only the oldest segments are removed, so that a missing one among the others is damage.
+  RunId oldest_segment{std::numeric_limits<uint64_t>::max()};
+  for (const auto& [id, segment] : catalog.segments()) {
+    if (last_point(id, segment).time_ms >= oldest_ms) oldest_segment = std::min(oldest_segment, id);
+  }
+  std::set<RunId> needed_bases;
+  for (const auto& [id, segment] : catalog.segments() | std::views::reverse) {
+    if (id < oldest_segment || !segment.start) continue;
+    if (segment.start->base) needed_bases.insert(*segment.start->base);
+    if (!segment.has_base && segment.start->previous) {
+      oldest_segment = std::min(oldest_segment, segment.start->previous->segment);
+    }
+  }
+
+  // Bases go first. Their segments then are no restore points while they lose their files.
+  std::vector<Obsolete> obsolete;
+  for (const auto& [id, base] : catalog.bases()) {
+    if (base.has_manifest && (needed_bases.contains(id) || id.time_ms >= oldest_ms)) continue;
+    obsolete.push_back({base_directory(id), true});
+  }
+  RunId oldest_groups;
+  for (const auto& [id, groups] : catalog.group_sets()) {
+    if (groups.state && groups.taken_ms <= oldest_ms) oldest_groups = id;
+  }
+  for (const auto& [id, groups] : catalog.group_sets()) {
+    if (!groups.has_manifest || id < oldest_groups)
+      obsolete.push_back({groups_directory(id), true});
+  }
+  for (const auto& [id, segment] : catalog.segments()) {
+    if (id < oldest_segment) obsolete.push_back({segment_directory(id)});
+  }
+  return obsolete;
+}
+
+Status remove_obsolete(storage::Storage& storage, const Obsolete& obsolete) {
+  if (obsolete.is_archive) {
+    MR_RETURN_IF_ERROR(storage.remove(obsolete.directory + "/" + std::string(backup::kListName)));
+  }
+  return storage.remove_tree(obsolete.directory);
+}
+
+}  // namespace multiraft::continuous

@@ -1,0 +1,70 @@
+#include "continuous/segment_writer.h"
+
+#include <absl/strings/numbers.h>
+
+#include <utility>
+
+#include "base/limits.h"
+#include "continuous/change_file.h"
+#include "continuous/times.h"
+#include "kv/stored_value.h"
+
+namespace multiraft::continuous {
+namespace {
+
+constexpr size_t kCheckpointBufferBytes = 8 * limits::kMiB;
+
+Result<std::string> row_of(const backup::KeyChange& change) {
+  if (change.is_delete) return std::string();
+  kv::Revision revision;
+  const Result<uint64_t> expiry_ms =
+      change.expires_at.empty() ? Result<uint64_t>(0) : typed_time(change.expires_at);
+  if (!absl::SimpleAtoi(change.etag, &revision.value) || !expiry_ms) {
+    return Status(StatusCode::kInternal,
+                  "a change has no valid ETag or expiry time; check the "
+                  "endpoint and any proxy before it");
+  }
+  return std::string(kv::ValueHead(revision, kv::WallTime(*expiry_ms)).view()) + change.value;
+}
+
+}  // namespace
+
+SegmentWriter::SegmentWriter(env::Environment& env, storage::Storage& storage,
+                             std::string temporary_directory, SegmentStart start)
+    : env_(env),
+      storage_(storage),
+      temporary_directory_(std::move(temporary_directory)),
+      start_(std::move(start)),
+      last_{start_.id, 0, start_.id.time_ms},
+      position_(start_.position) {}
+
+Status SegmentWriter::write_start() {
+  return storage::write_small(storage_, Point{start_.id}.path(), encode(start_));
+}
+
+Status SegmentWriter::add(std::span<const backup::KeyChange> changes) {
+  for (const backup::KeyChange& change : changes) {
+    if (!changes_) {
+      changes_ =
+          std::make_unique<env::ExternalSorter>(env_, temporary_directory_, kCheckpointBufferBytes);
+    }
+    const Result<std::string> row = row_of(change);
+    if (!row) return row.status();
+    MR_RETURN_IF_ERROR(changes_->add(change.key, *row));
+  }
+  return Status::ok();
+}
+
+Status SegmentWriter::write_checkpoint(const std::string& position, uint64_t time_ms) {
+  MR_ASSERT(time_ms > last_.time_ms);
+  const Point point{last_.segment, last_.number + 1, time_ms};
+  MR_RETURN_IF_ERROR(write_change_file(
+      storage_, {point, position_checksum(position_), position},
+      [this](ChangeSink sink) { return changes_ ? changes_->for_each(sink) : Status::ok(); }));
+  changes_.reset();
+  last_ = point;
+  position_ = position;
+  return Status::ok();
+}
+
+}  // namespace multiraft::continuous

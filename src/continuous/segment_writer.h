@@ -1,0 +1,44 @@
+#pragma once
+// Collects the changes of a feed, and writes a file for each checkpoint.
+
+#include <memory>
+#include <span>
+#include <string>
+
+#include "backup/change_reader.h"
+#include "continuous/layout.h"
+#include "env/external_sorter.h"
+#include "storage/storage.h"
+
+namespace multiraft::continuous {
+
+/// Blocks; one thread at a time. After kUnavailable, a write may be repeated.
+class SegmentWriter {
+ public:
+  /// `env` and `storage` outlive it. Changes beyond a few MiB wait in `temporary_directory`.
+  SegmentWriter(env::Environment& env, storage::Storage& storage, std::string temporary_directory,
+                SegmentStart start);
+
+  /// Call it before the first checkpoint.
+  Status write_start();
+  Status add(std::span<const backup::KeyChange> changes);
+  /// Makes the changes since the last checkpoint durable. `time_ms` is after that of last().
+  Status write_checkpoint(const std::string& position, uint64_t time_ms);
+  /// For a stream that begins again at position().
+  void discard_changes() { changes_.reset(); }
+
+  bool has_changes() const { return changes_ != nullptr; }
+  const Point& last() const { return last_; }
+  const std::string& position() const { return position_; }
+
+ private:
+  env::Environment& env_;
+  storage::Storage& storage_;
+  const std::string temporary_directory_;
+  const SegmentStart start_;
+  Point last_;
+  std::string position_;
+  std::unique_ptr<env::ExternalSorter> changes_;
+};
+
+}  // namespace multiraft::continuous

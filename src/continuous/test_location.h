@@ -1,0 +1,120 @@
+#pragma once
+// Builds continuous backups in memory, for the tests of this module.
+
+#include <gtest/gtest.h>
+
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "backup/archive.h"
+#include "backup/stream_format.h"
+#include "continuous/catalog.h"
+#include "continuous/change_file.h"
+#include "kv/snapshot_format.h"
+#include "kv/stored_value.h"
+#include "storage/testing/memory_storage.h"
+
+namespace multiraft::continuous {
+
+/// Keys with their rows. In changes, an empty row is a deletion.
+using Rows = std::map<std::string, std::string>;
+
+inline std::string test_row(uint64_t revision, const std::string& value) {
+  return std::string(kv::ValueHead(kv::Revision(revision)).view()) + value;
+}
+
+class TestLocation {
+ public:
+  /// Begins a segment with a base, whose ranges begin at "" and at `boundaries`.
+  Point add_base(uint64_t time_ms, std::optional<Point> previous = {}, const Rows& rows = {},
+                 std::vector<std::string> boundaries = {}) {
+    const RunId base{time_ms - 1, next_nonce_++};
+    backup::Archive archive{ClusterId(5), time_ms, {}};
+    boundaries.emplace_back();
+    std::string start;
+    for (const std::string& end : boundaries) {
+      const std::string name = "range-" + std::to_string(archive.files.size() + 1);
+      const GroupId group((uint64_t{1} << 62) + archive.files.size());
+      const std::string bytes = range_file(group, start, end, rows);
+      storage.put(base_directory(base) + "/" + name, bytes);
+      archive.files.push_back({name, group, bytes.size(), kv::Revision(kIndex)});
+      start = end;
+    }
+    storage.put(base_directory(base) + "/MANIFEST", backup::encode(archive));
+    const Point point = add_segment(time_ms, previous, base);
+    base_of[point.segment] = base_directory(base);
+    return point;
+  }
+
+  Point add_segment(uint64_t time_ms, std::optional<Point> previous,
+                    std::optional<RunId> base = {}) {
+    const Point point{{time_ms, next_nonce_++}, 0, time_ms};
+    positions_[point.path()] = previous ? positions_.at(previous->path()) : point.path();
+    storage.put(point.path(),
+                encode(SegmentStart{ClusterId(5), point.segment, positions_[point.path()], previous,
+                                    base, 5'000}));
+    return point;
+  }
+
+  Point add_changes(const Point& previous, uint64_t time_ms, const Rows& changes = {}) {
+    const Point point{previous.segment, previous.number + 1, time_ms};
+    positions_[point.path()] = point.path();
+    const ChangeFileHeader header{point, position_checksum(positions_.at(previous.path())),
+                                  point.path()};
+    EXPECT_TRUE(write_change_file(storage, header, [&](ChangeSink sink) {
+                  for (const auto& [key, row] : changes) MR_RETURN_IF_ERROR(sink(key, row));
+                  return Status::ok();
+                }).is_ok());
+    return point;
+  }
+
+  RunId add_groups(uint64_t from_ms, uint64_t until_ms) {
+    const RunId id{from_ms, next_nonce_++};
+    storage.put(groups_directory(id) + "/MANIFEST",
+                backup::encode(backup::Archive{ClusterId(5), until_ms, {}}));
+    return id;
+  }
+
+  void unfinish_base(const Point& start) { storage.erase(base_of.at(start.segment) + "/MANIFEST"); }
+  Catalog catalog() { return *Catalog::load(storage); }
+  std::vector<uint64_t> times() {
+    std::vector<uint64_t> times;
+    for (const Point& point : catalog().restore_points()) times.push_back(point.time_ms);
+    return times;
+  }
+
+  storage::MemoryStorage storage;
+  std::map<RunId, std::string> base_of;
+
+ private:
+  static constexpr uint64_t kIndex = 1'000'000;
+
+  static std::string range_file(GroupId group, const std::string& start, const std::string& end,
+                                const Rows& rows) {
+    kv::RangeDescriptor range;
+    range.kind = kv::RangeDescriptor::Kind::kRange;
+    range.version = 1;
+    range.start = start;
+    range.end = end;
+    kv::SnapshotEncoder encoder({LogIndex(kIndex), Term(1), range});
+    std::string piece;
+    encoder.begin(piece);
+    for (const auto& [key, row] : rows) {
+      if (range.owns(key)) encoder.record({kv::Space::kData, key, row}, piece);
+    }
+    encoder.end(piece);
+    backup::StreamWriter writer;
+    std::string bytes;
+    writer.header({ClusterId(5), group, LogIndex(kIndex), Term(1)}, bytes);
+    writer.piece(piece, bytes);
+    writer.end(bytes);
+    return bytes;
+  }
+
+  uint32_t next_nonce_ = 1;
+  std::map<std::string, std::string> positions_;  ///< By the path of a point.
+};
+
+}  // namespace multiraft::continuous

@@ -1,0 +1,114 @@
+#include "continuous/verify.h"
+
+#include <utility>
+
+#include "backup/source_check.h"
+#include "backup/workers.h"
+#include "continuous/change_set.h"
+
+namespace multiraft::continuous {
+namespace {
+
+constexpr size_t kFilesVerifiedAtOnce = 8;
+
+class Verifier {
+ public:
+  Verifier(env::Environment& env, storage::Storage& storage, const backup::Progress& progress)
+      : env_(env), storage_(storage), progress_(progress) {}
+
+  Status check_archive(const std::string& directory, bool has_ranges) {
+    const auto inner = storage::subdirectory(storage_, directory);
+    const auto source = backup::open_archive(*inner);
+    if (!source) return note(source.status());
+    const auto checked =
+        has_ranges ? backup::check_source(env_, **source, progress_)
+                   : backup::check_files(env_, **source, (*source)->archive().files, progress_);
+    return note(checked.status());
+  }
+
+  Status check_segment(const Segment& segment) {
+    struct Read {
+      Result<ChangeFileHeader> header = ChangeFileHeader();
+      uint64_t end = 0;
+    };
+    std::vector<Read> reads(segment.changes.size());
+    backup::Meter meter(env_, progress_, "checking changes", "files", reads.size());
+    const auto count = [&](std::string_view key, std::string_view row) {
+      meter.add_bytes(key.size() + row.size());
+      return Status::ok();
+    };
+    const auto read = [&](size_t index) {
+      auto& [header, end] = reads[index];
+      header = read_change_file(storage_, segment.changes[index], count);
+      if (header) end = position_checksum(std::exchange(header->position, {}));
+      meter.add_done();
+      return header.status().code() == StatusCode::kUnavailable ? header.status() : Status::ok();
+    };
+    MR_RETURN_IF_ERROR(backup::run_parallel(env_, kFilesVerifiedAtOnce, reads.size(), read));
+    for (size_t i = 0; i < reads.size(); ++i) {
+      MR_RETURN_IF_ERROR(note(reads[i].header.status()));
+      if (!reads[i].header || i >= segment.unbroken || (i > 0 && !reads[i - 1].header)) continue;
+      const uint64_t from = i > 0 ? reads[i - 1].end : position_checksum(segment.start->position);
+      MR_RETURN_IF_ERROR(note(check_link(storage_, *reads[i].header, from)));
+    }
+    return Status::ok();
+  }
+
+  std::vector<Status> take_problems() { return std::exchange(problems_, {}); }
+
+ private:
+  Status note(const Status& status) {
+    if (status.code() == StatusCode::kUnavailable) return status;
+    if (!status) problems_.push_back(status);
+    return Status::ok();
+  }
+
+  env::Environment& env_;
+  storage::Storage& storage_;
+  const backup::Progress& progress_;
+  std::vector<Status> problems_;
+};
+
+}  // namespace
+
+Result<std::vector<Status>> verify(env::Environment& env, storage::Storage& storage,
+                                   const Catalog& catalog, const backup::Progress& progress) {
+  Verifier verifier(env, storage, progress);
+  std::vector<Status> problems = catalog.problems();
+  std::vector<std::pair<std::string, std::vector<Status>>> found;
+  const auto collect = [&](std::string directory) {
+    std::vector<Status> own = verifier.take_problems();
+    if (!own.empty()) found.emplace_back(std::move(directory), std::move(own));
+  };
+  for (const auto& [id, base] : catalog.bases()) {
+    if (base.state) MR_RETURN_IF_ERROR(verifier.check_archive(base_directory(id), true));
+    collect(base_directory(id));
+  }
+  for (const auto& [id, groups] : catalog.group_sets()) {
+    if (groups.state) MR_RETURN_IF_ERROR(verifier.check_archive(groups_directory(id), false));
+    collect(groups_directory(id));
+  }
+  for (const auto& [id, segment] : catalog.segments()) {
+    if (segment.foundation) MR_RETURN_IF_ERROR(verifier.check_segment(segment));
+    collect(segment_directory(id));
+  }
+  if (found.empty()) return problems;
+
+  // The follower's retention may have removed a directory since the catalog was loaded.
+  const Result<Catalog> now = Catalog::load(storage);
+  if (!now) return now.status();
+  const auto is_still_used = [&](const std::string& directory) {
+    const RunId id = *RunId::parse(directory.substr(directory.find('/') + 1));
+    if (directory == segment_directory(id)) {
+      return now->segments().contains(id) && now->segments().at(id).foundation.is_ok();
+    }
+    const auto& archives = directory == base_directory(id) ? now->bases() : now->group_sets();
+    return archives.contains(id) && archives.at(id).has_manifest;
+  };
+  for (const auto& [directory, own] : found) {
+    if (is_still_used(directory)) problems.insert(problems.end(), own.begin(), own.end());
+  }
+  return problems;
+}
+
+}  // namespace multiraft::continuous
