@@ -12,11 +12,11 @@ mr_module(cli COLD
           rows/json_lines.cc rows/two_pass_file.cc set_aside_commands.cc key_request.cc
           rows/import_pipeline.cc rows/json_entry.cc rows/entry_decoder.cc rows/json_document.cc
           rows/import_batch.cc rows/mark_file.cc rows/export_file.cc revocation_commands.cc
-          location.cc
+          location.cc follow_command.cc live_restore.cc restore_points.cc
           rows/sorted_rows.cc change_printer.cc exit_cleanup.cc feed_commands.cc
           snapshot_commands.cc snapshot_use.cc
   DEPS mr_client mr_base Boost::json
-  PRIVATE_DEPS mr_backup mr_security mr_env mr_env_posix CLI11::CLI11 absl::strings
+  PRIVATE_DEPS mr_backup mr_continuous mr_security mr_env mr_env_posix CLI11::CLI11 absl::strings
                absl::time absl::flat_hash_set absl::flat_hash_map absl::synchronization)
 target_link_libraries(mr_cli PRIVATE mr_commit mr_storage mr_s3)
 target_compile_definitions(mr_cli PRIVATE MULTIRAFT_VERSION="${MR_VERSION}")

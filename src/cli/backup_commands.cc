@@ -10,8 +10,9 @@
 #include "backup/restore.h"
 #include "backup/save.h"
 #include "backup/source.h"
-#include "backup/workers.h"
+#include "backup/source_check.h"
 #include "base/typed_text.h"
+#include "cli/continuous_commands.h"
 #include "cli/input.h"
 #include "cli/location.h"
 #include "cli/session.h"
@@ -20,9 +21,6 @@
 
 namespace multiraft::cli {
 namespace {
-
-const OptionSpec kParallel = {"parallel", "N",
-                              "requests at once, from 1 to 64; the default grows with the cluster"};
 
 Exit explain(Session& session, const Status& status) {
   session.show_progress("");
@@ -64,15 +62,6 @@ backup::Clients clients_of(Session& session) {
   return {session.environment(), session.access(), session.options().client};
 }
 
-/// 0 without --parallel.
-Result<size_t> read_parallel(const Arguments& arguments) {
-  if (!arguments.has("parallel")) return size_t{0};
-  const uint64_t count = parse_number(arguments.text("parallel")).value_or(0);
-  if (count >= 1 && count <= backup::kParallelMax) return size_t{count};
-  return Status(StatusCode::kInvalidArgument,
-                "--parallel takes a number from 1 to " + std::to_string(backup::kParallelMax));
-}
-
 json::object describe(const backup::ArchiveFile& file) {
   return {{"file", file.name},
           {"group", to_string(file.group)},
@@ -112,6 +101,8 @@ void show(Session& session, const backup::Archive& archive) {
 Exit run_save(Session& session, const Arguments& arguments) {
   const Result<size_t> parallel = read_parallel(arguments);
   if (!parallel) return session.refuse_usage(parallel.status().message());
+  const Result<uint64_t> max_age = read_max_age_seconds(arguments);
+  if (!max_age) return session.refuse_usage(max_age.status().message());
   const auto files = open_location(session.environment(), arguments);
   if (!files) return session.refuse_usage(files.status().message());
   CommandSnapshots snapshots(session);
@@ -128,6 +119,7 @@ Exit run_save(Session& session, const Arguments& arguments) {
   backup::Saver saver(clients, **files, std::move(options));
   const auto saved = saver.run();
   if (!saved) return explain_remote(session, saved.status());
+  if (!saved->is_partial()) report_saved(session, **files, *saved, *max_age);
   show(session, *saved);
   for (const backup::LockedKeys& locked : saver.undecided()) {
     std::string keys;
@@ -143,8 +135,14 @@ Exit run_save(Session& session, const Arguments& arguments) {
 Exit run_inspect(Session& session, const Arguments& arguments) {
   const auto location = open_location(session.environment(), arguments);
   if (!location) return session.refuse_usage(location.status().message());
+  const Result<bool> is_continuous = continuous::is_continuous(**location);
+  if (!is_continuous) return explain(session, is_continuous.status());
+  if (*is_continuous) return inspect_continuous(session, arguments, **location);
   const auto source = backup::open_archive(**location);
   if (!source) return explain(session, source.status());
+  if (arguments.has("at") || arguments.has("points")) {
+    return session.refuse_usage("--at and --points are only for the location of backup follow");
+  }
   show(session, (*source)->archive());
   return Exit::kOk;
 }
@@ -153,6 +151,9 @@ Exit run_inspect(Session& session, const Arguments& arguments) {
 Exit run_verify(Session& session, const Arguments& arguments) {
   const auto location = open_location(session.environment(), arguments);
   if (!location) return session.refuse_usage(location.status().message());
+  const Result<bool> is_continuous = continuous::is_continuous(**location);
+  if (!is_continuous) return explain(session, is_continuous.status());
+  if (*is_continuous) return verify_continuous(session, **location);
   const auto source = backup::open_archive(**location);
   if (!source) return explain(session, source.status());
   const backup::Archive& archive = (*source)->archive();
@@ -208,20 +209,30 @@ Exit run_restore(Session& session, const Arguments& arguments) {
   if (!parallel) return session.refuse_usage(parallel.status().message());
   const auto location = open_location(session.environment(), arguments);
   if (!location) return session.refuse_usage(location.status().message());
-  const auto source = backup::open_archive(**location);
-  if (!source) return explain(session, source.status());
-  const backup::Archive& archive = (*source)->archive();
+  if (is_live_restore(arguments)) return restore_keys_live(session, arguments, **location);
   backup::Restorer::Options options = restorer_options(session, arguments);
   if (const std::string wrong = read_part(arguments, options); !wrong.empty()) {
     return session.refuse_usage(wrong);
   }
   const bool is_part = options.only_keys || !options.only_groups.empty();
+  std::unique_ptr<continuous::PointSource> source;
+  const bool has_groups = !options.only_keys || !options.only_groups.empty();
+  const Exit opened = open_restore_point(session, arguments, **location, {}, has_groups, source);
+  if (opened != Exit::kOk) return opened;
+  if (arguments.has("dry-run")) {
+    const auto checked = backup::check_source(session.environment(), *source, options.progress);
+    if (!checked) return explain(session, checked.status());
+    session.show_progress("");
+    show(session, source->archive());
+    return session.fail(Exit::kOk, "nothing was changed. All files are intact");
+  }
+  const backup::Archive& archive = source->archive();
   const std::string what =
       is_part ? "the chosen part" : std::to_string(archive.files.size() - 1) + " groups and ranges";
   const std::string plan = "This restores " + what + " of cluster " + to_string(archive.cluster) +
                            " into the cluster at " + session.options().client.endpoints.front();
   if (!session.is_confirmed(arguments, plan)) return Exit::kUsage;
-  options.source = source->get();
+  options.source = source.get();
   options.parallel = *parallel;
   options.accepts_partial = arguments.has("partial");
   options.repeats = arguments.has("again");
@@ -294,12 +305,15 @@ std::vector<Command> backup_commands() {
        location_options(
            {{"partial", "", "skip unavailable data, and exit with status 8 if any was skipped"},
             {"uncompressed", "", "do not compress, so that 0.3.0 and earlier can restore it"},
-            kParallel}),
+            kMaxAgeOption,
+            kParallelOption}),
        run_save},
+      follow_command(),
       {"backup inspect",
-       "Lists the contents of a backup.",
+       "Lists the contents of a backup, or the times that a continuous backup can restore.",
        {kLocation},
-       location_options({}),
+       location_options({{"at", "TIME", "show to which times a restore with this option returns"},
+                         {"points", "", "list each restore point"}}),
        run_inspect},
       {"backup verify",
        "Reads a whole backup and reports any corruption.",
@@ -310,13 +324,18 @@ std::vector<Command> backup_commands() {
        "Restores a backup into a new cluster, or a part of it into any cluster.",
        {kLocation},
        location_options(
-           {{"continue", "", "resume an interrupted restore, or keep the keys that exist"},
+           {kAtOption,
+            {"prefix", "PREFIX", "only keys with this prefix, while the cluster serves all keys"},
+            {"to-prefix", "PREFIX", "with --prefix: write the keys under this prefix instead"},
+            {"replace", "", "also overwrite and delete keys, so that they equal the backup"},
+            {"dry-run", "", "check the files and show what would change, but change nothing"},
+            {"continue", "", "resume an interrupted restore, or keep the keys that exist"},
             {"again", "", "like --continue, even if the same restore has already ended"},
             {"only", "GROUPS", "only these groups and ranges of the backup, such as 7,8"},
             {"start", "KEY", "only the keys of the sharded keyspace at or after this key"},
             {"end", "KEY", "only the keys of the sharded keyspace before this key"},
             {"partial", "", "accept a partial backup; the missing parts stay empty"},
-            kParallel,
+            kParallelOption,
             {"yes", "", "do not ask for confirmation"}}),
        run_restore},
       {"backup status",

@@ -11,10 +11,8 @@
 #include <cstring>
 #include <utility>
 
-#include "base/base64.h"
 #include "base/limits.h"
 #include "base/typed_duration.h"
-#include "base/utf8.h"
 #include "cli/exit_cleanup.h"
 #include "cli/input.h"
 
@@ -25,14 +23,6 @@ constexpr size_t kPositionFileBytesMax = 5 * limits::kMiB;
 
 bool is_position_text(std::string_view text) {
   return std::ranges::all_of(text, [](char c) { return c > ' ' && c < 0x7f; });
-}
-
-void put_bytes(json::object& item, const std::string& name, const std::string& bytes) {
-  if (is_utf8(bytes)) {
-    item[name] = bytes;
-  } else {
-    item[name + "_base64"] = encode_base64(bytes);
-  }
 }
 
 json::object change_item(const backup::KeyChange& change) {

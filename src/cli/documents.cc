@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/base64.h"
+#include "base/utf8.h"
 
 namespace multiraft::cli {
 
@@ -73,6 +74,14 @@ std::string bytes_in(const json::value& document, const std::string& name) {
   std::string bytes = text_in(document, name);
   if (bytes.empty()) bytes = decode_base64(text_in(document, name + "_base64")).value_or("");
   return bytes;
+}
+
+void put_bytes(json::object& item, const std::string& name, std::string_view bytes) {
+  if (is_utf8(bytes)) {
+    item[name] = bytes;
+  } else {
+    item[name + "_base64"] = encode_base64(bytes);
+  }
 }
 
 json::array member_ids(const json::value& group) {

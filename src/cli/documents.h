@@ -32,6 +32,8 @@ const json::array& list_in(const json::value& document, std::string_view path);
 std::string text_in(const json::value& document, std::string_view path);
 /// The field `name` or, for bytes that are not text, `name`_base64.
 std::string bytes_in(const json::value& document, const std::string& name);
+/// Sets the field that bytes_in() reads.
+void put_bytes(json::object& item, const std::string& name, std::string_view bytes);
 /// The ids of the nodes that have a group or a range.
 json::array member_ids(const json::value& group);
 

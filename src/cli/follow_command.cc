@@ -1,0 +1,137 @@
+// backup follow: the service that keeps a continuous backup, and the reports of backups.
+
+#include <unistd.h>
+
+#include <array>
+#include <filesystem>
+#include <utility>
+
+#include "backup/workers.h"
+#include "base/mutex.h"
+#include "base/typed_duration.h"
+#include "cli/continuous_commands.h"
+#include "cli/input.h"
+#include "cli/location.h"
+#include "cli/snapshot_use.h"
+#include "continuous/follower.h"
+#include "continuous/times.h"
+
+namespace multiraft::cli {
+namespace {
+
+/// Leaves `duration_ns` as it is without the option.
+Status read_interval(const Arguments& arguments, const std::string& name, const char* least,
+                     int64_t& duration_ns) {
+  if (!arguments.has(name)) return Status::ok();
+  const Result<int64_t> given = typed_duration(arguments.text(name));
+  if (!given || *given < *typed_duration(least)) {
+    return {StatusCode::kInvalidArgument,
+            "--" + name + " takes a duration of at least " + least + ", such as 30s, 12h or 7d"};
+  }
+  duration_ns = *given;
+  return Status::ok();
+}
+
+/// The same path means another place on another machine.
+std::string full_location(const storage::Storage& location) {
+  std::string name = location.describe("");
+  if (name.starts_with("s3://")) return name;
+  std::array<char, 256> host{};
+  gethostname(host.data(), host.size() - 1);
+  std::error_code error;
+  const std::filesystem::path path =
+      std::filesystem::weakly_canonical(std::filesystem::absolute(name, error), error);
+  return std::string(host.data()) + ":" + (error ? name : path.string());
+}
+
+Result<continuous::FollowOptions> read_follow_options(const Arguments& arguments) {
+  constexpr int64_t kEveryNsMax = 3'600 * env::kSecond;
+  continuous::FollowOptions options;
+  MR_RETURN_IF_ERROR(read_interval(arguments, "every", "100ms", options.every_ns));
+  MR_RETURN_IF_ERROR(read_interval(arguments, "base-every", "1s", options.base_every_ns));
+  MR_RETURN_IF_ERROR(read_interval(arguments, "groups-every", "1s", options.groups_every_ns));
+  MR_RETURN_IF_ERROR(read_interval(arguments, "keep", "1s", options.keep_ns));
+  if (options.every_ns > kEveryNsMax) {
+    return Status(StatusCode::kInvalidArgument,
+                  "--every may be at most 1h; for rarer backups, schedule backup save");
+  }
+  const Result<uint64_t> max_age = read_max_age_seconds(arguments);
+  if (!max_age) return max_age.status();
+  const auto usual_age = static_cast<uint64_t>(3 * options.every_ns / env::kSecond);
+  options.max_age_seconds = *max_age > 0 ? *max_age : std::max(options.max_age_seconds, usual_age);
+  const Result<size_t> parallel = read_parallel(arguments);
+  if (!parallel) return parallel.status();
+  options.parallel = *parallel;
+  options.temporary_directory = temporary_directory();
+  return options;
+}
+
+Exit run_follow(Session& session, const Arguments& arguments) {
+  env::Environment& env = session.environment();
+  Result<continuous::FollowOptions> options = read_follow_options(arguments);
+  if (!options) return session.refuse_usage(options.status().message());
+  const auto location = open_location(env, arguments);
+  if (!location) return session.refuse_usage(location.status().message());
+  options->location = full_location(**location);
+  Mutex log_mutex;
+  options->log = [&](const std::string& text) {
+    stop_if_exiting();
+    const MutexLock lock(log_mutex);
+    session.complain(continuous::time_text(continuous::wall_ms(env.clock())) + " " + text);
+  };
+  continuous::Follower follower(
+      [&] {
+        return std::make_unique<backup::Clients>(env, session.access(), session.options().client);
+      },
+      **location, std::move(*options));
+  const ExitCleanup cleanup(env, [&] { follower.close(); });
+  backup::Failure end = follower.run();
+  stop_if_exiting();
+  follower.close();
+  return end ? explain_failure(session, std::move(end))
+             : explain_backup_error(session, end.status());
+}
+
+}  // namespace
+
+Result<size_t> read_parallel(const Arguments& arguments) {
+  if (!arguments.has("parallel")) return size_t{0};
+  const uint64_t count = parse_number(arguments.text("parallel")).value_or(0);
+  if (count >= 1 && count <= backup::kParallelMax) return size_t{count};
+  return Status(StatusCode::kInvalidArgument,
+                "--parallel takes a number from 1 to " + std::to_string(backup::kParallelMax));
+}
+
+Result<uint64_t> read_max_age_seconds(const Arguments& arguments) {
+  int64_t max_age_ns = 0;
+  MR_RETURN_IF_ERROR(read_interval(arguments, "max-age", "1s", max_age_ns));
+  return static_cast<uint64_t>(max_age_ns / env::kSecond);
+}
+
+void report_saved(Session& session, const storage::Storage& location,
+                  const backup::Archive& archive, uint64_t max_age_seconds) {
+  const backup::MaybeFailure failure = continuous::report_saved_backup(
+      session.client(), {"save", full_location(location), 0, max_age_seconds},
+      archive.snapshot_ms > 0 ? archive.snapshot_ms : archive.taken_ms);
+  if (!failure || backup::is_too_old(*failure)) return;
+  session.complain("the backup is complete, but health will not show it: " +
+                   backup::status_of(*failure).message());
+}
+
+Command follow_command() {
+  return {"backup follow",
+          "Keeps a continuous backup, from which any moment of the last days can be restored.",
+          {kLocation},
+          location_options(
+              {{"every", "DURATION", "the interval of restore points (default 5s)"},
+               {"base-every", "DURATION", "the interval of full copies (default 24h)"},
+               {"groups-every", "DURATION",
+                "also save explicit groups, etcd stores and users this often between full copies"},
+               {"keep", "DURATION", "how far back restore points are kept (default 7d)"},
+               {kMaxAgeOption.name, kMaxAgeOption.value,
+                "make health report this backup when its restore point is older (default 5m)"},
+               kParallelOption}),
+          run_follow};
+}
+
+}  // namespace multiraft::cli

@@ -1,0 +1,181 @@
+// Shows, checks and chooses the restore points of a continuous backup.
+
+#include <utility>
+
+#include "cli/continuous_commands.h"
+#include "cli/input.h"
+#include "continuous/times.h"
+#include "continuous/verify.h"
+
+namespace multiraft::cli {
+namespace {
+
+using continuous::time_text;
+
+/// Nothing without --at.
+Result<std::optional<uint64_t>> read_at(Session& session, const Arguments& arguments) {
+  constexpr uint64_t kClockToleranceMs = 60'000;
+  if (!arguments.has("at")) return std::optional<uint64_t>();
+  const Result<uint64_t> at_ms = continuous::typed_time(arguments.text("at"));
+  if (!at_ms) return Status(at_ms.status().code(), "--at " + at_ms.status().message());
+  // With a wrong time zone, the newest state would silently include the mistake that is to be
+  // undone.
+  const uint64_t now_ms = continuous::wall_ms(session.environment().clock());
+  if (*at_ms <= now_ms + kClockToleranceMs) return std::optional(*at_ms);
+  return Status(StatusCode::kInvalidArgument,
+                "--at is " + time_text(*at_ms) + ", but it is only " + time_text(now_ms) +
+                    ": check the time zone, or leave out --at for the newest restore point");
+}
+
+std::string keys_sentence(const continuous::RestorePlan& plan, uint64_t asked_ms, bool has_at) {
+  const uint64_t time_ms = plan.point.time_ms;
+  std::string text = "the keys of the sharded keyspace return to " + time_text(time_ms);
+  if (asked_ms < time_ms + 1'000) return text;
+  return text + ", which is " + continuous::rough_duration(asked_ms - time_ms) +
+         (has_at ? " before the time that you gave" : " ago");
+}
+
+std::string groups_sentence(const continuous::RestorePlan& plan) {
+  return "explicit groups, etcd stores, users and rules return to a moment between " +
+         time_text(plan.groups_from_ms) + " and " + time_text(plan.groups_until_ms);
+}
+
+json::object describe_point(const continuous::RestorePlan& plan) {
+  return {{"keys", time_text(plan.point.time_ms)},
+          {"groups_from", time_text(plan.groups_from_ms)},
+          {"groups_until", time_text(plan.groups_until_ms)},
+          {"base", continuous::base_directory(plan.base)},
+          {"change_files", plan.changes.size()}};
+}
+
+json::array describe_archives(const continuous::Catalog& catalog) {
+  std::map<uint64_t, json::object> by_time;
+  for (const auto& [id, segment] : catalog.segments()) {
+    if (!segment.has_base) continue;
+    const continuous::RunId& base = *segment.start->base;
+    by_time[id.time_ms] = {{"time", time_text(id.time_ms)},
+                           {"kind", "base"},
+                           {"bytes", catalog.bases().at(base).bytes},
+                           {"directory", continuous::base_directory(base)}};
+  }
+  for (const auto& [id, groups] : catalog.group_sets()) {
+    if (!groups.state) continue;
+    by_time.emplace(groups.taken_ms, json::object{{"time", time_text(groups.taken_ms)},
+                                                  {"kind", "groups"},
+                                                  {"bytes", groups.bytes},
+                                                  {"directory", continuous::groups_directory(id)}});
+  }
+  json::array archives;
+  for (auto& [time_ms, archive] : by_time) archives.push_back(std::move(archive));
+  return archives;
+}
+
+void show_catalog(Session& session, const continuous::Catalog& catalog, bool lists_points,
+                  const std::vector<Status>& problems) {
+  json::object document;
+  for (const auto& [id, segment] : catalog.segments()) {
+    if (segment.start) document["cluster"] = to_string(segment.start->cluster);
+  }
+  json::array periods;
+  for (const continuous::Period& period : catalog.periods()) {
+    periods.push_back(json::object{{"from", time_text(period.first_ms)},
+                                   {"until", time_text(period.last_ms)},
+                                   {"points", period.points}});
+  }
+  if (periods.empty()) {
+    session.complain("there is no restore point yet: wait until the follower has saved a base");
+  }
+  document["periods"] = std::move(periods);
+  document["archives"] = describe_archives(catalog);
+  json::array messages;
+  for (const Status& problem : problems) messages.emplace_back(problem.message());
+  document["problems"] = std::move(messages);
+  if (lists_points) {
+    json::array points;
+    for (const continuous::Point& point : catalog.restore_points()) {
+      points.push_back(json::object{{"time", time_text(point.time_ms)}});
+    }
+    document["points"] = std::move(points);
+    session.show_rows({{"RESTORE POINT", "time"}}, document, "points");
+  } else if (!session.shows_tables()) {
+    session.show("", document);
+  } else {
+    session.write("The sharded keyspace can return to any restore point in these periods:\n");
+    session.show_rows({{"FROM", "from"}, {"UNTIL", "until"}, {"POINTS", "points"}}, document,
+                      "periods");
+    session.write("\nExplicit groups, etcd stores, users and rules return to the last of these:\n");
+    session.show_rows(
+        {{"TIME", "time"}, {"KIND", "kind"}, {"BYTES", "bytes"}, {"DIRECTORY", "directory"}},
+        document, "archives");
+  }
+  session.flush();
+  for (const Status& problem : problems) session.complain(problem.message());
+}
+
+}  // namespace
+
+Exit inspect_continuous(Session& session, const Arguments& arguments, storage::Storage& location) {
+  const auto at_ms = read_at(session, arguments);
+  if (!at_ms) return session.refuse_usage(at_ms.status().message());
+  const Result<continuous::Catalog> catalog = continuous::Catalog::load(location);
+  if (!catalog) return explain_backup_error(session, catalog.status());
+  if (!*at_ms) {
+    const std::vector<Status> problems = catalog->problems();
+    show_catalog(session, *catalog, arguments.has("points"), problems);
+    return problems.empty() ? Exit::kOk : Exit::kUnhealthy;
+  }
+  const Result<continuous::RestorePlan> plan = catalog->plan(*at_ms);
+  if (!plan) return explain_backup_error(session, plan.status());
+  session.show(keys_sentence(*plan, **at_ms, true) + "\n" + groups_sentence(*plan) + "\n",
+               describe_point(*plan));
+  return Exit::kOk;
+}
+
+Exit verify_continuous(Session& session, storage::Storage& location) {
+  const Result<continuous::Catalog> catalog = continuous::Catalog::load(location);
+  if (!catalog) return explain_backup_error(session, catalog.status());
+  const auto problems =
+      continuous::verify(session.environment(), location, *catalog,
+                         [&](const std::string& text) { session.show_progress(text); });
+  session.show_progress("");
+  if (!problems) return explain_backup_error(session, problems.status());
+  show_catalog(session, *catalog, /*lists_points=*/false, *problems);
+  if (!problems->empty()) return Exit::kFailure;
+  return catalog->periods().empty() ? Exit::kNotFound : Exit::kOk;
+}
+
+Exit open_restore_point(Session& session, const Arguments& arguments, storage::Storage& location,
+                        const backup::KeySpan& span, bool has_groups,
+                        std::unique_ptr<continuous::PointSource>& source) {
+  const auto take = [&](Result<std::unique_ptr<continuous::PointSource>> opened) {
+    session.show_progress("");
+    if (!opened) return explain_backup_error(session, opened.status());
+    source = std::move(*opened);
+    return Exit::kOk;
+  };
+  const auto at_ms = read_at(session, arguments);
+  if (!at_ms) return session.refuse_usage(at_ms.status().message());
+  const Result<bool> is_continuous = continuous::is_continuous(location);
+  if (!is_continuous) return explain_backup_error(session, is_continuous.status());
+  if (!*is_continuous) {
+    const Exit opened = take(continuous::PointSource::open_saved(location));
+    if (opened != Exit::kOk || !*at_ms) return opened;
+    return session.refuse_usage(location.describe("") +
+                                " is from backup save, so it has only one state: leave out --at");
+  }
+  const Result<continuous::Catalog> catalog = continuous::Catalog::load(location);
+  if (!catalog) return explain_backup_error(session, catalog.status());
+  const Result<continuous::RestorePlan> plan = catalog->plan(*at_ms);
+  if (!plan) return explain_backup_error(session, plan.status());
+  for (const Status& problem : catalog->problems())
+    session.complain("warning: " + problem.message());
+  env::Environment& env = session.environment();
+  session.complain(
+      keys_sentence(*plan, at_ms->value_or(continuous::wall_ms(env.clock())), at_ms->has_value()));
+  if (has_groups) session.complain(groups_sentence(*plan));
+  return take(
+      continuous::PointSource::open(env, location, *plan, span, temporary_directory(),
+                                    [&](const std::string& text) { session.show_progress(text); }));
+}
+
+}  // namespace multiraft::cli
