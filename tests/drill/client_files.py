@@ -32,22 +32,24 @@ class ClientFiles:
 
     def admit(self, application: Application) -> dict[str, str]:
         """Creates the application's user, and returns the variables that it connects with."""
-        name, ca_file = application.name, str(self.directory / "ca.crt")
         if not application.grants:
             return {
                 "DRILL_STORE_ENDPOINTS_FILE": str(self.directory / "store-endpoints"),
-                "ETCDCTL_CACERT": ca_file,
+                "ETCDCTL_CACERT": str(self.directory / "ca.crt"),
                 "ETCDCTL_CERT": str(self.cluster.tenant / "client.crt"),
                 "ETCDCTL_KEY": str(self.cluster.tenant / "client.key"),
             }
-        self.cluster.run("user", "set", name, application.grants)
+        return self.admit_user(application.name, application.grants, application.is_direct)
+
+    def admit_user(self, name: str, grants: str, is_direct: bool = False) -> dict[str, str]:
+        self.cluster.run("user", "set", name, grants)
         self.wait_on_all_nodes(f"/v1/auth/users/{name}", {})
-        if application.is_direct:
+        if is_direct:
             self.certificate_users.append(name)
             self.issue_certificate(name)
             return {
                 "MULTIRAFTCTL_ENDPOINTS": ",".join(node.url for node in self.cluster.running),
-                "MULTIRAFTCTL_CACERT": ca_file,
+                "MULTIRAFTCTL_CACERT": str(self.directory / "ca.crt"),
                 "MULTIRAFTCTL_CERT": str(self.directory / f"{name}.crt"),
                 "MULTIRAFTCTL_KEY": str(self.directory / f"{name}.key"),
             }

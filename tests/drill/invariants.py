@@ -5,6 +5,7 @@ here, which raises a Finding if that contradicts the earlier facts.
 """
 
 import collections
+import json
 
 from deployment import Finding
 
@@ -97,6 +98,26 @@ def check_export(items: dict[str, str]) -> None:
     for balances in branches.values():
         require(sum(balances) == Bank.BRANCH_TOTAL,
                 f"an export has a branch with {balances}, which should have {Bank.BRANCH_TOTAL}")
+
+
+def check_restored(items: dict[str, bytes]) -> None:
+    """The keys of a restore point from a time at which all applications were working."""
+
+    def under(prefix: str) -> dict[str, str]:
+        return {key: value.decode() for key, value in items.items() if key.startswith(prefix)}
+
+    check_export(under("bank/"))
+    balances = [int(value) for key, value in under("ledger/").items() if key != "ledger/entry"]
+    require(sum(balances) == Ledger.TOTAL, f"a restored ledger has the balances {balances}")
+    records = under("users/id/")
+    indexed = {}
+    for user in map(json.loads, records.values()):
+        indexed[f"users/email/{user['email']}"] = user["id"]
+        indexed[f"users/city/{user['city']}/{user['id']}"] = user["id"]
+    require(under("users/") == records | indexed, f"the restored users are {under('users/')}")
+    for prefix, waiting, done in ("jobs/", "input/", "result/"), ("queue/", "pending/", "done/"):
+        both = [key for key in under(prefix + waiting) if key.replace(waiting, done) in items]
+        require(not both, f"the restored jobs {both} are both waiting and finished")
 
 
 class Archive(Invariants):

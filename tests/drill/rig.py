@@ -14,6 +14,7 @@ import invariants
 from applications import APPLICATIONS, Process
 from client_files import ClientFiles
 from deployment import PATIENCE_S, Finding, fetch
+from follower import Follower
 from harness import Node
 from proxy import Proxy
 from zoned_cluster import ZONES, ZonedCluster, server_flags
@@ -62,6 +63,7 @@ class Rig:
         self.outages = checks.Outages(time.monotonic)
         self.applications: list[Process] = []
         self.delay_line: subprocess.Popen[bytes] | None = None
+        self.follower: Follower | None = None
         self.zone_losses = self.chance.randrange(len(ZONES))
         self.waits: dict[str, float] = {}  # The longest one of each application in this phase.
         self.longest_waits: dict[str, dict[str, float]] = {}  # Of each phase.
@@ -99,10 +101,14 @@ class Rig:
         raise Finding("no node reports the cluster version")
 
     def create_feeds(self) -> None:
-        """Does nothing if they exist, or if the cluster cannot have any yet."""
+        """Also starts the follower. Does nothing twice, or if the cluster cannot have feeds yet."""
+        if not self.has_feeds():
+            return
         for each in APPLICATIONS:
-            if each.feed_prefix and self.has_feeds():
+            if each.feed_prefix:
                 self.cluster.run("feed", "create", each.name, each.feed_prefix, "--user", each.name)
+        if not self.follower:
+            self.follower = Follower(self.cluster, self.clients.admit_user("backup", "backup"))
 
     def check_export(self) -> None:
         if self.has_feeds():
@@ -114,6 +120,8 @@ class Rig:
         """Raises a Finding for a violated invariant, a failed call or a process that has ended."""
         self.cluster.require_running()
         self.proxy.require_running()
+        if self.follower:
+            self.follower.require_running()
         if self.delay_line and self.delay_line.poll() is not None:
             raise Finding("the delay line has exited; see delay.log")
         for application in self.applications:
@@ -193,12 +201,15 @@ class Rig:
             self.cluster.undo_faults()
 
     def finish(self) -> None:
-        """Lets the applications check their final state."""
+        """Lets the applications check their final state, and then restores the backup."""
+        busy_at = time.time()
         for application in self.applications:
             application.finish()
         self.wait_until(lambda: all(each.has_exited() for each in self.applications),
                         "the applications do not finish", PATIENCE_S + self.settings.data_mb)
         self.check()
+        if self.follower:
+            self.follower.check_restores(busy_at)
 
     def table_of_waits(self) -> str:
         names = [application.name for application in self.applications]
@@ -214,4 +225,6 @@ class Rig:
             if process:
                 process.kill()
                 process.wait()
+        if self.follower:
+            self.follower.stop()
         self.cluster.close(failed)

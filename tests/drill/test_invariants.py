@@ -5,7 +5,7 @@ import json
 import pytest
 from applications import APPLICATIONS, Reports
 from deployment import Finding
-from invariants import check_export
+from invariants import check_export, check_restored
 
 
 def fact(name, **fields):
@@ -135,6 +135,20 @@ def test_Export_WithHalfATransferOrWithoutABranch_IsRejected():
         check_export(items | {"bank/0/1": "900"})
     with pytest.raises(Finding, match="has the branches"):
         check_export({key: value for key, value in items.items() if not key.endswith("/7")})
+
+
+@pytest.mark.parametrize("half", [
+    {"bank/0/1": b"900"}, {"ledger/0": b"2900"}, {"users/city/Rome/1": b"1"},
+    {"jobs/result/1": b"ada"}, {"queue/done/1": b"ada"}])
+def test_RestorePoint_WithHalfATransaction_IsRejected(half):
+    items = {f"bank/{account}/{branch}": b"1000" for account in range(3) for branch in range(8)}
+    items |= {
+        "ledger/0": b"3000", "ledger/entry": b"7", "jobs/input/1": b"", "queue/pending/1": b"",
+        "users/id/1": b'{"id": "1", "email": "a", "city": "Oslo"}', "users/email/a": b"1",
+        "users/city/Oslo/1": b"1"}
+    check_restored(items)
+    with pytest.raises(Finding):
+        check_restored(items | half)
 
 
 def test_Reports_KeepAnOpenCallAndHandOverAnErrorOnce():

@@ -211,13 +211,17 @@ class ZonedCluster(Deployment):
         return "" if status in (200, 204) else f"status {status}"
 
     def put_into_store(self, node: Node) -> int:
+        return self.call_store(node, "put", "probe")[0]
+
+    def call_store(self, node: Node, method: str, key: str) -> tuple[int, bytes]:
         tls = ssl.create_default_context(cafile=self.admin.ca_file)
         tls.load_cert_chain(self.tenant / "client.crt", self.tenant / "client.key")
         connection = http.client.HTTPSConnection(
             node.address, STORE_PORT, timeout=PROBE_TIMEOUT_S, context=tls)
         try:
-            connection.request("POST", "/v3/kv/put", json.dumps({"key": b64("probe")}))
-            return connection.getresponse().status
+            connection.request("POST", f"/v3/kv/{method}", json.dumps({"key": b64(key)}))
+            response = connection.getresponse()
+            return response.status, response.read()
         finally:
             connection.close()
 
