@@ -131,18 +131,15 @@ void Connection::on_read(const Result<size_t>& result) {
   if (!result) return die();
   if (*result == 0) return on_end_of_input();
   if (state_ == State::kDiscard) return read_more();
-  if (awaits_departure()) {
-    in_.commit(*result);
-    return read_more();
-  }
-  if (input_closed_) return request_.body.clear();
+  if (input_closed_ && !awaits_departure()) return request_.body.clear();
+  // The read may be older than a stream, so only the state tells where its bytes are.
   if (state_ == State::kBody) {
     request_.body.commit(*result);
   } else {
     in_.commit(*result);
     last_read_bytes_ = *result;
   }
-  advance();
+  awaits_departure() ? read_more() : advance();
 }
 
 void Connection::on_end_of_input() {
@@ -163,7 +160,12 @@ void Connection::advance() {
   while (step()) {
   }
   advancing_ = false;
+  const bool has_unparsed_input =
+      state_ == State::kHead && !in_.empty() && !answers_.may_take_another();
   flush();
+  // The flush may have made room for those requests, and on_written() will parse them. A read that
+  // began before that would put the rest of a body into the buffer for heads.
+  if (has_unparsed_input && answers_.may_take_another()) return count_backlog();
   read_more();
 }
 

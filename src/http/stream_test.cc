@@ -55,8 +55,8 @@ class FeedStream final : public BodyStream {
   Feed& feed_;
 };
 
-/// "/stream" answers with a stream, "/handover" leaves its answer to the test, and every other path
-/// answers with its own name and the body.
+/// "/stream" answers with a stream, "/handover" and "/later" leave their answers to the test, and
+/// every other path answers with its own name and the body.
 class StreamHandler final : public Handler {
  public:
   size_t body_bytes_max(const RequestHead&) override { return 1'000; }
@@ -67,6 +67,10 @@ class StreamHandler final : public Handler {
     if (head.target == "/handover") {
       exchange->abandon_when_client_closes();
       handover = std::move(exchange);
+      return;
+    }
+    if (head.target == "/later") {
+      later = std::move(exchange);
       return;
     }
     if (head.target == "/stream") {
@@ -83,6 +87,7 @@ class StreamHandler final : public Handler {
 
   Feed feed;
   ExchangePtr handover;
+  ExchangePtr later;
 };
 
 class HttpStreamTest : public ::testing::Test {
@@ -182,6 +187,48 @@ TEST_F(HttpStreamTest, RequestBehindAStream_GetsTheRestOfItsBody) {
   pass(10 * env::kMillisecond);
   handler_.feed.ended = true;
   feed("end");
+  send(":rest");
+  pass(10 * env::kMillisecond);
+  EXPECT_THAT(received_, EndsWith("\r\n\r\n/next:one:rest"));
+}
+
+TEST_F(HttpStreamTest, RequestBehindAStreamThatBeginsLater_GetsTheRestOfItsBody) {
+  read();
+  send(
+      "GET /later HTTP/1.1\r\nHost: x\r\n\r\n"
+      "PUT /next HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n:one");
+  pass(10 * env::kMillisecond);
+  handler_.feed.exchange = &*handler_.later;
+  handler_.later->response.stream = std::make_unique<FeedStream>(handler_.feed);
+  handler_.later->finish();
+  pass(10 * env::kMillisecond);
+  send(":rest");
+  pass(10 * env::kMillisecond);
+  handler_.feed.ended = true;
+  feed("end");
+  pass(10 * env::kMillisecond);
+  EXPECT_THAT(received_, EndsWith("\r\n\r\n/next:one:rest"));
+}
+
+TEST_F(HttpStreamTest, RequestBehindAStreamThatEndsAtOnce_GetsTheRestOfItsBody) {
+  read();
+  handler_.feed.ended = true;
+  send(
+      "GET /stream HTTP/1.1\r\nHost: x\r\n\r\n"
+      "PUT /next HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n:one");
+  pass(10 * env::kMillisecond);
+  send(":rest");
+  pass(10 * env::kMillisecond);
+  EXPECT_THAT(received_, EndsWith("\r\n\r\n/next:one:rest"));
+}
+
+TEST_F(HttpStreamTest, RequestBehindAFullPipeline_GetsTheRestOfItsBody) {
+  read();
+  std::string requests;
+  for (size_t i = 0; i < Limits().pipeline_max; ++i)
+    requests += "GET / HTTP/1.1\r\nHost: x\r\n\r\n";
+  send(requests + "PUT /next HTTP/1.1\r\nHost: x\r\nContent-Length: 9\r\n\r\n:one");
+  pass(10 * env::kMillisecond);
   send(":rest");
   pass(10 * env::kMillisecond);
   EXPECT_THAT(received_, EndsWith("\r\n\r\n/next:one:rest"));
