@@ -92,8 +92,8 @@ set(packaging ${PROJECT_SOURCE_DIR}/packaging)
 install(TARGETS multiraft multiraftctl multiraft-log COMPONENT programs)
 install(DIRECTORY ${packaging}/container ${packaging}/grafana ${packaging}/prometheus
         DESTINATION ${CMAKE_INSTALL_DATADIR}/multiraft USE_SOURCE_PERMISSIONS COMPONENT programs)
-install(FILES ${packaging}/multiraft.conf DESTINATION ${CMAKE_INSTALL_DATADIR}/multiraft
-        COMPONENT programs)
+install(FILES ${packaging}/multiraft.conf ${packaging}/backup.env
+        DESTINATION ${CMAKE_INSTALL_DATADIR}/multiraft COMPONENT programs)
 # systemd looks in lib, also where libraries are in lib64.
 install(FILES ${packaging}/systemd/sysusers.conf RENAME multiraft.conf DESTINATION lib/sysusers.d
         COMPONENT programs)

@@ -208,6 +208,6 @@ def test_Manifests_NameTheImageOfThisRelease():
     build = (ROOT / "CMakeLists.txt").read_text()
     version = re.search(r"project\(multiraft VERSION (\S+)", build)[1]
     suffix = re.search(r"set\(MR_VERSION \$\{PROJECT_VERSION\}(\S*)\)", build)[1]
-    for name in ("Containerfile", "compose.yaml", "kubernetes.yaml"):
+    for name in ("Containerfile", "compose.yaml", "kubernetes.yaml", "backup.yaml"):
         tags = re.findall(r"multiraft:(\d\S*)", (CONTAINER / name).read_text())
         assert set(tags) == {version + suffix}, name

@@ -150,6 +150,18 @@ def command_of_manual(start):
     return line
 
 
+def test_BackupFollowers_AreAdmitted_AndAreNotTakenForNodes(site):
+    manifest = (CONTAINER / "backup.yaml").read_text()
+    site.apply(manifest)
+    path = f"/apis/apps/v1/namespaces/{site.name}/deployments/multiraft-backup"
+    template = site.plane.call("GET", path)["spec"]["template"]
+    assert template["metadata"]["labels"] == {"app.kubernetes.io/name": "multiraft-backup"}
+    (container,) = template["spec"]["containers"]
+    for secret in (template["spec"]["volumes"][0]["secret"]["secretName"],
+                   container["envFrom"][0]["secretRef"]["name"]):
+        assert f"kubectl create secret generic {secret} " in manifest
+
+
 def test_Pods_GetOneZoneEach_AndLearnItWithOrWithoutTheLabelOfNewerVersions(site):
     site.add_machines("a1", "a2", "a3", "b1", "c1")
     site.apply(MANIFEST)

@@ -45,6 +45,8 @@ def test_Programs_ComeWithWhatAnOperatorNeeds(unpacked, tree):
         "lib/sysusers.d/multiraft.conf",
         "share/bash-completion/completions/multiraftctl",
         "share/multiraft/container/start-node",
+        "share/multiraft/backup.env",
+        "share/multiraft/container/backup.yaml",
         "share/multiraft/grafana/multiraft.json",
         "share/doc/multiraft/CHANGELOG.md",
         "share/doc/multiraft/openapi.json",
@@ -61,6 +63,12 @@ def test_Unit_StartsTheProgramOfItsPrefix(unpacked, tree, prefix):
     unit = (unpacked / tree / "lib/systemd/system/multiraft.service").read_text()
     assert f"\nExecStart={prefix}/bin/multiraft -config " in unit
     assert "-state_dir ${STATE_DIRECTORY}" in unit
+    follower = (unpacked / tree / "lib/systemd/system/multiraft-backup.service").read_text()
+    assert f"\nExecStart={prefix}/bin/multiraftctl backup follow " in follower
+    sample = (unpacked / tree / "share/multiraft/backup.env").read_text()
+    assert all(f"\n{name}=" in sample for name in re.findall(r"\$\{?(\w+)", follower))
+    user = re.search(r"\nUser=(.*)", follower)[1]
+    assert f"\nu {user} " in (unpacked / tree / "lib/sysusers.d/multiraft.conf").read_text()
 
 
 @pytest.mark.parametrize("program", ["multiraft", "multiraft-log"])
