@@ -492,6 +492,9 @@ std::vector<registry::RegistryCommand> commands() {
       registry::PutFeed{"billing", "orders/", "orders0", "shop", 1},
       registry::PutFeed{"all"},
       registry::FeedPinned{1},
+      registry::ReportBackup{"backup-1", "s3://b/p", "ab12", "", 1, 300, 2},
+      registry::ReportBackup{"save"},
+      registry::DeleteBackup{"save"},
       registry::DeleteFeed{"all"}};
 }
 

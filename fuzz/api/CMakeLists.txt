@@ -1,3 +1,4 @@
+mr_fuzz(api_backup backup_fuzz.cc mr_api Boost::json)
 mr_fuzz(api_body body_fuzz.cc mr_api)
 mr_fuzz(api_history history_fuzz.cc mr_api mr_keyspace mr_rest)
 mr_fuzz(api_path path_fuzz.cc mr_api mr_rest)

@@ -237,6 +237,27 @@ groups:
         annotations:
           summary: 'The feed {{ $labels.feed }} has lost changes'
           description: 'Its consumer must start again without a position; see docs/use/feeds.md, "A lost feed"'
+      # A node with an outdated copy of the registry reports too high an age, hence the minimum.
+      - alert: MultiraftBackupStale
+        expr: >-
+          min without (instance, pod) (multiraft_backup_stale) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The backup {{ $labels.name }} has no restore point within its maximum age'
+          description: 'Check that its follower is running, and read its log; see docs/operate/health.md, "Backups"'
+      # Enable this rule if you run `backup save` on a schedule. 26 hours suit a daily backup.
+      # - alert: MultiraftBackupOverdue
+      #   expr: >-
+      #     min without (instance, pod) (multiraft_backup_age_seconds{name="save"}) > 26 * 3600
+      #     or absent(multiraft_backup_age_seconds{name="save"})
+      #   for: 5m
+      #   labels:
+      #     severity: warning
+      #   annotations:
+      #     summary: 'No scheduled backup has succeeded for 26 hours'
+      #     description: 'Check the job that runs multiraftctl backup save'
       - alert: MultiraftStoreNearQuota
         expr: >-
           max without (instance, pod) (multiraft_etcd_store_size_bytes / multiraft_etcd_store_quota_bytes) > 0.8

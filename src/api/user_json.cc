@@ -77,7 +77,8 @@ std::string take_grant(const json::value& value, auth::Grant& grant) {
   const json::object& object = value.get_object();
   const std::optional<auth::Role> role =
       auth::role_named(string_field(object, "role").value_or(""));
-  if (!role) return "the \"role\" of a grant must be reader, writer, monitor, operator or admin";
+  if (!role)
+    return "the \"role\" of a grant must be reader, writer, monitor, operator, backup or admin";
   grant.role = *role;
   wrong = take_scope(object, grant);
   if (wrong.empty()) wrong = take_prefix(object, grant);

@@ -13,7 +13,7 @@ constexpr std::string_view kLowestKey("\0", 1);
 
 bool implies(Role held, Role wanted) {
   return held == wanted || held == Role::kAdmin ||
-         (held == Role::kWriter && wanted == Role::kReader) ||
+         ((held == Role::kWriter || held == Role::kBackup) && wanted == Role::kReader) ||
          (held == Role::kOperator && wanted == Role::kMonitor);
 }
 
@@ -33,7 +33,9 @@ Space space_of(const Demand& demand) {
 bool applies(const Grant& grant, Role role, Space space) {
   if (!implies(grant.role, role)) return false;
   if (grant.role == Role::kAdmin) return true;
-  if (grant.scope == Scope::kAll) return space.scope != Scope::kCluster;
+  const bool is_for_all_keys =
+      grant.scope == Scope::kAll || (grant.role == Role::kBackup && is_for_keys(role));
+  if (is_for_all_keys) return space.scope != Scope::kCluster;
   return grant.scope == space.scope && grant.group == space.group;
 }
 

@@ -30,6 +30,22 @@ TEST(Authorizer, RolesOfTheCluster_ImplyOnlyTheLowerOne_AndNoKeys) {
   EXPECT_EQ(missing_role({}, {Role::kMonitor}), Role::kMonitor);
 }
 
+TEST(Authorizer, BackupRole_ReadsAllKeys_AndChangesNothing) {
+  const std::vector<Grant> saves = {{Role::kBackup}};
+  for (const GroupId group : {kSeven, kFirstRangeGroup}) {
+    EXPECT_TRUE(allows(saves, group, {Role::kReader, "", ""}));
+    EXPECT_FALSE(allows(saves, group, Interval::key(Role::kWriter, "k")));
+  }
+  EXPECT_FALSE(allows(saves, GroupId(), Interval::key(Role::kReader, "k")));
+  for (const Role role : {Role::kMonitor, Role::kOperator, Role::kAdmin}) {
+    EXPECT_EQ(missing_role(saves, {role}), role);
+  }
+  const std::vector<Grant> others = {{Role::kOperator}, {Role::kWriter, Scope::kAll}};
+  EXPECT_EQ(missing_role(others, {Role::kBackup, kSeven}), Role::kBackup);
+  EXPECT_FALSE(includes(others, saves));
+  EXPECT_TRUE(includes(saves, saves));
+}
+
 TEST(Authorizer, GroupZero_IsOnlyForAdmins) {
   const Interval key = Interval::key(Role::kWriter, "k");
   EXPECT_FALSE(allows({{Role::kWriter, Scope::kAll}}, GroupId(), key));

@@ -1,5 +1,6 @@
 #include "auth/grant.h"
 
+#include <algorithm>
 #include <array>
 
 #include "base/range_groups.h"
@@ -7,8 +8,8 @@
 namespace multiraft::auth {
 namespace {
 
-constexpr std::array<std::string_view, 5> kRoleNames = {"reader", "writer", "monitor", "operator",
-                                                        "admin"};
+constexpr std::array<std::string_view, 6> kRoleNames = {"reader",   "writer", "monitor",
+                                                        "operator", "admin",  "backup"};
 
 }  // namespace
 
@@ -19,6 +20,10 @@ std::optional<Role> role_named(std::string_view name) {
     if (kRoleNames[i] == name) return static_cast<Role>(i);
   }
   return std::nullopt;
+}
+
+bool has_backup_role(std::span<const Grant> grants) {
+  return std::ranges::find(grants, Role::kBackup, &Grant::role) != grants.end();
 }
 
 std::string group_text(const Grant& grant) {

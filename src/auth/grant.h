@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -20,8 +21,9 @@ enum class Role : uint8_t {
   kMonitor = 2,   ///< Sees the state of the cluster, but no values.
   kOperator = 3,  ///< Also changes members, leaders, ranges and rules, and creates groups.
   kAdmin = 4,     ///< Everything.
+  kBackup = 5,    ///< Reads all keys, saves backups and reports them. Needs Feature::kBackups.
 };
-constexpr Role last_of(Role) { return Role::kAdmin; }
+constexpr Role last_of(Role) { return Role::kBackup; }
 constexpr bool is_for_keys(Role role) { return role == Role::kReader || role == Role::kWriter; }
 
 /// "reader", "writer", ...
@@ -53,6 +55,9 @@ template <class Io, MaybeConst<Grant> T>
 void fields(Io& io, T& grant) {
   io(grant.role, grant.scope, grant.group, grant.prefix);
 }
+
+/// True if one of the grants names Role::kBackup, which older versions cannot decode.
+bool has_backup_role(std::span<const Grant> grants);
 
 /// "7", "sharded" or "*", for a grant of keys.
 std::string group_text(const Grant& grant);

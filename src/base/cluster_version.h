@@ -74,6 +74,7 @@ enum class Feature : uint32_t {
   kCounts = 5,            ///< The comparison `count`, span locks, and puts that keep their TTL.
   kShortCommits = 5,      ///< Transactions with a ticket, and forget steps for several records.
   kPins = 5,              ///< Snapshots of the keyspace, feeds and checkpoints.
+  kBackups = 5,           ///< The registry records backups, and users can have the role `backup`.
 };
 
 constexpr uint32_t version_of(Feature feature) { return static_cast<uint32_t>(feature); }

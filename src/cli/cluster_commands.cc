@@ -20,16 +20,30 @@ const std::vector<Column> kNodeColumns = {
     {"RANGES", "ranges"},
 };
 
+/// Adds nothing, and returns false, if `health` names no restore point.
+bool add_backup_lines(const json::value& health, std::vector<Column>& card) {
+  if (find_field(health, "backup.restore_point") == nullptr) return false;
+  card.push_back({"newest restore point", "backup.restore_point"});
+  card.push_back({"its age (s)", "backup.age_seconds"});
+  return true;
+}
+
 Exit run_cluster_status(Session& session, const Arguments&) {
-  return session.show_card({{"cluster", "id"},
-                            {"nodes", "nodes"},
-                            {"groups", "groups"},
-                            {"registry leader", "registry_leader"},
-                            {"cluster version", "cluster_version"},
-                            {"responding node", "node"},
-                            {"its version", "version"},
-                            {"its security", "security"}},
-                           session.get("/v1/cluster"));
+  std::vector<Column> card = {{"cluster", "id"},
+                              {"nodes", "nodes"},
+                              {"groups", "groups"},
+                              {"registry leader", "registry_leader"},
+                              {"cluster version", "cluster_version"},
+                              {"responding node", "node"},
+                              {"its version", "version"},
+                              {"its security", "security"}};
+  const Answer answer = session.get("/v1/cluster");
+  if (!answer || !session.shows_tables()) return session.show_card(card, answer);
+  json::value cluster = answer.json();
+  const json::value health = session.peek("/v1/health");
+  if (add_backup_lines(health, card)) cluster.as_object()["backup"] = health.at("backup");
+  session.show_card(card, cluster);
+  return Exit::kOk;
 }
 
 /// Only the fields whose change is worth another list: free space and ages change all the time.
@@ -94,6 +108,7 @@ void show_health(Session& session, const json::value& health) {
                               {"dead nodes", "nodes.dead"}};
   if (has_zones)
     card.insert(card.begin() + 2, {"zone failure tolerance", "zone_failure_tolerance"});
+  add_backup_lines(health, card);
   session.show_card(card, health);
   if (!session.shows_tables()) return;
   if (has_zones) {
@@ -113,6 +128,12 @@ void show_health(Session& session, const json::value& health) {
   }
 }
 
+/// A follower adds a restore point every few seconds, which is not worth another report.
+std::string without_backup(json::value health) {
+  if (health.is_object()) health.as_object()["backup"] = nullptr;
+  return json::serialize(health);
+}
+
 Exit run_health(Session& session, const Arguments& arguments) {
   std::string shown;
   for (;;) {
@@ -121,7 +142,7 @@ Exit run_health(Session& session, const Arguments& arguments) {
     if (answer.is_other_cluster || (!answer && !goes_on)) return answer.exit;
     const json::value health = answer ? answer.json() : json::value(nullptr);
     const bool well = text_in(health, "status") == "ok";
-    if (const std::string text = json::serialize(health); answer && text != shown) {
+    if (const std::string text = without_backup(health); answer && text != shown) {
       show_health(session, health);
       session.flush();
       shown = text;

@@ -88,6 +88,7 @@ std::vector<Command> range_commands();
 std::vector<Command> placement_commands();
 std::vector<Command> user_commands();
 std::vector<Command> backup_commands();
+std::vector<Command> backup_record_commands();
 std::vector<Command> unsafe_commands();
 std::vector<Command> set_aside_commands();
 std::vector<Command> change_commands();

@@ -47,11 +47,12 @@ std::vector<Command> tool_commands() {
 const std::vector<Command>& commands() {
   static const std::vector<Command> all = [] {
     std::vector<Command> list;
-    for (auto part : {key_commands(), snapshot_commands(), feed_commands(), lock_commands(),
-                      cluster_commands(), group_commands(), change_commands(), range_commands(),
-                      placement_commands(), watch_commands(), backup_commands(), user_commands(),
-                      unsafe_commands(), set_aside_commands(), security_commands(),
-                      revocation_commands(), bench_commands(), tool_commands()}) {
+    for (auto part :
+         {key_commands(), snapshot_commands(), feed_commands(), lock_commands(), cluster_commands(),
+          group_commands(), change_commands(), range_commands(), placement_commands(),
+          watch_commands(), backup_commands(), backup_record_commands(), user_commands(),
+          unsafe_commands(), set_aside_commands(), security_commands(), revocation_commands(),
+          bench_commands(), tool_commands()}) {
       for (Command& command : part) list.push_back(std::move(command));
     }
     return list;

@@ -151,7 +151,7 @@ std::vector<Command> user_commands() {
        "Adds a user, or replaces all grants of one.",
        {user,
         {"GRANTS",
-         "separated by commas: monitor, operator, admin, reader:GROUP[:PREFIX] or "
+         "separated by commas: monitor, operator, backup, admin, reader:GROUP[:PREFIX] or "
          "writer:GROUP[:PREFIX], where GROUP is a number, sharded or *"}},
        {},
        run_user_set},

@@ -281,6 +281,7 @@ void Controller::ClusterAgent::registry_changed() {
   if (after->empty()) return;
   if (restore_ && restore_->under_way()) return restore_->on_leadership();
   context_.followed = after;
+  if (after->equals_except_for_backups(*before)) return;
   if (!registration_.check_version(*after)) return;
   if (&before->nodes() != &after->nodes()) addresses_.update(*after);
   registry::RegistryView::for_each_change(*before, *after, [&](GroupId group) {

@@ -89,7 +89,8 @@ constexpr std::array<std::string_view, std::variant_size_v<registry::CommandVari
         "PutUser",          "DeleteUser",        "AddToken",        "RevokeToken",
         "ChangeStore",      "SetEtcdHost",       "RevokeKey",       "ReinstateKey",
         "SetNodeKey",       "UpdateRestore",     "SetNodeLabels",   "CheckedCommand",
-        "PutFeed",          "DeleteFeed",        "FeedPinned"};
+        "PutFeed",          "DeleteFeed",        "FeedPinned",      "ReportBackup",
+        "DeleteBackup"};
 // Fails to compile if a command has no name.
 static_assert(!kRegistryCommands.back().empty());
 

@@ -24,10 +24,15 @@ constexpr uint32_t kSnapshotVersion = 5;
 /// From cluster version 4 on: adds the sections that follow the users.
 constexpr uint32_t kSectionsVersion = 6;
 /// From cluster version 5 on: adds the labels of nodes, marks an automatic group, and ends with the
-/// feeds if there are any.
+/// feeds and the records of backups if there are any.
 constexpr uint32_t kZonesVersion = 7;
 
 bool has_labels(const NodeRecord& node) { return !node.labels.all().empty(); }
+
+bool has_backup_users(const RegistryView& view) {
+  return std::ranges::any_of(view.users()->users(),
+                             [](const auto& user) { return auth::has_backup_role(user->grants); });
+}
 
 bool has_voters_to_regain(const RegistryView& view) {
   bool found = false;
@@ -39,7 +44,7 @@ uint32_t version_to_write(const RegistryView& view, RegistryWriter::Purpose purp
   if (!has_feature(view.cluster_version(), Feature::kRanges)) return kOldestVersion;
   if (has_feature(view.cluster_version(), Feature::kZones) &&
       (purpose == RegistryWriter::Purpose::kSnapshot ||
-       std::ranges::any_of(view.nodes(), has_labels))) {
+       std::ranges::any_of(view.nodes(), has_labels) || has_backup_users(view))) {
     return kZonesVersion;
   }
   if (has_feature(view.cluster_version(), Feature::kRegistrySections) &&
@@ -255,7 +260,8 @@ RegistryWriter::RegistryWriter(std::shared_ptr<const RegistryView> view, Purpose
     : view_(std::move(view)),
       version_(version_to_write(*view_, purpose)),
       groups_(view_->groups()),
-      lacks_feeds_(purpose == Purpose::kSnapshot && !view_->feeds()->empty()) {}
+      lacks_backups_(purpose == Purpose::kSnapshot && !view_->backups()->empty()),
+      lacks_feeds_(lacks_backups_ || (purpose == Purpose::kSnapshot && !view_->feeds()->empty())) {}
 
 void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   piece.clear();
@@ -300,6 +306,7 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   if (!std::exchange(ports_written_, true)) view_->former_ports().encode(out);
   if (!std::exchange(marks_written_, true)) view_->recovery_marks_->write(out);
   if (std::exchange(lacks_feeds_, false)) io(*view_->feeds());
+  if (std::exchange(lacks_backups_, false)) io(*view_->backups());
 }
 
 bool RegistryReader::read_users(ByteReader& in, RegistryView& view) {
@@ -325,8 +332,17 @@ bool RegistryReader::read_keys(ByteReader& in, RegistryView& view) {
 bool RegistryReader::read_feeds(ByteReader& in, RegistryView& view) {
   FeedTable feeds;
   FieldDecoder{in}(feeds);
-  if (in.failed() || feeds.empty() || !are_valid(feeds)) return false;
+  // An empty section is written only to precede the backups.
+  if (in.failed() || (feeds.empty() && in.remaining() == 0) || !are_valid(feeds)) return false;
   view.feeds_ = std::make_shared<const FeedTable>(std::move(feeds));
+  return true;
+}
+
+bool RegistryReader::read_backups(ByteReader& in, RegistryView& view) {
+  BackupTable backups;
+  FieldDecoder{in}(backups);
+  if (in.failed() || backups.empty() || !are_valid(backups)) return false;
+  view.backups_ = std::make_shared<const BackupTable>(std::move(backups));
   return true;
 }
 
@@ -432,6 +448,9 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   }
   if (version >= kZonesVersion && in.remaining() > 0 && !read_feeds(in, view)) {
     return corrupt("malformed feeds");
+  }
+  if (version >= kZonesVersion && in.remaining() > 0 && !read_backups(in, view)) {
+    return corrupt("malformed records of backups");
   }
   if (!in.complete()) return corrupt("its length is wrong");
   if (version != version_to_write(view, RegistryWriter::Purpose::kSnapshot) &&

@@ -16,7 +16,7 @@ class RegistryWriter {
  public:
   /// A backup has the oldest format that can hold its users, stores, targets and labels, so that
   /// older programs can read it. What that leaves out says nothing about a restored cluster.
-  /// It has no feeds either, because a backup has no pins.
+  /// It has no feeds either, because a backup has no pins, and no records of backups.
   enum class Purpose : uint8_t { kSnapshot, kBackup };
 
   explicit RegistryWriter(std::shared_ptr<const RegistryView> view,
@@ -43,7 +43,8 @@ class RegistryWriter {
   bool placement_written_ = false;
   bool targets_written_ = false;
   bool keys_written_ = false;
-  bool lacks_feeds_;  ///< Their section is still to be written.
+  bool lacks_backups_;  ///< Their section is still to be written.
+  bool lacks_feeds_;
 };
 
 /// Begins an entry of group 0 that is no command, but has the records that a command of an old
@@ -66,6 +67,7 @@ class RegistryReader {
   static bool read_placement(ByteReader& in, RegistryView& view);
   static bool read_keys(ByteReader& in, RegistryView& view);
   static bool read_feeds(ByteReader& in, RegistryView& view);
+  static bool read_backups(ByteReader& in, RegistryView& view);
   static bool read_users(ByteReader& in, RegistryView& view);
   static bool read_targets(ByteReader& in, RegistryView& view);
 };

@@ -149,6 +149,10 @@ struct CommandFields {
   void operator()(PutFeed& c) { io(c.name, c.start, c.end, c.user, c.now_ms); }
   void operator()(DeleteFeed& c) { io(c.name); }
   void operator()(FeedPinned& c) { io(c.number); }
+  void operator()(ReportBackup& c) {
+    io(c.name, c.location, c.follower, c.replaces, c.restore_point_ms, c.max_age_seconds, c.now_ms);
+  }
+  void operator()(DeleteBackup& c) { io(c.name); }
   void operator()(CheckedCommand& c) {
     io(c.requester.user, c.requester.token_id, c.requester.fingerprint, c.requester.role,
        c.command);
@@ -174,6 +178,7 @@ constexpr Addition kAdditions[] = {
     {51, version_of(Feature::kZones)},             // SetNodeLabels.
     {52, version_of(Feature::kCheckedCallers)},    // CheckedCommand.
     {55, version_of(Feature::kPins)},              // FeedPinned.
+    {57, version_of(Feature::kBackups)},           // DeleteBackup.
 };
 static_assert(std::end(kAdditions)[-1].last_number == std::variant_size_v<CommandVariant>);
 
@@ -244,6 +249,10 @@ uint32_t version_needed(const RegistryCommand& command) {
     return version_of(Feature::kSafeReplacements);
   }
   if (concerns_automatic_boundaries(command)) return version_of(Feature::kTinyMerges);
+  if (const auto* user = std::get_if<PutUser>(&command);
+      user && auth::has_backup_role(user->grants)) {
+    return version_of(Feature::kBackups);
+  }
   const Addition* addition = kAdditions;
   while (addition->last_number < command.index() + 1) ++addition;
   return addition->version;

@@ -14,6 +14,7 @@
 #include "multiraft/status.h"
 #include "multiraft/types.h"
 #include "placement/rule.h"
+#include "registry/backup.h"
 #include "registry/feed.h"
 #include "registry/key_table.h"
 #include "registry/operation.h"
@@ -523,7 +524,7 @@ using CommandVariant =
                  ResumeMerge, KeepBorders, RecordComparison, RecordCopy, GiveUpNodes, FillGap,
                  PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, SetEtcdHost, RevokeKey,
                  ReinstateKey, SetNodeKey, UpdateRestore, SetNodeLabels, CheckedCommand, PutFeed,
-                 DeleteFeed, FeedPinned>;
+                 DeleteFeed, FeedPinned, ReportBackup, DeleteBackup>;
 
 /// Code that copies, moves, destroys or compares so large a variant takes seconds to compile. With
 /// this class only command.cc has such code.

@@ -46,6 +46,9 @@ void fields(Io& io, T& feed) {
 
 using FeedTable = std::vector<FeedRecord>;  ///< Sorted by name.
 
+bool is_feed_name(std::string_view name);
+/// What is_feed_name() requires, to complete "the name of a feed ...".
+std::string feed_name_rule();
 /// Null if there is no such feed.
 const FeedRecord* find_feed(const FeedTable& feeds, std::string_view name);
 /// Explains why no feed can have this name, span or user. Empty if one can.

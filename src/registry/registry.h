@@ -141,6 +141,11 @@ class Registry {
   RegistryOutcome run(const FeedPinned& command);
   RegistryOutcome store_feeds(FeedTable feeds);
 
+  // -- registry_backups.cc
+  RegistryOutcome run(const ReportBackup& command);
+  RegistryOutcome run(const DeleteBackup& command);
+  RegistryOutcome store_backups(BackupTable backups);
+
   // -- registry_stores.cc
   RegistryOutcome run(const ChangeStore& command);
   RegistryOutcome run(const SetEtcdHost& command);

@@ -13,6 +13,14 @@
 namespace multiraft::registry {
 namespace {
 
+size_t span_bytes_of(const FeedTable& feeds) {
+  size_t bytes = 0;
+  for (const FeedRecord& feed : feeds) bytes += feed.start.size() + feed.end.size();
+  return bytes;
+}
+
+}  // namespace
+
 bool is_feed_name(std::string_view name) {
   const auto is_alphanumeric = [](char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9');
@@ -24,13 +32,10 @@ bool is_feed_name(std::string_view name) {
          std::ranges::all_of(name, is_allowed);
 }
 
-size_t span_bytes_of(const FeedTable& feeds) {
-  size_t bytes = 0;
-  for (const FeedRecord& feed : feeds) bytes += feed.start.size() + feed.end.size();
-  return bytes;
+std::string feed_name_rule() {
+  return "must have 1 to " + std::to_string(kFeedNameBytesMax) +
+         " letters, digits, dots, underscores or hyphens, and begin with a letter or digit";
 }
-
-}  // namespace
 
 const FeedRecord* find_feed(const FeedTable& feeds, std::string_view name) {
   const auto found = std::ranges::lower_bound(feeds, name, std::less<>(), &FeedRecord::name);
@@ -38,10 +43,7 @@ const FeedRecord* find_feed(const FeedTable& feeds, std::string_view name) {
 }
 
 std::string fault_of(const FeedRecord& feed) {
-  if (!is_feed_name(feed.name)) {
-    return "the name of a feed must have 1 to " + std::to_string(kFeedNameBytesMax) +
-           " letters, digits, dots, underscores or hyphens, and begin with a letter or digit";
-  }
+  if (!is_feed_name(feed.name)) return "the name of a feed " + feed_name_rule();
   if (std::max(feed.start.size(), feed.end.size()) > limits::kKeyBytesMax) {
     return "the start and the end of a feed must each have at most " +
            std::to_string(limits::kKeyBytesMax) + " bytes";

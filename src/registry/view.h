@@ -13,6 +13,7 @@
 #include "auth/user_table.h"
 #include "multiraft/types.h"
 #include "placement/rule.h"
+#include "registry/backup.h"
 #include "registry/feed.h"
 #include "registry/former_ports.h"
 #include "registry/key_table.h"
@@ -37,9 +38,15 @@ class RegistryView {
   /// The version with which the cluster works; 0 while the registry is empty. It never decreases,
   /// and the programs of all registered nodes support it.
   uint32_t cluster_version() const { return cluster_version_; }
-  /// Increases with every command that changes something. It is the command's index in group 0's
-  /// log, plus the last version of an earlier, lost group 0.
+  /// Increases with every command that changes something other than backups(). It is the command's
+  /// index in group 0's log, plus the last version of an earlier, lost group 0.
   LogIndex version() const { return version_; }
+  /// True only if the views are equal apart from backups(). Takes constant time, and returns false
+  /// for equal views that were decoded separately.
+  bool equals_except_for_backups(const RegistryView& other) const {
+    // Two registries can reach the same version, but only copies of one share their list of nodes.
+    return version_ == other.version_ && nodes_ == other.nodes_;
+  }
 
   /// Like version(), but also above every version that a lost group 0 can have reached.
   uint64_t lasting_version() const { return lasting(version_.value); }
@@ -101,6 +108,8 @@ class RegistryView {
 
   /// Never null. Another object whenever it has changed.
   const std::shared_ptr<const FeedTable>& feeds() const { return feeds_; }
+  /// Never null.
+  const std::shared_ptr<const BackupTable>& backups() const { return backups_; }
 
   const OperationTable& operations() const { return operations_; }
   /// Replicas of deleted groups whose nodes have not confirmed their removal yet, by group.
@@ -196,6 +205,7 @@ class RegistryView {
   std::shared_ptr<const auth::UserTable> users_ = std::make_shared<const auth::UserTable>();
   std::shared_ptr<const KeyTable> keys_ = std::make_shared<const KeyTable>();
   std::shared_ptr<const FeedTable> feeds_ = std::make_shared<const FeedTable>();
+  std::shared_ptr<const BackupTable> backups_ = std::make_shared<const BackupTable>();
 
   OperationTable operations_;
   std::shared_ptr<const std::vector<RemainingReplica>> remaining_ =

@@ -137,6 +137,12 @@ void move_replica(Call& call);
 void merge_ranges(Call& call);
 void release_boundaries(Call& call);
 
+// -- The records of backups (backup_record_handlers.cc).
+void list_backup_records(Call& call);
+void show_backup_record(Call& call);
+void put_backup_record(Call& call);
+void delete_backup_record(Call& call);
+
 // -- The records of restores (restore_handlers.cc).
 void list_restores(Call& call);
 void update_restore(Call& call);

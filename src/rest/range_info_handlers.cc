@@ -240,7 +240,7 @@ void cut_ranges(Call& call) {
   const std::vector<service::KeyRange> all =
       call.context.service.ranges().list("", limits::kGroupsMax);
   if (!hold_ranges(*call.exchange, all, 16, /*has_changed=*/false)) return;
-  if (const auto refused = service::authorize(call.caller, auth::Role::kAdmin)) {
+  if (const auto refused = service::authorize(call.caller, auth::Role::kBackup)) {
     return send_error(*call.exchange, *refused);
   }
   cut_at_snapshot(call.context, call.caller, std::move(call.exchange), kCutPausesMax);

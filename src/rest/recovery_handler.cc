@@ -86,7 +86,7 @@ std::string take_backup_snapshot(const Call& call, service::KeptView& view) {
 /// deals with the request.
 bool is_keeper(const Call& call, const service::KeptView& view) {
   return view.node == call.context.service.node() &&
-         !service::authorize(call.caller, auth::Role::kAdmin);
+         !service::authorize(call.caller, auth::Role::kBackup);
 }
 
 /// Returns what is wrong, or nothing.

@@ -1,5 +1,6 @@
 // Requests about the state of the cluster: health, events, and metrics of each group.
 
+#include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
@@ -65,6 +66,16 @@ class EventStream final : public http::BodyStream {
   const std::unique_ptr<service::EventWatch> watch_;
 };
 
+/// Null if no backup has a restore point.
+json::value newest_backup_json(const std::vector<service::BackupHealth>& backups) {
+  const auto newest = std::ranges::max_element(
+      backups, {}, [](const service::BackupHealth& each) { return each.record.restore_point_ms; });
+  if (newest == backups.end() || !newest->age_seconds) return nullptr;
+  return json::object{{"name", newest->record.name},
+                      {"restore_point", api::time_text(newest->record.restore_point_ms)},
+                      {"age_seconds", *newest->age_seconds}};
+}
+
 std::string health_text(const service::Health& health) {
   json::array reasons;
   json::array problems;
@@ -92,6 +103,7 @@ std::string health_text(const service::Health& health) {
       {"zone_failure_tolerance", health.zone_failure_tolerance},
       {"zones", std::move(zones)},
       {"unused_without_quorum", std::move(unused)},
+      {"backup", newest_backup_json(health.backups)},
       {"reasons", std::move(reasons)},
       {"problems", std::move(problems)},
       {"groups",

@@ -9,6 +9,7 @@
 #include "etcd/store/stores.h"
 #include "nodes/gossip/agent.h"
 #include "rest/operation_text.h"
+#include "server/backup_metrics.h"
 #include "server/history_metrics.h"
 #include "server/logging.h"
 #include "server/metric_families.h"
@@ -461,6 +462,7 @@ std::string render_metrics(node::KvNode& kv_node, const host::HostStats& host,
   const service::Health health = kv_node.health();
   add_health(health, families);
   add_history(kv, health, families);
+  add_backups(health, families);
   add_groups(host, families);
   add_disk(host, families);
   add_log(host.log, families);

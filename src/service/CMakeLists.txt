@@ -12,7 +12,7 @@ mr_module(service
           node_service.cc node_set_aside.cc node_watches.cc range_hints.cc redirect_order.cc
           registry_ranges.cc health/procedure_problems.cc health/group_census.cc
           health/health_monitor.cc health/names.cc health/node_problems.cc health/stop_check.cc
-          health/zones.cc health/zone_census.cc health/feed_health.cc
+          health/zones.cc health/zone_census.cc health/feed_health.cc health/backup_health.cc
           watch/change_history.cc watch/watch.cc watch/watch_feed.cc watch/audience.cc
           watch/lineage_reader.cc
           watch/contact_probe.cc authorization.cc store_roles.cc admitted_write.cc restore_gate.cc

@@ -63,11 +63,12 @@ using registry::status_of;
 using registry::StoreChange;
 using registry::StoreRecord;
 
-using Change = std::variant<CreateGroups, DeleteGroup, ChangeMembers, RemoveNode, DrainNode,
-                            CancelOperation, PutRule, DeleteRule, PausePlacement, MoveReplica,
-                            MergeRanges, KeepBorders, PutUser, DeleteUser, AddToken, RevokeToken,
-                            ChangeStore, RevokeKey, ReinstateKey, registry::UpdateRestore,
-                            registry::PutFeed, registry::DeleteFeed, registry::FeedPinned>;
+using Change =
+    std::variant<CreateGroups, DeleteGroup, ChangeMembers, RemoveNode, DrainNode, CancelOperation,
+                 PutRule, DeleteRule, PausePlacement, MoveReplica, MergeRanges, KeepBorders,
+                 PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, RevokeKey, ReinstateKey,
+                 registry::UpdateRestore, registry::PutFeed, registry::DeleteFeed,
+                 registry::FeedPinned, registry::ReportBackup, registry::DeleteBackup>;
 
 using Users = std::shared_ptr<const auth::UserTable>;
 using CertificateKeys = std::shared_ptr<const KeyTable>;
@@ -159,6 +160,10 @@ class Administration {
   virtual std::shared_ptr<const registry::FeedTable> known_feeds() const = 0;
   /// The feeds, as up to date as list_operations(). It waits for no other group.
   virtual void list_feeds(Callback<void(FeedList)> done) = 0;
+
+  /// The records of backups, by name. Followers decide by them which one is active, so this fails
+  /// unless the read is linearizable. kUnsupported below Feature::kBackups.
+  virtual void list_backups(Callback<void(Reply<std::vector<BackupHealth>>)> done) = 0;
 
   /// What placement does and why, also with `range` unless that is 0.
   virtual void explain_placement(GroupId range, Callback<void(Reply<PlacementStatus>)> done) = 0;

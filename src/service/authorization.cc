@@ -97,6 +97,14 @@ Refusal authorize_command(const Caller& caller, GroupId group, std::string_view 
   return authorize(caller, auth::Role::kAdmin);
 }
 
+bool is_backup_user(const Caller& caller) {
+  return caller.user && !auth::missing_role(caller.user->grants, {auth::Role::kBackup});
+}
+
+auth::Role role_for_feed(const Caller& caller, std::string_view name, auth::Role usual) {
+  return name.starts_with("backup-") && is_backup_user(caller) ? auth::Role::kBackup : usual;
+}
+
 uint64_t snapshot_owner_of(const Caller& caller) {
   return caller.user && is_restricted(caller) ? kv::crc64(caller.user->name) | 1 : 0;
 }

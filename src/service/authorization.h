@@ -32,6 +32,12 @@ Refusal authorize(const Caller& caller, GroupId group, const kv::Transaction& tr
 /// Commands other than puts, deletes and transactions demand an admin.
 Refusal authorize_command(const Caller& caller, GroupId group, std::string_view command);
 
+/// True if the caller's user has the role `backup` or `admin`, even if the request is authorized.
+bool is_backup_user(const Caller& caller);
+/// The role with which the caller may use a feed: `usual`, or `backup` if the caller has that role
+/// and the name begins with "backup-".
+auth::Role role_for_feed(const Caller& caller, std::string_view name, auth::Role usual);
+
 /// The kv::Pin::owner of the snapshots that this caller creates; 0 for an administrator.
 uint64_t snapshot_owner_of(const Caller& caller);
 

@@ -9,6 +9,7 @@
 #include "service/authorization.h"
 #include "service/forgotten_stores.h"
 #include "service/group_metrics.h"
+#include "service/health/backup_health.h"
 #include "service/health/feed_health.h"
 #include "service/health/stop_check.h"
 #include "service/node_service.h"
@@ -42,12 +43,34 @@ bool is_one_of(const Change& change) {
 }
 
 /// A new kind of change needs an admin until it is listed here.
-auth::Role role_for(const Change& change) {
+auth::Role role_for(const Caller& caller, const Change& change) {
+  if (is_one_of<registry::ReportBackup, registry::DeleteBackup>(change)) return auth::Role::kBackup;
+  if (const auto* feed = std::get_if<registry::PutFeed>(&change)) {
+    return role_for_feed(caller, feed->name, auth::Role::kOperator);
+  }
+  if (const auto* feed = std::get_if<registry::DeleteFeed>(&change)) {
+    return role_for_feed(caller, feed->name, auth::Role::kOperator);
+  }
   const bool is_for_operators =
       is_one_of<ChangeStore, CreateGroups, ChangeMembers, RemoveNode, DrainNode, CancelOperation,
-                PutRule, DeleteRule, PausePlacement, MoveReplica, MergeRanges, KeepBorders,
-                registry::PutFeed, registry::DeleteFeed>(change);
+                PutRule, DeleteRule, PausePlacement, MoveReplica, MergeRanges, KeepBorders>(change);
   return is_for_operators ? auth::Role::kOperator : auth::Role::kAdmin;
+}
+
+bool needs_backups_feature(const Change& change) {
+  if (const auto* user = std::get_if<PutUser>(&change)) return auth::has_backup_role(user->grants);
+  return is_one_of<registry::ReportBackup, registry::DeleteBackup>(change);
+}
+
+Refusal backups_upgrade_error(const registry::RegistryView& view) {
+  if (view.empty()) {
+    return Error{StatusCode::kUnavailable, "this node does not know the registry yet"};
+  }
+  if (has_feature(view.cluster_version(), Feature::kBackups)) return std::nullopt;
+  return Error{StatusCode::kUnsupported,
+               "records of backups and the role backup need cluster version " +
+                   std::to_string(version_of(Feature::kBackups)) + ", and the cluster is at " +
+                   std::to_string(view.cluster_version()) + ": upgrade all nodes first"};
 }
 
 std::string_view not_found_reason(const Change& change) {
@@ -57,6 +80,7 @@ std::string_view not_found_reason(const Change& change) {
   if (is_one_of<CancelOperation>(change)) return "no_such_operation";
   if (is_one_of<DeleteRule>(change)) return "no_such_rule";
   if (is_one_of<registry::DeleteFeed, registry::FeedPinned>(change)) return "no_such_feed";
+  if (is_one_of<registry::DeleteBackup>(change)) return "no_such_backup";
   return is_one_of<RemoveNode, DrainNode>(change) ? "no_such_node" : "";
 }
 
@@ -98,9 +122,13 @@ Error NodeAdministration::to_error(const cluster::ChangeResult& result, GroupId 
 
 void NodeAdministration::change(const Caller& caller, Change change, const ChangeOptions& given,
                                 Callback<void(Reply<ChangeAnswer>)> done) {
-  if (Refusal refused = authorize(caller, role_for(change))) return done({*refused});
+  const auth::Role role = role_for(caller, change);
+  if (Refusal refused = authorize(caller, role)) return done({*refused});
+  if (needs_backups_feature(change)) {
+    if (Refusal no = backups_upgrade_error(*context_.controller->view())) return done({*no});
+  }
   ChangeOptions options = given;
-  options.requester = requester_of(caller);
+  options.requester = requester_of(caller, role);
   const bool is_admin = !authorize(caller, auth::Role::kAdmin);
   if (is_admin || !concerns_stores(change)) {
     return change_authorized(caller, std::move(change), options, std::move(done));
@@ -143,7 +171,7 @@ void NodeAdministration::change_authorized(const Caller& caller, Change change,
     }
     done({answer_of(std::move(result))});
   };
-  if (is_one_of<ChangeStore, registry::UpdateRestore>(change)) {
+  if (is_one_of<ChangeStore, registry::UpdateRestore, registry::DeleteBackup>(change)) {
     // The caller relies on the new record, which the registry here may not have yet.
     answer = [this, then = std::move(answer)](cluster::ChangeResult result) mutable {
       refresh_registry([then = std::move(then), result = std::move(result)]() mutable {
@@ -230,6 +258,22 @@ void NodeAdministration::list_feeds(Callback<void(FeedList)> done) {
     const auto view = context_.controller->view();
     done({view->feeds(), assess_feeds(*view, *context_.reports)});
   });
+}
+
+void NodeAdministration::list_backups(Callback<void(Reply<std::vector<BackupHealth>>)> done) {
+  auto list = [this, done = std::move(done)](const Status& read) mutable {
+    if (!read) {
+      return done({Error{StatusCode::kUnavailable,
+                         "this node cannot read the registry (group 0); see multiraftctl health"}});
+    }
+    const auto view = context_.controller->view();
+    if (Refusal refused = backups_upgrade_error(*view)) return done({*refused});
+    done({assess_backups(*view->backups(), unix_ms())});
+  };
+  if (context_.registry_silence_ns() > 0) return list({StatusCode::kUnavailable, "no leader"});
+  context_.host->read(registry::kRegistryGroup, host::ReadMode::kLinearizable,
+                      [then = env::posted_to(executor_, std::move(list))](
+                          const host::ReadPermit& permit) mutable { then(permit.status); });
 }
 
 void NodeAdministration::list_operations(OperationId from, size_t limit,

@@ -81,14 +81,14 @@ Error NodeAdministration::view_missing(GroupId group, NodeId keeper) const {
 
 std::optional<Error> NodeAdministration::renew_cut(const Caller& caller, GroupId group,
                                                    KeptView view) {
-  if (Refusal refused = authorize(caller, auth::Role::kAdmin)) return refused;
+  if (Refusal refused = authorize(caller, auth::Role::kBackup)) return refused;
   if (view.node == context_.node && context_.kept_views->renew(group, view.number)) return {};
   return view_missing(group, view.node);
 }
 
 void NodeAdministration::backup(const Caller& caller, GroupId group, KeptView view, Task wake,
                                 Callback<void(Reply<BackupAnswer>)> done) {
-  if (Refusal refused = authorize(caller, auth::Role::kAdmin)) return done({*refused});
+  if (Refusal refused = authorize(caller, auth::Role::kBackup)) return done({*refused});
   if (view.snapshot != 0 && !is_range_group(group)) {
     return done(
         {Error{StatusCode::kInvalidArgument, "a snapshot contains only ranges: save group " +

@@ -67,6 +67,7 @@ HealthFacts NodeServiceContext::health_facts() const {
   HealthFacts facts{node, now, view, *reports,
                     list_known_nodes(*view, host->transport().nodes(), node, now)};
   facts.registry_has_leader = registry_silence_ns() == 0;
+  facts.unix_ms = static_cast<uint64_t>(clock->wall_ns() / env::kMillisecond);
   facts.placement_problems = controller->placement_stats().problems;
   if (security_problems) facts.security_problems = security_problems();
   return facts;

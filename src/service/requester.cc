@@ -4,7 +4,7 @@
 
 namespace multiraft::service {
 
-std::optional<registry::Requester> requester_of(const Caller& caller) {
+std::optional<registry::Requester> requester_of(const Caller& caller, auth::Role role) {
   if (!caller.credential) return std::nullopt;
   registry::Requester requester;
   requester.fingerprint = caller.credential->fingerprint;
@@ -14,7 +14,7 @@ std::optional<registry::Requester> requester_of(const Caller& caller) {
     // Some changes need an admin only for their effects. Any check on this node may have relied on
     // the highest role that it knows for the user, so the user must still have that one.
     const bool is_admin = !authorize_user(caller.user.get(), {auth::Role::kAdmin});
-    requester.role = is_admin ? auth::Role::kAdmin : auth::Role::kOperator;
+    requester.role = is_admin ? auth::Role::kAdmin : role;
   }
   if (requester.user.empty() && requester.fingerprint.empty()) return std::nullopt;
   return requester;

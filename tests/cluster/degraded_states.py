@@ -391,6 +391,13 @@ def feed_lost(site: Site) -> None:
     fill_feed(site, 8)
 
 
+@state()
+def backup_stale(site: Site) -> None:
+    site.start()
+    report = {"restore_point": "2020-01-01T00:00:00Z", "max_age": 60}
+    assert site.first.ask("PUT", "/v1/backups/save", report).status == 200
+
+
 def start_in_zones(site: Site, *flags_of_fourth: str) -> None:
     for node, zone in zip(site.cluster, "abc"):
         node.flags.append(f"-labels=zone={zone}")

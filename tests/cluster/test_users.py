@@ -17,7 +17,8 @@ import pytest
 from clock import SLOWDOWN
 from harness import BIN, STEADY, eventually
 
-ROLES = ["reader", "writer", "monitor", "operator", "admin"]
+ROLES = ["reader", "writer", "monitor", "operator", "backup", "admin"]
+FEED = "/v1/feeds/{feed}"
 SPACES = {"7": "/v1/groups/7", "sharded": "/v1"}
 WRONG = {"Authorization": "Bearer mrt_" + "0" * 64}
 NOBODY = {"Authorization": None}
@@ -90,21 +91,23 @@ def roles_for(method, path):
     """Who may use a route, according to the manual. None: it needs no credentials."""
     if path in ("/", "/livez", "/readyz") or path.startswith("/console"):
         return None
-    if (method, path) in [("PUT", "/v1/feeds/{feed}"), ("DELETE", "/v1/feeds/{feed}")]:
-        return ["operator", "admin"]
+    if (method, path) in [("PUT", FEED), ("DELETE", FEED)]:
+        return ["operator", "admin"]  # For the feeds of backups, see test_backup_records.py.
+    if re.search(r"/(backup|renew|cut)$", path) or ("/backups/" in path and method != "GET"):
+        return ["backup", "admin"]
     # Snapshots and feeds have owners, which test_keyspace_snapshots.py and test_feeds.py check.
     if path == "/v1/auth/whoami" or path.startswith(("/v1/snapshots/", "/v1/feeds")):
         return ["nothing", *ROLES]
-    if re.search(r"^/v1/(auth|unsafe)/|/(backup|renew|load|cut)$|/set-aside", path):
+    if re.search(r"^/v1/(auth|unsafe)/|/load$|/set-aside", path):
         return ["admin"]
     if (method, path) in [("DELETE", "/v1/groups/{group}"), ("POST", "/v1/restores")]:
         return ["admin"]
     if re.search(r"/(txn|batch|snapshots|watch)$", path):
-        return ["reader", "writer", "admin"]
+        return ["reader", "writer", "backup", "admin"]
     if re.search(r"/(kv|\{key\})$|^/\{group\}$", path):
-        return ["reader", "writer", "admin"] if method == "GET" else ["writer", "admin"]
+        return ["reader", "writer", "backup", "admin"] if method == "GET" else ["writer", "admin"]
     if method == "GET" or path == "/v1/ranges/lookup":
-        return ["monitor", "operator", "admin"]
+        return ["monitor", "operator", "backup", "admin"]
     return ["operator", "admin"]
 
 
@@ -123,7 +126,9 @@ def test_every_route_needs_its_role(secure):
             body = None if method in ("GET", "DELETE") else b"{"
             allowed = roles_for(method, path)
             for sender, headers in [("none", {}), ("wrong", WRONG), *senders.items()]:
-                answer = http_client.exchange(connection, method, target, body, headers)
+                # For this role, the name of a feed is checked after the body has been parsed.
+                sent = b"{}" if (sender, method, path) == ("backup", "PUT", FEED) else body
+                answer = http_client.exchange(connection, method, target, sent, headers)
                 case = (method, path, sender, answer)
                 if allowed is None or sender in allowed:
                     assert answer.status not in (401, 403), case

@@ -1,4 +1,4 @@
-"""Snapshots, feeds and checkpoints wait for the cluster version, and then cover the old data."""
+"""Snapshots, feeds, checkpoints and records of backups wait for the cluster version."""
 
 from bank import Bank
 from contents import SHARDED, compare_replicas, get_json, read_items
@@ -18,6 +18,11 @@ REQUESTS = [
     ("DELETE", "/v1/feeds/early", None),
     ("GET", "/v1/watch?prefix=bank/&checkpoint=1s", None),
     ("POST", "/v1/watch?prefix=bank/&checkpoint=1s", {}),
+    ("GET", "/v1/backups", None),
+    ("GET", "/v1/backups/early", None),
+    ("PUT", "/v1/backups/early", {}),
+    ("DELETE", "/v1/backups/early", None),
+    ("PUT", "/v1/auth/users/saver", {"grants": [{"role": "backup"}]}),
 ]
 
 pytestmark = needs_old_release
@@ -71,6 +76,7 @@ def test_SnapshotsAndFeeds_AreRefusedUntilARollingUpgradeHasEnded(cluster):
         for node in nodes:
             eventually(lambda: cluster_version_of(node) >= PINS_VERSION, "the new version")
 
+        assert nodes[0].ask("PUT", "/v1/backups/early", {}).status == 200
         consumer = BankConsumer(nodes)
         try:
             for node in nodes:

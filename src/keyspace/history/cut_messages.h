@@ -14,7 +14,7 @@ namespace multiraft::keyspace {
 
 /// The first byte of a request.
 inline constexpr uint8_t kCutOperation = 29;
-/// The longest hold, which only an administrator gets.
+/// The longest hold, which only the roles `admin` and `backup` get.
 inline constexpr int64_t kHoldNsMax = 2 * env::kSecond;
 
 SharedBytes encode_cut_request(const service::CutRequest& request);

@@ -32,8 +32,13 @@ FeedStatus feed_status_of(const registry::FeedRecord& feed, const service::FeedH
   return {definition_of(feed), health.is_lost, health.history_bytes, health.lag_seconds};
 }
 
-service::Refusal check_feed_operator(const RangeCaller& ranges, const Caller& caller) {
-  const service::Refusal refused = service::authorize(caller, auth::Role::kOperator);
+service::Refusal check_feed_operator(const RangeCaller& ranges, const Caller& caller,
+                                     std::string_view name) {
+  service::Refusal refused =
+      service::authorize(caller, service::role_for_feed(caller, name, auth::Role::kOperator));
+  if (refused && service::is_backup_user(caller)) {
+    refused->detail = "the name of the feed does not begin with \"backup-\", so " + refused->detail;
+  }
   return refused ? refused : pins_upgrade_error(ranges.peers);
 }
 
@@ -41,7 +46,8 @@ service::Refusal check_feed_operator(const RangeCaller& ranges, const Caller& ca
 service::Refusal authorize_for_feed(const Caller& caller, const registry::FeedRecord& feed,
                                     auth::Role role) {
   if (caller.user && caller.user->name == feed.user) return std::nullopt;
-  service::Refusal refused = service::authorize(caller, role);
+  service::Refusal refused =
+      service::authorize(caller, service::role_for_feed(caller, feed.name, role));
   if (refused && caller.user) refused->detail = "the feed has another user, so " + refused->detail;
   return refused;
 }
@@ -128,7 +134,9 @@ bool is_position_of(const registry::FeedRecord& feed, const WatchPosition& posit
 
 // The record comes before the pins, because leaders drop the pins of a number without a record.
 void Feeds::create(const Caller& caller, FeedDefinition definition, Router::Done<FeedStatus> done) {
-  if (service::Refusal refused = check_feed_operator(ranges_, caller)) return done({{*refused}});
+  if (service::Refusal refused = check_feed_operator(ranges_, caller, definition.name)) {
+    return done({{*refused}});
+  }
   registry::FeedRecord wanted{std::move(definition.name), 0, std::move(definition.start),
                               std::move(definition.end), std::move(definition.user)};
   if (std::string fault = registry::fault_of(wanted); !fault.empty()) {
@@ -155,7 +163,9 @@ void Feeds::create(const Caller& caller, FeedDefinition definition, Router::Done
 // The leaders drop the pins when they find the record gone (upkeep/pins). So a deletion does not
 // wait for any range, and cannot be left half done.
 void Feeds::remove(const Caller& caller, std::string name, Router::Done<service::Done> done) {
-  if (service::Refusal refused = check_feed_operator(ranges_, caller)) return done({{*refused}});
+  if (service::Refusal refused = check_feed_operator(ranges_, caller, name)) {
+    return done({{*refused}});
+  }
   name.resize(std::min(name.size(), registry::kFeedNameBytesMax + 1));
   service::Administration& administration = ranges_.service.administration();
   administration.change(

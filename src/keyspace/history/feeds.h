@@ -3,7 +3,8 @@
 // acknowledged them (history/README.md). A feed is read by a watch with checkpoints.
 //
 // Each Router has one Feeds, with the router's rules for threads, callbacks and callers. Below
-// Feature::kPins, the list is empty and the other calls fail with kUnsupported.
+// Feature::kPins, the list is empty and the other calls fail with kUnsupported. The role `backup`
+// allows every call for the feeds whose names begin with "backup-".
 
 #include <cstdint>
 #include <string>

@@ -76,7 +76,7 @@ class SnapshotMaker : public std::enable_shared_from_this<SnapshotMaker> {
         done_(std::move(done)),
         retry_(ranges_.retry_for(caller.account)),
         plan_(std::make_shared<CutPlan>(CutPlan{snapshot_.id.start, snapshot_.id.end})) {
-    if (snapshot_.id.owner == 0) plan_->hold_ns_max = kHoldNsMax;
+    if (snapshot_.id.owner == 0 || service::is_backup_user(caller)) plan_->hold_ns_max = kHoldNsMax;
   }
 
   /// For a snapshot that has waited for its turn.

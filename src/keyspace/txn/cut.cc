@@ -156,7 +156,7 @@ class CutRound : public std::enable_shared_from_this<CutRound> {
 }  // namespace
 
 void Router::cut(const Caller& caller, Done<std::vector<kv::RangeCut>> done) {
-  if (auto refused = service::authorize(caller, auth::Role::kAdmin)) return done({{*refused}});
+  if (auto refused = service::authorize(caller, auth::Role::kBackup)) return done({{*refused}});
   if (!can_coordinate()) {
     return done({{service::Error{StatusCode::kUnsupported,
                                  "a cut needs cluster version " +

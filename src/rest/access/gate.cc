@@ -30,11 +30,19 @@ std::optional<auth::Role> role_for(Access access) {
     case Access::kMonitor:
       return auth::Role::kMonitor;
     case Access::kOperator:
+    case Access::kFeedOperator:
       return auth::Role::kOperator;
+    case Access::kBackup:
+      return auth::Role::kBackup;
     case Access::kAdmin:
       break;
   }
   return auth::Role::kAdmin;
+}
+
+bool is_open_to_backup_user(Access access, const auth::User* user) {
+  return (access == Access::kMonitor || access == Access::kFeedOperator) && user != nullptr &&
+         auth::has_backup_role(user->grants);
 }
 
 bool may_be_stream(Body body) {
@@ -68,6 +76,7 @@ Identity Gate::judge(const RouteMatch& path, const http::RequestHead& head,
   Identity identity = authenticator_.identify({peer, head.authorization, head.on_behalf_of});
   const std::optional<auth::Role> role = role_for(access);
   if (identity.problem || identity.is_unrestricted || !role) return identity;
+  if (is_open_to_backup_user(access, identity.user.get())) return identity;
   const auth::Demand demand{*role, path.has_group ? path.group : kFirstRangeGroup};
   if (service::Refusal refusal = service::authorize_user(identity.user.get(), demand)) {
     identity.problem = api::forbidden(std::move(refusal->detail));
@@ -83,7 +92,7 @@ std::optional<api::Problem> Gate::admit(http::Exchange& exchange, const RouteMat
   state.user = std::move(identity.user);
   state.is_unrestricted = identity.is_unrestricted;
   state.token_id = identity.token_id;
-  if (path.route->access == Access::kOperator || path.route->access == Access::kAdmin) {
+  if (is_privileged(path.route->access)) {
     state.credential =
         std::make_shared<Credential>(Credential{identity.token_id, peer.fingerprint});
   }

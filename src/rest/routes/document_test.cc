@@ -98,8 +98,7 @@ TEST(Operations, ThatMayChangeSomething_NeedARoleThatMay) {
     if (route.only_reads()) continue;
     // The router checks that the user owns the snapshot or the feed.
     if (route.family.counted_as == RouteClass::kHistory) continue;
-    EXPECT_THAT(route.access, testing::AnyOf(Access::kWriter, Access::kOperator, Access::kAdmin))
-        << route.path;
+    EXPECT_TRUE(route.access == Access::kWriter || is_privileged(route.access)) << route.path;
   }
 }
 

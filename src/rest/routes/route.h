@@ -22,14 +22,22 @@ struct Context;
 /// The role that a request needs on a secure node (access/gate.h). For a reader or writer, the
 /// service or the router then checks each key.
 enum class Access : uint8_t {
-  kAnyone,    ///< Credentials are not looked at.
-  kUser,      ///< Any valid credentials.
-  kReader,    ///< Reads and watches keys.
-  kWriter,    ///< May change keys.
-  kMonitor,   ///< Sees the state of the cluster, but no values.
-  kOperator,  ///< Changes members, leaders, ranges and rules; creates groups.
-  kAdmin,     ///< Deletes groups, copies whole groups in and out, forces a recovery.
+  kAnyone,        ///< Credentials are not looked at.
+  kUser,          ///< Any valid credentials.
+  kReader,        ///< Reads and watches keys.
+  kWriter,        ///< May change keys.
+  kMonitor,       ///< Sees the state of the cluster, but no values. The role `backup` passes too.
+  kOperator,      ///< Changes members, leaders, ranges and rules; creates groups.
+  kAdmin,         ///< Deletes groups, loads backups, forces a recovery.
+  kBackup,        ///< Copies whole groups out, and reports backups.
+  kFeedOperator,  ///< An operator, or the role `backup`, for which the router checks the name.
 };
+
+/// True for requests that may change the registry, or that copy whole groups.
+constexpr bool is_privileged(Access access) {
+  return access == Access::kOperator || access == Access::kAdmin || access == Access::kBackup ||
+         access == Access::kFeedOperator;
+}
 
 /// The kind of a body, which gives its media type and, for a request, its size limit.
 enum class Body : uint8_t {

@@ -41,6 +41,8 @@ std::string text_of(const registry::UpdateRestore& c) { return "restore " + std:
 std::string text_of(const registry::PutFeed& c) { return "put feed " + c.name; }
 std::string text_of(const registry::DeleteFeed& c) { return "delete feed " + c.name; }
 std::string text_of(const registry::FeedPinned& c) { return "pinned " + std::to_string(c.number); }
+std::string text_of(const registry::ReportBackup& c) { return "report backup " + c.name; }
+std::string text_of(const registry::DeleteBackup& c) { return "delete backup " + c.name; }
 std::string text_of(const service::PutRule& c) { return "put rule " + c.rule.id; }
 std::string text_of(const service::DeleteRule& c) { return "delete rule " + c.id; }
 std::string text_of(const service::PausePlacement& c) { return c.paused ? "pause" : "resume"; }
@@ -102,6 +104,12 @@ void FakeAdministration::operation(service::OperationId id, int64_t wait_ns,
   }
   answer("operation " + to_string(id) + " wait " + std::to_string(wait_ns / env::kSecond),
          std::move(done), std::move(page));
+}
+
+void FakeAdministration::list_backups(
+    Callback<void(service::Reply<std::vector<service::BackupHealth>>)> done) {
+  std::vector<service::BackupHealth> backups = {{{"nightly", "/backups", "", 1, 2'000, 1'000}, 7}};
+  answer("backups", std::move(done), std::move(backups));
 }
 
 void FakeAdministration::health(Callback<void(const service::Health&)> done) {

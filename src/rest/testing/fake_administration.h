@@ -36,6 +36,9 @@ class FakeAdministration final : public service::Administration {
     return service::FeedList().feeds;
   }
   void list_feeds(Callback<void(service::FeedList)> done) override { done({}); }
+  /// Has one record, "nightly".
+  void list_backups(
+      Callback<void(service::Reply<std::vector<service::BackupHealth>>)> done) override;
   void list_rules(Callback<void(std::shared_ptr<const placement::RuleSet>)> done) override {
     done(std::make_shared<placement::RuleSet>());
   }

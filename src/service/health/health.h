@@ -3,11 +3,13 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "multiraft/types.h"
+#include "registry/backup.h"
 #include "service/health/problem.h"
 
 namespace multiraft::service {
@@ -34,6 +36,12 @@ struct FeedHealth {
   bool is_unfinished = false;  ///< Its creation has not pinned all ranges.
 };
 
+struct BackupHealth {
+  registry::BackupRecord record;
+  std::optional<uint64_t> age_seconds = {};  ///< Of its restore point, if it has one.
+  bool is_stale = false;
+};
+
 struct Health {
   std::vector<Problem> problems;  ///< Causes come before their effects.
   /// How many more nodes may fail, whichever they are, before some group stops accepting writes.
@@ -47,7 +55,8 @@ struct Health {
   uint64_t not_compared = 0;      ///< Groups that are still to be compared after an upgrade.
   /// Group 1, if it is unused and has no quorum. Backups and restores do without it.
   std::vector<GroupId> unused_without_quorum;
-  std::vector<FeedHealth> feeds;  ///< Sorted by name.
+  std::vector<FeedHealth> feeds;      ///< Sorted by name.
+  std::vector<BackupHealth> backups;  ///< Sorted by name.
   // -- Nodes.
   uint64_t live = 0;
   uint64_t suspect = 0;

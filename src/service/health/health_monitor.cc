@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "service/health/backup_health.h"
 #include "service/health/feed_health.h"
 #include "service/health/group_census.h"
 #include "service/health/names.h"
@@ -68,8 +69,8 @@ std::shared_ptr<const HealthMonitor::Snapshot> HealthMonitor::census(
     const MutexLock lock(mutex_);
     last = last_;
   }
-  if (last && last->view == next->view && last->conditions == next->conditions &&
-      last->zones == next->zones) {
+  if (last && last->view->equals_except_for_backups(*next->view) &&
+      last->conditions == next->conditions && last->zones == next->zones) {
     return last;
   }
   // The lock is not held here, so that a worker never waits for a thread of the pool.
@@ -103,6 +104,8 @@ Health HealthMonitor::assess(const HealthFacts& facts) {
   add_procedure_problems(*facts.view, facts.reports, health.problems);
   health.feeds = assess_feeds(*facts.view, facts.reports);
   add_feed_problems(health.feeds, health.problems);
+  health.backups = assess_backups(*facts.view->backups(), facts.unix_ms);
+  add_backup_problems(health.backups, health.problems);
   std::ranges::stable_sort(health.problems, {}, [](const Problem& p) { return p.code.rank(); });
   return health;
 }

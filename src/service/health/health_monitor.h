@@ -24,6 +24,7 @@ struct HealthFacts {
   bool registry_has_leader = true;
   std::vector<std::string> placement_problems = {};  ///< Such as rules that cannot be met.
   std::vector<std::string> security_problems = {};   ///< Of this node.
+  uint64_t unix_ms = 0;
 
   /// The result refers to this object.
   cluster::ReplicationView replication() const;

@@ -47,7 +47,9 @@ class HealthTest : public ::testing::Test {
       auto sent = std::make_shared<const nodes::ReplicationReport>(replication_[node]);
       reports_.put(NodeId(node), {report, 0, report.replication_revision ? sent : nullptr});
     }
-    return {NodeId(3), now_, apply_.registry.share(), reports_, nodes_};
+    HealthFacts known{NodeId(3), now_, apply_.registry.share(), reports_, nodes_};
+    known.unix_ms = unix_ms_;
+    return known;
   }
   Health assess() { return monitor_.assess(facts()); }
   std::vector<std::string> reasons() {
@@ -67,6 +69,7 @@ class HealthTest : public ::testing::Test {
   std::map<uint64_t, nodes::ReplicationReport> replication_;
   nodes::ReportTable reports_;
   env::MonotonicTime now_;
+  uint64_t unix_ms_ = 0;
   HealthMonitor monitor_;
 };
 
@@ -101,6 +104,20 @@ TEST_F(HealthTest, LostFeed_IsReportedUntilItIsPinnedAgain_EvenByAnOldReport) {
   EXPECT_EQ(assess().status(), "degraded");
   EXPECT_THAT(reasons(), ElementsAre(HasSubstr("get 410: billing")));
   apply_(pinned);
+  EXPECT_THAT(reasons(), IsEmpty());
+}
+
+TEST_F(HealthTest, Backup_IsStaleByItsReports_AndThenByItsRestorePoint) {
+  apply_(registry::ReportBackup{.name = "b", .max_age_seconds = 10, .now_ms = 5'000});
+  EXPECT_THAT(reasons(), IsEmpty()) << "the clock of this node is behind";
+  unix_ms_ = 15'999;
+  EXPECT_THAT(reasons(), IsEmpty());
+  unix_ms_ = 16'000;
+  EXPECT_THAT(reasons(), ElementsAre(HasSubstr("b (no restore point yet)")));
+  apply_(registry::ReportBackup{.name = "b", .restore_point_ms = 4'000, .now_ms = unix_ms_});
+  EXPECT_THAT(reasons(), ElementsAre(HasSubstr("b (older than 10 s)")));
+  EXPECT_EQ(assess().backups.at(0).age_seconds, 12u);
+  apply_(registry::ReportBackup{.name = "b", .max_age_seconds = 0, .now_ms = unix_ms_});
   EXPECT_THAT(reasons(), IsEmpty());
 }
 

@@ -10,18 +10,24 @@ namespace multiraft::service {
 /// Health lists problems in this order, so a cause must come before its effects. Users match on
 /// these names, which therefore never change. docs/operate/health.md explains each of them.
 inline constexpr std::string_view kProblemCodes[] = {
-    "nodes_too_old",     "nodes_dead",        "nodes_unreachable",
-    "disk_stalled",      "engine_stalled",    "worker_stalled",
-    "disk_low",          "replicas_stopped",  "restore_incomplete",
-    "no_ready_node",     "no_quorum",         "registry_unavailable",
-    "no_leader",         "keyspace_gaps",     "replicas_differ",
-    "replicas_behind",   "copies_missing",    "replication_unknown",
-    "rules_unmet",       "zone_unknown",      "zone_majority",
-    "zones_drained",     "zone_confined",     "copies_set_aside",
-    "old_locks",         "feed_lost",         "feed_lagging",
-    "clock_offset",      "store_port_failed", "store_full",
-    "store_unreachable", "store_restoring",   "store_connections_refused",
-    "security",          "nodes_drained",
+    "nodes_too_old",      "nodes_dead",
+    "nodes_unreachable",  "disk_stalled",
+    "engine_stalled",     "worker_stalled",
+    "disk_low",           "replicas_stopped",
+    "restore_incomplete", "no_ready_node",
+    "no_quorum",          "registry_unavailable",
+    "no_leader",          "keyspace_gaps",
+    "replicas_differ",    "replicas_behind",
+    "copies_missing",     "replication_unknown",
+    "rules_unmet",        "zone_unknown",
+    "zone_majority",      "zones_drained",
+    "zone_confined",      "copies_set_aside",
+    "old_locks",          "feed_lost",
+    "feed_lagging",       "backup_stale",
+    "clock_offset",       "store_port_failed",
+    "store_full",         "store_unreachable",
+    "store_restoring",    "store_connections_refused",
+    "security",           "nodes_drained",
 };
 
 /// One of kProblemCodes. Any other text does not compile.
