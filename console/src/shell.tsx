@@ -10,6 +10,7 @@ import { useUser } from "./lib/user";
 import { Actions } from "./parts/action";
 import { NoQuorumBanner, OfflineBanner } from "./parts/banners";
 import { Badge, Card, Empty, Screen } from "./parts/basics";
+import { Backups } from "./screens/backups";
 import { Feeds } from "./screens/feeds";
 import { GroupScreen } from "./screens/group";
 import { Groups } from "./screens/groups";
@@ -55,6 +56,8 @@ export function Shell({ signOut }: { signOut?: () => void }) {
       show: () => <Keys parameters={parameters} /> },
     { name: "feeds", title: "Feeds", isAllowed: monitors,
       icon: "M5 19h.010M5 12a7 7 0 0 1 7 7M5 5a14 14 0 0 1 14 14", show: () => <Feeds /> },
+    { name: "backups", title: "Backups", isAllowed: monitors,
+      icon: "M3 4h18v5H3zM5 9v11h14V9M10 13h4", show: () => <Backups /> },
     { name: "operations", title: "Operations", isAllowed: monitors,
       icon: "M12 7v5l3 2M21 12a9 9 0 1 1-18 0 9 9 0 0 1 18 0", show: () => <Operations /> },
     { name: "users", title: "Users", isAllowed: user.is("admin"),

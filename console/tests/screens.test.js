@@ -220,6 +220,23 @@ describe("an open cluster", () => {
     for (const name of ["billing", "middle"]) await node.ask("DELETE", `/v1/feeds/${name}`);
   });
 
+  test("backups show the age of their restore points", async () => {
+    await page.getByRole("link", { name: "Backups" }).click();
+    await tab.sees("No backups yet");
+    const point = new Date(Date.now() - 3 * 3_600_000).toISOString();
+    await node.ask("PUT", "/v1/backups/backup-1",
+      { location: "s3://bucket/<b>prod", restore_point: point, max_age: 300 });
+    await node.ask("PUT", "/v1/backups/backup-2", { follower: "ab12" });
+    const row = page.getByRole("row").filter({ hasText: "s3://bucket/<b>prod" });
+    for (const text of ["stale", "3 h", "5 min"]) await row.getByText(text).waitFor();
+    await tab.sees("starting");
+    await tab.inspect("backups");
+    await tab.go("#/");
+    await tab.sees("The newest restore point is 3 h old.");
+    await tab.sees("multiraftctl backup list");
+    for (const name of ["backup-1", "backup-2"]) await node.ask("DELETE", `/v1/backups/${name}`);
+  });
+
   test("nodes are drained and removed", async () => {
     await tab.go("#/users");
     await tab.sees("This cluster is open");

@@ -12,13 +12,14 @@ export class User {
 
   /** True also for a higher role. */
   is(role: "monitor" | "operator" | "admin"): boolean {
+    if (role === "monitor" && this.makesBackups()) return true;
     const needed = CLUSTER_ROLES.indexOf(role);
     return this.identity.grants.some((grant) => CLUSTER_ROLES.indexOf(grant.role) >= needed);
   }
 
   /** The prefixes that the user may use in a group, or in "sharded". */
   prefixes(role: "reader" | "writer", group: string): Bytes[] {
-    if (this.is("admin")) return [""];
+    if (this.is("admin") || (role === "reader" && this.makesBackups())) return [""];
     return this.identity.grants
       .filter((grant) => grant.role === "writer" || grant.role === role)
       .filter((grant) => grant.group === group || grant.group === "*")
@@ -31,7 +32,12 @@ export class User {
 
   /** The groups that grants name. */
   groups(): string[] {
-    return this.is("admin") ? ["*"] : this.identity.grants.flatMap((grant) => grant.group ?? []);
+    if (this.is("admin") || this.makesBackups()) return ["*"];
+    return this.identity.grants.flatMap((grant) => grant.group ?? []);
+  }
+
+  private makesBackups(): boolean {
+    return this.identity.grants.some(({ role }) => role === "backup");
   }
 }
 

@@ -26,9 +26,10 @@ export function Card(props: Children & { title?: string; actions?: ComponentChil
 
 const TONES: Record<string, string[]> = {
   good: ["ok", "live", "done", "active"],
-  warn: ["degraded", "suspect", "under_replicated", "draining", "leaving", "warning", "paused"],
+  warn: ["degraded", "suspect", "under_replicated", "draining", "leaving", "warning", "paused",
+    "stale"],
   bad: ["unavailable", "dead", "leaderless", "failed", "error", "offline", "lost"],
-  busy: ["running", "leader"],
+  busy: ["running", "leader", "starting"],
 };
 
 export const toneOf = (state: string) =>

@@ -2,7 +2,7 @@
 
 import { type Api, get, getNodes } from "../lib/api";
 import { useEvents } from "../lib/events";
-import { count, plural, sentence, words } from "../lib/format";
+import { count, duration, plural, sentence, words } from "../lib/format";
 import { type Polled, usePoll } from "../lib/poll";
 import { EventList, OperationList, getOperations } from "../parts/activity";
 import { Card, Empty, Loaded, Screen, Table, toneOf } from "../parts/basics";
@@ -104,6 +104,10 @@ function Summary({ health }: { health: Api["Health"] }) {
       {health.status !== "unavailable" && <p class="muted">
         {health.status === "ok" && "Every group has all its replicas, and they have caught up. "}
         {toleranceText(health.failure_tolerance)}
+      </p>}
+      {health.backup && <p class="muted">
+        The <a href="#/backups">newest restore point</a> is
+        {` ${duration(health.backup.age_seconds * 1_000)} old.`}
       </p>}
       {health.problems.length > 0 && <ul>{health.problems.map(({ summary, advice, command }) =>
         <li>

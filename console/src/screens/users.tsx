@@ -29,7 +29,7 @@ const edit = (all: User[], user?: User): Action => ({
   verb: "Save",
   plan: [
     "For keys: reader or writer, then sharded, a group number or *, and optionally a prefix.",
-    "For the cluster: monitor, operator or admin.",
+    "For the cluster: monitor, operator, backup or admin.",
   ],
   fields: [
     ...(user ? [] : [{ name: "name", label: "Name" }]),
