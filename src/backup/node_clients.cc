@@ -48,7 +48,7 @@ Result<std::unique_ptr<client::Client>> NodeClients::take(NodeId& node) {
       return client;
     }
     const auto first = static_cast<std::ptrdiff_t>(turn_++ % endpoints.size());
-    std::ranges::rotate(endpoints, endpoints.begin() + first);
+    std::rotate(endpoints.begin(), endpoints.begin() + first, endpoints.end());
   }
   if (node) {
     std::erase(endpoints, addresses_.at(node));

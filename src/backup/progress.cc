@@ -1,5 +1,6 @@
 #include "backup/progress.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/limits.h"
@@ -47,7 +48,8 @@ void Meter::say(const std::string& text) {
 void Meter::report() {
   const env::MonotonicTime now = env_.clock().now();
   if (!progress_ || now < due_) return;
-  due_ = now + env::kSecond;
+  // Without a terminal each report is a line, and a long run should not fill a log.
+  due_ = now + std::clamp<int64_t>((now - began_) / 20, env::kSecond, 10 * env::kSecond);
   std::string text =
       verb_ + ": " + std::to_string(done_) + " of " + std::to_string(total_) + " " + unit_;
   if (bytes_ >= limits::kMiB) text += ", " + std::to_string(bytes_ / limits::kMiB) + " MiB";

@@ -1,0 +1,29 @@
+"""What an earlier release makes of today's backups, and today's client of its nodes."""
+
+import subprocess
+
+from harness import BIN, eventually
+from old_release import OLD, needs_old_release
+
+pytestmark = needs_old_release
+
+
+def run(programs, node, *words):
+    command = [programs / "multiraftctl", "--endpoints", node.url, *map(str, words)]
+    return subprocess.run(command, capture_output=True, text=True, check=False)
+
+
+def test_OldRelease_RestoresAnUncompressedBackup_AndExplainsAnother(cluster, tmp_path):
+    node = cluster.add(1)
+    node.bin = OLD
+    node.start().wait_ready()
+    eventually(lambda: node.request("PUT", "/v1/kv/k", b"v").status == 204, "the keyspace")
+    for name, flags in (("plain", ["--uncompressed"]), ("compressed", [])):
+        saved = run(BIN, node, "backup", "save", tmp_path / name, *flags)
+        assert saved.returncode == 0, saved.stderr
+    assert "a newer version" in run(OLD, node, "backup", "verify", tmp_path / "compressed").stderr
+    for programs, name in ((OLD, "plain"), (BIN, "compressed")):
+        assert node.ask("DELETE", "/v1/kv/k").status == 204
+        restored = run(programs, node, "backup", "restore", tmp_path / name, "--start=k", "--yes")
+        assert restored.returncode == 0, restored.stderr
+        assert node.ask("GET", "/v1/kv/k").body == b"v"
