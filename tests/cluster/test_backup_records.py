@@ -171,7 +171,8 @@ def test_StaleBackup_DegradesHealth_AlsoAfterARestart_UntilItIsRenewed(new_clust
     assert health["status"] == "degraded" and node.is_ready()
     assert (health["backup"]["name"], health["backup"]["restore_point"]) == ("backup-1", point)
     ages = gauges(node, "age_seconds")
-    assert ages.keys() == {"backup-1", "save"} and 1_000 <= ages["backup-1"] < 90_000 <= ages["save"]
+    assert ages.keys() == {"backup-1", "save"}
+    assert 1_000 <= ages["backup-1"] < 90_000 <= ages["save"]
     assert gauges(node, "max_age_seconds") == {"backup-1": 300, "starting": 3_600}
     assert gauges(node, "stale") == {"backup-1": 1, "save": 0, "starting": 0}
     shown = subprocess.run([BIN / "multiraftctl", "--endpoints", node.url, "health"],

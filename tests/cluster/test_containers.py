@@ -209,5 +209,5 @@ def test_Manifests_NameTheImageOfThisRelease():
     version = re.search(r"project\(multiraft VERSION (\S+)", build)[1]
     suffix = re.search(r"set\(MR_VERSION \$\{PROJECT_VERSION\}(\S*)\)", build)[1]
     for name in ("Containerfile", "compose.yaml", "kubernetes.yaml", "backup.yaml"):
-        tags = re.findall(r"multiraft:(\d\S*)", (CONTAINER / name).read_text())
+        tags = re.findall(r"multiraft:(\d+\.\S*)", (CONTAINER / name).read_text())
         assert set(tags) == {version + suffix}, name

@@ -152,10 +152,11 @@ def command_of_manual(start):
 
 def test_BackupFollowers_AreAdmitted_AndAreNotTakenForNodes(site):
     manifest = (CONTAINER / "backup.yaml").read_text()
-    site.apply(manifest)
+    site.apply(f"{MANIFEST}---\n{manifest}")
     path = f"/apis/apps/v1/namespaces/{site.name}/deployments/multiraft-backup"
     template = site.plane.call("GET", path)["spec"]["template"]
-    assert template["metadata"]["labels"] == {"app.kubernetes.io/name": "multiraft-backup"}
+    selector = site.plane.call("GET", f"{site.path}/services/multiraft")["spec"]["selector"]
+    assert not selector.items() <= template["metadata"]["labels"].items()
     (container,) = template["spec"]["containers"]
     for secret in (template["spec"]["volumes"][0]["secret"]["secretName"],
                    container["envFrom"][0]["secretRef"]["name"]):

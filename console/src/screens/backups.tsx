@@ -7,7 +7,7 @@ import { Badge, Card, Empty, Loaded, Notice, Screen, Table } from "../parts/basi
 
 type Backup = Api["BackupRecord"];
 
-const TITLES = ["Name", "Location", "State", "Restore point", "#Age", "#Maximum age", "Last report"];
+const TITLES = ["Name", "Location", "State", "Restore point", "#Age", "#Max age", "Last report"];
 const NONE = <span class="muted">none</span>;
 
 function stateOf(backup: Backup) {
