@@ -14,15 +14,18 @@
 
 #include "admission/testing/callers.h"
 #include "admission/write_windows.h"
+#include "auth/user_table.h"
 #include "base/cluster_version.h"
 #include "base/range_groups.h"
 #include "env/sim/sim_environment.h"
 #include "keyspace/answer_pacer.h"
+#include "keyspace/history/snapshots.h"
 #include "keyspace/local_ranges.h"
 #include "keyspace/range_caller.h"
 #include "keyspace/range_codec.h"
 #include "keyspace/txn/transactions.h"
 #include "rest/testing/fake_service.h"
+#include "service/authorization.h"
 
 namespace multiraft::keyspace {
 namespace {
@@ -583,6 +586,20 @@ TEST_F(RouterTest, Split_IsAnsweredWhenTheIndexHereHasIt) {
   ASSERT_EQ(answer.value().size(), 1U);
   EXPECT_EQ(answer.value()[0].id, GroupId(kRange + 1));
   EXPECT_THAT(node(2).cluster.calls(), ElementsAre("split " + std::to_string(kRange) + " m"));
+}
+
+TEST_F(RouterTest, OwnerOfASnapshot_WhoMayNoLongerReadIt_IsToldWhichRoleItLacks) {
+  Caller owner = kClient;
+  owner.user = std::make_shared<const auth::User>(auth::User{"shop"});
+  const auto refusal_for = [&](uint64_t creator) {
+    const auto reply = await<Routed<service::Done>>([&](auto done) {
+      gateway().snapshots().release(owner, {7, creator, "a", "b"}, done);
+    });
+    return reply.error().detail;
+  };
+  const uint64_t own = service::snapshot_owner_of(owner);
+  EXPECT_THAT(refusal_for(own), testing::HasSubstr("needs the role reader"));
+  EXPECT_THAT(refusal_for(own + 2), testing::HasSubstr("needs the role operator"));
 }
 
 }  // namespace

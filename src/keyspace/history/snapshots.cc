@@ -42,13 +42,13 @@ service::Refusal check_ttl(uint32_t seconds) {
 }
 
 service::Refusal check_owner(const Peers& peers, const Caller& caller, const SnapshotId& id) {
-  // Anybody can make up an id, and must not reach the logs of other keys with it.
-  const auth::Interval keys{auth::Role::kReader, id.start, id.end};
-  if (id.owner == 0 || id.owner != service::snapshot_owner_of(caller) ||
-      service::authorize(caller, kFirstRangeGroup, keys)) {
-    if (auto refused = service::authorize(caller, auth::Role::kOperator)) return refused;
+  service::Refusal refused = service::authorize(caller, auth::Role::kOperator);
+  if (refused && id.owner != 0 && id.owner == service::snapshot_owner_of(caller)) {
+    // Anybody can make up an id, and must not reach the logs of other keys with it.
+    const auth::Interval keys{auth::Role::kReader, id.start, id.end};
+    refused = service::authorize(caller, kFirstRangeGroup, keys);
   }
-  return pins_upgrade_error(peers);
+  return refused ? refused : pins_upgrade_error(peers);
 }
 
 service::Refusal check_read(const Peers& peers, const Caller& caller, const SnapshotId& id,
