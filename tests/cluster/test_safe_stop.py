@@ -121,9 +121,9 @@ def test_VoterThatWaitsForASnapshot_CountsNowhere(new_cluster):
         assert node.ask("POST", "/v1/groups/1/snapshot").status == 200
     three.start().wait_ready()
 
-    wait_refusal(three, 2, "node 3 is waiting for a snapshot")
+    wait_refusal(three, 2, "node 3 is waiting for a Raft snapshot")
     assert not three.passes("/readyz?caught_up")
-    health = wait_health(one, "degraded", "node 3 is waiting for a snapshot: group 1")
+    health = wait_health(one, "degraded", "node 3 is waiting for a Raft snapshot: group 1")
     assert health["failure_tolerance"] == 0
     wait_gauge(two, 'problem{code="replicas_behind"} 1')
     assert one.ask("GET", "/v1/groups/1").json()["state"] != "ok"

@@ -29,7 +29,8 @@ std::string take_snapshot_id(std::string_view text, keyspace::SnapshotId& id) {
   std::optional<keyspace::SnapshotId> parsed = keyspace::parse_snapshot_id(text);
   if (!parsed) {
     return api::quoted_name(text) +
-           " is not the id of a snapshot: send the \"id\" that POST /v1/snapshots has returned";
+           " is not the id of a snapshot: use the id that POST /v1/snapshots or "
+           "`multiraftctl snapshot create` has returned";
   }
   id = std::move(*parsed);
   return {};

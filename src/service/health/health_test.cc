@@ -153,7 +153,7 @@ TEST_F(HealthTest, MajorityIsDead_NamesTheNodesFirst) {
 TEST_F(HealthTest, VoterNeedsASnapshot_OnlyItsOwnNodeMayStop) {
   in_group_7(3).state = CopyState::kNeedsSnapshot;
   EXPECT_EQ(assess().failure_tolerance, 0u);
-  EXPECT_THAT(reasons(), ElementsAre(HasSubstr("node 3 is waiting for a snapshot: group 7")));
+  EXPECT_THAT(reasons(), ElementsAre(HasSubstr("node 3 is waiting for a Raft snapshot: group 7")));
   EXPECT_THAT(stop(2).reasons, ElementsAre(HasSubstr("need node 2: group 7")));
   EXPECT_THAT(stop(3).reasons, IsEmpty());
   in_group_7(2).state = CopyState::kUnreachable;

@@ -41,7 +41,7 @@ std::string_view copy_state_text(nodes::CopyState state) {
     case nodes::CopyState::kBehind:
       return "is catching up";
     case nodes::CopyState::kNeedsSnapshot:
-      return "is waiting for a snapshot";
+      return "is waiting for a Raft snapshot";
     case nodes::CopyState::kUnreachable:
       return "does not respond to the leader";
     case nodes::CopyState::kImpaired:
