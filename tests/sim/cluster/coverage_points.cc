@@ -166,6 +166,8 @@ constexpr const char* kRequiredPointsOfHistory[] = {
     "sim: checkpoint of several ranges",
     "sim: consumer learns that its feed is lost",
     "sim: watcher asks for changes that its feed has released",
+    "sim: a round of a cut is delayed",
+    "sim: a leader is deposed while it stands still",
     "sim: split divides a pin",
     "sim: range with pins is absorbed",
     "cut: a hold finds locks",

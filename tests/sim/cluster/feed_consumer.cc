@@ -110,6 +110,13 @@ void FeedConsumer::acknowledge(const keyspace::WatchPosition& position) {
       });
 }
 
+/// By then, the ranges of the position may have split or merged.
+void FeedConsumer::acknowledge_later(const keyspace::WatchPosition& position) {
+  scene_.pause(4, [this, position, name = feed_.name] {
+    if (!is_calm_ && name == feed_.name) acknowledge(position);
+  });
+}
+
 void FeedConsumer::check_status() {
   scene_.calls().call<keyspace::FeedStatus>(
       [name = feed_.name](keyspace::Router& router, auto done) {
@@ -149,19 +156,26 @@ void FeedConsumer::resume_later() {
   if (!is_calm_ && random.chance(0.05)) return retry_later(&FeedConsumer::remove);
   if (random.chance(0.5)) scene_.provoke_writes();
   if (random.chance(0.2)) check_status();
-  scene_.pause(!is_calm_ && random.chance(0.4) ? 4 : 0.3, in_this_attempt([this] { connect(); }));
+  scene_.pause(!is_calm_ && random.chance(0.4) ? 4 : 0.3,
+               in_this_attempt([this] { connect(!is_calm_ && scene_.random().chance(0.15)); }));
 }
 
-void FeedConsumer::connect() {
+void FeedConsumer::rewind() {
+  disconnect();
+  connect(/*rewinds=*/true);
+}
+
+void FeedConsumer::connect(bool rewinds) {
   Machines& machines = scene_.machines();
   Prng& random = scene_.random();
   const std::vector<uint64_t> serving = machines.serving();
   if (serving.empty()) return resume_later();
   node_ = serving[random.below(serving.size())];
+  if (std::ranges::count(serving, scene_.deposed_leader()) > 0) node_ = scene_.deposed_leader();
   SimNode& node = machines.node(node_);
   worker_ = static_cast<uint32_t>(random.below(node.settings().workers));
   connected_at_ = scene_.truth().moment();
-  is_rewound_ = !is_calm_ && first_ != stored_ && random.chance(0.15);
+  is_rewound_ = rewinds && first_ != stored_;
   keyspace::WatchSpec spec;
   spec.start = feed_.start;
   spec.end = feed_.end;
@@ -248,7 +262,7 @@ void FeedConsumer::take_position(bool is_checkpoint) {
   // Now and then an older position is acknowledged again, as by a request that was delayed.
   if (random.chance(0.1)) acknowledge(first_);
   stored_ = position;
-  if (random.chance(0.7)) acknowledge(position);
+  if (random.chance(0.7)) is_slow_ ? acknowledge_later(position) : acknowledge(position);
 }
 
 bool FeedConsumer::has_caught_up(std::string& missing) {

@@ -18,7 +18,7 @@ class FeedConsumer {
  public:
   /// The names of its feeds begin with `prefix`.
   FeedConsumer(HistoryScene& scene, std::string prefix)
-      : scene_(scene), prefix_(std::move(prefix)) {}
+      : scene_(scene), prefix_(std::move(prefix)), is_slow_(scene.random().chance(0.4)) {}
 
   void begin() { create_next(); }
   /// From now on it keeps its feed and its stream.
@@ -26,6 +26,8 @@ class FeedConsumer {
   /// Acknowledges a checkpoint that covers every change so far. True once that has succeeded;
   /// otherwise `missing` says what it lacks.
   bool has_caught_up(std::string& missing);
+  /// Watches once more from the snapshot at which it has started, and then resumes.
+  void rewind();
   /// Stops the consumer permanently without deleting its feed.
   void end() { disconnect(); }
   /// The process is gone, and with it its streams.
@@ -40,6 +42,7 @@ class FeedConsumer {
   void start_at_snapshot();
   void remove();
   void acknowledge(const keyspace::WatchPosition& position);
+  void acknowledge_later(const keyspace::WatchPosition& position);
   void check_status();
   /// The cluster says that the feed is lost, and it was complete at the moment `since`.
   void judge_loss(uint64_t number, uint64_t since, const std::string& detail);
@@ -47,7 +50,7 @@ class FeedConsumer {
   // -- The stream.
   void disconnect();
   void resume_later();
-  void connect();
+  void connect(bool rewinds);
   void leave_later();
   void opened(service::Reply<std::unique_ptr<keyspace::ChangeStream>> reply);
   void wake();
@@ -67,6 +70,7 @@ class FeedConsumer {
 
   HistoryScene& scene_;
   const std::string prefix_;
+  const bool is_slow_;  ///< Its acknowledgements take long to arrive.
   keyspace::FeedDefinition feed_;
   uint64_t feeds_ = 0;
   uint64_t number_ = 0;

@@ -9,6 +9,7 @@ namespace multiraft::sim {
 
 void HistoryClients::begin() {
   if (!machines_.settings().history) return;
+  faults_.begin();
   readers_.begin();
   // A feed makes its ranges save every row, which would hide the rules for snapshots alone.
   for (uint64_t i = scene_.random().below(3); i > 0; --i) {
@@ -42,6 +43,9 @@ bool HistoryClients::leave_nothing(int64_t limit_ns, std::string& missing) {
                                [&](FeedConsumer& each) { return each.has_caught_up(missing); }) &&
            scene_.truth().has_no_saved_rows(missing);
   };
+  if (!machines_.wait(is_acknowledged, limit_ns)) return false;
+  // The saved rows are gone now, which a watch from an old position must notice.
+  for (FeedConsumer& consumer : consumers_) consumer.rewind();
   if (!machines_.wait(is_acknowledged, limit_ns)) return false;
   for (FeedConsumer& consumer : consumers_) consumer.end();
   have_consumers_ended_ = true;

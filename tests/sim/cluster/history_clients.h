@@ -6,6 +6,7 @@
 #include <deque>
 #include <string>
 
+#include "cut_schedules.h"
 #include "feed_consumer.h"
 #include "history_scene.h"
 #include "snapshot_readers.h"
@@ -14,11 +15,15 @@ namespace multiraft::sim {
 
 class HistoryClients {
  public:
-  HistoryClients(Machines& machines, RangeClients& writers)
-      : machines_(machines), scene_(machines, writers), readers_(scene_) {}
+  HistoryClients(Machines& machines, Operators& operators, RangeClients& writers)
+      : machines_(machines),
+        scene_(machines, writers),
+        faults_(scene_, operators),
+        readers_(scene_) {}
 
   void begin();
   void process_ended(uint64_t node);
+  CutSchedules& faults() { return faults_; }
 
   // -- After the faults. Both let time pass, and say in `missing` what takes longer than
   // `limit_ns`.
@@ -37,6 +42,7 @@ class HistoryClients {
 
   Machines& machines_;
   HistoryScene scene_;
+  CutSchedules faults_;
   SnapshotReaders readers_;
   std::deque<FeedConsumer> consumers_;
   bool have_consumers_ended_ = false;

@@ -43,19 +43,45 @@ std::string HistoryScene::draw_key() {
 
 // -- Writes.
 
-void HistoryScene::provoke_writes() {
-  for (uint64_t count = random_.below(5); count > 0; --count) {
-    machines_.later(draw_ns(random_, 0, kCutNs), [this] {
+void HistoryScene::provoke_writes() { write_during(kCutNs, random_.below(5)); }
+
+void HistoryScene::write_during(int64_t ns, uint64_t count) {
+  for (; count > 0; --count) {
+    machines_.later(draw_ns(random_, 0, ns), [this] {
       if (!provokes_writes_) return;
       random_.chance(0.25) ? write_unusually() : writers_.write_once();
     });
   }
 }
 
+std::string HistoryScene::draw_unusual_key() {
+  return "k" + std::to_string(random_.below(machines_.settings().range_keys)) + kUnusualSuffix;
+}
+
+void HistoryScene::write_much(const std::string& key) {
+  if (!provokes_writes_) return;
+  std::string value = "u" + std::to_string(++writes_);
+  // A large value would fill a range that has a small limit.
+  if (machines_.settings().range_bytes_max == 0) value.resize(500, '.');
+  kv::Transaction transaction;
+  transaction.then = {{kv::Operation::Kind::kPut, key, value, /*ttl_seconds=*/1}};
+  send(transaction);
+}
+
+void HistoryScene::transact_with(const std::string& first) {
+  const std::string second = draw_unusual_key();
+  if (!provokes_writes_ || first == second) return;
+  const std::string first_value = "u" + std::to_string(++writes_);
+  const std::string second_value = "u" + std::to_string(++writes_);
+  kv::Transaction transaction;
+  transaction.then = {{kv::Operation::Kind::kPut, first, first_value, /*ttl_seconds=*/1},
+                      {kv::Operation::Kind::kPut, second, second_value, /*ttl_seconds=*/1}};
+  send(transaction);
+}
+
 void HistoryScene::write_unusually() {
   using Kind = kv::Operation::Kind;
-  const std::string key =
-      "k" + std::to_string(random_.below(machines_.settings().range_keys)) + kUnusualSuffix;
+  const std::string key = draw_unusual_key();
   const std::string value = "u" + std::to_string(++writes_);
   const std::string second_value = value + " again";
   kv::Transaction transaction;
@@ -64,6 +90,10 @@ void HistoryScene::write_unusually() {
     transaction.then.push_back(random_.chance(0.7) ? kv::Operation{Kind::kPut, key, second_value, 2}
                                                    : kv::Operation{Kind::kDelete, key});
   }
+  send(transaction);
+}
+
+void HistoryScene::send(const kv::Transaction& transaction) {
   ++open_writes_;
   calls_.call<service::WriteAnswer>(
       [bytes = kv::encode_transaction(transaction)](keyspace::Router& router, auto done) {

@@ -37,10 +37,22 @@ class HistoryScene {
   Span draw_span();
   /// A key that some client writes.
   std::string draw_key();
+  /// A key that only this class writes.
+  std::string draw_unusual_key();
+
+  /// Unless it is 0, consumers connect to this node.
+  uint64_t deposed_leader() const { return deposed_leader_; }
+  void set_deposed_leader(uint64_t node) { deposed_leader_ = node; }
 
   /// A cut takes about a millisecond, which the usual writes would hardly ever hit. This sends some
   /// during the next one.
   void provoke_writes();
+  /// Sends so many writes at random times within the next `ns`.
+  void write_during(int64_t ns, uint64_t count);
+  /// Writes this unusual key and another one, which is often in another range, in one transaction.
+  void transact_with(const std::string& first);
+  /// Writes a value to this unusual key that fills a block of the history in memory.
+  void write_much(const std::string& key);
   void end_writes() { provokes_writes_ = false; }
   /// True once every key with a TTL has expired and no write of this class is in progress.
   bool have_writes_ended(std::string& missing) const;
@@ -53,6 +65,7 @@ class HistoryScene {
  private:
   /// The other clients neither let keys expire, nor write a key twice in one entry.
   void write_unusually();
+  void send(const kv::Transaction& transaction);
   void check_expiry(const keyspace::Snapshot& snapshot, uint32_t ttl_seconds);
 
   Machines& machines_;
@@ -61,6 +74,7 @@ class HistoryScene {
   RouterCalls calls_;
   InstantJudge judge_;
   bool provokes_writes_ = true;
+  uint64_t deposed_leader_ = 0;
   uint64_t writes_ = 0;
   uint64_t open_writes_ = 0;
 };

@@ -49,7 +49,8 @@ std::string PinLedger::update(std::vector<kv::Pin> parts, std::string_view comma
         if (!is_caused_by(PinAction::kDrop)) return "LOST: nobody has dropped " + name_of(old, key);
         drops_[{old.is_feed(), old.id}] = moment;
       } else if (now->revision != old.revision &&
-                 !(is_caused_by(PinAction::kAdvance) && may_advance(old, *now))) {
+                 !(is_caused_by(PinAction::kAdvance) && now->revision == cause->pin.revision &&
+                   may_advance(old, *now))) {
         return "WRONG: " + name_of(old, key) + " moves from revision " + to_string(old.revision) +
                " to " + to_string(now->revision);
       }

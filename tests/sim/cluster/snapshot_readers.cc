@@ -51,7 +51,8 @@ void SnapshotReaders::take(Reader& reader) {
                          reader.snapshot = reply.value();
                          reader.lives_until = called + reader.ttl_seconds * env::kSecond;
                          reader.calls_left = scene_.random().between(3, 12);
-                         use_later(reader);
+                         // Followers may not have applied the last pin command yet.
+                         scene_.random().chance(0.3) ? use(reader) : use_later(reader);
                        });
 }
 

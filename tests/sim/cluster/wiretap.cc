@@ -30,14 +30,18 @@ std::optional<ProposedChange> proposed_change(const wire::GroupMessage& sent) {
   return std::nullopt;
 }
 
-Wiretap::Wiretap(env::SimNetwork& network, uint64_t seed, OnMessage on_message)
-    : network_(network), random_(seed ^ 0x7a9), on_message_(std::move(on_message)) {
-  network_.set_tap([this](const std::string&, std::span<char> bytes) { listen(bytes); });
+Wiretap::Wiretap(env::SimNetwork& network, uint64_t seed, OnMessage on_message,
+                 OnRequest on_request)
+    : network_(network),
+      random_(seed ^ 0x7a9),
+      on_message_(std::move(on_message)),
+      on_request_(std::move(on_request)) {
+  network_.set_tap([this](const std::string& host, std::span<char> bytes) { listen(host, bytes); });
 }
 
 Wiretap::~Wiretap() { network_.set_tap(nullptr); }
 
-void Wiretap::listen(std::span<char> bytes) {
+void Wiretap::listen(const std::string& host, std::span<char> bytes) {
   for (std::span<char> rest = bytes; !rest.empty();) {
     wire::FrameHeader header;
     MR_ASSERT_MSG(rest.size() >= wire::kFrameHeaderBytes &&
@@ -45,7 +49,7 @@ void Wiretap::listen(std::span<char> bytes) {
                       rest.size() >= wire::kFrameHeaderBytes + header.payload_bytes,
                   "a write consists of whole frames");
     const size_t size = wire::kFrameHeaderBytes + header.payload_bytes;
-    if (header.kind == wire::FrameKind::kBatch) listen_to_batch(rest.first(size));
+    if (header.kind == wire::FrameKind::kBatch) listen_to_batch(host, rest.first(size));
     if (header.kind == wire::FrameKind::kSnapshotHeader && on_snapshot_) {
       wire::SnapshotHeader snapshot;
       const auto payload = rest.subspan(wire::kFrameHeaderBytes, header.payload_bytes);
@@ -60,7 +64,7 @@ void Wiretap::listen(std::span<char> bytes) {
   flip(bytes);
 }
 
-void Wiretap::listen_to_batch(std::span<char> frame) {
+void Wiretap::listen_to_batch(const std::string& host, std::span<char> frame) {
   using Item = wire::BatchReader::Item;
   wire::BatchReader records(SharedBytes::copy_of(view_of(frame.subspan(wire::kFrameHeaderBytes))));
   for (Item item = records.next(); item != Item::kEnd; item = records.next()) {
@@ -70,8 +74,11 @@ void Wiretap::listen_to_batch(std::span<char> frame) {
       if (on_match_ && matches_(records.message())) std::exchange(on_match_, nullptr)();
       const std::vector<raft::Entry>& entries = records.message().message.entries;
       if (!entries.empty()) damage_command(frame, entries.back().data.view());
-    } else if (item == Item::kRequest && records.request().kind == wire::RequestKind::kPropose) {
-      damage_command(frame, records.request().payload.view());
+    } else if (item == Item::kRequest) {
+      const wire::Request& request = records.request();
+      on_request_(host, request);
+      if (request.kind == wire::RequestKind::kPropose)
+        damage_command(frame, request.payload.view());
     }
   }
 }

@@ -5,6 +5,7 @@
 #include <functional>
 #include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -29,9 +30,10 @@ std::optional<ProposedChange> proposed_change(const wire::GroupMessage& sent);
 class Wiretap {
  public:
   using OnMessage = std::function<void(const wire::GroupMessage&)>;
+  using OnRequest = std::function<void(const std::string& host, const wire::Request&)>;
 
-  /// `on_message` sees each Raft message as it was sent, before any damage.
-  Wiretap(env::SimNetwork& network, uint64_t seed, OnMessage on_message);
+  /// The callbacks see each Raft message and each request as it was sent, before any damage.
+  Wiretap(env::SimNetwork& network, uint64_t seed, OnMessage on_message, OnRequest on_request);
   ~Wiretap();
 
   /// The network flips a bit in one of the next writes.
@@ -51,14 +53,15 @@ class Wiretap {
   }
 
  private:
-  void listen(std::span<char> bytes);
-  void listen_to_batch(std::span<char> frame);
+  void listen(const std::string& host, std::span<char> bytes);
+  void listen_to_batch(const std::string& host, std::span<char> frame);
   void damage_command(std::span<char> frame, std::string_view command);
   void flip(std::span<char> bytes);
 
   env::SimNetwork& network_;
   Prng random_;
   const OnMessage on_message_;
+  const OnRequest on_request_;
   std::function<void(const wire::SnapshotHeader&)> on_snapshot_;
   std::function<bool(const wire::GroupMessage&)> matches_;
   std::function<void()> on_match_;

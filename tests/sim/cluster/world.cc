@@ -36,12 +36,17 @@ class World {
       : settings_(settings),
         machines_(settings, std::move(trace)),
         node_judge_(machines_),
-        wiretap_(machines_.network(), settings.seed,
-                 [this](const wire::GroupMessage& message) {
-                   node_judge_.sent(message);
-                   voter_judge_.sent(message);
-                   chaos_.sent(message);
-                 }),
+        wiretap_(
+            machines_.network(), settings.seed,
+            [this](const wire::GroupMessage& message) {
+              node_judge_.sent(message);
+              voter_judge_.sent(message);
+              chaos_.sent(message);
+              history_clients_.faults().sent(message);
+            },
+            [this](const std::string& host, const wire::Request& request) {
+              history_clients_.faults().sent(host, request);
+            }),
         operators_(machines_, settings),
         voter_judge_(machines_, operators_),
         probe_(machines_, operators_),
@@ -51,7 +56,7 @@ class World {
         range_judge_(machines_),
         watchers_(machines_, settings.seed),
         key_watchers_(machines_, settings),
-        history_clients_(machines_, range_clients_),
+        history_clients_(machines_, operators_, range_clients_),
         store_clients_(machines_, settings),
         zone_judge_(machines_, operators_, settings),
         zone_drill_(machines_, operators_, zone_judge_, settings),
@@ -122,6 +127,7 @@ class World {
     watch_deadlines();
     zone_judge_.begin();
     chaos_.run();
+    history_clients_.faults().end();
   }
 
   void watch_deadlines() {
