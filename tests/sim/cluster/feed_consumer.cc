@@ -175,6 +175,7 @@ void FeedConsumer::connect(bool rewinds) {
   SimNode& node = machines.node(node_);
   worker_ = static_cast<uint32_t>(random.below(node.settings().workers));
   connected_at_ = scene_.truth().moment();
+  ranges_ = scene_.truth().count();
   is_rewound_ = rewinds && first_ != stored_;
   keyspace::WatchSpec spec;
   spec.start = feed_.start;
@@ -268,6 +269,12 @@ void FeedConsumer::take_position(bool is_checkpoint) {
 bool FeedConsumer::has_caught_up(std::string& missing) {
   missing = "feed " + feed_.name + " has no stream";
   if (!stream_ || is_rewound_) return false;
+  // A checkpoint from before a merge frees rows only up to the lower of its two revisions, and
+  // without a change only a new stream makes another one.
+  if (scene_.truth().count() != ranges_) {
+    resume_later();
+    return false;
+  }
   missing = "feed " + feed_.name + " has no checkpoint after its last change";
   const auto is_covered = [this](const std::string& key) {
     return !scene_.truth().next_change(key, covered(checkpoint_, key));
