@@ -36,18 +36,18 @@ std::string time_text(uint64_t time_ms) { return format_as("%Y-%m-%dT%H:%M:%E3SZ
 
 Result<uint64_t> typed_time(std::string_view text) {
   constexpr size_t kDateBytes = 10;
-  std::string time(text);
-  absl::StripAsciiWhitespace(&time);
-  absl::AsciiStrToUpper(&time);
-  if (time.size() > kDateBytes && time[kDateBytes] == ' ') time[kDateBytes] = 'T';
-  if (time.ends_with("UTC")) time.replace(time.size() - 3, 3, "Z");
-  std::erase(time, ' ');
-  std::ranges::replace(time, ',', '.');  // `date -Ins` prints a decimal comma.
+  std::string plain(text);
+  absl::StripAsciiWhitespace(&plain);
+  absl::AsciiStrToUpper(&plain);
+  if (plain.size() > kDateBytes && plain[kDateBytes] == ' ') plain[kDateBytes] = 'T';
+  if (plain.ends_with("UTC")) plain.replace(plain.size() - 3, 3, "Z");
+  std::erase(plain, ' ');
+  std::ranges::replace(plain, ',', '.');  // `date -Ins` prints a decimal comma.
   for (const char* format : {"%E4Y-%m-%dT%H:%M:%E*S%Ez", "%E4Y-%m-%dT%H:%M%Ez"}) {
-    if (const std::optional<uint64_t> time_ms = parse_as(format, time)) return *time_ms;
+    if (const std::optional<uint64_t> time_ms = parse_as(format, plain)) return *time_ms;
   }
   const bool lacks_zone =
-      parse_as("%E4Y-%m-%dT%H:%M:%E*S", time) || parse_as("%E4Y-%m-%dT%H:%M", time);
+      parse_as("%E4Y-%m-%dT%H:%M:%E*S", plain) || parse_as("%E4Y-%m-%dT%H:%M", plain);
   return Status(
       StatusCode::kInvalidArgument,
       "\"" + std::string(text) +

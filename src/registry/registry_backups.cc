@@ -73,7 +73,8 @@ RegistryOutcome Registry::run(const ReportBackup& c) {
   if (c.follower) backup->follower = *c.follower;
   if (c.max_age_seconds) backup->max_age_seconds = *c.max_age_seconds;
   backup->restore_point_ms = std::max(backup->restore_point_ms, c.restore_point_ms);
-  backup->reported_ms = c.now_ms;
+  // A follower whose first base keeps failing must become stale although it reports.
+  if (backup->reports == 0 || backup->restore_point_ms != 0) backup->reported_ms = c.now_ms;
   ++backup->reports;
   return store_backups(std::move(backups));
 }

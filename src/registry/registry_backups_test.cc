@@ -41,6 +41,12 @@ TEST_F(RegistryBackups, Report_KeepsAbsentFields_AndNeverMovesTheRestorePointBac
   EXPECT_EQ(record(), (BackupRecord{"b", "/m", "", 4, 4'000, 600, 0}));
 }
 
+TEST_F(RegistryBackups, WithoutARestorePoint_KeepsTheTimeOfTheFirstReport) {
+  apply_(ReportBackup{.name = "b", .now_ms = 1'000});
+  apply_(ReportBackup{.name = "b", .now_ms = 2'000});
+  EXPECT_EQ(record().reported_ms, 1'000);
+}
+
 TEST_F(RegistryBackups, Follower_ExcludesOthers_UntilItIsReplacedOrGivesUp) {
   EXPECT_EQ(follow("a"), RegistryCode::kOk);
   const BackupRecord before = record();

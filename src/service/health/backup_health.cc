@@ -16,7 +16,7 @@ std::vector<BackupHealth> assess_backups(const registry::BackupTable& records, u
   for (const registry::BackupRecord& record : records) {
     BackupHealth& backup = backups.emplace_back(BackupHealth{record});
     if (record.restore_point_ms != 0) backup.age_seconds = seconds_since(record.restore_point_ms);
-    // The first base may take longer than max_age, which is fine while its follower reports.
+    // Without a restore point, reported_ms is the time of the first report.
     const uint64_t age = backup.age_seconds.value_or(seconds_since(record.reported_ms));
     backup.is_stale = record.max_age_seconds != 0 && age > record.max_age_seconds;
   }
