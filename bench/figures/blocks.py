@@ -191,6 +191,27 @@ def history(run: Recording) -> list[str]:
     ])]
 
 
+def backup(run: Recording) -> list[str]:
+    return [table(["case", "result"], [
+        [f"save {run.options['mib']:,} MiB", f"{run.text('save', 'mib_per_s')} MiB/s"],
+        ["restore them into three nodes", f"{run.text('restore', 'mib_per_s')} MiB/s"],
+        ["the same with a round trip of 30 ms between the nodes",
+         f"{run.text('ratios', 'rate_ratio')} times that rate"],
+        ["CPU time of one replica for the restore",
+         f"{run.text('ratios', 'cpu_ratio')} times that of all nodes for the backup"],
+        ["peak memory of the command, against that with a tenth of the data",
+         f"{run.text('ratios', 'save_memory_ratio')} times to save, and "
+         f"{run.text('ratios', 'restore_memory_ratio')} times to restore"]])]
+
+
+def follow(run: Recording) -> list[str]:
+    return [paragraph(f"""Under {run.text("following", "keys_per_s")} writes per second, the newest
+        restore point of a [continuous backup](operate/continuous-backup.md) is at most
+        {run.text("following", "age_max_s")} seconds old, with the default interval of 5 seconds.
+        The follower uses {run.text("following", "core_percent")}% of a core. A deleted prefix of
+        {run.options["keys"]:,} keys is back in {run.text("prefix", "seconds")} seconds.""")]
+
+
 def tail(run: Recording) -> list[str]:
     return [paragraph(f"""At {run.options["rate"]:,} requests per second, half of them writes, the
         p99 is {duration(run.value("calm", "p99_ms"))}. It is {run.text("splits", "p99_to_calm")}

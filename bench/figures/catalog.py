@@ -47,6 +47,9 @@ BENCHMARKS = {
     "history": Benchmark("bench/history/run --quick --parts feed,snapshots,reads,idle",
                          f"{ONCE} --cache-mb 1 --keys 2000 --ranges 4 --checkpoints 1 --rate 200",
                          {"history": blocks.history}),
+    "backup": Benchmark("bench/backup/run --quick", "--mib 20", {"backup": blocks.backup}),
+    "follow": Benchmark("bench/backup/follow --quick", "--seconds 6 --keys 2000",
+                        {"follow": blocks.follow}),
     "growth": Benchmark("bench/growth/run --quick", "--seconds 1 --data-mb 40 --ranges 20",
                         {"growth": blocks.growth}),
 }
