@@ -94,6 +94,7 @@ struct RestoreList {
 struct FeedList {
   std::shared_ptr<const registry::FeedTable> feeds = std::make_shared<const registry::FeedTable>();
   std::vector<FeedHealth> health = {};  ///< One for each feed. It lags by a few seconds.
+  bool is_current = true;  ///< False if the registry could not be read, so feeds may be missing.
 };
 
 struct SnapshotAnswer {

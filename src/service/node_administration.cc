@@ -238,6 +238,13 @@ void NodeAdministration::refresh_registry(Task task) {
   context_.refresh_registry(executor_, std::move(task));
 }
 
+void NodeAdministration::read_registry(Callback<void(const Status&)> done) {
+  if (context_.registry_silence_ns() > 0) return done({StatusCode::kUnavailable, "no leader"});
+  context_.host->read(registry::kRegistryGroup, host::ReadMode::kLinearizable,
+                      [then = env::posted_to(executor_, std::move(done))](
+                          const host::ReadPermit& permit) mutable { then(permit.status); });
+}
+
 void NodeAdministration::list_restores(Callback<void(Reply<RestoreList>)> done) {
   refresh_registry([this, done = std::move(done)]() mutable {
     const auto view = context_.controller->view();
@@ -254,14 +261,14 @@ std::shared_ptr<const registry::FeedTable> NodeAdministration::known_feeds() con
 }
 
 void NodeAdministration::list_feeds(Callback<void(FeedList)> done) {
-  refresh_registry([this, done = std::move(done)]() mutable {
+  read_registry([this, done = std::move(done)](const Status& read) mutable {
     const auto view = context_.controller->view();
-    done({view->feeds(), assess_feeds(*view, *context_.reports)});
+    done({view->feeds(), assess_feeds(*view, *context_.reports), read.is_ok()});
   });
 }
 
 void NodeAdministration::list_backups(Callback<void(Reply<std::vector<BackupHealth>>)> done) {
-  auto list = [this, done = std::move(done)](const Status& read) mutable {
+  read_registry([this, done = std::move(done)](const Status& read) mutable {
     if (!read) {
       return done({Error{StatusCode::kUnavailable,
                          "this node cannot read the registry (group 0); see multiraftctl health"}});
@@ -269,11 +276,7 @@ void NodeAdministration::list_backups(Callback<void(Reply<std::vector<BackupHeal
     const auto view = context_.controller->view();
     if (Refusal refused = backups_upgrade_error(*view)) return done({*refused});
     done({assess_backups(*view->backups(), unix_ms())});
-  };
-  if (context_.registry_silence_ns() > 0) return list({StatusCode::kUnavailable, "no leader"});
-  context_.host->read(registry::kRegistryGroup, host::ReadMode::kLinearizable,
-                      [then = env::posted_to(executor_, std::move(list))](
-                          const host::ReadPermit& permit) mutable { then(permit.status); });
+  });
 }
 
 void NodeAdministration::list_operations(OperationId from, size_t limit,

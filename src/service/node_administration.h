@@ -70,6 +70,8 @@ class NodeAdministration final : public Administration {
   Error view_missing(GroupId group, NodeId keeper) const;
   /// Runs the task once this node's registry is up to date, or cannot be brought up to date.
   void refresh_registry(Task task);
+  /// The same for a caller that must not take an outdated registry for the current one.
+  void read_registry(Callback<void(const Status&)> done);
   Error to_error(const cluster::ChangeResult& result, GroupId group,
                  std::string_view not_found) const;
 

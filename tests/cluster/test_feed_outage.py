@@ -1,11 +1,13 @@
-"""A range without a majority stops the checkpoints of a feed, but not its other changes."""
+"""Feeds while a range or the registry has no majority."""
 
 import pytest
+from harness import eventually
 from history import (
     Snapshot,
     changes_by_key,
     create_feed,
     move,
+    problem_of,
     start_with_outsider,
     take_through_checkpoint,
     watch_from,
@@ -34,3 +36,17 @@ def test_RangeWithoutMajority_PausesOnlyCheckpoints(new_cluster):
         assert node.ask("PUT", "/v1/kv/z", b"3").status == 204
         changes, _ = take_through_checkpoint(events, 1)
         assert changes_by_key(changes) == {"z": ["3"]}
+
+
+def test_NodeThatHasMissedAFeed_DoesNotSayThatItIsGone(new_cluster):
+    cluster = new_cluster().start(3)
+    create_feed(cluster[3], "known")
+    cluster[3].stop()
+    create_feed(cluster[1], "new")
+    for node in cluster[1], cluster[2]:
+        node.kill()
+    node = cluster[3].start()
+    eventually(node.is_listening, "the node listens")
+    assert node.ask("GET", "/v1/feeds/known").status == 200
+    for method, path in ("GET", "/v1/feeds/new"), ("POST", "/v1/feeds/new/restart"):
+        assert problem_of(node.request(method, path, timeout=40)) == (503, "unavailable")

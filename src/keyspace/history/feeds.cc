@@ -64,6 +64,12 @@ void look_up_feed(RangeCaller& ranges, const Caller& caller, std::string name, a
       [caller, role, name = std::move(name),
        done = std::move(done)](const service::FeedList& list) mutable {
         const registry::FeedRecord* const feed = registry::find_feed(*list.feeds, name);
+        // A consumer that is told that its feed is gone gives up.
+        if (feed == nullptr && !list.is_current) {
+          return done({{service::Error{StatusCode::kUnavailable,
+                                       "this node does not know the feed, and cannot read the "
+                                       "registry (group 0); try another node"}}});
+        }
         if (feed == nullptr) {
           return done({{service::Error{StatusCode::kNotFound,
                                        "there is no feed with this name; GET /v1/feeds or "
