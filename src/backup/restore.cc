@@ -103,7 +103,8 @@ Result<bool> Restorer::start(const registry::RegistryView& former) {
   if (journal_.unfinished() == nullptr) MR_RETURN_IF_ERROR(check_obstacles(former));
   if (!options_.goes_on) MR_RETURN_IF_ERROR(check_all_empty(former));
 
-  const Result<kv::Revision> floor = journal_.start(source_, scope_, file_numbers_.size(), floor_);
+  const Result<kv::Revision> floor =
+      journal_.start(source_, scope_, file_numbers_.size(), floor_, options_.source->edition());
   if (!floor) return floor.status();
   floor_ = *floor;
   return true;
@@ -150,6 +151,13 @@ Result<bool> Restorer::check_history() {
       return Status(StatusCode::kConflict,
                     (is_same ? "" : "another backup or part is being restored: ") +
                         registry::explain(*unfinished));
+    }
+    if (!has_edition(*unfinished, options_.source->edition())) {
+      return Status(StatusCode::kConflict,
+                    "the unfinished restore was begun from files of " +
+                        options_.source->describe() +
+                        " that are no longer complete. Begin again in a new cluster, or run "
+                        "multiraftctl backup abandon and delete what it has loaded");
     }
     resumed_at_ = unfinished->position;
     return true;

@@ -16,7 +16,15 @@ using Action = registry::UpdateRestore::Action;
 constexpr const char* kRestoresPath = "/v1/restores";
 static_assert(registry::kRestoreRunMax < kv::kLoadFloorMax.value, "the seal needs a higher floor");
 
+/// The record has no field for the edition, so the number of the first run keeps its low bits. That
+/// raises the floor by no more than the clock does in a quarter of a second.
+constexpr uint64_t kEditions = uint64_t{1} << 20;
+
 }  // namespace
+
+bool has_edition(const registry::RestoreRecord& restore, uint64_t edition) {
+  return edition == 0 || restore.first_run % kEditions == edition % kEditions;
+}
 
 Status RestoreJournal::read() {
   const auto response = client_.call({"GET", kRestoresPath, {}, {}, {}});
@@ -46,9 +54,10 @@ const registry::RestoreRecord* RestoreJournal::latest_of(
 
 Result<kv::Revision> RestoreJournal::start(const registry::RestoreSource& source,
                                            registry::RestoreScope scope, uint64_t files,
-                                           kv::Revision floor_min) {
+                                           kv::Revision floor_min, uint64_t edition) {
   const uint64_t previous = restores().empty() ? 0 : restores().back().run;
   run_ = std::max(floor_min.value, previous + registry::kRestoreRunStep);
+  if (edition != 0) run_ += (edition - run_) % kEditions;
   if (run_ > registry::kRestoreRunMax) {
     return Status(StatusCode::kInvalidArgument, "the revisions are too high to continue from");
   }

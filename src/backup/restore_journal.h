@@ -11,6 +11,9 @@
 
 namespace multiraft::backup {
 
+/// True if the restore was begun with this Source::edition().
+bool has_edition(const registry::RestoreRecord& restore, uint64_t edition);
+
 /// Call read() first. If the cluster is too old to record restores, the steps succeed without
 /// recording anything. A step returns kConflict if this run is no longer the current one.
 /// Blocks; one thread.
@@ -31,7 +34,7 @@ class RestoreJournal {
   /// Begins a restore, or takes over the unfinished one. Returns the floor for the pieces of this
   /// run, which is at least `floor_min`.
   Result<kv::Revision> start(const registry::RestoreSource& source, registry::RestoreScope scope,
-                             uint64_t files, kv::Revision floor_min);
+                             uint64_t files, kv::Revision floor_min, uint64_t edition = 0);
   /// Continues this run under a higher number, and returns that as the new floor.
   Result<kv::Revision> renumber(const registry::RestoreSource& source, kv::Revision floor_min);
   Status advance(registry::RestorePosition position);

@@ -20,6 +20,9 @@ class Source {
   virtual std::string describe() const = 0;
   /// No row of a file has a revision above that of the file.
   virtual const Archive& archive() const = 0;
+  /// Not 0 if the same state can also be read from other files. A restore records its progress by
+  /// file and row, so it must be resumed with the same edition.
+  virtual uint64_t edition() const { return 0; }
   virtual Result<registry::RegistryView> read_registry() = 0;
   /// Reads and checks a file of archive(), and passes its rows to `sink`, which may be null. Each
   /// call gives the same rows in the same order. An error of `sink` is returned with its code.

@@ -142,6 +142,8 @@ Exit restore_keys_live(Session& session, const Arguments& arguments, storage::St
   }
   if (found->missing + found->changed + found->equal + found->expired == 0) {
     session.complain("the backup has none of these keys at that time; check the prefix and --at");
+    // In place, this undoes the creation of keys. Elsewhere it would empty the target for a typo.
+    if (options->prefix != options->new_prefix) return Exit::kNotFound;
   }
   const std::string plan = counts_text(*found, replaces, {"create", "overwrite", "delete", "keep"});
   if (is_dry) return session.fail(Exit::kOk, "nothing was changed. This would " + plan);

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "backup/restore_journal.h"
 #include "cli/continuous_commands.h"
 #include "cli/input.h"
 #include "continuous/times.h"
@@ -12,9 +13,10 @@ namespace {
 
 using continuous::time_text;
 
+constexpr uint64_t kClockToleranceMs = 60'000;
+
 /// Nothing without --at.
 Result<std::optional<uint64_t>> read_at(Session& session, const Arguments& arguments) {
-  constexpr uint64_t kClockToleranceMs = 60'000;
   if (!arguments.has("at")) return std::optional<uint64_t>();
   const Result<uint64_t> at_ms = continuous::typed_time(arguments.text("at"));
   if (!at_ms) return Status(at_ms.status().code(), "--at " + at_ms.status().message());
@@ -38,6 +40,20 @@ std::string keys_sentence(const continuous::RestorePlan& plan, uint64_t asked_ms
 std::string groups_sentence(const continuous::RestorePlan& plan) {
   return "explicit groups, etcd stores, users and rules return to a moment between " +
          time_text(plan.groups_from_ms) + " and " + time_text(plan.groups_until_ms);
+}
+
+/// The follower may have added points and finished archives since the restore began.
+std::optional<continuous::RestorePlan> plan_to_resume(const continuous::Catalog& catalog,
+                                                      std::optional<uint64_t> at_ms,
+                                                      const registry::RestoreRecord& restore) {
+  const Result<continuous::RestorePlan> plan =
+      catalog.plan(at_ms.value_or(restore.source.taken_ms));
+  if (!plan || plan->point.time_ms != restore.source.taken_ms) return std::nullopt;
+  const uint64_t groups_by_ms = at_ms.value_or(restore.started_ms + kClockToleranceMs);
+  for (continuous::RestorePlan& each : catalog.recent_plans(plan->point, groups_by_ms)) {
+    if (backup::has_edition(restore, each.edition())) return std::move(each);
+  }
+  return std::nullopt;
 }
 
 json::object describe_point(const continuous::RestorePlan& plan) {
@@ -165,7 +181,15 @@ Exit open_restore_point(Session& session, const Arguments& arguments, storage::S
   }
   const Result<continuous::Catalog> catalog = continuous::Catalog::load(location);
   if (!catalog) return explain_backup_error(session, catalog.status());
-  const Result<continuous::RestorePlan> plan = catalog->plan(*at_ms);
+  std::optional<continuous::RestorePlan> resumed;
+  if (!is_live_restore(arguments) && (arguments.has("continue") || arguments.has("again"))) {
+    backup::RestoreJournal journal(session.client());
+    // Without the record, the restore itself refuses any other plan.
+    if (journal.read() && journal.unfinished() != nullptr) {
+      resumed = plan_to_resume(*catalog, *at_ms, *journal.unfinished());
+    }
+  }
+  const Result<continuous::RestorePlan> plan = resumed ? *resumed : catalog->plan(*at_ms);
   if (!plan) return explain_backup_error(session, plan.status());
   for (const Status& problem : catalog->problems())
     session.complain("warning: " + problem.message());

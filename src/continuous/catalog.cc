@@ -7,6 +7,7 @@
 
 #include "backup/source.h"
 #include "continuous/times.h"
+#include "kv/snapshot_format.h"
 
 namespace multiraft::continuous {
 namespace {
@@ -321,14 +322,44 @@ Result<RestorePlan> Catalog::plan(std::optional<uint64_t> at_ms) const {
                                 time_text(points.front().time_ms)));
 }
 
+uint64_t RestorePlan::edition() const {
+  return std::max<uint64_t>(kv::crc64(encode_fields(base, groups)), 1);
+}
+
 RestorePlan Catalog::plan_for(const Point& point, uint64_t groups_by_ms) const {
+  return *plan_past(0, point, groups_by_ms);
+}
+
+std::vector<RestorePlan> Catalog::recent_plans(const Point& point, uint64_t groups_by_ms) const {
+  constexpr size_t kBasesMax = 3;
+  constexpr size_t kGroupSetsMax = 16;
+  std::vector<RestorePlan> plans;
+  for (size_t bases = 0; bases < kBasesMax; ++bases) {
+    std::optional<RestorePlan> plan = plan_past(bases, point, groups_by_ms);
+    for (size_t sets = 0; plan && sets < kGroupSetsMax; ++sets) {
+      plans.push_back(*plan);
+      if (!plan->groups) break;
+      plan = plan_past(bases, point, plan->groups_until_ms - 1);
+    }
+  }
+  return plans;
+}
+
+std::optional<RestorePlan> Catalog::plan_past(size_t bases, const Point& point,
+                                              uint64_t groups_by_ms) const {
   RestorePlan plan{point};
   for (Point at = point;;) {
     const Segment& segment = segments_.at(at.segment);
     std::ranges::copy(segment.changes | std::views::take(at.number) | std::views::reverse,
                       std::back_inserter(plan.changes));
-    if (!segment.has_base) {
-      at = *segment.start->previous;
+    if (!segment.has_base || bases > 0) {
+      if (segment.has_base) --bases;
+      const std::optional<Point>& previous = segment.start->previous;
+      if (!previous || !check_chain(*previous) ||
+          (at == point && at.number == 0 && segment.has_base)) {
+        return std::nullopt;
+      }
+      at = *previous;
       continue;
     }
     plan.base = *segment.start->base;

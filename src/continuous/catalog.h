@@ -48,6 +48,9 @@ struct RestorePlan {
   /// Each of them was saved at a moment of its own between these two.
   uint64_t groups_from_ms = 0;
   uint64_t groups_until_ms = 0;
+
+  /// See backup::Source::edition().
+  uint64_t edition() const;
 };
 
 /// Restore points that follow each other without a long pause.
@@ -88,12 +91,17 @@ class Catalog {
   Result<RestorePlan> plan(std::optional<uint64_t> at_ms) const;
   /// For a point that passes check_chain(). The groups are the newest that ended by `groups_by_ms`.
   RestorePlan plan_for(const Point& point, uint64_t groups_by_ms) const;
+  /// That plan, followed by those that the point had before its newest archives were finished.
+  std::vector<RestorePlan> recent_plans(const Point& point, uint64_t groups_by_ms) const;
 
  private:
   explicit Catalog(storage::Storage& storage) : storage_(&storage) {}
   void link(const RunId& id, Segment& segment);
   /// Fails if a point after `chosen` and not after `at_ms` may have been written.
   Status check_nothing_later(const std::optional<Point>& chosen, uint64_t at_ms) const;
+  /// Leads past so many complete bases. Nothing if the files before them are gone.
+  std::optional<RestorePlan> plan_past(size_t bases, const Point& point,
+                                       uint64_t groups_by_ms) const;
   Status missing_file(const RunId& segment, uint64_t number) const;
 
   storage::Storage* storage_;

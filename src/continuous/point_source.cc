@@ -61,7 +61,8 @@ Result<std::unique_ptr<PointSource>> PointSource::open(env::Environment& env,
     if (is_range_file(file)) archive.files.push_back(std::move(file));
   }
   // The cluster's record of a restore tells sources apart by this time.
-  archive.taken_ms = std::max(plan.point.time_ms, plan.groups_until_ms);
+  archive.taken_ms = plan.point.time_ms;
+  self->edition_ = plan.edition();
   archive.snapshot_ms = plan.point.time_ms;
   return self;
 }

@@ -27,6 +27,7 @@ class PointSource final : public backup::Source {
 
   std::string describe() const override { return name_; }
   const backup::Archive& archive() const override { return archive_; }
+  uint64_t edition() const override { return edition_; }
   Result<registry::RegistryView> read_registry() override { return groups().read_registry(); }
   Result<backup::StateSummary> read(const backup::ArchiveFile& file,
                                     const backup::RecordSink& sink) override;
@@ -48,6 +49,7 @@ class PointSource final : public backup::Source {
   Result<backup::KeySpan> keys_of(const backup::ArchiveFile& file);
 
   std::string name_;
+  uint64_t edition_ = 0;
   Part base_;
   Part groups_;  ///< Empty if they come from the base.
   ChangeSet changes_;

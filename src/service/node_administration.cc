@@ -246,10 +246,12 @@ void NodeAdministration::read_registry(Callback<void(const Status&)> done) {
 }
 
 void NodeAdministration::list_restores(Callback<void(Reply<RestoreList>)> done) {
-  refresh_registry([this, done = std::move(done)]() mutable {
+  read_registry([this, done = std::move(done)](const Status& read) mutable {
     const auto view = context_.controller->view();
-    if (view->empty()) {
-      return done({Error{StatusCode::kUnavailable, "this node does not know the registry yet"}});
+    // An outdated list would say that a restore has finished, or that there is none to abandon.
+    if (!read || view->empty()) {
+      return done({Error{StatusCode::kUnavailable,
+                         "this node cannot read the registry (group 0); see multiraftctl health"}});
     }
     done({RestoreList{has_feature(view->cluster_version(), Feature::kRestoreRecords),
                       view->restores()}});

@@ -9,9 +9,10 @@ import pytest
 from contents import SHARDED, get_json, group_space, key_path, read_items
 from following import Location, seconds_of, time_text
 from harness import eventually
-from history import split, values_of
+from history import merge, split, values_of
 from test_backup import ctl
 from test_backup_faults import one_node
+from test_restore_state import relay
 
 
 @pytest.fixture
@@ -96,6 +97,46 @@ def test_GroupsAndUsers_ReturnToTheirOwnTime_WhichIsStated(new_cluster, node, lo
         assert "keyspace return to 2" in said and "users and rules return to a moment" in said
         assert values_of(read_items(target, group_space(7))) == {"k": value}
         assert ("ada" in ctl(target, "user", "list")) == has_user
+
+
+def test_InterruptedRestore_ContinuesWithItsOwnFiles_AlthoughTheFollowerWentOn(
+        new_cluster, node, location, directory):
+    split(node, "b", "c", "d")
+    for key in b"a", b"b", b"c", b"d":
+        put(node, key, b"<%s>" % key)
+    follower = location.follow([node])
+    location.next_point(node)
+    follower.terminate()
+    # The second base has all keys in a file whose number the interrupted restore has passed.
+    for boundary in "dcb":
+        merge(node, boundary)
+    follower = location.follow([node], "--every", "100ms", "--base-every", "1s")
+    eventually(lambda: location.next_point(node) and len(location.inspect(node)["archives"]) > 1,
+               "a second base")
+    location.next_point(node)
+    follower.terminate()
+    follower.wait()
+    first, *later = sorted(directory.glob("bases/*/MANIFEST"))
+    unfinished = {path: path.read_bytes() for path in later}
+    for path in later:
+        path.unlink()
+    expected, target = keys_of(node), one_node(new_cluster)
+    with relay([target], lambda _, body: b"<d>" in body and (400, "bad_request")) as front:
+        location.run(front, "restore", "--yes", "--parallel", 1, status=1)
+
+    for path, manifest in unfinished.items():
+        path.write_bytes(manifest)
+    follower = location.follow([node])
+    put(node, b"later")
+    location.next_point(node)
+    follower.terminate()
+    follower.wait()
+    moment = get_json(target, "/v1/restores")["restores"][0]["taken"]
+    hidden = first.rename(directory / "hidden")
+    location.run(target, "restore", "--yes", "--continue", "--at", moment, status=4)
+    hidden.rename(first)
+    location.run(target, "restore", "--yes", "--continue")
+    assert keys_of(target) == expected
 
 
 def test_WrongTimes_AreRefused(node, location, tmp_path):

@@ -48,5 +48,6 @@ def test_NodeThatHasMissedAFeed_DoesNotSayThatItIsGone(new_cluster):
     node = cluster[3].start()
     eventually(node.is_listening, "the node listens")
     assert node.ask("GET", "/v1/feeds/known").status == 200
-    for method, path in ("GET", "/v1/feeds/new"), ("POST", "/v1/feeds/new/restart"):
+    for method, path in (("GET", "/v1/feeds/new"), ("POST", "/v1/feeds/new/restart"),
+                         ("POST", "/v1/feeds/known/restart"), ("GET", "/v1/restores")):
         assert problem_of(node.request(method, path, timeout=40)) == (503, "unavailable")

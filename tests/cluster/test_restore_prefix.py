@@ -86,6 +86,8 @@ def test_WrongOptions_ChangeNothing(mistake):
                     ["--prefix", "o", "--to-prefix", ""], ["--prefix", "o", "--start", "a"],
                     ["--prefix", "o", "--only", "7"], ["--prefix", "o", "--group", "1"]):
         mistake.location.run(mistake.node, "restore", *options, "--yes", status=2)
+    mistake.location.run(mistake.node, "restore", "--prefix", "odrers/", "--to-prefix", "orders/",
+                         "--replace", "--yes", status=3)
     assert "4 KiB" in mistake.restore("--to-prefix", "o" * 4096, "--yes", status=1).stderr
     assert state(mistake.node) == MISTAKE | OTHERS
 

@@ -18,7 +18,14 @@ using ChangeReply = service::Reply<service::ChangeAnswer>;
 struct FoundFeed {
   registry::FeedRecord record;
   service::FeedHealth health;
+  bool is_current = false;  ///< Otherwise the name may have been given to a new feed since.
 };
+
+service::Error outdated_feeds_error() {
+  return {StatusCode::kUnavailable,
+          "this node cannot read the registry (group 0), so it may not know the current feed of "
+          "this name; try again, or try another node"};
+}
 
 FeedDefinition definition_of(const registry::FeedRecord& feed) {
   return {feed.name, feed.start, feed.end, feed.user};
@@ -65,11 +72,7 @@ void look_up_feed(RangeCaller& ranges, const Caller& caller, std::string name, a
        done = std::move(done)](const service::FeedList& list) mutable {
         const registry::FeedRecord* const feed = registry::find_feed(*list.feeds, name);
         // A consumer that is told that its feed is gone gives up.
-        if (feed == nullptr && !list.is_current) {
-          return done({{service::Error{StatusCode::kUnavailable,
-                                       "this node does not know the feed, and cannot read the "
-                                       "registry (group 0); try another node"}}});
-        }
+        if (feed == nullptr && !list.is_current) return done({{outdated_feeds_error()}});
         if (feed == nullptr) {
           return done({{service::Error{StatusCode::kNotFound,
                                        "there is no feed with this name; GET /v1/feeds or "
@@ -78,7 +81,8 @@ void look_up_feed(RangeCaller& ranges, const Caller& caller, std::string name, a
                                        kNoSuchFeed}}});
         }
         if (auto refused = authorize_for_feed(caller, *feed, role)) return done({{*refused}});
-        done({{FoundFeed{*feed, list.health.at(static_cast<size_t>(feed - list.feeds->data()))}}});
+        done({{FoundFeed{*feed, list.health.at(static_cast<size_t>(feed - list.feeds->data())),
+                         list.is_current}}});
       });
 }
 
@@ -229,7 +233,20 @@ void Feeds::acknowledge(const Caller& caller, std::string name, WatchPosition po
                                    "the position belongs to other keys than those of feed " +
                                        record.name + ": watch exactly the keys of the feed"}}});
     }
-    advance_feed(ranges, allowed, feed_span_of(record), std::move(position), std::move(done));
+    auto advanced = [&ranges, allowed, name = record.name, number = record.number,
+                     done = std::move(done)](Routed<service::Done> reply) mutable {
+      if (reply.is_ok() || reply.error().reason != kCompacted) return done(std::move(reply));
+      // The pins of a deleted feed are gone too, and a consumer that hears of a loss starts afresh.
+      look_up_feed(ranges, allowed, std::move(name), auth::Role::kAdmin,
+                   [number, reply = std::move(reply),
+                    done = std::move(done)](const Routed<FoundFeed>& now) mutable {
+                     if (!now.is_ok()) return done({{now.error()}});
+                     const bool is_same =
+                         now.value().is_current && now.value().record.number == number;
+                     is_same ? done(std::move(reply)) : done({{outdated_feeds_error()}});
+                   });
+    };
+    advance_feed(ranges, allowed, feed_span_of(record), std::move(position), std::move(advanced));
   };
   look_up_own_feed(ranges_, caller, std::move(name), std::move(advance));
 }
@@ -240,6 +257,7 @@ void Feeds::restart(const Caller& caller, std::string name, Router::Done<service
               done = std::move(done)](const Routed<FoundFeed>& found) mutable {
     if (!found.is_ok()) return done({{found.error()}});
     const FoundFeed& feed = found.value();
+    if (!feed.is_current) return done({{outdated_feeds_error()}});
     auto pinned = [&ranges, allowed, number = feed.record.number,
                    is_news = feed.health.is_lost || feed.health.is_unfinished,
                    done = std::move(done)](Routed<service::Done> reply) mutable {
