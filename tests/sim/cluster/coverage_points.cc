@@ -168,6 +168,8 @@ constexpr const char* kRequiredPointsOfHistory[] = {
     "sim: watcher asks for changes that its feed has released",
     "sim: a round of a cut is delayed",
     "sim: a leader is deposed while it stands still",
+    "sim: a leader is replaced during a survey",
+    "sim: a transaction commits between two holds",
     "sim: split divides a pin",
     "sim: range with pins is absorbed",
     "cut: a hold finds locks",

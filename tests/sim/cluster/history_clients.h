@@ -23,6 +23,7 @@ class HistoryClients {
 
   void begin();
   void process_ended(uint64_t node);
+  HistoryScene& scene() { return scene_; }
   CutSchedules& faults() { return faults_; }
 
   // -- After the faults. Both let time pass, and say in `missing` what takes longer than

@@ -55,7 +55,11 @@ void HistoryScene::write_during(int64_t ns, uint64_t count) {
 }
 
 std::string HistoryScene::draw_unusual_key() {
-  return "k" + std::to_string(random_.below(machines_.settings().range_keys)) + kUnusualSuffix;
+  return unusual_key(random_.below(machines_.settings().range_keys));
+}
+
+std::string HistoryScene::unusual_key(uint64_t number) {
+  return "k" + std::to_string(number) + kUnusualSuffix;
 }
 
 void HistoryScene::write_much(const std::string& key) {
@@ -70,13 +74,17 @@ void HistoryScene::write_much(const std::string& key) {
 
 void HistoryScene::transact_with(const std::string& first) {
   const std::string second = draw_unusual_key();
-  if (!provokes_writes_ || first == second) return;
-  const std::string first_value = "u" + std::to_string(++writes_);
-  const std::string second_value = "u" + std::to_string(++writes_);
+  if (provokes_writes_ && first != second) write_at(0, {first, second});
+}
+
+void HistoryScene::write_at(uint64_t node, const std::vector<std::string>& keys) {
+  std::vector<std::string> values(keys.size());
   kv::Transaction transaction;
-  transaction.then = {{kv::Operation::Kind::kPut, first, first_value, /*ttl_seconds=*/1},
-                      {kv::Operation::Kind::kPut, second, second_value, /*ttl_seconds=*/1}};
-  send(transaction);
+  for (size_t i = 0; i < keys.size(); ++i) {
+    values[i] = "u" + std::to_string(++writes_);
+    transaction.then.push_back({kv::Operation::Kind::kPut, keys[i], values[i], /*ttl_seconds=*/1});
+  }
+  send(transaction, node);
 }
 
 void HistoryScene::write_unusually() {
@@ -93,14 +101,14 @@ void HistoryScene::write_unusually() {
   send(transaction);
 }
 
-void HistoryScene::send(const kv::Transaction& transaction) {
+void HistoryScene::send(const kv::Transaction& transaction, uint64_t node) {
   ++open_writes_;
   calls_.call<service::WriteAnswer>(
       [bytes = kv::encode_transaction(transaction)](keyspace::Router& router, auto done) {
         const keyspace::ClientCommand command(bytes);
         router.transact(router.local_caller(), command.view()->transaction, std::move(done));
       },
-      [this](const auto&) { --open_writes_; });
+      [this](const auto&) { --open_writes_; }, node);
 }
 
 bool HistoryScene::have_writes_ended(std::string& missing) const {
@@ -116,27 +124,33 @@ bool HistoryScene::have_writes_ended(std::string& missing) const {
 
 void HistoryScene::take_snapshot(const Span& span, uint32_t ttl_seconds, SnapshotDone done) {
   provoke_writes();
-  machines_.later(draw_ns(random_, 0, kCutNs / 2), [=, this] {
-    calls_.call<keyspace::Snapshot>(
-        [span, ttl_seconds](keyspace::Router& router, auto created) {
-          router.snapshots().create(router.local_caller(), span.start, span.end, ttl_seconds,
-                                    std::move(created));
-        },
-        [this, span, ttl_seconds, done, called = truth().moment()](const auto& reply) {
-          if (!reply.is_ok()) {
-            machines_.say(0, "a snapshot fails: " + reply.error().detail);
-            return done(reply);
-          }
-          const keyspace::Snapshot& snapshot = reply.value();
-          machines_.say(0, "snapshot " + std::to_string(snapshot.id.number) + " is at " +
-                               position_text(snapshot.position));
-          if (snapshot.position.size() > 1) MR_COVERAGE("sim: snapshot of several ranges");
-          check_expiry(snapshot, ttl_seconds);
-          machines_.violate(
-              judge_.add({"a snapshot", span.start, span.end, snapshot.position, called}));
-          done(reply);
-        });
-  });
+  machines_.later(draw_ns(random_, 0, kCutNs / 2),
+                  [=, this] { take_snapshot_at(0, span, ttl_seconds, done); });
+}
+
+void HistoryScene::take_snapshot_at(uint64_t node, const Span& span, uint32_t ttl_seconds,
+                                    SnapshotDone done) {
+  calls_.call<keyspace::Snapshot>(
+      [span, ttl_seconds](keyspace::Router& router, auto created) {
+        router.snapshots().create(router.local_caller(), span.start, span.end, ttl_seconds,
+                                  std::move(created));
+      },
+      [this, span, ttl_seconds, done = std::move(done),
+       called = truth().moment()](const auto& reply) {
+        if (!reply.is_ok()) {
+          machines_.say(0, "a snapshot fails: " + reply.error().detail);
+          return done(reply);
+        }
+        const keyspace::Snapshot& snapshot = reply.value();
+        machines_.say(0, "snapshot " + std::to_string(snapshot.id.number) + " is at " +
+                             position_text(snapshot.position));
+        if (snapshot.position.size() > 1) MR_COVERAGE("sim: snapshot of several ranges");
+        check_expiry(snapshot, ttl_seconds);
+        machines_.violate(
+            judge_.add({"a snapshot", span.start, span.end, snapshot.position, called}));
+        done(reply);
+      },
+      node);
 }
 
 void HistoryScene::check_expiry(const keyspace::Snapshot& snapshot, uint32_t ttl_seconds) {

@@ -6,6 +6,7 @@
 #include <functional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "instant_judge.h"
 #include "keyspace/history/snapshots.h"
@@ -39,6 +40,7 @@ class HistoryScene {
   std::string draw_key();
   /// A key that only this class writes.
   std::string draw_unusual_key();
+  static std::string unusual_key(uint64_t number);
 
   /// Unless it is 0, consumers connect to this node.
   uint64_t deposed_leader() const { return deposed_leader_; }
@@ -53,19 +55,23 @@ class HistoryScene {
   void transact_with(const std::string& first);
   /// Writes a value to this unusual key that fills a block of the history in memory.
   void write_much(const std::string& key);
+  /// Writes these unusual keys in one transaction through this node, also after end_writes().
+  void write_at(uint64_t node, const std::vector<std::string>& keys);
   void end_writes() { provokes_writes_ = false; }
   /// True once every key with a TTL has expired and no write of this class is in progress.
   bool have_writes_ended(std::string& missing) const;
 
   /// Creates a snapshot while keys are written, and judges its position.
   void take_snapshot(const Span& span, uint32_t ttl_seconds, SnapshotDone done);
+  /// The same at once, through this node (0: any), and without writes.
+  void take_snapshot_at(uint64_t node, const Span& span, uint32_t ttl_seconds, SnapshotDone done);
   /// True if a limit may have made a leader drop a pin.
   bool may_drop_pins() const;
 
  private:
   /// The other clients neither let keys expire, nor write a key twice in one entry.
   void write_unusually();
-  void send(const kv::Transaction& transaction);
+  void send(const kv::Transaction& transaction, uint64_t node = 0);
   void check_expiry(const keyspace::Snapshot& snapshot, uint32_t ttl_seconds);
 
   Machines& machines_;

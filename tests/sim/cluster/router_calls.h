@@ -21,11 +21,12 @@ class RouterCalls {
   RouterCalls(Machines& machines, Prng& random) : machines_(machines), random_(random) {}
 
   /// Runs `begin(router, done)` on a worker. `then` gets the reply, or kUnknownOutcome if no node
-  /// runs or the process ends.
+  /// runs or the process ends. Node 0 stands for any node.
   template <class T, class Begin>
-  void call(Begin begin, Then<T> then) {
+  void call(Begin begin, Then<T> then, uint64_t node_id = 0) {
     auto pending = std::make_shared<Pending<T>>(*this, std::move(then));
-    const std::vector<uint64_t> serving = machines_.serving();
+    std::vector<uint64_t> serving = machines_.serving();
+    if (node_id != 0) std::erase_if(serving, [node_id](uint64_t id) { return id != node_id; });
     if (serving.empty()) return;
     SimNode& node = machines_.node(serving[random_.below(serving.size())]);
     const auto worker = static_cast<uint32_t>(random_.below(node.settings().workers));

@@ -1,10 +1,12 @@
 #include "world.h"
 
+#include <optional>
 #include <utility>
 
 #include "backups.h"
 #include "chaos.h"
 #include "clients.h"
+#include "cut_drill.h"
 #include "history_clients.h"
 #include "key_watchers.h"
 #include "node_judge.h"
@@ -46,6 +48,7 @@ class World {
             },
             [this](const std::string& host, const wire::Request& request) {
               history_clients_.faults().sent(host, request);
+              if (cut_drill_) cut_drill_->sent(host, request);
             }),
         operators_(machines_, settings),
         voter_judge_(machines_, operators_),
@@ -81,7 +84,9 @@ class World {
     } else {
       disturb();
       recover();
-      if (!settings_.history) {
+      if (settings_.history) {
+        cut_drill_.emplace(history_clients_.scene(), operators_, wiretap_).run(recovery_ns());
+      } else {
         drill();
         last_drill();
       }
@@ -255,6 +260,7 @@ class World {
   Watchers watchers_;
   KeyWatchers key_watchers_;
   HistoryClients history_clients_;
+  std::optional<CutDrill> cut_drill_;
   StoreClients store_clients_;
   ZoneJudge zone_judge_;
   ZoneDrill zone_drill_;
