@@ -16,14 +16,21 @@ using Action = registry::UpdateRestore::Action;
 constexpr const char* kRestoresPath = "/v1/restores";
 static_assert(registry::kRestoreRunMax < kv::kLoadFloorMax.value, "the seal needs a higher floor");
 
-/// The record has no field for the edition, so the number of the first run keeps its low bits. That
+/// The record has no field for the edition, so the number of each run keeps some bits of it. That
 /// raises the floor by no more than the clock does in a quarter of a second.
-constexpr uint64_t kEditions = uint64_t{1} << 20;
+constexpr uint64_t kEditionModulus = uint64_t{1} << 20;
+/// The registry adds one to the number whenever it rewinds the restore.
+constexpr uint64_t kRewindsMax = 7;
+
+uint64_t with_edition(uint64_t run, uint64_t edition) {
+  return edition == 0 ? run : run + ((edition & ~kRewindsMax) - run) % kEditionModulus;
+}
 
 }  // namespace
 
 bool has_edition(const registry::RestoreRecord& restore, uint64_t edition) {
-  return edition == 0 || restore.first_run % kEditions == edition % kEditions;
+  const uint64_t run = restore.run & ~kRewindsMax;
+  return with_edition(run, edition) == run;
 }
 
 Status RestoreJournal::read() {
@@ -56,8 +63,8 @@ Result<kv::Revision> RestoreJournal::start(const registry::RestoreSource& source
                                            registry::RestoreScope scope, uint64_t files,
                                            kv::Revision floor_min, uint64_t edition) {
   const uint64_t previous = restores().empty() ? 0 : restores().back().run;
-  run_ = std::max(floor_min.value, previous + registry::kRestoreRunStep);
-  if (edition != 0) run_ += (edition - run_) % kEditions;
+  edition_ = edition;
+  run_ = with_edition(std::max(floor_min.value, previous + registry::kRestoreRunStep), edition);
   if (run_ > registry::kRestoreRunMax) {
     return Status(StatusCode::kInvalidArgument, "the revisions are too high to continue from");
   }
@@ -68,7 +75,8 @@ Result<kv::Revision> RestoreJournal::start(const registry::RestoreSource& source
 
 Result<kv::Revision> RestoreJournal::renumber(const registry::RestoreSource& source,
                                               kv::Revision floor_min) {
-  const uint64_t run = std::max(floor_min.value, run_ + registry::kRestoreRunStep);
+  const uint64_t run =
+      with_edition(std::max(floor_min.value, run_ + registry::kRestoreRunStep), edition_);
   MR_RETURN_IF_ERROR(record({Action::kResume, run, run_, source}));
   run_ = run;
   return kv::Revision(run_);

@@ -50,6 +50,7 @@ class RestoreJournal {
   client::Client& client_;
   RestoreHistory history_;
   uint64_t run_ = 0;
+  uint64_t edition_ = 0;
 };
 
 }  // namespace multiraft::backup
