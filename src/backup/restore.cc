@@ -322,7 +322,8 @@ Status Restorer::check() {
   if (*cluster == archive_.cluster && !is_part()) {
     return {StatusCode::kConflict,
             "this is the cluster that was saved: a backup is restored into a new one. To restore "
-            "data that this cluster has lost, select it with --only, or with --start and --end"};
+            "data that this cluster has lost, select it with --prefix, with --only, or with "
+            "--start and --end"};
   }
   if (is_part()) {
     MR_RETURN_IF_ERROR(choose_files());

@@ -230,8 +230,12 @@ Exit run_restore(Session& session, const Arguments& arguments) {
   const backup::Archive& archive = source->archive();
   const std::string what =
       is_part ? "the chosen part" : std::to_string(archive.files.size() - 1) + " groups and ranges";
-  const std::string plan = "This restores " + what + " of cluster " + to_string(archive.cluster) +
-                           " into the cluster at " + session.options().client.endpoints.front();
+  const std::string plan =
+      "This restores " + what + " of cluster " + to_string(archive.cluster) +
+      " into the cluster at " + session.options().client.endpoints.front() +
+      (is_part
+           ? ""
+           : ", which must be new. To bring keys back into a cluster that is in use, add --prefix");
   if (!session.is_confirmed(arguments, plan)) return Exit::kUsage;
   options.source = source.get();
   options.parallel = *parallel;
@@ -240,7 +244,13 @@ Exit run_restore(Session& session, const Arguments& arguments) {
   options.goes_on |= options.repeats;
   backup::Clients clients = clients_of(session);
   const Status restored = backup::Restorer(clients, std::move(options)).run();
-  return restored ? Exit::kOk : explain_remote(session, restored);
+  if (!restored) return explain_remote(session, restored);
+  if (!is_part) {
+    session.complain(
+        "the restore is complete. Create your feeds again, and give the backups of this cluster a "
+        "new location");
+  }
+  return Exit::kOk;
 }
 
 Exit run_restore_status(Session& session, const Arguments&) {

@@ -3,6 +3,8 @@
 #include <string>
 #include <vector>
 
+#include "backup/json_fields.h"
+#include "backup/retrying_client.h"
 #include "cli/session.h"
 
 namespace multiraft::cli {
@@ -26,15 +28,24 @@ Exit run_backup_forget(Session& session, const Arguments& arguments) {
     return session.refuse_usage("the name of a backup begins with a letter or a digit");
   }
   const std::string encoded = client::percent_encode(name);
-  if (const Answer record = session.get("/v1/backups/" + encoded); !record) return record.exit;
+  const Answer record = session.get("/v1/backups/" + encoded);
+  if (!record) return record.exit;
+  if (!text_in(record.json(), "follower").empty()) {
+    // A follower reports at least every five seconds, and would create record and feed again.
+    backup::wait_for(session.environment(), 6 * env::kSecond);
+    const Answer later = session.get("/v1/backups/" + encoded);
+    if (!later) return later.exit;
+    if (backup::number_of(later.json(), "reports") != backup::number_of(record.json(), "reports")) {
+      return session.fail(Exit::kPrecondition,
+                          "a follower of " + name + " is running: stop it first");
+    }
+  }
   // Only followers have feeds. A feed with any other name belongs to an application.
   const bool has_feed = name.starts_with("backup-");
   std::string plan = "This deletes the record of the backup " + name +
                      ", so that health no longer checks its age. Its files are kept.";
   if (has_feed) {
-    plan +=
-        " It also deletes the feed of that name, with the changes that are not saved yet. Stop "
-        "the follower first.";
+    plan += " It also deletes the feed of that name, with the changes that are not saved yet.";
   }
   if (!session.is_confirmed(arguments, plan)) return Exit::kUsage;
   // The record goes last, so that the command can be run again if it is interrupted.

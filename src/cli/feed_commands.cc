@@ -87,7 +87,13 @@ Exit run_feed_show(Session& session, const Arguments& arguments) {
 
 Exit run_feed_delete(Session& session, const Arguments& arguments) {
   if (!has_feed_name(session, arguments)) return Exit::kUsage;
-  return session.call(make_request("DELETE", feed_path(arguments))).exit;
+  const Exit exit = session.call(make_request("DELETE", feed_path(arguments))).exit;
+  if (exit == Exit::kOk && arguments.text("NAME").starts_with("backup-")) {
+    session.complain(
+        "if that was the feed of a continuous backup, its follower begins again with a base. To "
+        "end the backup, use multiraftctl backup forget");
+  }
+  return exit;
 }
 
 Exit run_feed_ack(Session& session, const Arguments& arguments) {

@@ -1,7 +1,9 @@
 // backup follow: the service that keeps a continuous backup, and the reports of backups.
 
+#include <absl/strings/ascii.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <filesystem>
 #include <utility>
@@ -23,10 +25,14 @@ namespace {
 Status read_interval(const Arguments& arguments, const std::string& name, const char* least,
                      int64_t& duration_ns) {
   if (!arguments.has(name)) return Status::ok();
-  const Result<int64_t> given = typed_duration(arguments.text(name));
-  if (!given || *given < *typed_duration(least)) {
+  const std::string& text = arguments.text(name);
+  const Result<int64_t> given = typed_duration(text);
+  // Somebody who types --keep 7 does not mean seconds.
+  const bool has_unit = std::ranges::any_of(text, absl::ascii_isalpha);
+  if (!given || !has_unit || *given < *typed_duration(least)) {
     return {StatusCode::kInvalidArgument,
-            "--" + name + " takes a duration of at least " + least + ", such as 30s, 12h or 7d"};
+            "--" + name +
+                " takes a duration with a unit, such as 30s, 12h or 7d, and of at least " + least};
   }
   duration_ns = *given;
   return Status::ok();
@@ -88,6 +94,11 @@ Exit run_follow(Session& session, const Arguments& arguments) {
   backup::Failure end = follower.run();
   stop_if_exiting();
   follower.close();
+  if (end.status().code() == StatusCode::kWrongNode) {
+    return session.fail(
+        Exit::kPrecondition,
+        end.status().message() + ". A cluster that was replaced needs a new location");
+  }
   return end ? explain_failure(session, std::move(end))
              : explain_backup_error(session, end.status());
 }
@@ -119,19 +130,20 @@ void report_saved(Session& session, const storage::Storage& location,
 }
 
 Command follow_command() {
-  return {"backup follow",
-          "Keeps a continuous backup, from which any moment of the last days can be restored.",
-          {kLocation},
-          location_options(
-              {{"every", "DURATION", "the interval of restore points (default 5s)"},
-               {"base-every", "DURATION", "the interval of full copies (default 24h)"},
-               {"groups-every", "DURATION",
-                "also save explicit groups, etcd stores and users this often between full copies"},
-               {"keep", "DURATION", "how far back restore points are kept (default 7d)"},
-               {kMaxAgeOption.name, kMaxAgeOption.value,
-                "make health report this backup when its restore point is older (default 5m)"},
-               kParallelOption}),
-          run_follow};
+  return {
+      "backup follow",
+      "Keeps a continuous backup, from which any moment of the last days can be restored.",
+      {kLocation},
+      location_options(
+          {{"every", "DURATION", "the interval of restore points (default 5s)"},
+           {"base-every", "DURATION", "the interval of full copies (default 24h)"},
+           {"groups-every", "DURATION",
+            "also save explicit groups, etcd stores and users this often between full copies"},
+           {"keep", "DURATION", "how far back restore points are kept (default: as before, or 7d)"},
+           {kMaxAgeOption.name, kMaxAgeOption.value,
+            "make health report this backup when its restore point is older (default 5m)"},
+           kParallelOption}),
+      run_follow};
 }
 
 }  // namespace multiraft::cli

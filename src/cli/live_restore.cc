@@ -141,11 +141,15 @@ Exit restore_keys_live(Session& session, const Arguments& arguments, storage::St
                      " missing keys, or --replace to make all keys equal to the backup"));
   }
   if (found->missing + found->changed + found->equal + found->expired == 0) {
-    session.complain("the backup has none of these keys at that time; check the prefix and --at");
-    // In place, this undoes the creation of keys. Elsewhere it would empty the target for a typo.
-    if (options->prefix != options->new_prefix) return Exit::kNotFound;
+    return session.fail(Exit::kNotFound,
+                        "the backup has none of these keys at that time, so nothing was changed: "
+                        "check the prefix and --at");
   }
-  const std::string plan = counts_text(*found, replaces, {"create", "overwrite", "delete", "keep"});
+  std::string plan = counts_text(*found, replaces, {"create", "overwrite", "delete", "keep"});
+  if (options->prefix != options->new_prefix) {
+    plan += ". A key " + printable(options->prefix) + "KEY becomes " +
+            printable(options->new_prefix) + "KEY";
+  }
   if (is_dry) return session.fail(Exit::kOk, "nothing was changed. This would " + plan);
   const std::string target = cluster && *cluster != source->archive().cluster
                                  ? "In a cluster other than the saved one, this will "

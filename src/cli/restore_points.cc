@@ -31,15 +31,27 @@ Result<std::optional<uint64_t>> read_at(Session& session, const Arguments& argum
 
 std::string keys_sentence(const continuous::RestorePlan& plan, uint64_t asked_ms, bool has_at) {
   const uint64_t time_ms = plan.point.time_ms;
-  std::string text = "the keys of the sharded keyspace return to " + time_text(time_ms);
+  std::string text = "keys are restored as they were at " + time_text(time_ms);
   if (asked_ms < time_ms + 1'000) return text;
   return text + ", which is " + continuous::rough_duration(asked_ms - time_ms) +
          (has_at ? " before the time that you gave" : " ago");
 }
 
 std::string groups_sentence(const continuous::RestorePlan& plan) {
-  return "explicit groups, etcd stores, users and rules return to a moment between " +
+  return "explicit groups, etcd stores, users and rules are restored as they were between " +
          time_text(plan.groups_from_ms) + " and " + time_text(plan.groups_until_ms);
+}
+
+/// Empty unless the time falls between two periods.
+std::string gap_sentence(const continuous::Catalog& catalog, uint64_t at_ms) {
+  const std::vector<continuous::Period> periods = catalog.periods();
+  for (size_t i = 1; i < periods.size(); ++i) {
+    if (at_ms <= periods[i - 1].last_ms || at_ms >= periods[i].first_ms) continue;
+    return "warning: the backup was interrupted from " + time_text(periods[i - 1].last_ms) +
+           " to " + time_text(periods[i].first_ms) +
+           ", so the writes of that time are only in the later of these two restore points";
+  }
+  return "";
 }
 
 /// The follower may have added points and finished archives since the restore began.
@@ -98,7 +110,7 @@ void show_catalog(Session& session, const continuous::Catalog& catalog, bool lis
                                    {"until", time_text(period.last_ms)},
                                    {"points", period.points}});
   }
-  if (periods.empty()) {
+  if (periods.empty() && problems.empty()) {
     session.complain("there is no restore point yet: wait until the follower has saved a base");
   }
   document["periods"] = std::move(periods);
@@ -116,16 +128,17 @@ void show_catalog(Session& session, const continuous::Catalog& catalog, bool lis
   } else if (!session.shows_tables()) {
     session.show("", document);
   } else {
-    session.write("The sharded keyspace can return to any restore point in these periods:\n");
+    session.write("Keys can be restored to any restore point in these periods:\n");
     session.show_rows({{"FROM", "from"}, {"UNTIL", "until"}, {"POINTS", "points"}}, document,
                       "periods");
-    session.write("\nExplicit groups, etcd stores, users and rules return to the last of these:\n");
+    session.write("\nExplicit groups, etcd stores, users and rules come from these copies:\n");
     session.show_rows(
         {{"TIME", "time"}, {"KIND", "kind"}, {"BYTES", "bytes"}, {"DIRECTORY", "directory"}},
         document, "archives");
   }
   session.flush();
-  for (const Status& problem : problems) session.complain(problem.message());
+  for (const Status& problem : problems)
+    session.complain("the backup is damaged: " + problem.message());
 }
 
 }  // namespace
@@ -144,6 +157,7 @@ Exit inspect_continuous(Session& session, const Arguments& arguments, storage::S
   if (!plan) return explain_backup_error(session, plan.status());
   session.show(keys_sentence(*plan, **at_ms, true) + "\n" + groups_sentence(*plan) + "\n",
                describe_point(*plan));
+  if (const std::string gap = gap_sentence(*catalog, **at_ms); !gap.empty()) session.complain(gap);
   return Exit::kOk;
 }
 
@@ -157,7 +171,8 @@ Exit verify_continuous(Session& session, storage::Storage& location) {
   if (!problems) return explain_backup_error(session, problems.status());
   show_catalog(session, *catalog, /*lists_points=*/false, *problems);
   if (!problems->empty()) return Exit::kFailure;
-  return catalog->periods().empty() ? Exit::kNotFound : Exit::kOk;
+  if (catalog->periods().empty()) return Exit::kNotFound;
+  return session.fail(Exit::kOk, "all files are intact");
 }
 
 Exit open_restore_point(Session& session, const Arguments& arguments, storage::Storage& location,
@@ -197,6 +212,8 @@ Exit open_restore_point(Session& session, const Arguments& arguments, storage::S
   session.complain(
       keys_sentence(*plan, at_ms->value_or(continuous::wall_ms(env.clock())), at_ms->has_value()));
   if (has_groups) session.complain(groups_sentence(*plan));
+  if (const std::string gap = gap_sentence(*catalog, at_ms->value_or(0)); !gap.empty())
+    session.complain(gap);
   return take(
       continuous::PointSource::open(env, location, *plan, span, temporary_directory(),
                                     [&](const std::string& text) { session.show_progress(text); }));

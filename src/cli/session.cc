@@ -343,7 +343,7 @@ bool Session::is_confirmed(const Arguments& arguments, std::string_view plan) {
   char answer[8] = {};
   const bool agreed =
       std::fgets(answer, sizeof answer, stdin) != nullptr && std::string_view(answer) == "yes\n";
-  if (!agreed) complain("nothing was changed");
+  if (!agreed) complain("nothing was changed, because the reply was not the word yes");
   return agreed;
 }
 

@@ -192,6 +192,9 @@ Status Archiver::tidy() {
        find_obsolete(*catalog, wall_ms(env_.clock()), in_ms(options_.keep_ns))) {
     MR_RETURN_IF_ERROR(reporter_.confirm());
     MR_RETURN_IF_ERROR(remove_obsolete(storage_, obsolete));
+    if (obsolete.directory.starts_with(kBasesDirectory)) {
+      options_.log("removed " + storage_.describe(obsolete.directory));
+    }
   }
   return Status::ok();
 }

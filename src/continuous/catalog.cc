@@ -12,8 +12,8 @@
 namespace multiraft::continuous {
 namespace {
 
-/// An idle follower adds a point about twice per minute.
-constexpr uint64_t kUsualPauseMs = 90'000;
+/// While nothing changes, a follower adds a point after at most this time.
+constexpr uint64_t kIdlePauseMs = 35'000;
 
 /// One file that cannot be read, for whatever reason, must not keep the others from being restored.
 bool is_damage(const Status& error) {
@@ -156,7 +156,10 @@ void Catalog::link(const RunId& id, Segment& segment) {
       std::ranges::find_if(bases_, [](const auto& base) { return base.second.has_manifest; });
   segment.lacks_any_base = oldest_base != bases_.end() && id.time_ms < oldest_base->first.time_ms;
   if (!segment.start) {
-    segment.foundation = Status(StatusCode::kCorruption, segment.start.status().message());
+    const bool is_missing = segment.start.status().code() == StatusCode::kNotFound;
+    segment.foundation = Status(StatusCode::kCorruption,
+                                is_missing ? storage_->describe(Point{id}.path()) + " is missing"
+                                           : segment.start.status().message());
     return;
   }
   const SegmentStart& start = *segment.start;
@@ -221,7 +224,10 @@ std::vector<Point> Catalog::restore_points() const {
 std::vector<Period> Catalog::periods() const {
   std::vector<Period> periods;
   for (const Point& point : restore_points()) {
-    const uint64_t pause_ms_max = kUsualPauseMs + 2 * segments_.at(point.segment).start->every_ms;
+    const SegmentStart& start = *segments_.at(point.segment).start;
+    // Before the first point of a follower or of a chain, nobody saw whether the keys changed.
+    const bool is_first = start.base ? point.number == 0 && !start.previous : point.number == 1;
+    const uint64_t pause_ms_max = 2 * start.every_ms + (is_first ? 0 : kIdlePauseMs);
     if (periods.empty() || point.time_ms - periods.back().last_ms > pause_ms_max) {
       periods.push_back({point.time_ms});
     }

@@ -97,6 +97,14 @@ TEST(Catalog, WhileTheBaseAfterALostFeedIsSaved_OnlyTheOldChainIsOffered) {
   EXPECT_TRUE(location.catalog().problems().empty());
 }
 
+TEST(Catalog, ATimeWithoutAFollower_DividesThePeriods_ButAnIdleOneDoesNot) {
+  TestLocation location;
+  const Point idle = location.add_changes(location.add_base(100), 30'000);
+  EXPECT_EQ(location.catalog().periods().size(), 1);
+  location.add_changes(location.add_segment(30'001, idle), 45'000);
+  EXPECT_EQ(location.catalog().periods().size(), 2);
+}
+
 TEST(Catalog, GroupsNeverComeFromAfterTheTime) {
   TestLocation location;
   location.add_groups(50, 60);

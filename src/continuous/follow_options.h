@@ -12,8 +12,8 @@ namespace multiraft::continuous {
 struct FollowOptions {
   int64_t every_ns = 5 * env::kSecond;
   int64_t base_every_ns = 86'400 * env::kSecond;
-  int64_t groups_every_ns = 0;  ///< 0: only with each base.
-  int64_t keep_ns = 7 * 86'400 * env::kSecond;
+  int64_t groups_every_ns = 0;     ///< 0: only with each base.
+  int64_t keep_ns = 0;             ///< 0: that of the location's last follower, or else seven days.
   uint64_t max_age_seconds = 300;  ///< Health reports an older restore point.
   size_t parallel = 0;             ///< See backup::Saver::Options.
   std::string temporary_directory;

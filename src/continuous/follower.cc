@@ -67,7 +67,7 @@ Status Follower::find_identity(ClusterId cluster, Identity& identity, bool& is_s
   return {StatusCode::kConflict,
           storage_.describe("") + " is the backup of cluster " + to_string(identity.cluster) +
               ", but the endpoints lead to cluster " + to_string(cluster) +
-              ". Give each cluster its own location, also a cluster that was restored"};
+              ". Each cluster needs its own location, and a restored cluster counts as a new one"};
 }
 
 backup::Failure Follower::run() {

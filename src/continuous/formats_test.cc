@@ -53,7 +53,7 @@ TEST(Layout, SmallFilesHaveTheirGoldenBytes) {
   EXPECT_EQ(encode(identity), identity_bytes);
   EXPECT_EQ(*decode_identity(identity_bytes), identity);
 
-  const SegmentStart start{ClusterId(5), {9, 1}, "p", Point{{6, 2}, 3, 7}, RunId{8, 4}, 10};
+  const SegmentStart start{ClusterId(5), {9, 1}, "p", Point{{6, 2}, 3, 7}, RunId{8, 4}, 10, 11};
   const std::string start_bytes = absl::HexStringToBytes(
       "4d524d545345474d01000000"
       "0500000000000000"
@@ -65,7 +65,8 @@ TEST(Layout, SmallFilesHaveTheirGoldenBytes) {
       "0700000000000000"
       "01"
       "080000000000000004000000"
-      "0a00000000000000");
+      "0a00000000000000"
+      "0b00000000000000");
   EXPECT_EQ(encode(start), start_bytes);
   EXPECT_EQ(*decode_start(start_bytes), start);
 

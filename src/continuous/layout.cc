@@ -15,7 +15,8 @@ void fields(Io& io, T& identity) {
 
 template <class Io, MaybeConst<SegmentStart> T>
 void fields(Io& io, T& start) {
-  io(start.cluster, start.id, start.position, start.previous, start.base, start.every_ms);
+  io(start.cluster, start.id, start.position, start.previous, start.base, start.every_ms,
+     start.keep_ms);
   io.require(start.previous || start.base);
   // Because times fall along the links, they cannot form a cycle.
   io.require(!start.previous || start.previous->time_ms < start.id.time_ms);

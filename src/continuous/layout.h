@@ -66,6 +66,7 @@ struct SegmentStart {
   std::optional<Point> previous{};  ///< Has the same position, and an earlier time than `id`.
   std::optional<RunId> base{};      ///< Its keys are those at the time of `id`.
   uint64_t every_ms = 0;            ///< The interval of the checkpoints.
+  uint64_t keep_ms = 0;             ///< The retention, for a follower that is not given one.
   friend bool operator==(const SegmentStart&, const SegmentStart&) = default;
 };
 

@@ -1,6 +1,7 @@
 #include "continuous/recorder.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "base/backoff.h"
@@ -14,8 +15,20 @@ namespace {
 /// A feed has no checkpoints while nothing changes, but a new connection gets one. So an idle
 /// backup stays recent for health, and a stream that has silently stalled does not.
 constexpr int64_t kIdleRefreshNs = 15 * env::kSecond;
+constexpr int64_t kDefaultKeepNs = 7 * 86'400 * env::kSecond;
 constexpr uint64_t kClockLeadMsMax = 60'000;
 constexpr int64_t kRecorderPauseNs = 500 * env::kMillisecond;
+
+/// A follower that is started by hand, without its usual options, must not delete weeks of history.
+int64_t last_keep_ns(const Catalog& catalog) {
+  for (const auto& [id, segment] : catalog.segments() | std::views::reverse) {
+    if (!segment.start || segment.start->keep_ms == 0) continue;
+    const uint64_t keep_ms =
+        std::min<uint64_t>(segment.start->keep_ms, INT64_MAX / env::kMillisecond);
+    return static_cast<int64_t>(keep_ms) * env::kMillisecond;
+  }
+  return kDefaultKeepNs;
+}
 
 }  // namespace
 
@@ -63,6 +76,9 @@ backup::Failure Recorder::run() {
 Status Recorder::resume_chain(const Catalog& catalog) {
   const std::optional<Point> tip = catalog.tip();
   std::optional<RestorePlan> plan;
+  if (options_.keep_ns == 0) options_.keep_ns = last_keep_ns(catalog);
+  options_.log("restore points are kept for " +
+               rough_duration(static_cast<uint64_t>(options_.keep_ns / env::kMillisecond)));
   if (tip) {
     latest_ms_ = std::max(latest_ms_, tip->time_ms);
     const Result<SegmentStart>& start = catalog.segments().at(tip->segment).start;
@@ -137,6 +153,7 @@ Status Recorder::begin_segment(SegmentStart start, uint64_t time_ms) {
   start.cluster = identity_.cluster;
   start.id = {time_ms, static_cast<uint32_t>(env_.random_u64())};
   start.every_ms = static_cast<uint64_t>(options_.every_ns / env::kMillisecond);
+  start.keep_ms = static_cast<uint64_t>(options_.keep_ns / env::kMillisecond);
   SegmentWriter writer(env_, storage_, options_.temporary_directory, std::move(start));
   MR_RETURN_IF_ERROR(
       retry_while_unavailable(clients_, options_.log, [&] { return writer.write_start(); }));

@@ -46,7 +46,7 @@ class Recorder final : private backup::FeedConsumer {
   storage::Storage& storage_;
   backup::SnapshotHolder& snapshots_;
   Reporter& reporter_;
-  const FollowOptions& options_;
+  FollowOptions options_;
   const Identity identity_;
   const std::unique_ptr<client::Client> stream_client_;
   const std::unique_ptr<client::Client> client_;

@@ -31,6 +31,14 @@ backup::MaybeFailure put_record(client::Client& client, const Reporter::Options&
   return response && response->status == 200 ? backup::MaybeFailure() : std::move(response);
 }
 
+/// Until there is a restore point, the record has only the time of the first report.
+bool has_been_silent(const boost::json::value& record, env::Clock& clock) {
+  constexpr uint64_t kSilenceMs = 15'000;
+  const Result<uint64_t> reported_ms = typed_time(backup::text_of(record, "reported_at"));
+  return backup::field_of(record, "restore_point") != nullptr && reported_ms &&
+         *reported_ms + kSilenceMs < wall_ms(clock);
+}
+
 bool is_taken(const backup::MaybeFailure& failure) {
   return failure && *failure && client::problem_code(**failure) == "conflict";
 }
@@ -89,14 +97,19 @@ backup::MaybeFailure Reporter::try_to_acquire() {
   if (!follower.empty() && follower != id_) {
     const env::MonotonicTime now = clients_.environment().clock().now();
     const uint64_t reports = backup::number_of(record, "reports").value_or(0);
-    if (follower != other_follower_) {
-      log_("standing by, because follower " + follower + " has been active on " +
-           backup::text_of(record, "location"));
+    const int64_t patience_ns = kMissedReportsMax * options_.interval_ns;
+    // Clocks are trusted only once, so that wrong ones cannot make two followers take turns.
+    const bool has_long_ended =
+        other_follower_.empty() && has_been_silent(record, clients_.environment().clock());
+    if (follower != other_follower_ && !has_long_ended) {
+      log_("standing by for follower " + follower + " of " + backup::text_of(record, "location") +
+           ", and taking over when it has not reported for " +
+           rough_duration(static_cast<uint64_t>(patience_ns / env::kMillisecond)));
     }
     if (follower != other_follower_ || reports != other_reports_) other_seen_at_ = now;
     other_follower_ = follower;
     other_reports_ = reports;
-    if (now - other_seen_at_ < kMissedReportsMax * options_.interval_ns) return std::nullopt;
+    if (!has_long_ended && now - other_seen_at_ < patience_ns) return std::nullopt;
   }
   backup::MaybeFailure failure = put(id_, follower);
   is_active_ = !failure;

@@ -42,7 +42,8 @@ std::string decode_key(std::string_view file) {
 }  // namespace
 
 Result<EncryptionKey> read_key_file(env::FileSystem& fs, const std::string& path) {
-  const std::string advice = "To make a key for new backups, run `openssl rand -hex 32 > FILE`";
+  const std::string advice =
+      "To make a key for new backups, run `(umask 077; openssl rand -hex 32 > FILE)`";
   const Result<std::string> file = env::read_whole_file(fs, path, 1);
   if (!file) {
     return Status(StatusCode::kInvalidArgument,

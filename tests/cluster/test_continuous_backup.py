@@ -94,7 +94,7 @@ def test_GroupsAndUsers_ReturnToTheirOwnTime_WhichIsStated(new_cluster, node, lo
     for options, value, has_user in (("--at", early), "old", False), ((), "new", True):
         target = one_node(new_cluster)
         said = location.run(target, "restore", "--yes", *options).stderr
-        assert "keyspace return to 2" in said and "users and rules return to a moment" in said
+        assert "keys are restored as they were at" in said and "as they were between" in said
         assert values_of(read_items(target, group_space(7))) == {"k": value}
         assert ("ada" in ctl(target, "user", "list")) == has_user
 
@@ -168,17 +168,21 @@ def test_Follower_RefusesALocationThatIsNotItsOwn(new_cluster, node, location, t
 
 
 def test_ChangesWhileNoFollowerRuns_AreKept_WithoutANewBase(new_cluster, node, location):
-    first = location.follow([node])
+    assert "with a unit" in location.run(node, "follow", "--keep", "7", status=2).stderr
+    first = location.follow([node], "--every", "100ms", "--keep", "30d")
     location.next_point(node)
     first.kill()
     for number in range(12):
         put(node, b"large/%d" % number, os.urandom(1 << 20))
     put(node, b"largest", os.urandom(8 << 20))
     node.kill()
+    in_gap = time.time()
     second = location.follow([node])
     node.start().wait_ready()
     location.next_point(node)
     assert "continuing after" in location.log_of(second)
+    assert "kept for 30 days" in location.log_of(second)
+    assert "was interrupted" in location.run(node, "inspect", "--at", time_text(in_gap)).stderr
     assert len(location.inspect(node)["archives"]) == 1
     assert keys_of(restored(new_cluster, location)) == keys_of(node)
 
@@ -308,6 +312,8 @@ def test_IdleCluster_KeepsARecentRestorePoint(node, location):
 def test_Health_ReportsAFollowerThatHasStopped(node, location):
     follower = location.follow([node], "--every", "100ms", "--max-age", "2s")
     location.next_point(node)
+    (record,) = get_json(node, "/v1/backups")["backups"]
+    assert "stop it first" in ctl(node, "backup", "forget", record["name"], "--yes", status=4)
     follower.kill()
     eventually(lambda: "backup_stale" in node.request("GET", "/v1/health").body.decode(),
                "health reports the backup")

@@ -88,6 +88,8 @@ def test_WrongOptions_ChangeNothing(mistake):
         mistake.location.run(mistake.node, "restore", *options, "--yes", status=2)
     mistake.location.run(mistake.node, "restore", "--prefix", "odrers/", "--to-prefix", "orders/",
                          "--replace", "--yes", status=3)
+    mistake.location.run(mistake.node, "restore", "--at", mistake.moment, "--prefix", "orders0",
+                         "--replace", "--yes", status=3)
     assert "4 KiB" in mistake.restore("--to-prefix", "o" * 4096, "--yes", status=1).stderr
     assert state(mistake.node) == MISTAKE | OTHERS
 
