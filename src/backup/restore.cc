@@ -102,6 +102,7 @@ Result<bool> Restorer::start(const registry::RegistryView& former) {
   // A restore that is already recorded has nothing to gain from a refusal.
   if (journal_.unfinished() == nullptr) MR_RETURN_IF_ERROR(check_obstacles(former));
   if (!options_.goes_on) MR_RETURN_IF_ERROR(check_all_empty(former));
+  if (options_.is_dry) return false;
 
   const Result<kv::Revision> floor =
       journal_.start(source_, scope_, file_numbers_.size(), floor_, options_.source->edition());
@@ -247,7 +248,8 @@ Status Restorer::choose_files() {
     if (group && std::any_of(archive_.files.begin(), archive_.files.end(), is_its)) continue;
     return {StatusCode::kNotFound,
             options_.source->describe() + " has no group or range " + to_string(group) +
-                ". backup inspect lists what it has; --start and --end choose keys of any ranges"};
+                ". backup inspect lists what a saved backup has, and --at chooses an earlier state "
+                "of a continuous one; --start and --end choose keys of any ranges"};
   }
   if (archive_.files.empty() || archive_.files.front().name != kRegistryFile) {
     return {StatusCode::kCorruption, options_.source->describe() + " has no registry"};

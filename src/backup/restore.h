@@ -48,6 +48,7 @@ class Restorer {
     bool accepts_abandoned = false;  ///< An abandoned restore counts as finished.
     bool accepts_partial = false;    ///< Groups and ranges that the backup lacks stay empty.
     bool is_checked = false;         ///< The caller has run check_source().
+    bool is_dry = false;             ///< Makes all checks, and changes nothing.
     /// With either of these only a part is restored, and no rules or borders. Groups and ranges
     /// have their numbers in the backup.
     std::vector<GroupId> only_groups;

@@ -96,7 +96,8 @@ Status Saver::save_groups(const registry::RegistryView& registry) {
     StateReader reader;
     const Result<bool> exists = fetcher_->fetch(task.order, reader);
     meter.add_done();
-    if (!exists) return judge_unsaved(task.order.group, exists.status(), accepts_missing(), meter);
+    if (!exists)
+      return judge_unsaved(task.order.group, exists.status(), accepts_missing_groups(), meter);
     task.is_unknown = !*exists;
     if (*exists) task.file = reader.as_file(task.order.name);
     return Status::ok();
@@ -119,7 +120,7 @@ Status Saver::save_groups(const registry::RegistryView& registry) {
     if (task.is_unknown) {
       if (*has_registry && now.registry().group(group) == nullptr) continue;
       const Status why(StatusCode::kUnavailable, "it exists, but the node does not know it yet");
-      MR_RETURN_IF_ERROR(judge_unsaved(group, why, accepts_missing(), meter));
+      MR_RETURN_IF_ERROR(judge_unsaved(group, why, accepts_missing_groups(), meter));
     }
     archive_.missing.push_back(group);
   }

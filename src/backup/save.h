@@ -32,6 +32,7 @@ class Saver {
  public:
   enum class Extent : uint8_t {
     kWhole,      ///< Everything, or an error.
+    kAllRanges,  ///< Like kReachable, but only for explicit groups and stores.
     kReachable,  ///< Groups and ranges that are unavailable are listed in Archive::missing.
   };
   /// The functions are called on the thread of run(), except for `progress`.
@@ -71,6 +72,7 @@ class Saver {
   /// `snapshot` is a Snapshot::parameter(), or empty. After an error no file of a range is left.
   Status save_ranges(const std::string& snapshot);
   Status drop_last_file();
+  bool accepts_missing_groups() const { return options_.extent != Extent::kWhole; }
   bool accepts_missing() const { return options_.extent == Extent::kReachable; }
 
   Clients& clients_;

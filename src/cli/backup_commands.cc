@@ -10,7 +10,6 @@
 #include "backup/restore.h"
 #include "backup/save.h"
 #include "backup/source.h"
-#include "backup/source_check.h"
 #include "base/typed_text.h"
 #include "cli/continuous_commands.h"
 #include "cli/input.h"
@@ -220,13 +219,7 @@ Exit run_restore(Session& session, const Arguments& arguments) {
   const bool has_groups = !options.only_keys || !options.only_groups.empty();
   const Exit opened = open_restore_point(session, arguments, **location, {}, has_groups, source);
   if (opened != Exit::kOk) return opened;
-  if (arguments.has("dry-run")) {
-    const auto checked = backup::check_source(session.environment(), *source, options.progress);
-    if (!checked) return explain(session, checked.status());
-    session.show_progress("");
-    show(session, source->archive());
-    return session.fail(Exit::kOk, "nothing was changed. All files are intact");
-  }
+  options.is_dry = arguments.has("dry-run");
   const backup::Archive& archive = source->archive();
   const std::string what =
       is_part ? "the chosen part" : std::to_string(archive.files.size() - 1) + " groups and ranges";
@@ -236,7 +229,7 @@ Exit run_restore(Session& session, const Arguments& arguments) {
       (is_part
            ? ""
            : ", which must be new. To bring keys back into a cluster that is in use, add --prefix");
-  if (!session.is_confirmed(arguments, plan)) return Exit::kUsage;
+  if (!options.is_dry && !session.is_confirmed(arguments, plan)) return Exit::kUsage;
   options.source = source.get();
   options.parallel = *parallel;
   options.accepts_partial = arguments.has("partial");
@@ -245,7 +238,11 @@ Exit run_restore(Session& session, const Arguments& arguments) {
   backup::Clients clients = clients_of(session);
   const Status restored = backup::Restorer(clients, std::move(options)).run();
   if (!restored) return explain_remote(session, restored);
-  if (!is_part) {
+  session.show_progress("");
+  if (arguments.has("dry-run")) {
+    session.complain("nothing was changed. The files are intact, and the cluster would accept " +
+                     what);
+  } else if (!is_part) {
     session.complain(
         "the restore is complete. Create your feeds again, and give the backups of this cluster a "
         "new location");

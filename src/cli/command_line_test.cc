@@ -31,11 +31,7 @@ TEST(CommandLine, Verb_WithArgumentsAndOptionsAnywhere) {
 }
 
 /// Command lines that lack only a path at their end.
-const std::vector<std::vector<const char*>> kBeforeAPath = {{"backup", "save"},
-                                                            {"backup", "inspect"},
-                                                            {"backup", "verify"},
-                                                            {"backup", "restore"},
-                                                            {"group", "restore", "7", "1"},
+const std::vector<std::vector<const char*>> kBeforeAPath = {{"group", "restore", "7", "1"},
                                                             {"set-aside", "export", "1", "7-1"},
                                                             {"security", "init"},
                                                             {"security", "tenant"},

@@ -85,11 +85,12 @@ Exit run_follow(Session& session, const Arguments& arguments) {
     const MutexLock lock(log_mutex);
     session.complain(continuous::time_text(continuous::wall_ms(env.clock())) + " " + text);
   };
+  // An idle stream has a heartbeat every ten seconds, so a longer silence is a node that hangs.
+  client::Options limits = session.options().client;
+  limits.silence_timeout_ms = std::min<int64_t>(limits.silence_timeout_ms, 15'000);
   continuous::Follower follower(
-      [&] {
-        return std::make_unique<backup::Clients>(env, session.access(), session.options().client);
-      },
-      **location, std::move(*options));
+      [&] { return std::make_unique<backup::Clients>(env, session.access(), limits); }, **location,
+      std::move(*options));
   const ExitCleanup cleanup(env, [&] { follower.close(); });
   backup::Failure end = follower.run();
   stop_if_exiting();

@@ -68,6 +68,38 @@ std::optional<continuous::RestorePlan> plan_to_resume(const continuous::Catalog&
   return std::nullopt;
 }
 
+/// With --continue, a command that is run twice must not take a point that is new since then for a
+/// restore that has not begun.
+Result<continuous::RestorePlan> plan_to_repeat(Session& session, const Arguments& arguments,
+                                               const continuous::Catalog& catalog,
+                                               std::optional<uint64_t> at_ms) {
+  backup::RestoreJournal journal(session.client());
+  MR_RETURN_IF_ERROR(journal.read());
+  Result<continuous::RestorePlan> plan = catalog.plan(at_ms);
+  if (const registry::RestoreRecord* unfinished = journal.unfinished()) {
+    const auto resumed = plan_to_resume(catalog, at_ms, *unfinished);
+    if (resumed) return *resumed;
+    session.complain("the unfinished restore is that of " + time_text(unfinished->source.taken_ms));
+    return plan;
+  }
+  if (!plan || arguments.has("again")) return plan;
+  const bool is_full = !arguments.has("only") && !arguments.has("start") && !arguments.has("end");
+  const ClusterId cluster = catalog.segments().at(plan->point.segment).start->cluster;
+  uint64_t earlier_ms = 0;
+  for (const registry::RestoreRecord& restore : journal.restores()) {
+    if (restore.source.cluster == cluster && restore.is_full() == is_full) {
+      earlier_ms = restore.source.taken_ms;
+    }
+  }
+  if (earlier_ms == 0 || earlier_ms == plan->point.time_ms || (at_ms && !is_full)) return plan;
+  if (is_full && !at_ms) plan = catalog.plan(earlier_ms);
+  if (plan && plan->point.time_ms == earlier_ms) return plan;
+  return Status(StatusCode::kConflict,
+                "a restore to " + time_text(earlier_ms) + " has already run in this cluster. " +
+                    (is_full ? "To restore another time, start a new cluster, or use --prefix"
+                             : "Choose the time with --at, or pass --again"));
+}
+
 json::object describe_point(const continuous::RestorePlan& plan) {
   return {{"keys", time_text(plan.point.time_ms)},
           {"groups_from", time_text(plan.groups_from_ms)},
@@ -196,15 +228,10 @@ Exit open_restore_point(Session& session, const Arguments& arguments, storage::S
   }
   const Result<continuous::Catalog> catalog = continuous::Catalog::load(location);
   if (!catalog) return explain_backup_error(session, catalog.status());
-  std::optional<continuous::RestorePlan> resumed;
-  if (!is_live_restore(arguments) && (arguments.has("continue") || arguments.has("again"))) {
-    backup::RestoreJournal journal(session.client());
-    // Without the record, the restore itself refuses any other plan.
-    if (journal.read() && journal.unfinished() != nullptr) {
-      resumed = plan_to_resume(*catalog, *at_ms, *journal.unfinished());
-    }
-  }
-  const Result<continuous::RestorePlan> plan = resumed ? *resumed : catalog->plan(*at_ms);
+  const bool is_repeated =
+      !is_live_restore(arguments) && (arguments.has("continue") || arguments.has("again"));
+  const Result<continuous::RestorePlan> plan =
+      is_repeated ? plan_to_repeat(session, arguments, *catalog, *at_ms) : catalog->plan(*at_ms);
   if (!plan) return explain_backup_error(session, plan.status());
   for (const Status& problem : catalog->problems())
     session.complain("warning: " + problem.message());

@@ -16,6 +16,8 @@ namespace multiraft::continuous {
 namespace {
 
 constexpr int64_t kArchiverPollNs = 200 * env::kMillisecond;
+/// A follower has no such option.
+constexpr std::string_view kPartialAdvice = ". To save all that can be reached, add --partial";
 constexpr int64_t kConfirmPatienceNs = 300 * env::kSecond;
 
 uint64_t in_ms(int64_t duration_ns) {
@@ -26,16 +28,17 @@ uint64_t in_ms(int64_t duration_ns) {
 
 Archiver::Archiver(backup::Clients& clients, storage::Storage& storage,
                    backup::SnapshotHolder& snapshots, Reporter& reporter,
-                   const FollowOptions& options, uint64_t base_ms, uint64_t groups_ms)
+                   const FollowOptions& options, const RestorePlan* plan)
     : clients_(clients),
       env_(clients.environment()),
       storage_(storage),
       snapshots_(snapshots),
       reporter_(reporter),
       options_(options),
-      groups_ms_(groups_ms),
+      base_(plan != nullptr ? plan->base : RunId()),
+      groups_ms_(plan != nullptr ? plan->groups_from_ms : 0),
       tidy_at_(env_.clock().now()),
-      base_ms_(base_ms),
+      base_ms_(base_.time_ms),
       thread_(env_.start_blocking_executor("backup-bases")) {
   thread_->post([this] { run(); });
 }
@@ -81,7 +84,7 @@ void Archiver::serve_snapshot(BeginBase begin) {
   const MutexLock lock(mutex_);
   request->failure = std::move(failure);
   request->chain = chain_;
-  request->time_ms = tip_ ? tip_->time_ms : 0;
+  request->segment = tip_ ? tip_->segment : RunId();
   request->is_served = true;
   changed_.notify_all();
 }
@@ -98,7 +101,15 @@ backup::MaybeFailure Archiver::request_snapshot(SnapshotRequest& request) {
 void Archiver::run() {
   Backoff pauses(env::kSecond, 300 * env::kSecond);
   const int64_t tidy_ns = std::clamp(options_.keep_ns / 4, env::kSecond, 3'600 * env::kSecond);
+  const int64_t sample_ns =
+      static_cast<int64_t>(std::clamp<uint64_t>(options_.max_age_seconds / 5, 1, 60)) *
+      env::kSecond;
+  env::MonotonicTime sample_at = env_.clock().now() + sample_ns;
   for (env::MonotonicTime save_at = env_.clock().now(); clients_.pause(kArchiverPollNs);) {
+    if (env_.clock().now() >= sample_at) {
+      if (has_lost_files()) tidy_at_ = env_.clock().now();
+      sample_at = env_.clock().now() + sample_ns;
+    }
     if (env_.clock().now() >= tidy_at_) {
       const Status tidied = tidy();
       if (!tidied && clients_.check_running()) {
@@ -124,12 +135,14 @@ Status Archiver::save_if_due() {
     is_base_due = base_ms_ == 0 || now_ms >= base_ms_ + in_ms(options_.base_every_ns);
   }
   const bool are_groups_due =
-      options_.groups_every_ns > 0 && now_ms >= groups_ms_ + in_ms(options_.groups_every_ns);
+      lacks_groups_ ||
+      (options_.groups_every_ns > 0 && now_ms >= groups_ms_ + in_ms(options_.groups_every_ns));
   if (!is_base_due && !are_groups_due) return Status::ok();
   const Status saved = save(is_base_due);
   if (saved) return saved;
-  return {saved.code(), absl::StrCat("cannot save ", is_base_due ? "a base" : "the explicit groups",
-                                     ": ", saved.message())};
+  return {saved.code(),
+          absl::StrCat("cannot save ", is_base_due ? "a base" : "the explicit groups", ": ",
+                       saved.message().substr(0, saved.message().find(kPartialAdvice)))};
 }
 
 Status Archiver::save(bool is_base) {
@@ -138,6 +151,8 @@ Status Archiver::save(bool is_base) {
   SnapshotRequest request{id};
   backup::Saver::Options saving;
   saving.saves_ranges = is_base;
+  // One group that is down must not leave all keys without a backup.
+  saving.extent = is_base ? backup::Saver::Extent::kAllRanges : backup::Saver::Extent::kReachable;
   saving.parallel = options_.parallel;
   saving.needs_first_snapshot = true;
   saving.take_snapshot = [&](backup::Snapshot& snapshot) {
@@ -164,14 +179,29 @@ Status Archiver::save(bool is_base) {
   // This also removes the files of an attempt that has failed.
   if (is_base || !saved) tidy_at_ = env_.clock().now();
   if (!saved) return saved.status();
+  std::string missing;
+  for (const GroupId group : saved->missing) missing += " " + to_string(group);
+  if (!is_base && !missing.empty()) {
+    MR_RETURN_IF_ERROR(remove_obsolete(storage_, {directory, true}));
+    return {StatusCode::kUnavailable, "these are unavailable:" + missing};
+  }
   groups_ms_ = id.time_ms;
+  lacks_groups_ = !missing.empty();
   if (!is_base) return Status::ok();
+  if (lacks_groups_) options_.log("the base lacks these groups, which are unavailable:" + missing);
+  const std::string marker = segment_directory(request.segment) + "/" + kSavedFile;
+  if (const Status marked = storage::write_small(storage_, marker, ""); !marked) {
+    options_.log(marked.message());
+  }
   options_.log("saved the base " + storage_.describe(directory) + ", whose keys are those of " +
-               time_text(request.time_ms));
+               time_text(request.segment.time_ms));
   const MutexLock lock(mutex_);
   const bool is_current = request.chain == chain_;
-  if (is_current) base_ms_ = id.time_ms;
-  reporter_.set_restore_point(is_current && tip_ ? tip_->time_ms : request.time_ms);
+  if (is_current) {
+    base_ = id;
+    base_ms_ = id.time_ms;
+  }
+  reporter_.set_restore_point(is_current && tip_ ? tip_->time_ms : request.segment.time_ms);
   return Status::ok();
 }
 
@@ -183,17 +213,42 @@ Status Archiver::tidy() {
   }
   const Result<Catalog> catalog = Catalog::load(storage_);
   if (!catalog) return catalog.status();
-  if (const Status chain = tip ? catalog->check_chain(*tip) : Status::ok(); !chain) {
+  Status chain = tip ? catalog->check_chain(*tip) : Status::ok();
+  if (tip && chain && catalog->plan_for(*tip, 0).base != base_) {
+    chain = Status(StatusCode::kCorruption,
+                   storage_.describe(base_directory(base_)) + " is incomplete");
+  }
+  if (!chain) {
     options_.log("a new base is needed, because " + chain.message());
     const MutexLock lock(mutex_);
     base_ms_ = 0;
   }
+  return apply_retention(env_, storage_, *catalog, reporter_, options_);
+}
+
+bool Archiver::has_lost_files() {
+  Point start;
+  {
+    const MutexLock lock(mutex_);
+    if (base_ms_ == 0 || !tip_) return false;
+    start.segment = tip_->segment;
+  }
+  const auto is_gone = [this](const std::string& name) {
+    const Status read = storage_.read(name, [](std::string_view) { return Status::ok(); });
+    return read.code() == StatusCode::kNotFound;
+  };
+  return is_gone(start.path()) ||
+         is_gone(base_directory(base_) + "/" + std::string(backup::kListName));
+}
+
+Status apply_retention(env::Environment& env, storage::Storage& storage, const Catalog& catalog,
+                       Reporter& reporter, const FollowOptions& options) {
   for (const Obsolete& obsolete :
-       find_obsolete(*catalog, wall_ms(env_.clock()), in_ms(options_.keep_ns))) {
-    MR_RETURN_IF_ERROR(reporter_.confirm());
-    MR_RETURN_IF_ERROR(remove_obsolete(storage_, obsolete));
+       find_obsolete(catalog, wall_ms(env.clock()), in_ms(options.keep_ns))) {
+    MR_RETURN_IF_ERROR(reporter.confirm());
+    MR_RETURN_IF_ERROR(remove_obsolete(storage, obsolete));
     if (obsolete.directory.starts_with(kBasesDirectory)) {
-      options_.log("removed " + storage_.describe(obsolete.directory));
+      options.log("removed " + storage.describe(obsolete.directory));
     }
   }
   return Status::ok();

@@ -10,8 +10,8 @@
 #include "backup/clients.h"
 #include "backup/snapshot_holder.h"
 #include "base/mutex.h"
+#include "continuous/catalog.h"
 #include "continuous/follow_options.h"
-#include "continuous/layout.h"
 #include "continuous/reporter.h"
 #include "storage/storage.h"
 
@@ -23,10 +23,10 @@ class Archiver {
   /// Takes the snapshot for `base` with the archiver's holder, and begins its segment.
   using BeginBase = absl::FunctionRef<backup::MaybeFailure(const RunId& base, backup::Snapshot&)>;
 
-  /// All arguments outlive it. `base_ms` and `groups_ms` are the times of the base and the groups
-  /// that the stream's chain builds on, or 0 if a base is needed.
+  /// The references outlive it. `plan` is that of the stream's last point; null if a base is
+  /// needed.
   Archiver(backup::Clients& clients, storage::Storage& storage, backup::SnapshotHolder& snapshots,
-           Reporter& reporter, const FollowOptions& options, uint64_t base_ms, uint64_t groups_ms);
+           Reporter& reporter, const FollowOptions& options, const RestorePlan* plan);
   /// Stops the clients.
   ~Archiver();
 
@@ -47,7 +47,7 @@ class Archiver {
     backup::MaybeFailure failure{};
     backup::Snapshot snapshot{};
     uint64_t chain = 0;  ///< The chain_ that the base belongs to.
-    uint64_t time_ms = 0;
+    RunId segment{};
   };
 
   void run();
@@ -57,6 +57,8 @@ class Archiver {
   backup::MaybeFailure request_snapshot(SnapshotRequest& request);
   /// Deletes what is obsolete, and asks for a base if the chain has lost a file.
   Status tidy();
+  /// A cheap sample of what tidy() checks, for a location that has been wiped.
+  bool has_lost_files();
 
   backup::Clients& clients_;
   env::Environment& env_;
@@ -65,7 +67,9 @@ class Archiver {
   Reporter& reporter_;
   const FollowOptions& options_;
   // -- Used on the thread.
+  RunId base_;  ///< The newest one.
   uint64_t groups_ms_;
+  bool lacks_groups_ = false;  ///< The newest base was saved while a group was unavailable.
   env::MonotonicTime tidy_at_;
 
   Mutex mutex_;
@@ -77,5 +81,9 @@ class Archiver {
   SnapshotRequest* request_ MR_GUARDED_BY(mutex_) = nullptr;
   const std::unique_ptr<env::Executor> thread_;
 };
+
+/// Removes what `options` no longer keep. No archive may be in the course of being saved.
+Status apply_retention(env::Environment& env, storage::Storage& storage, const Catalog& catalog,
+                       Reporter& reporter, const FollowOptions& options);
 
 }  // namespace multiraft::continuous

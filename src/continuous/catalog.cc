@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <limits>
-#include <ranges>
 #include <utility>
 
 #include "backup/source.h"
@@ -78,6 +77,7 @@ Status list_changes(storage::Storage& storage, const RunId& id, uint64_t number_
   if (!listing) return listing.status();
   segment.changes.clear();
   segment.unbroken = 0;
+  segment.is_marked_saved = std::ranges::binary_search(listing->files, kSavedFile);
   for (const std::string& name : listing->files) {
     const std::optional<Point> point = Point::parse(id, name);
     if (!point || point->number > number_max) continue;
@@ -183,12 +183,22 @@ void Catalog::link(const RunId& id, Segment& segment) {
   } else if (has_manifest && (!start.previous || !segment.foundation)) {
     segment.foundation = Status(StatusCode::kCorruption, base->second.state.message());
     segment.lacks_any_base = false;
+  } else if (segment.is_marked_saved && (!start.previous || !segment.foundation)) {
+    segment.foundation = missing_base(*start.base);
+    segment.lacks_any_base = false;
   } else if (!start.previous) {
     segment.foundation = Status(StatusCode::kNotFound,
                                 "its base " + storage_->describe(base_directory(*start.base)) +
                                     " has no MANIFEST, so it is unfinished or was deleted");
     segment.lacks_any_base = true;
   }
+}
+
+Status Catalog::missing_base(const RunId& base) const {
+  const auto found = bases_.find(base);
+  if (found != bases_.end() && found->second.has_manifest) return found->second.state;
+  return {StatusCode::kCorruption,
+          storage_->describe(base_directory(base) + "/MANIFEST") + " is missing"};
 }
 
 Status Catalog::missing_file(const RunId& segment, uint64_t number) const {
@@ -214,8 +224,7 @@ std::vector<Point> Catalog::restore_points() const {
   for (const auto& [id, segment] : segments_) {
     if (!segment.foundation) continue;
     if (segment.has_base) points.push_back({id, 0, id.time_ms});
-    std::ranges::copy(segment.changes | std::views::take(segment.unbroken),
-                      std::back_inserter(points));
+    std::copy_n(segment.changes.begin(), segment.unbroken, std::back_inserter(points));
   }
   std::ranges::stable_sort(points, {}, &Point::time_ms);
   return points;
@@ -254,6 +263,9 @@ std::vector<Status> Catalog::problems() const {
     if (!problem && std::ranges::none_of(problems, is_same)) problems.push_back(problem);
   };
   for (const auto& [id, segment] : segments_) {
+    if (segment.is_marked_saved && !segment.has_base && segment.start && segment.start->base) {
+      add(missing_base(*segment.start->base));
+    }
     // A follower that was killed while it wrote START has left an empty directory.
     const bool is_empty = !segment.start && segment.changes.empty();
     if (is_empty || (!segment.foundation && segment.lacks_any_base)) continue;
@@ -356,8 +368,9 @@ std::optional<RestorePlan> Catalog::plan_past(size_t bases, const Point& point,
   RestorePlan plan{point};
   for (Point at = point;;) {
     const Segment& segment = segments_.at(at.segment);
-    std::ranges::copy(segment.changes | std::views::take(at.number) | std::views::reverse,
-                      std::back_inserter(plan.changes));
+    for (uint64_t number = at.number; number > 0; --number) {
+      plan.changes.push_back(segment.changes.at(number - 1));
+    }
     if (!segment.has_base || bases > 0) {
       if (segment.has_base) --bases;
       const std::optional<Point>& previous = segment.start->previous;

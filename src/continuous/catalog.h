@@ -29,7 +29,8 @@ struct Segment {
   uint64_t written = 0;
   /// The files 1 to this number exist.
   uint64_t unbroken = 0;
-  bool has_base = false;  ///< Its own base is complete.
+  bool is_marked_saved = false;  ///< Its own base was finished, and is not obsolete.
+  bool has_base = false;         ///< Its own base is complete.
   /// Ok if it has a base, or if its previous point can be restored.
   Status foundation{};
   /// Its chain has no base yet, or not any more, so a failed `foundation` is no damage.
@@ -102,6 +103,8 @@ class Catalog {
   /// Leads past so many complete bases. Nothing if the files before them are gone.
   std::optional<RestorePlan> plan_past(size_t bases, const Point& point,
                                        uint64_t groups_by_ms) const;
+  /// For a base that is not complete.
+  Status missing_base(const RunId& base) const;
   Status missing_file(const RunId& segment, uint64_t number) const;
 
   storage::Storage* storage_;

@@ -55,7 +55,8 @@ TEST(Catalog, EachMissingFile_IsReportedInsteadOfAnEarlierState) {
   const Point second = whole.add_changes(whole.add_segment(121, first), 130);
   const Point last = whole.add_changes(whole.add_segment(131, second), 140);
   for (const auto& [lost, ignored] : whole.storage.files()) {
-    if (lost == last.path()) continue;  // Nothing shows that it has ever existed.
+    // Nothing shows that these have ever existed.
+    if (lost == last.path() || lost.ends_with(kSavedFile)) continue;
     storage::MemoryStorage storage;
     for (const auto& [name, bytes] : whole.storage.files()) {
       if (name != lost) storage.put(name, bytes);
@@ -66,7 +67,7 @@ TEST(Catalog, EachMissingFile_IsReportedInsteadOfAnEarlierState) {
       const Result<RestorePlan> plan = catalog.plan(time_ms + 5);
       EXPECT_TRUE(!plan || plan->point.time_ms == time_ms) << lost;
     }
-    EXPECT_EQ(catalog.problems().empty(), lost.ends_with("MANIFEST")) << lost;
+    EXPECT_FALSE(catalog.problems().empty()) << lost;
   }
 }
 
@@ -83,6 +84,17 @@ TEST(Catalog, AMissingSegment_IsReported_AlsoIfALaterBaseNeedsNone) {
   EXPECT_EQ(catalog.plan(140)->point.time_ms, 140);
   EXPECT_EQ(catalog.plan(std::nullopt)->point.time_ms, 140);
   EXPECT_EQ(catalog.problems().size(), 1);
+}
+
+TEST(Catalog, AnyBaseThatWasDeleted_IsReported) {
+  for (size_t lost = 0; lost < 3; ++lost) {
+    TestLocation location;
+    std::vector<Point> starts = {location.add_base(100)};
+    starts.push_back(location.add_base(200, starts.back()));
+    starts.push_back(location.add_base(300, starts.back()));
+    ASSERT_TRUE(location.storage.remove_tree(location.base_of.at(starts[lost].segment)).is_ok());
+    EXPECT_EQ(location.catalog().problems().size(), 1) << lost;
+  }
 }
 
 TEST(Catalog, WhileTheBaseAfterALostFeedIsSaved_OnlyTheOldChainIsOffered) {

@@ -18,6 +18,8 @@ inline const std::string kBasesDirectory = "bases";
 inline const std::string kGroupsDirectory = "groups";
 inline const std::string kChangesDirectory = "changes";
 inline const std::string kStartFile = "START";
+/// An empty file in a segment, which tells a base that was lost from one that was never finished.
+inline const std::string kSavedFile = "SAVED";
 /// A position takes at most 4 MiB.
 inline constexpr size_t kSmallFileBytesMax = size_t{5} << 20;
 

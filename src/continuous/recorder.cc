@@ -1,7 +1,6 @@
 #include "continuous/recorder.h"
 
 #include <algorithm>
-#include <ranges>
 #include <utility>
 
 #include "base/backoff.h"
@@ -17,17 +16,17 @@ namespace {
 constexpr int64_t kIdleRefreshNs = 15 * env::kSecond;
 constexpr int64_t kDefaultKeepNs = 7 * 86'400 * env::kSecond;
 constexpr uint64_t kClockLeadMsMax = 60'000;
+constexpr int64_t kCalmNs = 600 * env::kSecond;
 constexpr int64_t kRecorderPauseNs = 500 * env::kMillisecond;
 
 /// A follower that is started by hand, without its usual options, must not delete weeks of history.
 int64_t last_keep_ns(const Catalog& catalog) {
-  for (const auto& [id, segment] : catalog.segments() | std::views::reverse) {
-    if (!segment.start || segment.start->keep_ms == 0) continue;
-    const uint64_t keep_ms =
-        std::min<uint64_t>(segment.start->keep_ms, INT64_MAX / env::kMillisecond);
-    return static_cast<int64_t>(keep_ms) * env::kMillisecond;
+  uint64_t keep_ms = kDefaultKeepNs / env::kMillisecond;
+  for (const auto& [id, segment] : catalog.segments()) {
+    if (segment.start && segment.start->keep_ms > 0) keep_ms = segment.start->keep_ms;
   }
-  return kDefaultKeepNs;
+  return static_cast<int64_t>(std::min<uint64_t>(keep_ms, INT64_MAX / env::kMillisecond)) *
+         env::kMillisecond;
 }
 
 }  // namespace
@@ -54,7 +53,8 @@ Recorder::Recorder(backup::Clients& clients, storage::Storage& storage,
       options_(options),
       identity_(std::move(identity)),
       stream_client_(clients.make()),
-      client_(clients.make()) {}
+      client_(clients.make()),
+      calm_at_(env_.clock().now()) {}
 
 backup::Failure Recorder::run() {
   MR_RETURN_IF_ERROR(retry_while_unavailable(clients_, options_.log, [this] {
@@ -79,6 +79,9 @@ Status Recorder::resume_chain(const Catalog& catalog) {
   if (options_.keep_ns == 0) options_.keep_ns = last_keep_ns(catalog);
   options_.log("restore points are kept for " +
                rough_duration(static_cast<uint64_t>(options_.keep_ns / env::kMillisecond)));
+  // This comes before the first write, so that a shorter --keep can free a location that is full.
+  const Status removed = apply_retention(env_, storage_, catalog, reporter_, options_);
+  if (!removed) options_.log("cannot remove old files: " + removed.message());
   if (tip) {
     latest_ms_ = std::max(latest_ms_, tip->time_ms);
     const Result<SegmentStart>& start = catalog.segments().at(tip->segment).start;
@@ -99,8 +102,7 @@ Status Recorder::resume_chain(const Catalog& catalog) {
                         : "cannot continue after " + time_text(tip->time_ms) +
                               ", so a new base is needed: " + usable.message());
   }
-  archiver_.emplace(clients_, storage_, snapshots_, reporter_, options_,
-                    plan ? plan->base.time_ms : 0, plan ? plan->groups_from_ms : 0);
+  archiver_.emplace(clients_, storage_, snapshots_, reporter_, options_, plan ? &*plan : nullptr);
   return Status::ok();
 }
 
@@ -113,8 +115,16 @@ backup::MaybeFailure Recorder::read_feed() {
   if (backup::is_history_gone(end) || (end && client::problem_code(*end) == "no_such_feed")) {
     options_.log("the cluster no longer has the changes after " +
                  time_text(writer_->last().time_ms) +
-                 ", so the next restore point will be a new base");
+                 ", so the next restore point will be a new base. If this happens often, raise the "
+                 "nodes' -history_max_mb, or shorten --every");
     writer_.reset();
+    // Otherwise a feed that is lost again at once would fill the storage with bases.
+    if (env_.clock().now() >= calm_at_) {
+      loss_pauses_.reset();
+    } else if (Status paused = clients_.pause(loss_pauses_.next_ns()); !paused) {
+      return paused;
+    }
+    calm_at_ = env_.clock().now() + kCalmNs;
     archiver_->lose_chain();
     return std::nullopt;
   }
@@ -155,10 +165,14 @@ Status Recorder::begin_segment(SegmentStart start, uint64_t time_ms) {
   start.every_ms = static_cast<uint64_t>(options_.every_ns / env::kMillisecond);
   start.keep_ms = static_cast<uint64_t>(options_.keep_ns / env::kMillisecond);
   SegmentWriter writer(env_, storage_, options_.temporary_directory, std::move(start));
-  MR_RETURN_IF_ERROR(
-      retry_while_unavailable(clients_, options_.log, [&] { return writer.write_start(); }));
-  writer_.emplace(std::move(writer));
-  return Status::ok();
+  Status written =
+      retry_while_unavailable(clients_, options_.log, [&] { return writer.write_start(); });
+  // A service is started again and again while its disk is full.
+  if (written.code() == StatusCode::kNoSpace) {
+    (void)storage_.remove_tree(segment_directory(writer.last().segment));
+  }
+  if (written) writer_.emplace(std::move(writer));
+  return written;
 }
 
 /// Nodes label the cuts, and their clocks differ. A label that is too late is safe, because the

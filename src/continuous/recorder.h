@@ -7,6 +7,7 @@
 
 #include "backup/clients.h"
 #include "backup/feed_reader.h"
+#include "base/backoff.h"
 #include "continuous/archiver.h"
 #include "continuous/catalog.h"
 #include "continuous/segment_writer.h"
@@ -52,6 +53,8 @@ class Recorder final : private backup::FeedConsumer {
   const std::unique_ptr<client::Client> client_;
   std::optional<SegmentWriter> writer_;  ///< Empty while there is no chain to continue.
   uint64_t latest_ms_ = 0;               ///< The time of the last point in the location.
+  env::MonotonicTime calm_at_;           ///< A loss of the feed before this time is a repeated one.
+  Backoff loss_pauses_{5 * env::kSecond, 300 * env::kSecond};
   env::MonotonicTime refresh_at_;
   bool is_interrupted_ = false;
   bool is_outage_noted_ = false;

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <limits>
-#include <ranges>
+#include <map>
 #include <set>
 
 #include "backup/archive.h"
@@ -30,7 +30,12 @@ std::vector<Obsolete> find_obsolete(const Catalog& catalog, uint64_t now_ms, uin
     if (last_point(id, segment).time_ms >= oldest_ms) oldest_segment = std::min(oldest_segment, id);
   }
   std::set<RunId> needed_bases;
-  for (const auto& [id, segment] : catalog.segments() | std::views::reverse) {
+  std::map<RunId, std::string> markers;  // By their bases.
+  for (auto at = catalog.segments().rbegin(); at != catalog.segments().rend(); ++at) {
+    const auto& [id, segment] = *at;
+    if (segment.is_marked_saved && segment.start && segment.start->base) {
+      markers[*segment.start->base] = segment_directory(id) + "/" + kSavedFile;
+    }
     if (id < oldest_segment || !segment.start) continue;
     if (segment.start->base) needed_bases.insert(*segment.start->base);
     if (!segment.has_base && segment.start->previous) {
@@ -42,7 +47,9 @@ std::vector<Obsolete> find_obsolete(const Catalog& catalog, uint64_t now_ms, uin
   std::vector<Obsolete> obsolete;
   for (const auto& [id, base] : catalog.bases()) {
     if (base.has_manifest && (needed_bases.contains(id) || id.time_ms >= oldest_ms)) continue;
-    obsolete.push_back({base_directory(id), true});
+    // A base that has lost its manifest stays damage for as long as its segment is kept.
+    const bool is_unmarked = !needed_bases.contains(id) && markers.contains(id);
+    obsolete.push_back({base_directory(id), true, is_unmarked ? markers.at(id) : ""});
   }
   RunId oldest_groups;
   for (const auto& [id, groups] : catalog.group_sets()) {
@@ -59,6 +66,7 @@ std::vector<Obsolete> find_obsolete(const Catalog& catalog, uint64_t now_ms, uin
 }
 
 Status remove_obsolete(storage::Storage& storage, const Obsolete& obsolete) {
+  if (!obsolete.marker.empty()) MR_RETURN_IF_ERROR(storage.remove(obsolete.marker));
   if (obsolete.is_archive) {
     MR_RETURN_IF_ERROR(storage.remove(obsolete.directory + "/" + std::string(backup::kListName)));
   }

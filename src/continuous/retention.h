@@ -12,6 +12,7 @@ namespace multiraft::continuous {
 struct Obsolete {
   std::string directory;
   bool is_archive = false;
+  std::string marker{};  ///< A file that says that the archive should exist; or empty.
   friend bool operator==(const Obsolete&, const Obsolete&) = default;
 };
 

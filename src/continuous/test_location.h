@@ -44,6 +44,7 @@ class TestLocation {
     }
     storage.put(base_directory(base) + "/MANIFEST", backup::encode(archive));
     const Point point = add_segment(time_ms, previous, base);
+    storage.put(segment_directory(point.segment) + "/" + kSavedFile, "");
     base_of[point.segment] = base_directory(base);
     return point;
   }
@@ -77,7 +78,10 @@ class TestLocation {
     return id;
   }
 
-  void unfinish_base(const Point& start) { storage.erase(base_of.at(start.segment) + "/MANIFEST"); }
+  void unfinish_base(const Point& start) {
+    storage.erase(base_of.at(start.segment) + "/MANIFEST");
+    storage.erase(segment_directory(start.segment) + "/" + kSavedFile);
+  }
   Catalog catalog() { return *Catalog::load(storage); }
   std::vector<uint64_t> times() {
     std::vector<uint64_t> times;

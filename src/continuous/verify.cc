@@ -74,7 +74,6 @@ class Verifier {
 Result<std::vector<Status>> verify(env::Environment& env, storage::Storage& storage,
                                    const Catalog& catalog, const backup::Progress& progress) {
   Verifier verifier(env, storage, progress);
-  std::vector<Status> problems = catalog.problems();
   std::vector<std::pair<std::string, std::vector<Status>>> found;
   const auto collect = [&](std::string directory) {
     std::vector<Status> own = verifier.take_problems();
@@ -92,11 +91,12 @@ Result<std::vector<Status>> verify(env::Environment& env, storage::Storage& stor
     if (segment.foundation) MR_RETURN_IF_ERROR(verifier.check_segment(segment));
     collect(segment_directory(id));
   }
-  if (found.empty()) return problems;
+  if (found.empty() && catalog.problems().empty()) return std::vector<Status>();
 
   // The follower's retention may have removed a directory since the catalog was loaded.
   const Result<Catalog> now = Catalog::load(storage);
   if (!now) return now.status();
+  std::vector<Status> problems = now->problems();
   const auto is_still_used = [&](const std::string& directory) {
     const RunId id = *RunId::parse(directory.substr(directory.find('/') + 1));
     if (directory == segment_directory(id)) {

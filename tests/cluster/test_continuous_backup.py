@@ -2,6 +2,7 @@
 
 import json
 import os
+import shutil
 import signal
 import time
 
@@ -9,7 +10,7 @@ import pytest
 from contents import SHARDED, get_json, group_space, key_path, read_items
 from following import Location, seconds_of, time_text
 from harness import eventually
-from history import merge, split, values_of
+from history import merge, split, start_with_outsider, values_of
 from test_backup import ctl
 from test_backup_faults import one_node
 from test_restore_state import relay
@@ -137,6 +138,57 @@ def test_InterruptedRestore_ContinuesWithItsOwnFiles_AlthoughTheFollowerWentOn(
     hidden.rename(first)
     location.run(target, "restore", "--yes", "--continue")
     assert keys_of(target) == expected
+
+
+def test_FinishedRestore_IsNotRepeatedWithANewerPoint(new_cluster, node, location):
+    ctl(node, "group", "create", 7, 1)
+    put(node, b"a")
+    put(node, b"a", space=group_space(7))
+    location.follow([node])
+    location.next_point(node)
+    target = restored(new_cluster, location, "--continue")
+    location.run(node, "restore", "--only", 7, "--continue", "--yes")
+    assert target.ask("DELETE", "/v1/kv/a").status == 204
+    assert node.ask("DELETE", "/v1/groups/7/kv/a").status == 204
+    put(node, b"b")
+    newer = location.next_point(node)
+    assert "already finished" in location.run(target, "restore", "--continue", "--yes").stderr
+    location.run(target, "restore", "--continue", "--yes", "--at", newer, status=4)
+    location.run(node, "restore", "--only", 7, "--continue", "--yes", status=4)
+    assert not keys_of(target) and not read_items(node, group_space(7))
+
+    location.run(node, "restore", "--only", 7, "--dry-run")
+    location.run(node, "restore", "--only", 99, "--dry-run", status=3)
+    location.run(node, "restore", "--dry-run", status=4)
+    assert not read_items(node, group_space(7))
+
+
+def test_WipedLocation_GetsANewBase(new_cluster, node, location, directory):
+    put(node, b"a")
+    follower = location.follow([node], "--every", "100ms", "--max-age", "5s")
+    location.next_point(node)
+    location.wait_logged(follower, "saved the base")
+    shutil.rmtree(directory / "bases")
+    assert "MANIFEST is missing" in location.run(node, "verify", status=1).stderr
+    location.next_point(node)
+    assert keys_of(restored(new_cluster, location)) == keys_of(node)
+
+
+@pytest.mark.long
+def test_GroupThatIsDown_LeavesTheKeysProtected_AndIsSavedLater(new_cluster, location):
+    cluster = start_with_outsider(new_cluster(), [])
+    node = cluster[1]
+    ctl(node, "group", "create", 7, 4)
+    put(cluster[4], b"k", space=group_space(7))
+    put(node, b"a")
+    cluster[4].kill()
+    follower = location.follow([node], "--every", "100ms", "--timeout", "2")
+    location.next_point(node)
+    assert keys_of(restored(new_cluster, location, "--partial")) == keys_of(node)
+    assert "lacks these groups" in location.log_of(follower)
+    cluster[4].start()
+    eventually(lambda: len(location.inspect(node)["archives"]) > 1, "the groups are saved", 120)
+    assert values_of(read_items(restored(new_cluster, location), group_space(7))) == {"k": "v"}
 
 
 def test_WrongTimes_AreRefused(node, location, tmp_path):
