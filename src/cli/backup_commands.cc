@@ -240,8 +240,8 @@ Exit run_restore(Session& session, const Arguments& arguments) {
   if (!restored) return explain_remote(session, restored);
   session.show_progress("");
   if (arguments.has("dry-run")) {
-    session.complain("nothing was changed. The files are intact, and the cluster would accept " +
-                     what);
+    if (!is_part) show(session, archive);
+    session.complain("nothing was changed. The files are intact, and the checks have passed");
   } else if (!is_part) {
     session.complain(
         "the restore is complete. Create your feeds again, and give the backups of this cluster a "

@@ -42,6 +42,18 @@ std::string groups_sentence(const continuous::RestorePlan& plan) {
          time_text(plan.groups_from_ms) + " and " + time_text(plan.groups_until_ms);
 }
 
+/// Returns true if the plan lacks groups.
+bool warn_of_missing_groups(Session& session, const Result<continuous::RestorePlan>& plan) {
+  if (!plan || plan->missing.empty()) return false;
+  std::string groups;
+  for (const GroupId group : plan->missing) groups += " " + to_string(group);
+  session.complain(
+      "warning: the restore point " + time_text(plan->point.time_ms) +
+      " lacks these groups, which were unavailable:" + groups +
+      ". Look for them in the earlier directories of bases/, each of which is a backup");
+  return true;
+}
+
 /// Empty unless the time falls between two periods.
 std::string gap_sentence(const continuous::Catalog& catalog, uint64_t at_ms) {
   const std::vector<continuous::Period> periods = catalog.periods();
@@ -62,14 +74,12 @@ std::optional<continuous::RestorePlan> plan_to_resume(const continuous::Catalog&
       catalog.plan(at_ms.value_or(restore.source.taken_ms));
   if (!plan || plan->point.time_ms != restore.source.taken_ms) return std::nullopt;
   const uint64_t groups_by_ms = at_ms.value_or(restore.started_ms + kClockToleranceMs);
-  for (continuous::RestorePlan& each : catalog.recent_plans(plan->point, groups_by_ms)) {
-    if (backup::has_edition(restore, each.edition())) return std::move(each);
-  }
-  return std::nullopt;
+  return catalog.find_plan(plan->point, groups_by_ms,
+                           [&](uint64_t edition) { return backup::has_edition(restore, edition); });
 }
 
-/// With --continue, a command that is run twice must not take a point that is new since then for a
-/// restore that has not begun.
+/// With --continue or --again, a command that is run twice must not take a point that is new since
+/// then for a restore that has not begun.
 Result<continuous::RestorePlan> plan_to_repeat(Session& session, const Arguments& arguments,
                                                const continuous::Catalog& catalog,
                                                std::optional<uint64_t> at_ms) {
@@ -82,16 +92,17 @@ Result<continuous::RestorePlan> plan_to_repeat(Session& session, const Arguments
     session.complain("the unfinished restore is that of " + time_text(unfinished->source.taken_ms));
     return plan;
   }
-  if (!plan || arguments.has("again")) return plan;
   const bool is_full = !arguments.has("only") && !arguments.has("start") && !arguments.has("end");
+  if (!plan || (!is_full && (at_ms || arguments.has("again")))) return plan;
   const ClusterId cluster = catalog.segments().at(plan->point.segment).start->cluster;
   uint64_t earlier_ms = 0;
   for (const registry::RestoreRecord& restore : journal.restores()) {
-    if (restore.source.cluster == cluster && restore.is_full() == is_full) {
+    if (restore.source.cluster == cluster && restore.is_full() == is_full &&
+        restore.source.taken_ms != plan->point.time_ms) {
       earlier_ms = restore.source.taken_ms;
     }
   }
-  if (earlier_ms == 0 || earlier_ms == plan->point.time_ms || (at_ms && !is_full)) return plan;
+  if (earlier_ms == 0) return plan;
   if (is_full && !at_ms) plan = catalog.plan(earlier_ms);
   if (plan && plan->point.time_ms == earlier_ms) return plan;
   return Status(StatusCode::kConflict,
@@ -178,12 +189,15 @@ void show_catalog(Session& session, const continuous::Catalog& catalog, bool lis
 Exit inspect_continuous(Session& session, const Arguments& arguments, storage::Storage& location) {
   const auto at_ms = read_at(session, arguments);
   if (!at_ms) return session.refuse_usage(at_ms.status().message());
-  const Result<continuous::Catalog> catalog = continuous::Catalog::load(location);
+  Result<continuous::Catalog> catalog = continuous::Catalog::load(location);
+  // Retention may have removed files while they were listed.
+  if (catalog && !catalog->problems().empty()) catalog = continuous::Catalog::load(location);
   if (!catalog) return explain_backup_error(session, catalog.status());
   if (!*at_ms) {
     const std::vector<Status> problems = catalog->problems();
     show_catalog(session, *catalog, arguments.has("points"), problems);
-    return problems.empty() ? Exit::kOk : Exit::kUnhealthy;
+    const bool is_partial = warn_of_missing_groups(session, catalog->plan(std::nullopt));
+    return problems.empty() && !is_partial ? Exit::kOk : Exit::kUnhealthy;
   }
   const Result<continuous::RestorePlan> plan = catalog->plan(*at_ms);
   if (!plan) return explain_backup_error(session, plan.status());
@@ -204,6 +218,7 @@ Exit verify_continuous(Session& session, storage::Storage& location) {
   show_catalog(session, *catalog, /*lists_points=*/false, *problems);
   if (!problems->empty()) return Exit::kFailure;
   if (catalog->periods().empty()) return Exit::kNotFound;
+  if (warn_of_missing_groups(session, catalog->plan(std::nullopt))) return Exit::kUnhealthy;
   return session.fail(Exit::kOk, "all files are intact");
 }
 
@@ -238,7 +253,10 @@ Exit open_restore_point(Session& session, const Arguments& arguments, storage::S
   env::Environment& env = session.environment();
   session.complain(
       keys_sentence(*plan, at_ms->value_or(continuous::wall_ms(env.clock())), at_ms->has_value()));
-  if (has_groups) session.complain(groups_sentence(*plan));
+  if (has_groups) {
+    session.complain(groups_sentence(*plan));
+    warn_of_missing_groups(session, plan);
+  }
   if (const std::string gap = gap_sentence(*catalog, at_ms->value_or(0)); !gap.empty())
     session.complain(gap);
   return take(

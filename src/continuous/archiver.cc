@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "backup/save.h"
-#include "base/backoff.h"
 #include "continuous/catalog.h"
 #include "continuous/retention.h"
 #include "continuous/times.h"
@@ -37,6 +36,7 @@ Archiver::Archiver(backup::Clients& clients, storage::Storage& storage,
       options_(options),
       base_(plan != nullptr ? plan->base : RunId()),
       groups_ms_(plan != nullptr ? plan->groups_from_ms : 0),
+      lacks_groups_(plan != nullptr && !plan->missing.empty()),
       tidy_at_(env_.clock().now()),
       base_ms_(base_.time_ms),
       thread_(env_.start_blocking_executor("backup-bases")) {
@@ -99,13 +99,12 @@ backup::MaybeFailure Archiver::request_snapshot(SnapshotRequest& request) {
 }
 
 void Archiver::run() {
-  Backoff pauses(env::kSecond, 300 * env::kSecond);
   const int64_t tidy_ns = std::clamp(options_.keep_ns / 4, env::kSecond, 3'600 * env::kSecond);
   const int64_t sample_ns =
       static_cast<int64_t>(std::clamp<uint64_t>(options_.max_age_seconds / 5, 1, 60)) *
       env::kSecond;
   env::MonotonicTime sample_at = env_.clock().now() + sample_ns;
-  for (env::MonotonicTime save_at = env_.clock().now(); clients_.pause(kArchiverPollNs);) {
+  while (clients_.pause(kArchiverPollNs)) {
     if (env_.clock().now() >= sample_at) {
       if (has_lost_files()) tidy_at_ = env_.clock().now();
       sample_at = env_.clock().now() + sample_ns;
@@ -117,17 +116,11 @@ void Archiver::run() {
       }
       tidy_at_ = env_.clock().now() + tidy_ns;
     }
-    if (env_.clock().now() < save_at) continue;
-    const Status saved = save_if_due();
-    if (saved) pauses.reset();
-    if (saved || !clients_.check_running()) continue;
-    const int64_t pause_ns = pauses.next_ns();
-    options_.log(saved.message() + ". The next attempt is in " + rough_duration(in_ms(pause_ns)));
-    save_at = env_.clock().now() + pause_ns;
+    save_if_due();
   }
 }
 
-Status Archiver::save_if_due() {
+void Archiver::save_if_due() {
   const uint64_t now_ms = wall_ms(env_.clock());
   bool is_base_due = false;
   {
@@ -137,12 +130,17 @@ Status Archiver::save_if_due() {
   const bool are_groups_due =
       lacks_groups_ ||
       (options_.groups_every_ns > 0 && now_ms >= groups_ms_ + in_ms(options_.groups_every_ns));
-  if (!is_base_due && !are_groups_due) return Status::ok();
-  const Status saved = save(is_base_due);
-  if (saved) return saved;
-  return {saved.code(),
-          absl::StrCat("cannot save ", is_base_due ? "a base" : "the explicit groups", ": ",
-                       saved.message().substr(0, saved.message().find(kPartialAdvice)))};
+  const bool is_base = is_base_due && env_.clock().now() >= base_retry_.at;
+  Retry& retry = is_base ? base_retry_ : groups_retry_;
+  if (!is_base && (is_base_due || !are_groups_due || env_.clock().now() < retry.at)) return;
+  const Status saved = save(is_base);
+  if (saved) retry.pauses.reset();
+  if (saved || !clients_.check_running()) return;
+  const int64_t pause_ns = retry.pauses.next_ns();
+  retry.at = env_.clock().now() + pause_ns;
+  options_.log(absl::StrCat("cannot save ", is_base ? "a base" : "the explicit groups", ": ",
+                            saved.message().substr(0, saved.message().find(kPartialAdvice)),
+                            ". The next attempt is in ", rough_duration(in_ms(pause_ns))));
 }
 
 Status Archiver::save(bool is_base) {

@@ -9,6 +9,7 @@
 
 #include "backup/clients.h"
 #include "backup/snapshot_holder.h"
+#include "base/backoff.h"
 #include "base/mutex.h"
 #include "continuous/catalog.h"
 #include "continuous/follow_options.h"
@@ -50,9 +51,15 @@ class Archiver {
     RunId segment{};
   };
 
+  /// When something that has failed may be tried again.
+  struct Retry {
+    env::MonotonicTime at;
+    Backoff pauses{env::kSecond, 300 * env::kSecond};
+  };
+
   void run();
   /// Saves a base if one is due, or else a set of groups if that is due.
-  Status save_if_due();
+  void save_if_due();
   Status save(bool is_base);
   backup::MaybeFailure request_snapshot(SnapshotRequest& request);
   /// Deletes what is obsolete, and asks for a base if the chain has lost a file.
@@ -69,8 +76,10 @@ class Archiver {
   // -- Used on the thread.
   RunId base_;  ///< The newest one.
   uint64_t groups_ms_;
-  bool lacks_groups_ = false;  ///< The newest base was saved while a group was unavailable.
+  bool lacks_groups_;  ///< The newest base was saved while a group was unavailable.
   env::MonotonicTime tidy_at_;
+  Retry base_retry_{tidy_at_};
+  Retry groups_retry_{tidy_at_};
 
   Mutex mutex_;
   Condition changed_;

@@ -49,7 +49,7 @@ Result<SavedArchive> load_archive(storage::Storage& storage, const std::string& 
   const backup::Archive& archive = (*source)->archive();
   const Result<storage::Listing> listing = inner->list("");
   if (!listing) return listing.status();
-  SavedArchive saved{Status::ok(), true, archive.taken_ms};
+  SavedArchive saved{Status::ok(), true, archive.taken_ms, 0, archive.missing};
   for (const backup::ArchiveFile& file : archive.files) {
     saved.bytes += file.bytes;
     if (std::ranges::binary_search(listing->files, file.name)) continue;
@@ -105,6 +105,18 @@ Result<Segment> load_segment(storage::Storage& storage, const RunId& id) {
                            storage.describe(start_path) + " belongs to another directory");
   }
   return segment;
+}
+
+bool is_usable(const RunId& id, const SavedArchive& groups, const RestorePlan& plan,
+               uint64_t by_ms) {
+  return groups.state && groups.missing.empty() && id > plan.base && groups.taken_ms <= by_ms;
+}
+
+void use_groups(const RunId& id, const SavedArchive& groups, RestorePlan& plan) {
+  plan.groups = id;
+  plan.groups_from_ms = id.time_ms;
+  plan.groups_until_ms = groups.taken_ms;
+  plan.missing.clear();
 }
 
 }  // namespace
@@ -348,19 +360,23 @@ RestorePlan Catalog::plan_for(const Point& point, uint64_t groups_by_ms) const {
   return *plan_past(0, point, groups_by_ms);
 }
 
-std::vector<RestorePlan> Catalog::recent_plans(const Point& point, uint64_t groups_by_ms) const {
+std::optional<RestorePlan> Catalog::find_plan(
+    const Point& point, uint64_t groups_by_ms,
+    absl::FunctionRef<bool(uint64_t edition)> is_wanted) const {
   constexpr size_t kBasesMax = 3;
-  constexpr size_t kGroupSetsMax = 16;
-  std::vector<RestorePlan> plans;
   for (size_t bases = 0; bases < kBasesMax; ++bases) {
-    std::optional<RestorePlan> plan = plan_past(bases, point, groups_by_ms);
-    for (size_t sets = 0; plan && sets < kGroupSetsMax; ++sets) {
-      plans.push_back(*plan);
-      if (!plan->groups) break;
-      plan = plan_past(bases, point, plan->groups_until_ms - 1);
+    std::optional<RestorePlan> plan = plan_past(bases, point, 0);
+    if (!plan) break;
+    for (auto at = group_sets_.rbegin(); at != group_sets_.rend(); ++at) {
+      const auto& [id, saved] = *at;
+      if (!is_usable(id, saved, *plan, groups_by_ms)) continue;
+      if (!is_wanted(RestorePlan{.base = plan->base, .groups = id}.edition())) continue;
+      use_groups(id, saved, *plan);
+      return plan;
     }
+    if (is_wanted(plan->edition())) return plan;
   }
-  return plans;
+  return std::nullopt;
 }
 
 std::optional<RestorePlan> Catalog::plan_past(size_t bases, const Point& point,
@@ -389,11 +405,9 @@ std::optional<RestorePlan> Catalog::plan_past(size_t bases, const Point& point,
   std::ranges::reverse(plan.changes);
   plan.groups_from_ms = std::min(plan.base.time_ms, plan.base_ms);
   plan.groups_until_ms = plan.base_ms;
+  plan.missing = bases_.at(plan.base).missing;
   for (const auto& [id, saved] : group_sets_) {
-    if (!saved.state || id <= plan.base || saved.taken_ms > groups_by_ms) continue;
-    plan.groups = id;
-    plan.groups_from_ms = id.time_ms;
-    plan.groups_until_ms = saved.taken_ms;
+    if (is_usable(id, saved, plan, groups_by_ms)) use_groups(id, saved, plan);
   }
   return plan;
 }

@@ -19,6 +19,7 @@ struct SavedArchive {
   bool has_manifest = false;  ///< Otherwise it is still being saved, or was interrupted.
   uint64_t taken_ms = 0;
   uint64_t bytes = 0;
+  std::vector<GroupId> missing{};  ///< The explicit groups and stores that were unavailable.
 };
 
 struct Segment {
@@ -49,6 +50,7 @@ struct RestorePlan {
   /// Each of them was saved at a moment of its own between these two.
   uint64_t groups_from_ms = 0;
   uint64_t groups_until_ms = 0;
+  std::vector<GroupId> missing{};  ///< The groups that it lacks.
 
   /// See backup::Source::edition().
   uint64_t edition() const;
@@ -92,8 +94,10 @@ class Catalog {
   Result<RestorePlan> plan(std::optional<uint64_t> at_ms) const;
   /// For a point that passes check_chain(). The groups are the newest that ended by `groups_by_ms`.
   RestorePlan plan_for(const Point& point, uint64_t groups_by_ms) const;
-  /// That plan, followed by those that the point had before its newest archives were finished.
-  std::vector<RestorePlan> recent_plans(const Point& point, uint64_t groups_by_ms) const;
+  /// Finds that plan, or one that the point had before newer archives were finished, by its
+  /// edition.
+  std::optional<RestorePlan> find_plan(const Point& point, uint64_t groups_by_ms,
+                                       absl::FunctionRef<bool(uint64_t edition)> is_wanted) const;
 
  private:
   explicit Catalog(storage::Storage& storage) : storage_(&storage) {}

@@ -128,6 +128,24 @@ TEST(Catalog, GroupsNeverComeFromAfterTheTime) {
   EXPECT_EQ(catalog.plan(140)->groups, groups);
 }
 
+TEST(Catalog, AnEarlierPlan_IsFoundByItsEdition_AfterManyNewArchives) {
+  TestLocation location;
+  const Point second = location.add_base(200, location.add_base(100));
+  const Point point = location.add_changes(second, 210);
+  const std::string manifest = location.base_of.at(second.segment) + "/MANIFEST";
+  const std::string bytes = location.storage.files().at(manifest);
+  location.add_groups(150, 160);
+  location.unfinish_base(second);
+  const RestorePlan earlier = *location.catalog().plan(std::nullopt);
+  location.storage.put(manifest, bytes);
+  for (uint64_t time_ms = 300; time_ms < 400; time_ms += 2)
+    location.add_groups(time_ms, time_ms + 1);
+  const auto found = location.catalog().find_plan(
+      point, 1'000, [&](uint64_t edition) { return edition == earlier.edition(); });
+  ASSERT_TRUE(found);
+  EXPECT_EQ(std::tie(found->base, found->groups), std::tie(earlier.base, earlier.groups));
+}
+
 TEST(Catalog, AnUnreadableFile_HidesOnlyThePointsThatNeedIt) {
   TestLocation location;
   const Point old = location.add_base(100);

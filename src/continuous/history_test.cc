@@ -169,6 +169,26 @@ TEST(ContinuousHistory, Retention_KeepsEachMomentOfThePeriod_WhereverItIsInterru
   EXPECT_GT(removed, 300);
 }
 
+TEST(ContinuousHistory, Retention_KeepsTheLastCopyOfAGroup_UntilThereIsANewOne) {
+  TestLocation location;
+  const Point whole = location.add_base(200, location.add_base(100));
+  location.unavailable = {GroupId(7)};
+  const Point partial = location.add_base(400, location.add_base(300, whole));
+  const auto bases_left = [&] {
+    for (const Obsolete& obsolete : find_obsolete(location.catalog(), 1'000, 0)) {
+      EXPECT_TRUE(remove_obsolete(location.storage, obsolete).is_ok());
+    }
+    EXPECT_TRUE(location.catalog().problems().empty());
+    return location.catalog().bases().size();
+  };
+  EXPECT_EQ(bases_left(), 2);
+  EXPECT_TRUE(location.storage.files().contains(location.base_of.at(whole.segment) + "/MANIFEST"));
+  EXPECT_EQ(location.catalog().plan(std::nullopt)->missing, location.unavailable);
+  location.unavailable.clear();
+  location.add_base(500, partial);
+  EXPECT_EQ(bases_left(), 1);
+}
+
 TEST(ContinuousHistory, Retention_IsNotMovedByALabelFromTheFuture) {
   TestLocation location;
   const Point first = location.add_changes(location.add_base(100), 110);

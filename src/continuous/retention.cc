@@ -20,6 +20,22 @@ uint64_t oldest_needed_ms(const Catalog& catalog, uint64_t now_ms, uint64_t keep
   return later == points.begin() ? 0 : std::prev(later)->time_ms;
 }
 
+/// The bases with the last copies of the groups that the newest base lacks.
+std::set<RunId> bases_with_last_copies(const Catalog& catalog) {
+  std::set<RunId> bases;
+  std::optional<std::vector<GroupId>> wanted;
+  for (auto at = catalog.bases().rbegin(); at != catalog.bases().rend(); ++at) {
+    const auto& [id, base] = *at;
+    if (!base.state) continue;
+    if (!wanted) wanted = base.missing;
+    const auto has_copy = [&missing = base.missing](GroupId group) {
+      return std::ranges::count(missing, group) == 0;
+    };
+    if (std::erase_if(*wanted, has_copy) > 0) bases.insert(id);
+  }
+  return bases;
+}
+
 }  // namespace
 
 std::vector<Obsolete> find_obsolete(const Catalog& catalog, uint64_t now_ms, uint64_t keep_ms) {
@@ -29,7 +45,7 @@ std::vector<Obsolete> find_obsolete(const Catalog& catalog, uint64_t now_ms, uin
   for (const auto& [id, segment] : catalog.segments()) {
     if (last_point(id, segment).time_ms >= oldest_ms) oldest_segment = std::min(oldest_segment, id);
   }
-  std::set<RunId> needed_bases;
+  std::set<RunId> needed_bases = bases_with_last_copies(catalog);
   std::map<RunId, std::string> markers;  // By their bases.
   for (auto at = catalog.segments().rbegin(); at != catalog.segments().rend(); ++at) {
     const auto& [id, segment] = *at;
@@ -53,7 +69,7 @@ std::vector<Obsolete> find_obsolete(const Catalog& catalog, uint64_t now_ms, uin
   }
   RunId oldest_groups;
   for (const auto& [id, groups] : catalog.group_sets()) {
-    if (groups.state && groups.taken_ms <= oldest_ms) oldest_groups = id;
+    if (groups.state && groups.missing.empty() && groups.taken_ms <= oldest_ms) oldest_groups = id;
   }
   for (const auto& [id, groups] : catalog.group_sets()) {
     if (!groups.has_manifest || id < oldest_groups)

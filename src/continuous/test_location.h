@@ -31,7 +31,7 @@ class TestLocation {
   Point add_base(uint64_t time_ms, std::optional<Point> previous = {}, const Rows& rows = {},
                  std::vector<std::string> boundaries = {}) {
     const RunId base{time_ms - 1, next_nonce_++};
-    backup::Archive archive{ClusterId(5), time_ms, {}};
+    backup::Archive archive{ClusterId(5), time_ms, {}, unavailable};
     boundaries.emplace_back();
     std::string start;
     for (const std::string& end : boundaries) {
@@ -91,6 +91,7 @@ class TestLocation {
 
   storage::MemoryStorage storage;
   std::map<RunId, std::string> base_of;
+  std::vector<GroupId> unavailable;  ///< Further bases lack these groups.
 
  private:
   static constexpr uint64_t kIndex = 1'000'000;

@@ -161,6 +161,8 @@ def test_FinishedRestore_IsNotRepeatedWithANewerPoint(new_cluster, node, locatio
     location.run(node, "restore", "--only", 99, "--dry-run", status=3)
     location.run(node, "restore", "--dry-run", status=4)
     assert not read_items(node, group_space(7))
+    location.run(target, "restore", "--again", "--yes")
+    assert keys_of(target).keys() == {b"a"}
 
 
 def test_WipedLocation_GetsANewBase(new_cluster, node, location, directory):
@@ -185,8 +187,11 @@ def test_GroupThatIsDown_LeavesTheKeysProtected_AndIsSavedLater(new_cluster, loc
     follower = location.follow([node], "--every", "100ms", "--timeout", "2")
     location.next_point(node)
     assert keys_of(restored(new_cluster, location, "--partial")) == keys_of(node)
-    assert "lacks these groups" in location.log_of(follower)
+    assert "unavailable: 7" in location.run(node, "verify", status=8).stderr
+    follower.terminate()
+    follower.wait()
     cluster[4].start()
+    location.follow([node])
     eventually(lambda: len(location.inspect(node)["archives"]) > 1, "the groups are saved", 120)
     assert values_of(read_items(restored(new_cluster, location), group_space(7))) == {"k": "v"}
 
