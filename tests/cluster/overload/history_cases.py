@@ -1,4 +1,4 @@
-"""The cases of snapshots and feeds, and of other requests beside those that nobody reads."""
+"""The cases of snapshots, feeds and backups, and of other requests beside pins that nobody reads."""
 
 import functools
 from collections.abc import Callable
@@ -138,6 +138,16 @@ CASES: dict[str, Case] = {
     "GET /v1/feeds/{feed}": Fixed(
         "it reads one record, and the last reports of the nodes",
         lambda c: Http("GET", "/v1/feeds/missing"), expected=("404",)),
+    "PUT /v1/backups/{backup}": Fixed(
+        "its body is small, and it changes one of at most 64 records of the registry",
+        lambda c: Http("PUT", "/v1/backups/flooded", {"location": "l" * 2048})),
+    "DELETE /v1/backups/{backup}": Fixed(
+        "it removes one record of the registry",
+        lambda c: Http("DELETE", "/v1/backups/missing"), expected=("404",)),
+    "GET /v1/backups": Fixed(
+        "it lists at most 64 records of about 2 KiB", lambda c: Http("GET", "/v1/backups")),
+    "GET /v1/backups/{backup}": Fixed(
+        "it reads one record", lambda c: Http("GET", "/v1/backups/missing"), expected=("404",)),
     "POST /v1/feeds/{feed}/ack": [
         Shape("many ranges", functools.partial(with_position, f"{WIDE_FEED}/ack"), 100,
               needs=(wide_feed,), expected=GONE),
