@@ -10,6 +10,7 @@
 #include "backup/restore.h"
 #include "backup/save.h"
 #include "backup/source.h"
+#include "base/cluster_version.h"
 #include "base/typed_text.h"
 #include "cli/continuous_commands.h"
 #include "cli/input.h"
@@ -103,12 +104,26 @@ Exit run_save(Session& session, const Arguments& arguments) {
   if (!parallel) return session.refuse_usage(parallel.status().message());
   const Result<uint64_t> max_age = read_max_age_seconds(arguments);
   if (!max_age) return session.refuse_usage(max_age.status().message());
-  const auto files = open_location(session.environment(), arguments);
+  auto files = open_location(session.environment(), arguments);
   if (!files) return session.refuse_usage(files.status().message());
+  bool is_packed = !arguments.has("uncompressed") || arguments.has("key-file");
+  if (is_packed && !arguments.has("key-file")) {
+    const Result<uint64_t> version = backup::ask_cluster_version(session.client());
+    if (version.status().code() == StatusCode::kUnavailable)
+      return explain(session, version.status());
+    // A cluster that can still run an earlier release needs a backup that this release can read.
+    if (version && !has_feature(*version, Feature::kBackups)) {
+      is_packed = false;
+      Arguments uncompressed = arguments;
+      uncompressed.set("uncompressed", "");
+      files = open_location(session.environment(), uncompressed);
+      if (!files) return session.refuse_usage(files.status().message());
+    }
+  }
   CommandSnapshots snapshots(session);
   backup::Saver::Options options;
   if (arguments.has("partial")) options.extent = backup::Saver::Extent::kReachable;
-  options.is_packed = !arguments.has("uncompressed") || arguments.has("key-file");
+  options.is_packed = is_packed;
   options.parallel = *parallel;
   options.take_snapshot = [&](backup::Snapshot& taken) {
     return snapshots.holder().take({}, taken);

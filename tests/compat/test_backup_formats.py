@@ -13,17 +13,28 @@ def run(programs, node, *words):
     return subprocess.run(command, capture_output=True, text=True, check=False)
 
 
-def test_OldRelease_RestoresAnUncompressedBackup_AndExplainsAnother(cluster, tmp_path):
+def test_OldRelease_RestoresABackupOfItsCluster_ThatTheNewCommandHasSaved(cluster, tmp_path):
     node = cluster.add(1)
     node.bin = OLD
     node.start().wait_ready()
     eventually(lambda: node.request("PUT", "/v1/kv/k", b"v").status == 204, "the keyspace")
-    for name, flags in (("plain", ["--uncompressed"]), ("compressed", [])):
+    (tmp_path / "key").write_text("ab" * 32)
+    key = ("--key-file", tmp_path / "key")
+    for name, flags in (("plain", ()), ("encrypted", key)):
         saved = run(BIN, node, "backup", "save", tmp_path / name, *flags)
         assert saved.returncode == 0, saved.stderr
-    assert "a newer version" in run(OLD, node, "backup", "verify", tmp_path / "compressed").stderr
-    for programs, name in ((OLD, "plain"), (BIN, "compressed")):
+    for programs, name, flags in ((OLD, "plain", ()), (BIN, "encrypted", key)):
         assert node.ask("DELETE", "/v1/kv/k").status == 204
-        restored = run(programs, node, "backup", "restore", tmp_path / name, "--start=k", "--yes")
+        restored = run(programs, node, "backup", "restore", tmp_path / name, "--start=k", "--yes",
+                       *flags)
         assert restored.returncode == 0, restored.stderr
         assert node.ask("GET", "/v1/kv/k").body == b"v"
+
+
+def test_OldRelease_ReadsAnUncompressedBackup_AndExplainsAnother(cluster, tmp_path):
+    node = cluster.add(1).start().wait_ready()
+    eventually(lambda: node.request("PUT", "/v1/kv/k", b"v").status == 204, "the keyspace")
+    for name, flags in (("plain", ["--uncompressed"]), ("compressed", [])):
+        assert run(BIN, node, "backup", "save", tmp_path / name, *flags).returncode == 0
+    assert "a newer version" in run(OLD, node, "backup", "inspect", tmp_path / "compressed").stderr
+    assert run(OLD, node, "backup", "verify", tmp_path / "plain").returncode == 0
