@@ -1,4 +1,4 @@
-"""The cases of snapshots, feeds and backups, and of other requests beside pins that nobody reads."""
+"""The cases of snapshots, feeds and backups, and of requests beside pins that nobody reads."""
 
 import functools
 from collections.abc import Callable
