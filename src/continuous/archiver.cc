@@ -98,13 +98,20 @@ backup::MaybeFailure Archiver::request_snapshot(SnapshotRequest& request) {
   return request.is_served ? request.failure : clients_.check_running();
 }
 
+bool Archiver::wait_for_next_round() {
+  const MutexLock lock(mutex_);
+  changed_.wait_for(mutex_, std::chrono::nanoseconds(kArchiverPollNs),
+                    [this]() MR_REQUIRES(mutex_) { return stops_; });
+  return clients_.check_running().is_ok();
+}
+
 void Archiver::run() {
   const int64_t tidy_ns = std::clamp(options_.keep_ns / 4, env::kSecond, 3'600 * env::kSecond);
   const int64_t sample_ns =
       static_cast<int64_t>(std::clamp<uint64_t>(options_.max_age_seconds / 5, 1, 60)) *
       env::kSecond;
   env::MonotonicTime sample_at = env_.clock().now() + sample_ns;
-  while (clients_.pause(kArchiverPollNs)) {
+  while (wait_for_next_round()) {
     if (env_.clock().now() >= sample_at) {
       if (has_lost_files()) tidy_at_ = env_.clock().now();
       sample_at = env_.clock().now() + sample_ns;

@@ -57,6 +57,8 @@ class Archiver {
     Backoff pauses{env::kSecond, 300 * env::kSecond};
   };
 
+  /// Returns false once the clients are stopped.
+  bool wait_for_next_round();
   void run();
   /// Saves a base if one is due, or else a set of groups if that is due.
   void save_if_due();
