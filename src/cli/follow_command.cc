@@ -27,7 +27,7 @@ Status read_interval(const Arguments& arguments, const std::string& name, const 
   if (!arguments.has(name)) return Status::ok();
   const std::string& text = arguments.text(name);
   const Result<int64_t> given = typed_duration(text);
-  // Somebody who types --keep 7 does not mean seconds.
+  // A bare number would mean seconds, so --keep 7 would delete almost all restore points.
   const bool has_unit = std::ranges::any_of(text, absl::ascii_isalpha);
   if (!given || !has_unit || *given < *typed_duration(least)) {
     return {StatusCode::kInvalidArgument,

@@ -63,7 +63,7 @@ std::vector<Obsolete> find_obsolete(const Catalog& catalog, uint64_t now_ms, uin
   std::vector<Obsolete> obsolete;
   for (const auto& [id, base] : catalog.bases()) {
     if (base.has_manifest && (needed_bases.contains(id) || id.time_ms >= oldest_ms)) continue;
-    // A base that has lost its manifest stays damage for as long as its segment is kept.
+    // The marker of a lost base remains with its segment, so that verify keeps reporting the loss.
     const bool is_unmarked = !needed_bases.contains(id) && markers.contains(id);
     obsolete.push_back({base_directory(id), true, is_unmarked ? markers.at(id) : ""});
   }

@@ -29,7 +29,7 @@ class FileCipher {
   FileCipher& operator=(const FileCipher&) = delete;
   ~FileCipher();
 
-  /// Identifies the key without revealing it, so that a wrong key can be told from damage.
+  /// Identifies the key without revealing it, which distinguishes a wrong key from damage.
   const std::string& key_check() const { return key_check_; }
   /// Encrypts `payload` in place, and returns the tag that authenticates it and `header`.
   std::string seal(std::string_view header, std::span<char> payload, bool is_last);

@@ -42,7 +42,6 @@ class Follower:
     def covers(self, moment: float) -> bool:
         """True if keys and groups of a restore to the present would both be from after `moment`."""
         self.require_running()
-        time.sleep(1)
         status, output = self.cluster.attempt(
             "--output", "json", "backup", "inspect", *self.location, "--at", time_text(time.time()))
         times = [json.loads(output)[name] for name in ("keys", "groups_from")] if not status else []

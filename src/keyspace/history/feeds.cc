@@ -71,7 +71,7 @@ void look_up_feed(RangeCaller& ranges, const Caller& caller, std::string name, a
       [caller, role, name = std::move(name),
        done = std::move(done)](const service::FeedList& list) mutable {
         const registry::FeedRecord* const feed = registry::find_feed(*list.feeds, name);
-        // A consumer that is told that its feed is gone gives up.
+        // A 404 stops the consumer permanently, so only a current registry may cause one.
         if (feed == nullptr && !list.is_current) return done({{outdated_feeds_error()}});
         if (feed == nullptr) {
           return done({{service::Error{StatusCode::kNotFound,
