@@ -75,6 +75,7 @@ enum class Feature : uint32_t {
   kShortCommits = 5,      ///< Transactions with a ticket, and forget steps for several records.
   kPins = 5,              ///< Snapshots of the keyspace, feeds and checkpoints.
   kBackups = 5,           ///< The registry records backups, and users can have the role `backup`.
+  kCheckedSurplus = 5,    ///< A range keeps a surplus voter if another one turns out to be gone.
 };
 
 constexpr uint32_t version_of(Feature feature) { return static_cast<uint32_t>(feature); }

@@ -479,6 +479,7 @@ RegistryOutcome Registry::run(const ReplicaRemoved& c) {
     }
   }
   edit().put_group(std::move(group));
+  if (wanted_again && voter) keep_needed_voters(c.group);
   if (!node_stays || is_leaving(c.replica.node())) finish_departure(c.replica.node());
   return done();
 }

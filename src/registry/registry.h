@@ -83,6 +83,9 @@ class Registry {
   /// After each command: removes replicas of ranges from leaving nodes if the cluster has become
   /// too small to move them. `changed`: the only group to look at; nullopt: all.
   void shrink_ranges(std::optional<GroupId> changed);
+  /// A voter that the range has counted on was not in its configuration any more. This cancels the
+  /// removal or demotion of another voter, which has only seemed to be surplus.
+  void keep_needed_voters(GroupId range);
   // registry_recovery.cc
   RegistryOutcome run(const GiveUpNodes& command);
   RegistryOutcome run(const RecoverGroups& command);

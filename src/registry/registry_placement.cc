@@ -68,6 +68,26 @@ NodeId learner_to_promote(const RegistryView& view, const GroupRecord& range, No
   return choose_range_voters(view, *range.range, voters, learners, 1).front();
 }
 
+/// True if the range has a voter that cannot vote yet, and needs it to satisfy its rule once it has
+/// lost this many other voters.
+bool depends_on_a_new_voter(const RegistryView& view, const GroupRecord& range, size_t lost) {
+  if (!range.range || !has_feature(view.cluster_version(), Feature::kCheckedSurplus)) return false;
+  size_t confirmed = 0;
+  size_t coming = 0;
+  for (const MemberRecord& member : range.members) {
+    if (member.voter && !member.leaving) ++(member.confirmed ? confirmed : coming);
+  }
+  const placement::Rule& rule = view.rule_set().governing(range.range->start, range.range->end);
+  return coming > 0 && confirmed < rule.voters + lost;
+}
+
+/// True if the changes take the vote of a confirmed member, and give it to no other node.
+bool sheds_a_voter(const GroupRecord& group, const std::vector<MemberPlace>& changes) {
+  if (changes.size() != 1 || changes.front().place == Place::kVoter) return false;
+  const MemberRecord* member = group.member_on(changes.front().node);
+  return member && member->voter && member->confirmed;
+}
+
 }  // namespace
 
 std::vector<MemberPlace> places_of(const GroupRecord& group) {
@@ -120,7 +140,9 @@ RegistryOutcome Registry::run(const PlaceReplicas& c) {
   if (!group || group->is_reserved()) {
     return not_found("there is no range or group " + to_string(c.group));
   }
-  if (group->takeover || places_of(*group) != c.expected) {
+  // `expected` does not show that a voter has been replaced by a new replica on the same node.
+  if (group->takeover || places_of(*group) != c.expected ||
+      (sheds_a_voter(*group, c.changes) && depends_on_a_new_voter(*view_, *group, 1))) {
     return stale("the members have changed meanwhile");
   }
   // A move could remove the only right copy.
@@ -132,6 +154,18 @@ bool may_stay_after_cancellation(const RegistryView& view, const GroupRecord& gr
                                  const MemberRecord& member) {
   return group.range && member.leaving && member.voter && !member.confirmed &&
          has_its_disk(view, member.replica) && !group.member_on(member.replica.node());
+}
+
+// A leader reports a voter that is gone before it changes the others, so this is never too late.
+void Registry::keep_needed_voters(GroupId range) {
+  const OperationRecord* change =
+      view_->operations().of_group(OperationKind::kChangeMembers, range);
+  if (!change || change->steps_total != 1) return;
+  const OperationTarget& target = change->left.front();
+  if (target.before == Place::kVoter && target.wanted != Place::kVoter &&
+      depends_on_a_new_voter(*view_, *view_->group(range), 0)) {
+    run(CancelOperation{change->id});
+  }
 }
 
 void Registry::shrink_ranges(std::optional<GroupId> changed) {

@@ -1,6 +1,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/cluster_version.h"
 #include "base/range_groups.h"
 #include "registry/testing/commands.h"
 
@@ -15,8 +16,8 @@ constexpr uint64_t kRange = kFirstRangeGroup.value;
 /// Four nodes, and a range on the first three.
 class RegistryPlacement : public ::testing::Test {
  protected:
-  RegistryPlacement() {
-    apply_(bootstrap());
+  explicit RegistryPlacement(uint32_t version = kNewestClusterVersion) {
+    apply_(bootstrap(1, 1, {1, version}));
     for (uint64_t node = 2; node <= 4; ++node) apply_(join(node));
     apply_.settle_all();
     apply_(EnableRanges{{NodeId(1), NodeId(2), NodeId(3)}});
@@ -26,6 +27,15 @@ class RegistryPlacement : public ::testing::Test {
   }
   OperationId move_from_3_to_4() {
     return apply_(place({{NodeId(3), Place::kNone}, {NodeId(4), Place::kVoter}})).operation;
+  }
+  /// The record then lists four voters, although the one on node 3 has left the configuration.
+  /// Returns the report with which the leader corrects that.
+  ReplicaRemoved cancel_a_move_too_late() {
+    const OperationId move = move_from_3_to_4();
+    const ReplicaId newcomer = apply_.replica(kRange, 4);
+    apply_(CancelOperation{move});
+    apply_(MemberConfirmed{kFirstRangeGroup, newcomer, true});
+    return {kFirstRangeGroup, apply_.replica(kRange, 3)};
   }
   OperationId remove_node(uint64_t id) {
     return apply_(RemoveNode{NodeId(id), {NodeId(4)}}).operation;
@@ -103,6 +113,49 @@ TEST_F(RegistryPlacement, NewVoterOfACancelledMove_ThatHasTakenOver_Stays) {
   apply_(CancelOperation{move});
   apply_(MemberConfirmed{GroupId(kRange), newcomer, true});
   EXPECT_EQ(apply_.replica(kRange, 4), newcomer);
+}
+
+TEST_F(RegistryPlacement, SurplusVoterIsRemoved_ButAnotherIsGoneAlready_ItStays) {
+  const ReplicaRemoved correction = cancel_a_move_too_late();
+  const ReplicaId needed = apply_.replica(kRange, 2);
+  const OperationId removal = apply_(place({{NodeId(2), Place::kNone}})).operation;
+  apply_(correction);
+  EXPECT_EQ(state_of(removal), OperationState::kCancelled);
+  EXPECT_EQ(apply_.replica(kRange, 2), needed);
+}
+
+TEST_F(RegistryPlacement, SurplusVoterIsDemoted_ButAnotherIsGoneAlready_ItKeepsItsVote) {
+  const ReplicaRemoved correction = cancel_a_move_too_late();
+  apply_(place({{NodeId(2), Place::kLearner}}));
+  apply_(correction);
+  EXPECT_THAT(apply_.voters(kRange), ElementsAre(1, 2, 3, 4));
+}
+
+TEST_F(RegistryPlacement, RemovalOfASurplusVoter_ArrivesAfterAnotherIsGone_WaitsForItsSuccessor) {
+  const ReplicaRemoved correction = cancel_a_move_too_late();
+  const PlaceReplicas removal = place({{NodeId(2), Place::kNone}});
+  apply_(correction);
+  EXPECT_EQ(apply_(removal).code, RegistryCode::kStaleDecision);
+  apply_.settle_all();
+  EXPECT_TRUE(apply_(removal).changed);
+}
+
+TEST_F(RegistryPlacement, SuccessorOfAVoterThatIsGone_CanBeGivenUp) {
+  apply_(cancel_a_move_too_late());
+  EXPECT_TRUE(apply_(place({{NodeId(3), Place::kNone}})).changed);
+  EXPECT_THAT(apply_.voters(kRange), ElementsAre(1, 2, 4));
+}
+
+class RegistryPlacementAtVersion4 : public RegistryPlacement {
+ protected:
+  RegistryPlacementAtVersion4() : RegistryPlacement(4) {}
+};
+
+TEST_F(RegistryPlacementAtVersion4, RemovalOfASurplusVoter_ContinuesAsOnOlderReplicas) {
+  const ReplicaRemoved correction = cancel_a_move_too_late();
+  apply_(place({{NodeId(2), Place::kNone}}));
+  apply_(correction);
+  EXPECT_THAT(apply_.voters(kRange), ElementsAre(1, 3, 4));
 }
 
 // Seeds 83159 and 94439 of multiraft_sim.
