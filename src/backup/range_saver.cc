@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "backup/save.h"
 #include "backup/workers.h"
 #include "base/backoff.h"
 
@@ -31,8 +32,7 @@ bool reaches_beyond(const kv::RangeDescriptor& state, const RangeAnswer& listed)
 Status judge_unsaved(GroupId group, const Status& why, bool accepts_missing, Meter& meter) {
   const std::string text = "group " + to_string(group) + " cannot be saved: " + why.message();
   if (why.code() != StatusCode::kUnavailable) return {why.code(), text};
-  if (!accepts_missing)
-    return {why.code(), text + ". To save all that can be reached, add --partial"};
+  if (!accepts_missing) return {why.code(), text + std::string(kPartialAdvice)};
   meter.say(text);
   return Status::ok();
 }

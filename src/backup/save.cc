@@ -174,7 +174,7 @@ Status Saver::save_from_cut() {
 Status Saver::save_one_by_one(const Status& why) {
   if (why.code() != StatusCode::kUnavailable) return why;
   if (!accepts_missing()) {
-    return {why.code(), why.message() + ". To save all that can be reached, add --partial"};
+    return {why.code(), why.message() + std::string(kPartialAdvice)};
   }
   progress_("the ranges are saved one by one, so a transaction may be saved in part");
   return save_ranges("");

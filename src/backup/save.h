@@ -22,6 +22,11 @@
 
 namespace multiraft::backup {
 
+/// Ends the message of an error that Extent::kReachable would have avoided. A caller that offers no
+/// such flag leaves it out.
+inline constexpr std::string_view kPartialAdvice =
+    ". To save all that can be reached, add --partial";
+
 /// Each group is saved as of one moment, which has everything that was acknowledged before; two
 /// groups are not saved as of the same one. Blocks, and starts threads of its own.
 ///

@@ -15,8 +15,6 @@ namespace multiraft::continuous {
 namespace {
 
 constexpr int64_t kArchiverPollNs = 200 * env::kMillisecond;
-/// A follower has no such option.
-constexpr std::string_view kPartialAdvice = ". To save all that can be reached, add --partial";
 constexpr int64_t kConfirmPatienceNs = 300 * env::kSecond;
 
 uint64_t in_ms(int64_t duration_ns) {
@@ -146,7 +144,7 @@ void Archiver::save_if_due() {
   const int64_t pause_ns = retry.pauses.next_ns();
   retry.at = env_.clock().now() + pause_ns;
   options_.log(absl::StrCat("cannot save ", is_base ? "a base" : "the explicit groups", ": ",
-                            saved.message().substr(0, saved.message().find(kPartialAdvice)),
+                            saved.message().substr(0, saved.message().find(backup::kPartialAdvice)),
                             ". The next attempt is in ", rough_duration(in_ms(pause_ns))));
 }
 
