@@ -12,6 +12,7 @@
 #include "kv/idempotency.h"
 #include "kv/outcome.h"
 #include "kv/rocks/idempotency_rows.h"
+#include "kv/rocks/inline_responses.h"
 #include "kv/rocks/rocks_keys.h"
 #include "kv/rocks/token_table.h"
 #include "kv/rocks/tombstone_spans.h"
@@ -44,6 +45,11 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     std::string again;
     const auto twice = kv::decode_index_entry(page, offset, &again);
     MR_ASSERT(twice && again == request_row && twice->request.time == entry->request.time);
+    MR_ASSERT(twice->response == entry->response);
+    if (std::string row; kv::unpack_response(*entry, row)) {
+      const auto stored = kv::decode_stored(row);
+      MR_ASSERT(stored && kv::decode_execution(stored->value));
+    }
   }
   if (const auto head = kv::decode_index_head(bytes)) {
     std::string again;

@@ -76,6 +76,7 @@ enum class Feature : uint32_t {
   kPins = 5,              ///< Snapshots of the keyspace, feeds and checkpoints.
   kBackups = 5,           ///< The registry records backups, and users can have the role `backup`.
   kCheckedSurplus = 5,    ///< A range keeps a surplus voter if another one turns out to be gone.
+  kInlineResponses = 5,   ///< RocksDB keeps small responses only in its index of idempotency keys.
 };
 
 constexpr uint32_t version_of(Feature feature) { return static_cast<uint32_t>(feature); }

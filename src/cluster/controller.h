@@ -86,6 +86,8 @@ struct ControllerOptions {
   /// Optional. Called before a range with a replica on this node is split. Makes the states of the
   /// ranges durable without blocking, then calls `done` on any thread, also after a failure.
   std::function<void(Task done)> flush_engine;
+  /// Optional. Called when the node file has durably recorded a higher cluster version.
+  std::function<void(uint32_t cluster_version)> on_version_saved = {};
 };
 
 /// Order of use: construct it, start the NodeHost with it as listener, attach(); at the end stop(),

@@ -25,7 +25,7 @@ mr_module(kv
           rocks/level0_compactor.cc rocks/level0_plan.cc rocks/table_cuts.cc
           pins/change_reads.cc pins/history_inspection.cc pins/pin.cc pins/pin_command.cc
           pins/pin_runner.cc pins/saving_rows.cc pins/snapshot_reads.cc memory/memory_history.cc
-          rocks/rocks_history.cc txn/scan_backup.cc
+          rocks/rocks_history.cc rocks/inline_responses.cc txn/scan_backup.cc
           store/changed_rows.cc store/store_runner.cc memory/memory_store.cc rocks/rocks_store.cc
   DEPS mr_base absl::function_ref absl::btree absl::flat_hash_map absl::flat_hash_set
   PRIVATE_DEPS mr_admission mr_env PkgConfig::ISAL multiraft::rocksdb)
@@ -50,6 +50,7 @@ mr_test(kv_pace_test SOURCES rocks/write_limit_test.cc DEPS mr_kv_testing)
 
 mr_test(kv_idempotency_test
   SOURCES idempotency_test.cc stamp_test.cc rocks/rocks_idempotency_test.cc
+          rocks/inline_responses_test.cc
   DEPS mr_kv_testing)
 
 mr_test(kv_deleted_test

@@ -113,6 +113,19 @@ class IdempotencyIndex {
   virtual Result<std::optional<RememberedRequest>> find(std::string_view token) = 0;
   /// The request must be newer than all others.
   virtual Status add(const RememberedRequest& request) = 0;
+  /// Like add(), but the index also keeps the response, so that the caller writes no row. The
+  /// engine still treats it as a row in snapshots, hashes, splits and merges. False if the index
+  /// declines, and then nothing is added.
+  virtual Result<bool> add_inline(const RememberedRequest& /*request*/,
+                                  const Execution& /*execution*/) {
+    return false;
+  }
+  /// The contents that this row would have; empty if it is not inline.
+  virtual Result<std::string_view> find_inline(std::string_view /*row*/) {
+    return std::string_view();
+  }
+  /// False if the oldest request certainly has no row to erase.
+  virtual bool may_oldest_have_row() const { return true; }
   /// These two need at least one request.
   virtual RememberedRequest oldest() const = 0;
   virtual Status drop_oldest() = 0;

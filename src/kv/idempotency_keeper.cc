@@ -19,8 +19,12 @@ Response response_of(ResultCode code) { return ApplyResult{static_cast<uint64_t>
 
 std::string horizon_row(std::string_view start) { return idempotency_row(start, kHorizonToken); }
 
-Result<std::optional<StoredValue>> find_row(std::string_view key, RowStore& rows) {
-  const Result<std::string_view> row = rows.find(Space::kIdempotency, key);
+/// `index` is null for a mark, which is never inline.
+Result<std::optional<StoredValue>> find_row(std::string_view key, RowStore& rows,
+                                            IdempotencyIndex* index = nullptr) {
+  Result<std::string_view> row = std::string_view();
+  if (index != nullptr) row = index->find_inline(key);
+  if (row && row->empty()) row = rows.find(Space::kIdempotency, key);
   if (!row) return row.status();
   if (row->empty()) return std::optional<StoredValue>();
   std::optional<StoredValue> stored = decode_stored(*row);
@@ -99,9 +103,10 @@ Result<Response> IdempotencyKeeper::find_response(const KeyedRequest& request, R
   if (!newest) return newest.status();
   if (!*newest) return Response();
   // Two ranges that have merged may both have known the token, for different keys.
-  Result<std::optional<StoredValue>> stored = find_row(idempotency_row(request.key, token), rows);
+  Result<std::optional<StoredValue>> stored =
+      find_row(idempotency_row(request.key, token), rows, index_);
   const bool has_other_key = stored && !*stored;
-  if (has_other_key) stored = find_row((*newest)->row, rows);
+  if (has_other_key) stored = find_row((*newest)->row, rows, index_);
   if (!stored) return stored.status();
   std::optional<Execution> former = *stored ? decode_execution((*stored)->value) : std::nullopt;
   if (!former) return damaged_idempotency_row();
@@ -169,7 +174,8 @@ Result<Response> IdempotencyKeeper::sweep(const KeyedRequest& request, RowStore&
 Status IdempotencyKeeper::drop_oldest(const KeyedRequest& request, RowStore& rows) {
   const RememberedRequest oldest = index_->oldest();
   if (horizon_) horizon_->forget(oldest.time, request.command.time);
-  rows.erase(Space::kIdempotency, oldest.row, request.revision());
+  if (index_->may_oldest_have_row())
+    rows.erase(Space::kIdempotency, oldest.row, request.revision());
   return index_->drop_oldest();
 }
 
@@ -216,9 +222,12 @@ Status IdempotencyKeeper::remember(const KeyedRequest& request, Outcome outcome,
                             encode_outcome(outcome, request.index)};
   MR_RETURN_IF_ERROR(make_room(request, execution.answer.data.size(), rows));
   const std::string row = idempotency_row(request.key, command.options.token);
+  const RememberedRequest remembered =
+      RememberedRequest::of(row, command.options.token.size(), request.revision(), execution);
+  const Result<bool> is_inline = index_->add_inline(remembered, execution);
+  if (!is_inline || *is_inline) return is_inline.status();
   rows.put(Space::kIdempotency, row, ValueHead(request.revision()), encode_execution(execution));
-  return index_->add(
-      RememberedRequest::of(row, command.options.token.size(), request.revision(), execution));
+  return index_->add(remembered);
 }
 
 Result<bool> IdempotencyKeeper::admit_load(const CommandView& command,

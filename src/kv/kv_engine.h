@@ -198,6 +198,9 @@ class KvEngine : public StateMachineEngine {
   /// seconds. `urgent`: the disk is nearly full. May take long, unless `cancelled` is set. Any
   /// thread.
   virtual void reclaim(bool /*urgent*/, std::atomic<bool>& /*cancelled*/) {}
+  /// Only binaries that support this cluster version can open the state directory any more, so the
+  /// engine may store what older ones cannot read. Any thread.
+  virtual void allow_formats_of(uint32_t /*cluster_version*/) {}
   /// Any thread.
   virtual IdempotencyMemory idempotency_memory() const { return {}; }
   /// The bytes per second to which writers should slow down, or nullopt if the engine keeps up or

@@ -382,6 +382,7 @@ class World {
     auto engine = make_rocksdb_engine(options);
     RC_ASSERT(engine.is_ok());
     rocks_ = std::move(*engine);
+    rocks_->allow_formats_of(kNewestClusterVersion);
     for (uint64_t group = 0; group < 2; ++group) {
       rocks_machines_[group] = testing::open_group(*rocks_, group);
       memory_machines_[group] = testing::open_group(*memory_, group);

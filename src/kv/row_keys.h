@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "base/limits.h"
 #include "kv/types.h"
@@ -40,21 +41,22 @@ inline std::optional<ExpiryRow> decode_expiry_row(std::string_view row) {
 }
 
 /// Separates rows of Space::kIdempotency: those about this key or a later one are not less than the
-/// result, all others are.
-inline std::string idempotency_bound(std::string_view key) {
+/// result, all others are. The result has room for `spare_bytes` more.
+inline std::string idempotency_bound(std::string_view key, size_t spare_bytes = 2) {
   std::string row;
-  row.reserve(key.size() + 2);
-  for (const char c : key) {
-    row.push_back(c);
-    if (c == '\0') row.push_back('\xff');
+  row.reserve(key.size() + spare_bytes);
+  for (size_t zero = key.find('\0'); zero != key.npos; zero = key.find('\0')) {
+    row.append(key.substr(0, zero + 1)).push_back('\xff');
+    key.remove_prefix(zero + 1);
   }
+  row.append(key);
   return row;
 }
 /// In Space::kIdempotency: sorted by the key that the request was about, so that these rows stay
 /// with their part of the keyspace. To keep the order, a zero byte in the key is followed by 0xff,
 /// and the key ends with two zero bytes.
 inline std::string idempotency_row(std::string_view key, std::string_view token) {
-  return idempotency_bound(key).append(2, '\0').append(token);
+  return std::move(idempotency_bound(key, 2 + token.size()).append(2, '\0').append(token));
 }
 /// The token in such a row; nullopt if the row is malformed.
 inline std::optional<std::string_view> token_of_row(std::string_view row) {

@@ -131,6 +131,9 @@ void KvNode::connect_engine(NodeOptions& options) {
   host.reclaim_space = std::bind_front(&kv::KvEngine::reclaim, engine_.get());
   host.on_propose = std::bind_front(&upkeep::RangeMeter::see_command, &ranges_.meter());
   options.cluster.flush_engine = std::bind_front(&KvNode::flush_in_background, this);
+  engine_->allow_formats_of(node_.facts().cluster_version);
+  options.cluster.on_version_saved =
+      std::bind_front(&kv::KvEngine::allow_formats_of, engine_.get());
   auto& describe = options.cluster.placement.describe;
   describe = [this, of_program = std::move(describe)](cluster::NodeLoad& load) {
     load.store_bytes = engine_->stats().disk_bytes;

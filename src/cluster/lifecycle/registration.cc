@@ -25,7 +25,9 @@ bool Registration::check_version(const registry::RegistryView& view) {
     context_.log(raft::LogLevel::kInfo,
                  "the cluster works with version " + std::to_string(version));
     files_.change([version](state_dir::SavedIdentity& facts) { facts.cluster_version = version; },
-                  [] {});
+                  [this, version] {
+                    if (options_.on_version_saved) options_.on_version_saved(version);
+                  });
   }
   return true;
 }

@@ -1,59 +1,22 @@
 #include "kv/rocks/expiry_cursor.h"
 
-#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/coverage.h"
+#include "kv/rocks/lowest_rows.h"
 #include "kv/rocks/rocks_engine.h"
 
 namespace multiraft::kv {
 namespace {
 
-/// Keeps the earliest expiry rows after a given one, as many as fit.
-class EarliestRows {
- public:
-  using Row = std::pair<std::string, Revision>;
-
-  EarliestRows(std::string after, size_t bytes_max)
-      : after_(std::move(after)), bytes_max_(bytes_max) {}
-
-  void offer(const Record& data) {
-    const std::optional<StoredValue> stored = decode_stored(data.stored);
-    if (!stored || !stored->expires_at) return;
-    Row row{expiry_row(stored->expires_at, data.key), stored->revision};
-    ++offered_;
-    if (row.first <= after_ || (!ceiling_.empty() && row.first >= ceiling_)) return;
-    bytes_ += bytes_of(row);
-    rows_.push_back(std::move(row));
-    if (bytes_ > bytes_max_ && rows_.size() > 1) drop_latest();
-  }
-  uint64_t offered() const { return offered_; }
-  bool complete() const { return ceiling_.empty(); }
-  std::vector<Row> take() {
-    std::ranges::sort(rows_);
-    return std::move(rows_);
-  }
-
- private:
-  static size_t bytes_of(const Row& row) { return 2 * sizeof row + row.first.size(); }
-  void drop_latest() {
-    const auto first = rows_.begin() + static_cast<std::ptrdiff_t>(rows_.size() * 3 / 4);
-    std::ranges::nth_element(rows_, first);
-    ceiling_ = first->first;
-    for (auto row = first; row != rows_.end(); ++row) bytes_ -= bytes_of(*row);
-    rows_.erase(first, rows_.end());
-  }
-
-  std::string after_;
-  std::string ceiling_;  ///< This row and later ones did not fit.
-  size_t bytes_max_;
-  size_t bytes_ = 0;
-  uint64_t offered_ = 0;
-  std::vector<Row> rows_;
-};
+void offer_expiry_of(const Record& data, LowestRows& rows) {
+  const std::optional<StoredValue> stored = decode_stored(data.stored);
+  if (!stored || !stored->expires_at) return;
+  rows.offer(expiry_row(stored->expires_at, data.key), ValueHead(stored->revision).view());
+}
 
 class ExpiryCursor final : public RecordCursor {
  public:
@@ -72,7 +35,7 @@ class ExpiryCursor final : public RecordCursor {
     if (source_ == Source::kOtherSpaces) {
       const Result<bool> more = others_->next(out);
       if (!more) return more.status();
-      if (*more && out.space == Space::kData) earliest_.offer(out);
+      if (*more && out.space == Space::kData) offer_expiry_of(out, earliest_);
       if (*more && out.space < Space::kExpiry) return true;
       if (*more) first_later_ = {out.space, std::string(out.key), std::string(out.stored)};
       choose_source();
@@ -119,19 +82,18 @@ class ExpiryCursor final : public RecordCursor {
   Result<bool> next_of_data(Record& out) {
     if (left_ == 0) return false;
     if (given_ == sorted_.size()) MR_RETURN_IF_ERROR(read_data_again());
-    const auto& [row, revision] = sorted_[given_++];
+    const auto& [row, stored] = sorted_[given_++];
     --left_;
-    head_ = ValueHead(revision);
-    out = {Space::kExpiry, row, head_.view()};
+    out = {Space::kExpiry, row, stored};
     return true;
   }
 
   Status read_data_again() {
     MR_COVERAGE("kv: a snapshot reads its data again for more expiry rows");
-    EarliestRows later(std::move(sorted_.back().first), bytes_max_);
+    LowestRows later(std::move(sorted_.back().key), bytes_max_);
     sorted_ = {};
     RowWalker data(db_, options_, state_, Space::kData);
-    for (; data.valid(); data.next()) later.offer(data.row());
+    for (; data.valid(); data.next()) offer_expiry_of(data.row(), later);
     MR_RETURN_IF_ERROR(from_rocks(data.status(), "read a group's state"));
     sorted_ = later.take();
     given_ = 0;
@@ -160,11 +122,10 @@ class ExpiryCursor final : public RecordCursor {
   Source source_ = Source::kOtherSpaces;
   std::optional<OwnedRecord> first_later_;  ///< It must follow the expiry rows.
 
-  EarliestRows earliest_;  ///< Filled while the data rows pass.
-  std::vector<EarliestRows::Row> sorted_;
+  LowestRows earliest_;  ///< Filled while the data rows pass.
+  std::vector<LowestRows::Row> sorted_;
   size_t given_ = 0;   ///< Of `sorted_`.
   uint64_t left_ = 0;  ///< Of all rows.
-  ValueHead head_{Revision()};
 
   std::optional<RowWalker> index_;
   std::string from_;  ///< Where it goes on after a pause.

@@ -127,7 +127,7 @@ class ExpiryIndexTest : public testing::RocksTest {
   std::vector<std::string> snapshot_rows(GroupId group, size_t bytes_max) {
     const rocksdb::Snapshot* snapshot = rocks().db().GetSnapshot();
     const StatePosition state = *rocks().read_position(position_key(group), {});
-    return expiry_rows_of(*with_expiry_rows(make_rocks_cursor(rocks(), state, snapshot),
+    return expiry_rows_of(*with_expiry_rows(make_rocks_cursor(rocks(), group, state, snapshot),
                                             rocks().db(), state, snapshot, bytes_max));
   }
 

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/progress.h"
+#include "kv/rocks/inline_responses.h"
 #include "kv/rocks/rocks_get.h"
 #include "kv/rocks/rocks_rows.h"
 
@@ -17,47 +18,17 @@ namespace {
 constexpr size_t kIndexWriteBytes = 64 * limits::kKiB;
 
 /// Empty if there is no such row.
-Result<std::string> read_index_row(rocksdb::DB& db, GroupId group, std::string_view key) {
+Result<std::string> read_index_row(rocksdb::DB& db, GroupId group, std::string_view key,
+                                   const rocksdb::Snapshot* snapshot = nullptr) {
   Progress::note();
+  rocksdb::ReadOptions options;
+  options.snapshot = snapshot;
   rocksdb::PinnableSlice found;
-  const rocksdb::Status read = get_row(db, rocksdb::ReadOptions(), to_slice(key), found);
+  const rocksdb::Status read = get_row(db, options, to_slice(key), found);
   if (read.IsNotFound()) return std::string();
   MR_RETURN_IF_ERROR(read_status(read, group));
   return found.ToString();
 }
-
-/// Reads consecutive pages. Both bounds lie at live pages, so it steps over no deleted ones.
-class PageReader {
- public:
-  PageReader(const RocksState& state, IndexKeys& keys, const IndexHead& head)
-      : group_(state.group), keys_(keys), head_(head), end_(keys.page(head.last_page_number)) {
-    rocksdb::ReadOptions options;
-    options.fill_cache = false;
-    options.iterate_upper_bound = &upper_bound_;
-    it_.reset(state.engine.db().NewIterator(options));
-  }
-  PageReader(const PageReader&) = delete;
-  PageReader& operator=(const PageReader&) = delete;
-
-  /// The result is valid until the next call, which must ask for the following page.
-  Result<std::string_view> read(uint64_t number) {
-    Progress::note();
-    if (number == head_.last_page_number) return std::string_view(head_.last_page);
-    const std::string_view key = keys_.page(number);
-    it_->Valid() ? it_->Next() : it_->Seek(to_slice(key));
-    MR_RETURN_IF_ERROR(read_status(it_->status(), group_));
-    if (!it_->Valid() || to_view(it_->key()) != key) return damaged_index(group_);
-    return to_view(it_->value());
-  }
-
- private:
-  const GroupId group_;
-  IndexKeys& keys_;
-  const IndexHead& head_;
-  const std::string end_;
-  const rocksdb::Slice upper_bound_ = to_slice(end_);
-  std::unique_ptr<rocksdb::Iterator> it_;
-};
 
 /// A ReadIndexRow for committed rows.
 class CommittedIndexRows {
@@ -140,9 +111,29 @@ Result<BuiltIndex> build_and_write_index(RocksState& state, IndexKeys& keys,
   return built;
 }
 
+/// The rows equal the inline responses, so the group's state is the same after any part of this.
+Status write_inline_rows(RocksState& state, IndexKeys& keys, const IndexReads& reads) {
+  const Result<StatePosition> layout =
+      state.engine.read_position(state.position_key, rocksdb::ReadOptions());
+  if (!layout) return layout.status();
+  PageReader reader(state.engine.db(), state.group, keys, *reads.head);
+  rocksdb::WriteBatch batch;
+  const auto write = [&](std::string_view row, std::string_view stored) {
+    const TabletId tablet = tablet_of_row(*layout, Space::kIdempotency, row);
+    const DataKey key(TabletPrefix(tablet, Space::kIdempotency).view(), row);
+    MR_RETURN_IF_ERROR(from_rocks(batch.Put(key.slice(), to_slice(stored)), "buffer a response"));
+    if (batch.GetDataSize() < kIndexWriteBytes) return Status::ok();
+    return write_index_part(state, reads, batch);
+  };
+  MR_RETURN_IF_ERROR(for_each_inline_row(
+      state.group, *reads.spills_from, reads.head->inline_end,
+      [&](uint64_t page) { return reader.read(page); }, write));
+  return write_index_part(state, reads, batch);
+}
+
 void read_oldest_pages(const RocksState& state, IndexKeys& keys, const IndexHead& head,
                        OldestPages oldest, std::map<uint64_t, std::string>& pages) {
-  PageReader reader(state, keys, head);
+  PageReader reader(state.engine.db(), state.group, keys, head);
   const size_t ahead_bytes_max = read_ahead_bytes(state, head);
   size_t ahead_bytes = 0;
   for (uint64_t number = page_of(oldest.place);
@@ -175,16 +166,58 @@ Status damaged_index(GroupId group) {
 }
 
 Result<std::optional<IndexHead>> read_index_head(rocksdb::DB& db, GroupId group,
-                                                 const StatePosition& state) {
+                                                 const StatePosition& state,
+                                                 const rocksdb::Snapshot* snapshot) {
   IndexKeys keys(state.tablet, group);
-  const Result<std::string> row = read_index_row(db, group, keys.head());
+  const Result<std::string> row = read_index_row(db, group, keys.head(), snapshot);
   if (!row) return row.status();
   std::optional<IndexHead> head = decode_index_head(*row);
+  if (!head && may_have_inline_responses(*row)) return damaged_index(group);
   if (!head || head->applied == state.position.index) return head;
-  const Result<std::string> confirmation = read_index_row(db, group, keys.confirmation());
+  const Result<std::string> confirmation = read_index_row(db, group, keys.confirmation(), snapshot);
   if (!confirmation) return confirmation.status();
-  if (decode_index_number(*confirmation) != state.position.index.value) head.reset();
+  if (decode_index_number(*confirmation) != state.position.index.value) {
+    if (head->has_inline_responses()) return damaged_index(group);
+    head.reset();
+  }
   return head;
+}
+
+PageReader::PageReader(rocksdb::DB& db, GroupId group, IndexKeys& keys, const IndexHead& head,
+                       const rocksdb::Snapshot* snapshot)
+    : group_(group), keys_(keys), head_(head), end_(keys.page(head.last_page_number)) {
+  rocksdb::ReadOptions options;
+  options.snapshot = snapshot;
+  options.fill_cache = false;
+  options.iterate_upper_bound = &upper_bound_;
+  it_.reset(db.NewIterator(options));
+}
+
+Result<std::string_view> PageReader::read(uint64_t number) {
+  Progress::note();
+  if (number == head_.last_page_number) return std::string_view(head_.last_page);
+  const std::string_view key = keys_.page(number);
+  it_->Valid() ? it_->Next() : it_->Seek(to_slice(key));
+  MR_RETURN_IF_ERROR(read_status(it_->status(), group_));
+  if (!it_->Valid() || to_view(it_->key()) != key) return damaged_index(group_);
+  return to_view(it_->value());
+}
+
+Status for_each_entry(GroupId group, EntryPlace place, EntryPlace end, ReadIndexPage read,
+                      absl::FunctionRef<Status(const IndexEntry&, EntryPlace)> take) {
+  std::string row;
+  while (place < end) {
+    const uint64_t number = page_of(place);
+    const Result<std::string_view> page = read(number);
+    if (!page) return page.status();
+    while (place < end && page_of(place) == number) {
+      const std::optional<IndexEntry> entry = decode_index_entry(*page, offset_of(place), &row);
+      if (!entry) return damaged_index(group);
+      MR_RETURN_IF_ERROR(take(*entry, place));
+      place = place_after(place, *entry);
+    }
+  }
+  return Status::ok();
 }
 
 bool may_have_index(rocksdb::DB& db, IndexKeys& keys) {
@@ -198,20 +231,14 @@ Result<TokenMemory> read_token_memory(const RocksState& state, IndexKeys& keys,
       read_token_table(state.group, keys, head, CommittedIndexRows(state, /*fills_cache=*/false));
   if (!table) return table.status();
   TokenMemory memory{TokenHashes(head.buffered_count), make_token_filter(state, *table, 0)};
-  EntryPlace place = std::max(head.begin, head.table_end);
-  PageReader reader(state, keys, head);
-  std::string row;
-  while (place < head.end()) {
-    const uint64_t number = page_of(place);
-    const Result<std::string_view> page = reader.read(number);
-    if (!page) return page.status();
-    while (place < head.end() && page_of(place) == number) {
-      const std::optional<IndexEntry> entry = decode_index_entry(*page, offset_of(place), &row);
-      if (!entry) return damaged_index(state.group);
-      memory.buffer.add(hash_of_token(head.hash_seed, entry->request.token()), place);
-      place = place_after(place, *entry);
-    }
-  }
+  PageReader reader(state.engine.db(), state.group, keys, head);
+  MR_RETURN_IF_ERROR(for_each_entry(
+      state.group, std::max(head.begin, head.table_end), head.end(),
+      [&](uint64_t page) { return reader.read(page); },
+      [&](const IndexEntry& entry, EntryPlace place) {
+        memory.buffer.add(hash_of_token(head.hash_seed, entry.request.token()), place);
+        return Status::ok();
+      }));
   return memory;
 }
 
@@ -301,6 +328,9 @@ std::shared_ptr<FetchedIndex> fetch_index(RocksState& state, IndexReads reads) {
   }
   if (reads.builds || reads.reads_pages) {
     read_oldest_pages(state, keys, *reads.head, reads.oldest, fetched->pages);
+  }
+  if (reads.spills_from && write_inline_rows(state, keys, reads)) {
+    fetched->spilled_end = reads.head->inline_end;
   }
   if (!reads.horizon.empty()) (void)read_index_row(db, state.group, reads.horizon);
   return fetched;

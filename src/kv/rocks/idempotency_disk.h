@@ -15,13 +15,39 @@
 
 namespace multiraft::kv {
 
-/// The head of the group's index, if that describes the state at this position.
+/// The head of the group's index, if that describes the state at this position. kCorruption if it
+/// does not, and inline responses would be lost. `snapshot` may be null.
 Result<std::optional<IndexHead>> read_index_head(rocksdb::DB& db, GroupId group,
-                                                 const StatePosition& state);
+                                                 const StatePosition& state,
+                                                 const rocksdb::Snapshot* snapshot = nullptr);
 /// False if the index certainly has no committed rows.
 bool may_have_index(rocksdb::DB& db, IndexKeys& keys);
 /// The error for an index that contradicts itself.
 Status damaged_index(GroupId group);
+
+/// Reads consecutive pages. Both bounds lie at live pages, so it steps over no deleted ones.
+class PageReader {
+ public:
+  PageReader(rocksdb::DB& db, GroupId group, IndexKeys& keys, const IndexHead& head,
+             const rocksdb::Snapshot* snapshot = nullptr);
+  PageReader(const PageReader&) = delete;
+  PageReader& operator=(const PageReader&) = delete;
+
+  /// See ReadIndexPage.
+  Result<std::string_view> read(uint64_t number);
+
+ private:
+  const GroupId group_;
+  IndexKeys& keys_;
+  const IndexHead& head_;
+  const std::string end_;
+  const rocksdb::Slice upper_bound_ = to_slice(end_);
+  std::unique_ptr<rocksdb::Iterator> it_;
+};
+
+/// Passes on the entries from one place up to another, each with its place.
+Status for_each_entry(GroupId group, EntryPlace place, EntryPlace end, ReadIndexPage read,
+                      absl::FunctionRef<Status(const IndexEntry&, EntryPlace)> take);
 
 /// What a group keeps in memory to find its tokens.
 struct TokenMemory {
@@ -86,7 +112,8 @@ struct IndexReads {
   bool reads_pages = false;
   OldestPages oldest;
   std::optional<IndexHead> head;  ///< Set if anything of the index is needed.
-  std::string horizon;            ///< A key of the database.
+  std::optional<EntryPlace> spills_from;
+  std::string horizon;  ///< A key of the database.
 };
 
 struct FetchedIndex {
@@ -97,6 +124,7 @@ struct FetchedIndex {
   std::optional<NewTokenTable> table;
   std::vector<uint32_t> absent_hashes;  ///< They are not in the head's table.
   std::map<uint64_t, std::string> pages;
+  EntryPlace spilled_end = 0;  ///< The inline responses before this place have their rows.
 };
 /// Leaves out what fails, because apply() tries that again and reports the error. May return null.
 std::shared_ptr<FetchedIndex> fetch_index(RocksState& state, IndexReads reads);

@@ -4,36 +4,23 @@
 #include <array>
 
 #include "base/bytes.h"
+#include "kv/rocks/varint.h"
 
 namespace multiraft::kv {
 namespace {
 
-/// Raise this if the rows or the size of a large response change. Indexes are then built again.
-constexpr uint8_t kIndexVersion = 3;
+/// An index of an older version is built again. One of this version may have inline responses, so
+/// later releases must be able to read it.
+constexpr uint8_t kIndexVersion = 4;
 constexpr size_t kIndexPrefixBytes = kTabletPrefixBytes + sizeof(uint64_t);
 
 constexpr uint8_t kEntryInherited = 1;
 constexpr uint8_t kEntryWasLarge = 2;
 constexpr uint8_t kEntrySucceeded = 4;
 constexpr uint8_t kEntryHexToken = 8;
+constexpr uint8_t kEntryInline = 16;
 
 constexpr std::string_view kHexDigits = "0123456789abcdef";
-
-void append_varint(uint64_t number, std::string& out) {
-  for (; number >= 0x80; number >>= 7) out.push_back(static_cast<char>(number | 0x80));
-  out.push_back(static_cast<char>(number));
-}
-
-uint64_t read_varint(ByteReader& in) {
-  uint64_t number = 0;
-  for (int shift = 0; shift < 64; shift += 7) {
-    const uint8_t byte = in.u8();
-    number |= uint64_t{byte & 0x7fU} << shift;
-    if (byte < 0x80) return number;
-  }
-  in.fail();
-  return 0;
-}
 
 /// Such tokens are common, and two of their digits fit into a byte.
 bool is_hex_token(std::string_view token) {
@@ -89,7 +76,7 @@ auto numbers_of_head(Head& head) {
                     &totals.own.count,    &totals.own.answer_bytes, &totals.own.large_answer_bytes,
                     &head.begin,          &head.large_begin,        &head.large_end,
                     &head.hash_seed,      &head.table_end,          &head.table_rows,
-                    &head.buffered_count, &head.last_page_number};
+                    &head.buffered_count, &head.inline_end,         &head.last_page_number};
 }
 
 }  // namespace
@@ -138,13 +125,18 @@ void encode_index_entry(const IndexEntry& entry, std::string& page) {
   const bool is_hex = is_hex_token(token);
   out.u8(static_cast<uint8_t>(
       (request.is_inherited ? kEntryInherited : 0) | (entry.was_large ? kEntryWasLarge : 0) |
-      (request.has_succeeded ? kEntrySucceeded : 0) | (is_hex ? kEntryHexToken : 0)));
+      (request.has_succeeded ? kEntrySucceeded : 0) | (is_hex ? kEntryHexToken : 0) |
+      (entry.response.empty() ? 0 : kEntryInline)));
   if (entry.was_large) {
     out.u32(request.answer_bytes);  // The entry keeps its size when the response shrinks.
     out.u64(request.revision.value);
     out.u64(request.fingerprint);
   } else {
     append_varint(request.answer_bytes, page);
+  }
+  if (!entry.response.empty()) {
+    append_varint(entry.response.size(), page);
+    out.bytes(entry.response);
   }
   out.u8(request.token_bytes);
   if (is_hex) return pack_hex_token(token, page);
@@ -171,11 +163,15 @@ std::optional<IndexEntry> decode_index_entry(std::string_view page, size_t offse
   } else {
     request.answer_bytes = static_cast<uint32_t>(read_varint(in));
   }
+  if ((flags & kEntryInline) != 0) {
+    entry.response = in.bytes(read_varint(in));
+    if (entry.response.empty() || entry.was_large) in.fail();
+  }
   request.token_bytes = in.u8();
   const bool is_hex = (flags & kEntryHexToken) != 0;
   const std::string_view token = in.bytes(is_hex ? request.token_bytes / 2U : request.token_bytes);
   entry.bytes = in.position();
-  if (in.failed() || flags >= 2 * kEntryHexToken || (is_hex && request.token_bytes % 2 != 0) ||
+  if (in.failed() || flags >= 2 * kEntryInline || (is_hex && request.token_bytes % 2 != 0) ||
       own.shared_bytes > first.rest.size() ||
       own.shared_bytes + own.rest.size() + request.token_bytes > kRowKeyBytesMax) {
     return std::nullopt;
@@ -208,17 +204,19 @@ std::optional<uint64_t> decode_index_number(std::string_view row) {
   return in.complete() ? std::optional(number) : std::nullopt;
 }
 
-EntryPlace IndexHead::append(const RememberedRequest& request, IndexKeys& keys, PutIndexRow put) {
+EntryPlace IndexHead::append(const RememberedRequest& request, IndexKeys& keys, PutIndexRow put,
+                             std::string_view response) {
   const EntryPlace place = end();
   const bool is_large = request.has_large_answer();
   totals.add(request);
   ++buffered_count;
-  encode_index_entry({request, is_large}, last_page);
+  encode_index_entry({request, is_large, 0, response}, last_page);
   if (is_large) put(keys.large(large_end++), encode_index_number(place));
   if (last_page.size() >= kIndexPageBytes) {
     put(keys.page(last_page_number++), last_page);
     last_page.clear();
   }
+  if (!response.empty()) inline_end = end();
   return place;
 }
 
@@ -229,9 +227,15 @@ void IndexHead::set_table(uint64_t rows) {
 }
 
 void encode_index_head(const IndexHead& head, std::string& out) {
-  out.push_back(static_cast<char>(kIndexVersion));
-  for (const uint64_t* number : numbers_of_head(head)) append_varint(*number, out);
-  out += head.last_page;
+  const auto numbers = numbers_of_head(head);
+  std::array<char, 1 + std::tuple_size_v<decltype(numbers)> * kVarintBytesMax> bytes{kIndexVersion};
+  char* end = bytes.data() + 1;
+  for (const uint64_t* number : numbers) end = write_varint(*number, end);
+  out.append(bytes.data(), static_cast<size_t>(end - bytes.data())).append(head.last_page);
+}
+
+bool may_have_inline_responses(std::string_view row) {
+  return ByteReader(row).u8() >= kIndexVersion;
 }
 
 std::optional<IndexHead> decode_index_head(std::string_view row) {
@@ -241,7 +245,8 @@ std::optional<IndexHead> decode_index_head(std::string_view row) {
   for (uint64_t* number : numbers_of_head(head)) *number = read_varint(in);
   head.last_page = in.bytes(in.remaining());
   if (in.failed() || head.last_page.size() >= kIndexPageBytes || head.begin > head.end() ||
-      head.table_end > head.end() || head.buffered_count > head.totals.all.count ||
+      head.inline_end > head.end() || head.table_end > head.end() ||
+      head.buffered_count > head.totals.all.count ||
       (head.table_rows == 0) != (head.buffered_count == head.totals.all.count)) {
     return std::nullopt;
   }

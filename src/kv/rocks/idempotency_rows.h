@@ -1,6 +1,6 @@
 #pragma once
 // The rows in which a replica indexes its idempotency keys (docs/formats/kv.md). They are local,
-// and are part of no snapshot and no hash.
+// and only their inline responses (inline_responses.h) are part of snapshots and hashes.
 //
 //   tablet | 4 | group | 0           -> IndexHead, with the last page
 //                      | 1           -> a later applied index at which the head was still right
@@ -53,8 +53,9 @@ class IndexKeys {
 /// A request in a page.
 struct IndexEntry {
   RememberedRequest request;
-  bool was_large = false;  ///< It has the fields of a large response, even after shrinking.
-  size_t bytes = 0;        ///< Its size in the page; set by decoding.
+  bool was_large = false;       ///< It has the fields of a large response, even after shrinking.
+  size_t bytes = 0;             ///< Its size in the page; set by decoding.
+  std::string_view response{};  ///< If the request is inline. After decoding, it lies in the page.
 };
 /// Appends the entry, without what it has in common with the first one of the page.
 void encode_index_entry(const IndexEntry& entry, std::string& page);
@@ -69,12 +70,17 @@ EntryPlace place_after(EntryPlace place, const IndexEntry& entry);
 std::string encode_index_number(uint64_t number);
 std::optional<uint64_t> decode_index_number(std::string_view row);
 
+/// The result is valid until the next call. Pages are requested one after the other.
+using ReadIndexPage = absl::FunctionRef<Result<std::string_view>(uint64_t number)>;
 using PutIndexRow = absl::FunctionRef<void(std::string_view key, std::string_view contents)>;
 
 struct IndexHead {
   EntryPlace end() const { return last_page_number * kIndexPageBytes + last_page.size(); }
   /// Adds a request and returns its place. The caller adds the hash of its token to the buffer.
-  EntryPlace append(const RememberedRequest& request, IndexKeys& keys, PutIndexRow put);
+  /// A `response` makes it inline.
+  EntryPlace append(const RememberedRequest& request, IndexKeys& keys, PutIndexRow put,
+                    std::string_view response = {});
+  bool has_inline_responses() const { return begin < inline_end; }
   /// Replaces the table by one that includes the buffered tokens.
   void set_table(uint64_t rows);
 
@@ -90,13 +96,17 @@ struct IndexHead {
   EntryPlace table_end = 0;
   uint64_t table_rows = 0;  ///< 0 if all requests are in the buffer.
   uint64_t buffered_count = 0;
+  EntryPlace inline_end = 0;  ///< No request from this place on is inline.
   uint64_t last_page_number = 0;
   std::string last_page;  ///< It is not complete, and has no row of its own.
 };
 void encode_index_head(const IndexHead& head, std::string& out);
 /// nullopt if it has another version, is malformed, or is kUnfinishedIndex.
 std::optional<IndexHead> decode_index_head(std::string_view row);
-/// Takes the place of the head while an index is built, so that a removal finds the other rows.
+/// True if the row claims to be a head of a version that can have inline responses.
+bool may_have_inline_responses(std::string_view row);
+/// Takes the place of the head while an index is built, and after a spill, so that a removal finds
+/// the other rows.
 inline constexpr std::string_view kUnfinishedIndex{"\0", 1};
 
 }  // namespace multiraft::kv

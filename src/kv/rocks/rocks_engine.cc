@@ -164,6 +164,10 @@ Result<std::unique_ptr<KvStateMachine>> RocksEngine::open_kv(GroupId group) {
   if (!locks) return locks.status();
   Result<std::optional<IndexHead>> index = read_index_head(*db_, group, *position);
   if (!index) return index.status();
+  if (*index && (*index)->has_inline_responses()) {
+    // The last write of a spill for the former state machine must not follow those of the new one.
+    const MutexLock wait_for_write(index_build_mutex_);
+  }
 
   const MutexLock lock(mutex_);
   if (open_groups_.contains(group)) return open_conflict(group);
@@ -357,8 +361,8 @@ void RocksEngine::take_checkpoint(const RocksState& state) {
   position.index = state.checkpoint;
   listeners().checkpoints->on_checkpoint(
       state.group, state.checkpoint,
-      std::make_unique<StateHash>(position,
-                                  make_rocks_cursor(*this, state.applied, db_->GetSnapshot())));
+      std::make_unique<StateHash>(
+          position, make_rocks_cursor(*this, state.group, state.applied, db_->GetSnapshot())));
 }
 
 void RocksEngine::tell_watchers(const RocksBatch& batch) {

@@ -18,6 +18,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/cluster_version.h"
 #include "base/mutex.h"
 #include "kv/applier.h"
 #include "kv/durability.h"
@@ -123,8 +124,8 @@ class RocksState final : public KvReader {
   Mutex install_mutex;
   std::atomic<bool> closed = false;
   std::atomic<bool> installing = false;
-  /// Counts the builds of the index of idempotency keys. Only the latest one may write or be used,
-  /// because the host may stop waiting for one.
+  /// Counts the builds and spills of the index of idempotency keys. Only the latest one may write
+  /// or be used, because the host may stop waiting for one.
   std::atomic<uint64_t> index_builds = 0;
 
   /// Odd while an installation moves the rows to another tablet, or a commit changes the owned
@@ -282,8 +283,12 @@ class RocksEngine final : public KvEngine {
   const KvListeners& listeners() const { return options_.listeners; }
   IdempotencyBudget& idempotency_budget() { return idempotency_budget_; }
   IdempotencyMemory idempotency_memory() const override { return idempotency_budget_.memory(); }
-  /// Held for each write of an index that is built on the pool, so that none follows the removal of
-  /// its group.
+  void allow_formats_of(uint32_t cluster_version) override {
+    if (has_feature(cluster_version, Feature::kInlineResponses)) allows_inline_responses_ = true;
+  }
+  bool allows_inline_responses() const { return allows_inline_responses_; }
+  /// Held for each write of an index that is built or spilled on the pool, so that none follows the
+  /// removal of its group.
   Mutex& index_build_mutex() { return index_build_mutex_; }
   ExpirySchedule& schedule() { return schedule_; }
   SharedTablets& shared_tablets() { return shared_tablets_; }
@@ -327,6 +332,7 @@ class RocksEngine final : public KvEngine {
   ExpirySchedule schedule_;
   IdempotencyBudget idempotency_budget_{
       options_.idempotency_bytes.value_or(options_.block_cache_bytes / 8)};
+  std::atomic<bool> allows_inline_responses_ = false;
   Mutex index_build_mutex_;
   TableBorders table_borders_;
   std::atomic<uint64_t> staged_files_{0};
@@ -346,7 +352,8 @@ class RocksEngine final : public KvEngine {
 
 /// A cursor over the rows of a group at `snapshot`, which it releases. Without Space::kExpiry; see
 /// expiry_cursor.h.
-std::unique_ptr<RecordCursor> make_rocks_cursor(RocksEngine& engine, const StatePosition& state,
+std::unique_ptr<RecordCursor> make_rocks_cursor(RocksEngine& engine, GroupId group,
+                                                const StatePosition& state,
                                                 const rocksdb::Snapshot* snapshot);
 std::unique_ptr<SnapshotWriter> make_rocks_writer(std::shared_ptr<RocksState> state, LogIndex index,
                                                   Term term);

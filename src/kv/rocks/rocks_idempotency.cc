@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/range_groups.h"
+#include "kv/rocks/inline_responses.h"
 #include "kv/rocks/rocks_rows.h"
 
 namespace multiraft::kv {
@@ -11,6 +13,19 @@ namespace {
 
 /// A worker looks at no more pages for one prefetch(), and leaves the others to the pool.
 constexpr size_t kPagesOnWorkerMax = 256;
+
+/// A group whose requests take more than this gives new ones their rows. A range waits for the
+/// spill when it is split or merged. An explicit group only has to sort them for a snapshot.
+size_t inline_bytes_max(GroupId group) {
+  return limit_of("inline bytes", (is_range_group(group) ? 8 : 64) * limits::kMiB);
+}
+
+/// What the small responses would take as rows.
+uint64_t spilled_bytes(const IdempotencyTotals& totals) {
+  constexpr uint64_t kRowOverheadBytes = 32;
+  return totals.row_bytes + totals.all.count * kRowOverheadBytes + totals.all.answer_bytes -
+         totals.all.large_answer_bytes;
+}
 
 }  // namespace
 
@@ -21,18 +36,47 @@ RocksIdempotency::RocksIdempotency(RocksState& state, const StatePosition& posit
       applied_(position.position.index),
       head_(std::move(head)) {
   if (head_ && empty()) memory_.emplace();
+  if (head_) doubtful_end_ = head_->inline_end;
   update_budget();
 }
 
 void RocksIdempotency::follow(TabletId tablet, LogIndex applied) {
   if (tablet == keys_.tablet() && applied == applied_) return;
-  discard();
+  forget();
   keys_ = IndexKeys(tablet, state_.group);
   applied_ = applied;
 }
 
 // The stored head is no longer confirmed, so a restart does not use it either.
-void RocksIdempotency::discard() {
+Status RocksIdempotency::discard(const StatePosition& layout) {
+  if (head_ && head_->inline_end > 0) {
+    MR_RETURN_IF_ERROR(for_each_inline_row(
+        state_.group, std::max(head_->begin, spilled_end_), head_->inline_end,
+        [this](uint64_t number) -> Result<std::string_view> {
+          if (number == head_->last_page_number) return std::string_view(head_->last_page);
+          const Result<std::string_view> row = read(keys_.page(number), ReadTier::kAny);
+          if (!row) return row;
+          return std::string_view(response_ = *row);  // It may lie in the batch, which grows.
+        },
+        [&](std::string_view row, std::string_view stored) {
+          const TabletId tablet = tablet_of_row(layout, Space::kIdempotency, row);
+          batch_->put(TabletPrefix(tablet, Space::kIdempotency).view(), row, stored, {});
+          return Status::ok();
+        }));
+    put(keys_.head(), kUnfinishedIndex);
+  }
+  forget();
+  return Status::ok();
+}
+
+void RocksIdempotency::stop_pool_writes() {
+  if (state_.index_builds++ == 0) return;
+  const MutexLock wait_for_write(state_.engine.index_build_mutex());
+}
+
+void RocksIdempotency::forget() {
+  spilled_end_ = doubtful_end_ = 0;
+  knows_oldest_ = false;
   head_.reset();
   memory_.reset();
   is_loaded_ = false;
@@ -177,6 +221,10 @@ void RocksIdempotency::want_token(const CommandView& command, IndexReads& reads,
   }
   if (!is_new) answers.add_retry(totals().answer_bytes_bound());
   if (empty()) return;
+  if (knows_oldest_) {
+    if (overdue(command.time)) answers.add_overdue();
+    return;
+  }
   const Result<std::string*> first = page(page_of(head_->begin), ReadTier::kCached);
   const auto entry =
       first ? decode_index_entry(**first, offset_of(head_->begin), nullptr) : std::nullopt;
@@ -194,7 +242,10 @@ void RocksIdempotency::want_oldest(LogIndex last_index, IndexReads& reads) {
   oldest.place = head_->begin;
   oldest.displaced_max = std::min<uint64_t>(totals().surplus_with(reads.commands),
                                             reads.commands * kDisplacedPerCommandMax);
-  while (page_of(oldest.place) < head_->last_page_number) {
+  // Usually the pages that were read in advance suffice, even with one request in each.
+  const bool has_pages = knows_oldest_ && !overdue(oldest.now) &&
+                         (pages_.size() > oldest.displaced_max || oldest.displaced_max == 0);
+  while (!has_pages && page_of(oldest.place) < head_->last_page_number) {
     const Result<std::string*> bytes = page(page_of(oldest.place), ReadTier::kCached);
     reads.reads_pages =
         !bytes || page_of(oldest.place) >= page_of(head_->begin) + kPagesOnWorkerMax;
@@ -211,22 +262,38 @@ void RocksIdempotency::want_oldest(LogIndex last_index, IndexReads& reads) {
   }
 }
 
+void RocksIdempotency::want_spill(IndexReads& reads) {
+  if (!head_ || !reads.is_committed) return;
+  const EntryPlace first = std::max(head_->begin, spilled_end_);
+  if (first >= head_->inline_end) return;
+  reads.tablet = keys_.tablet();
+  reads.build_number = ++state_.index_builds;
+  reads.spills_from = first;
+  reads.head = head_;
+  doubtful_end_ = head_->inline_end;
+  is_pool_spilling_ = true;
+}
+
 // -- Applying.
 
 void RocksIdempotency::begin_apply(PendingRows& batch, bool is_pending, FetchedIndex* fetched) {
   batch_ = &batch;
   has_pending_rows_ = is_pending;
   is_loaded_ = has_changed_ = false;
-  if (fetched == nullptr || fetched->tablet != keys_.tablet() ||
-      fetched->build_number != state_.index_builds) {
-    return;
+  const bool is_fetched = fetched != nullptr && fetched->tablet == keys_.tablet() &&
+                          fetched->build_number == state_.index_builds;
+  // A spill that is still running could write the row of a request after it has been forgotten.
+  if (std::exchange(is_pool_spilling_, false) && (!is_fetched || fetched->spilled_end == 0)) {
+    stop_pool_writes();
   }
+  if (!is_fetched) return;
   if (fetched->built) {
-    discard();
+    forget();
     head_ = std::move(fetched->built);
     has_changed_ = true;
   }
   if (!head_) return;
+  spilled_end_ = std::max(spilled_end_, fetched->spilled_end);
   if (fetched->memory) memory_ = std::move(fetched->memory);
   has_new_pages_ = true;
   pages_.merge(fetched->pages);
@@ -236,9 +303,7 @@ void RocksIdempotency::begin_apply(PendingRows& batch, bool is_pending, FetchedI
 
 /// The rows go into the worker's batch, because a write of its own could block or fail.
 Status RocksIdempotency::build() {
-  if (state_.index_builds++ > 0) {
-    const MutexLock wait_for_write(state_.engine.index_build_mutex());
-  }
+  stop_pool_writes();
   const Result<std::string_view> former = read(keys_.head(), ReadTier::kAny);
   if (!former) return former.status();
   if (!former->empty()) {
@@ -271,16 +336,18 @@ Status RocksIdempotency::load() {
     if (!table) return table.status();
     install(std::move(*table));
   }
-  MR_RETURN_IF_ERROR(load_oldest());
+  if (!knows_oldest_) MR_RETURN_IF_ERROR(load_oldest());
   is_loaded_ = true;
   return Status::ok();
 }
 
 Status RocksIdempotency::load_oldest() {
+  knows_oldest_ = false;
   if (empty()) return Status::ok();
   const Result<IndexEntry> entry = entry_at(head_->begin, oldest_row_);
   if (!entry) return entry.status();
   oldest_ = *entry;
+  knows_oldest_ = true;
   return Status::ok();
 }
 
@@ -315,14 +382,42 @@ Result<std::optional<RememberedRequest>> RocksIdempotency::find(std::string_view
   return std::optional<RememberedRequest>();
 }
 
-Status RocksIdempotency::add(const RememberedRequest& request) {
+Result<std::string_view> RocksIdempotency::find_inline(std::string_view row) {
+  if (!head_->has_inline_responses()) return std::string_view();
+  const uint32_t hash = hash_of_token(head_->hash_seed, token_of_row(row).value_or(""));
+  const Result<EntryPlaces> places = find_places(hash, ReadTier::kAny);
+  if (!places) return places.status();
+  std::string entry_row;  // The result of find() must stay valid.
+  for (const EntryPlace place : *places) {
+    const Result<IndexEntry> entry = entry_at(place, entry_row);
+    if (!entry) return entry.status();
+    if (entry_row != row || entry->response.empty()) continue;
+    if (!unpack_response(*entry, response_)) return damaged_index(state_.group);
+    return std::string_view(response_);
+  }
+  return std::string_view();
+}
+
+Result<bool> RocksIdempotency::add_inline(const RememberedRequest& request,
+                                          const Execution& execution) {
+  if (!state_.engine.allows_inline_responses() ||
+      spilled_bytes(totals()) >= inline_bytes_max(state_.group) ||
+      !pack_response(request, execution, response_)) {
+    return false;
+  }
+  MR_RETURN_IF_ERROR(append(request, response_));
+  return true;
+}
+
+Status RocksIdempotency::append(const RememberedRequest& request, std::string_view response) {
   IndexHead& head = *head_;
   has_changed_ = true;
   ++added_;
   added_row_bytes_ += request.row.size();
   added_at_ = request.time;
   const EntryPlace place = head.append(
-      request, keys_, [this](std::string_view key, std::string_view row) { put(key, row); });
+      request, keys_, [this](std::string_view key, std::string_view row) { put(key, row); },
+      response);
   memory_->buffer.add(hash_of_token(head.hash_seed, request.token()), place);
   return place == head.begin ? load_oldest() : Status::ok();
 }

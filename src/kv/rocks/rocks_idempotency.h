@@ -4,7 +4,8 @@
 // The requests form a queue of pages in the database (idempotency_rows.h), which is changed in the
 // same batches as the group's rows. Only its two ends are in memory. The hashes of the newest
 // tokens are in a buffer, and the others in a table in the database (token_table.h), behind a
-// filter. So a write reads at most one row of that table and, now and then, the oldest pages.
+// filter. So a write reads at most one row of that table and, now and then, the oldest pages. Small
+// responses are in the pages too (inline_responses.h).
 
 #include <absl/container/flat_hash_set.h>
 
@@ -25,36 +26,48 @@ class RocksIdempotency final : public IdempotencyIndex {
  public:
   /// `head` is the stored one, if it describes the state at `position`.
   RocksIdempotency(RocksState& state, const StatePosition& position, std::optional<IndexHead> head);
-  ~RocksIdempotency() override { discard(); }
+  ~RocksIdempotency() override { forget(); }
   RocksIdempotency(const RocksIdempotency&) = delete;
   RocksIdempotency& operator=(const RocksIdempotency&) = delete;
 
   /// Call this first in prefetch() and apply(). It notices if a snapshot has replaced the state.
   void follow(TabletId tablet, LogIndex applied);
-  /// The group's rows have changed in another way. The next load() builds the index again.
-  void discard();
 
   /// For prefetch(): looks the command's token up, as far as that needs no disk.
   void want_token(const CommandView& command, IndexReads& reads, AnswerBudget& answers);
   /// Follows the last want_token(), and finds the pages that the commands may forget.
   void want_oldest(LogIndex last_index, IndexReads& reads);
+  /// The last command may call discard(). Lets the pool spill, so that the worker need not.
+  void want_spill(IndexReads& reads);
 
   /// `is_pending`: the batch has effects of this group. `fetched` may be null.
   void begin_apply(PendingRows& batch, bool is_pending, FetchedIndex* fetched);
   /// Reads or builds whatever prefetch() has not provided.
   Status load();
+  /// The group's rows are about to change in another way. Spills the inline responses into the
+  /// tablets of `layout`. The next load() builds the index again, and must follow the commit.
+  Status discard(const StatePosition& layout);
   /// Records in the batch that the index describes the state at this entry.
   void end_apply(LogIndex last_index);
 
   const IdempotencyTotals& totals() const override { return head_->totals; }
   Result<std::optional<RememberedRequest>> find(std::string_view token) override;
-  Status add(const RememberedRequest& request) override;
+  Status add(const RememberedRequest& request) override { return append(request, {}); }
+  Result<bool> add_inline(const RememberedRequest& request, const Execution& execution) override;
+  Result<std::string_view> find_inline(std::string_view row) override;
+  bool may_oldest_have_row() const override {
+    return oldest_.response.empty() || head_->begin < doubtful_end_;
+  }
   RememberedRequest oldest() const override { return oldest_.request; }
   Status drop_oldest() override;
   Result<RememberedRequest> oldest_large() override;
   Status shrink_oldest_large(uint32_t answer_bytes) override;
 
  private:
+  void forget();
+  /// Afterwards no earlier task of the pool writes anything.
+  void stop_pool_writes();
+  Status append(const RememberedRequest& request, std::string_view response);
   /// Valid until the next read or write; empty if there is no such row.
   Result<std::string_view> read(std::string_view key, ReadTier tier);
   void put(std::string_view key, std::string_view contents);
@@ -87,15 +100,21 @@ class RocksIdempotency final : public IdempotencyIndex {
   bool has_new_pages_ = false;             ///< `pages_` may exceed its limit.
   absl::flat_hash_set<uint32_t> absent_hashes_;  ///< Prefetched, and not in the table.
   LogIndex prefetched_through_;
+  EntryPlace spilled_end_ = 0;  ///< The inline responses before this place have rows too.
+  /// Those before this place may have rows, because a spill can be interrupted, even by a crash.
+  EntryPlace doubtful_end_ = 0;
+  bool is_pool_spilling_ = false;
+  bool knows_oldest_ = false;
+  IndexEntry oldest_;  ///< Only the size of its response is valid.
+  std::string oldest_row_;
 
   // For the current apply().
   PendingRows* batch_ = nullptr;
   bool has_pending_rows_ = false;
   bool is_loaded_ = false;
   bool has_changed_ = false;
-  IndexEntry oldest_;
-  std::string oldest_row_;
   std::string found_row_;
+  std::string response_;
   std::string large_row_;
   uint64_t added_ = 0;
   uint64_t added_row_bytes_ = 0;

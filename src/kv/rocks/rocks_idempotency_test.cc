@@ -18,6 +18,7 @@
 #include "kv/rocks/rocks_engine.h"
 #include "kv/rocks/token_hashes.h"
 #include "kv/rocks/token_table.h"
+#include "kv/testing/index_rows.h"
 #include "kv/testing/keyspace_ranges.h"
 #include "kv/testing/rocks_fixture.h"
 
@@ -54,20 +55,8 @@ std::vector<Outcome> run_as_host(KvEngine& engine, StateMachine& machine,
   return outcomes;
 }
 
-rocksdb::DB& db_of(KvEngine& engine) { return static_cast<RocksEngine&>(engine).db(); }
-
-/// The rows of all indexes in the database.
-std::map<std::string, std::string> index_rows(KvEngine& engine) {
-  std::map<std::string, std::string> rows;
-  const std::unique_ptr<rocksdb::Iterator> it(db_of(engine).NewIterator(rocksdb::ReadOptions()));
-  for (it->SeekToFirst(); it->Valid(); it->Next()) {
-    const std::string_view key = to_view(it->key());
-    if (tablet_of(key) && key[kTabletPrefixBytes - 1] == static_cast<char>(kIndexSpace)) {
-      rows.emplace(key, to_view(it->value()));
-    }
-  }
-  return rows;
-}
+using testing::db_of;
+using testing::index_rows;
 
 TEST(IndexRows, Bytes_AreGolden) {
   using namespace std::string_literals;
@@ -91,12 +80,12 @@ TEST(IndexRows, Bytes_AreGolden) {
   head.append({hex_row, WallTime(3), 0x4000, 2, false, true, Revision(3), 4}, keys, put);
   EXPECT_EQ(written, (decltype(written){{std::string(keys.large(0)), "\x0a"}}));
   const std::string numbers =
-      "\xac\2\0\x0a\2\x89\x80\1\x80\x80\1\1\x80\x80\1\x80\x80\1\0\0\1\5\x0a\6\1\0"s;
+      "\xac\2\0\x0a\2\x89\x80\1\x80\x80\1\1\x80\x80\1\x80\x80\1\0\0\1\5\x0a\6\1\0\0"s;
   const std::string small = "\2\0\3k\0\0\1\x09\1t"s;
   const std::string large = "\1\1\3l\0\0\x0e\0\x40\0\0\3\0\0\0\0\0\0\0\4\0\0\0\0\0\0\0\2\x9f"s;
   std::string bytes;
   encode_index_head(head, bytes);
-  EXPECT_EQ(bytes, '\3' + numbers + small + large);
+  EXPECT_EQ(bytes, '\4' + numbers + small + large);
   EXPECT_EQ(decode_index_head(bytes)->end(), head.end());
   EXPECT_FALSE(decode_index_head(kUnfinishedIndex));
 
@@ -247,9 +236,21 @@ class IndexHistory : public ::testing::TestWithParam<uint64_t> {
     for (const Outcome& outcome : expected) codes_.insert(outcome.code);
   }
 
+  /// The command for which the pool spills never comes, and the pool may be late.
+  void abandon_spill(const std::string& key) {
+    Task spill = testing::spill_task(rocks_[key]);
+    if (!spill) return;
+    for (uint64_t i = random_.chance(0.5) ? 0 : 12; i > 0; --i) run_commands();
+    std::exchange(spill, nullptr)();
+    if (random_.chance(0.5)) rocks_.restart();
+  }
+
   void split_or_merge() {
     const std::string border(1, "ceg"[random_.below(3)]);
     const bool exists = rocks_.descriptor(border).start == border;
+    for (const std::string& key : {std::string(1, static_cast<char>(border[0] - 1)), border}) {
+      if (Task spill = testing::spill_task(rocks_[key]); spill && random_.chance(0.7)) spill();
+    }
     for (testing::KeyspaceRanges* ranges : {&rocks_, &memory_}) {
       exists ? ranges->merge(border) : ranges->split(border);
     }
@@ -271,10 +272,13 @@ class IndexHistory : public ::testing::TestWithParam<uint64_t> {
   }
 
   static constexpr int kUnstampedSteps = 40;
+  static constexpr int kDowngradableSteps = 300;
   const SmallLimits limits_{[](std::string_view name, size_t usual, size_t) -> size_t {
     if (name == "idempotency memory") return std::array<size_t, 3>{0, 100, usual}[GetParam() % 3];
     if (name == "tokens per table") return 8;
     if (name == "hashes per row") return 4;
+    if (name == "inline bytes") return GetParam() % 2 == 0 ? usual : 4'000;
+    if (name == "sorted inline rows") return 1'000;
     if (name == "idempotency keys") return 25;
     if (name == "merged idempotency keys") return 40;
     if (name == "large answer") return 100;
@@ -282,7 +286,7 @@ class IndexHistory : public ::testing::TestWithParam<uint64_t> {
   }};
   Prng random_{GetParam()};
   testing::KeyspaceRanges memory_{testing::EngineKind::kMemory};
-  testing::KeyspaceRanges rocks_{testing::EngineKind::kRocks};
+  testing::KeyspaceRanges rocks_{testing::EngineKind::kRocks, {}, version_of(Feature::kStamps)};
   WallTime now_{1'000'000};
   int step_ = 0;
   uint64_t tokens_ = 100;
@@ -293,9 +297,10 @@ class IndexHistory : public ::testing::TestWithParam<uint64_t> {
 INSTANTIATE_TEST_SUITE_P(Seeds, IndexHistory, ::testing::Range<uint64_t>(0, 6));
 
 TEST_P(IndexHistory, WithRestartsSplitsMergesAndSnapshots_BothEnginesAgree) {
-  for (; step_ < 500 && !HasFailure(); ++step_) {
+  for (; step_ < 900 && !HasFailure(); ++step_) {
     SCOPED_TRACE("seed " + std::to_string(GetParam()) + ", step " + std::to_string(step_));
     const std::string key = any_key();
+    if (step_ == kDowngradableSteps) rocks_.upgrade();
     switch (random_.below(80)) {
       case 0:
         rocks_.restart();
@@ -307,7 +312,7 @@ TEST_P(IndexHistory, WithRestartsSplitsMergesAndSnapshots_BothEnginesAgree) {
         ASSERT_TRUE(testing::restore(rocks_[key], testing::take_snapshot(memory_[key])).is_ok());
         break;
       case 3:
-        downgrade_and_upgrade();
+        step_ < kDowngradableSteps ? downgrade_and_upgrade() : abandon_spill(key);
         break;
       case 4:
       case 5:
@@ -393,9 +398,8 @@ INSTANTIATE_TEST_SUITE_P(Budget, IndexCosts, ::testing::Bool());
 TEST_P(IndexCosts, WriteToAFullWindow_ReadsAtMostOneRowOfTheTable_AndWritesFewRows) {
   const Work work = write(*machine_, kKeys);
   EXPECT_LT(work.bytes_read + work.bytes_iterated, (GetParam() ? 150 : 4 * limits::kKiB) * kKeys);
-  // The value, the position, two rows of requests and the head; at times a page, the horizon or
-  // the table.
-  EXPECT_LT(work.rows_written, 5 * kKeys + (GetParam() ? kKeys / 2 : 3 * kKeys / 4));
+  // The value, the position and the head; at times a page, the horizon or the table.
+  EXPECT_LT(work.rows_written, 3 * kKeys + (GetParam() ? kKeys / 2 : 3 * kKeys / 4));
 }
 
 TEST_P(IndexCosts, FirstWriteAfterARestart_BuildsNothing_AndReadsTheTableAndTheBufferedPages) {

@@ -204,7 +204,7 @@ Result<RangeDescriptor> RocksRows::take_rows(const MergeStep& step) {
   Result<TxnRows> locks = read_txn_rows(state_.engine, *neighbour_);
   if (!locks) return locks.status();
   state_.locks->add(std::move(*locks));
-  idempotency_.discard();
+  MR_RETURN_IF_ERROR(idempotency_.discard(layout_));
   // In the batch with this range's position, so that the rows always have exactly one owner.
   const rocksdb::Status buffered =
       batch_.rows.batch().Put(absorbed_key(step.right), encode_absorbed(frozen));

@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "kv/rocks/inline_responses.h"
 #include "kv/rocks/rocks_engine.h"
 #include "kv/rocks/staged_tables.h"
 #include "kv/snapshot_format.h"
@@ -168,9 +169,11 @@ Status RocksWriter::finish() {
 
 }  // namespace
 
-std::unique_ptr<RecordCursor> make_rocks_cursor(RocksEngine& engine, const StatePosition& state,
+std::unique_ptr<RecordCursor> make_rocks_cursor(RocksEngine& engine, GroupId group,
+                                                const StatePosition& state,
                                                 const rocksdb::Snapshot* snapshot) {
-  return std::make_unique<RocksCursor>(engine, state, snapshot);
+  return with_inline_rows(std::make_unique<RocksCursor>(engine, state, snapshot), engine.db(),
+                          group, state, snapshot);
 }
 
 // Called on a worker's thread, so the first file is created with the first chunk.

@@ -106,6 +106,12 @@ void keep(std::string_view key, std::string_view stored, RocksState::Rows& rows)
   if (stored.size() <= kStoredBytesKept) rows.insert_or_assign(key, std::string(stored));
 }
 
+/// A refused batch would be tried again forever, but one in which a read has failed is incomplete.
+Status without_retry(Status failure) {
+  if (failure.code() != StatusCode::kOverloaded) return failure;
+  return {StatusCode::kIoError, failure.message()};
+}
+
 class RocksStateMachine final : public KvStateMachine {
  public:
   RocksStateMachine(std::shared_ptr<RocksState> state, std::optional<IndexHead> index)
@@ -141,9 +147,10 @@ class RocksStateMachine final : public KvStateMachine {
       return Status(StatusCode::kUnavailable, "the range was merged into its neighbour");
     }
     const rocksdb::Snapshot* snapshot = view.take();
-    return make_snapshot_reader(view.at().position,
-                                with_expiry_rows(make_rocks_cursor(engine_, view.at(), snapshot),
-                                                 engine_.db(), view.at(), snapshot));
+    return make_snapshot_reader(
+        view.at().position,
+        with_expiry_rows(make_rocks_cursor(engine_, state_->group, view.at(), snapshot),
+                         engine_.db(), view.at(), snapshot));
   }
   Result<std::unique_ptr<SnapshotWriter>> restore(LogIndex index, Term term) override {
     // The snapshot could not be installed, so it is refused before its transfer.
@@ -153,7 +160,8 @@ class RocksStateMachine final : public KvStateMachine {
   Result<uint64_t> hash() override {
     RocksView view(*state_);
     MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
-    return hash_of(view.at().position, make_rocks_cursor(engine_, view.at(), view.take()));
+    return hash_of(view.at().position,
+                   make_rocks_cursor(engine_, state_->group, view.at(), view.take()));
   }
   std::shared_ptr<const KvReader> reader() const override { return state_; }
 
@@ -173,6 +181,8 @@ class RocksStateMachine final : public KvStateMachine {
   /// Returns the size of the key's row, or the limit for values if that is not in memory.
   size_t want(std::string_view key, Wanted& wanted) const;
   void want_horizon(IndexReads& reads) const;
+  /// For one command that may discard the index of idempotency keys.
+  Prefetch prefetch_spill();
 
   std::shared_ptr<RocksState> state_;
   RocksEngine& engine_;
@@ -245,15 +255,15 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
   const std::optional<StatePosition> neighbour = std::exchange(neighbour_, std::nullopt);
   RocksRows rows(*state_, batch, prefetched_, layout_, neighbour, idempotency_);
   rows.set_listed(std::move(listed));
-  batch.failure = applier_.apply(commands, descriptor_, rows, results);
-  if (batch.failure.code() == StatusCode::kOverloaded) {
-    // A refused batch would be tried again forever, but this one is incomplete.
-    batch.failure = Status(StatusCode::kIoError, batch.failure.message());
-  }
+  batch.failure = without_retry(applier_.apply(commands, descriptor_, rows, results));
   MR_RETURN_IF_ERROR(batch.failure);
   admission::ApplyCost::count_buffered(batch.rows.bytes() - bytes_before);
   // The tablet of a frozen range may be its neighbour's by now, so nothing may be written to it.
-  if (descriptor_.frozen) idempotency_.discard();
+  // A store can advance its position without a batch, which the index could not follow.
+  if (descriptor_.frozen || descriptor_.kind == RangeDescriptor::Kind::kStore) {
+    batch.failure = without_retry(idempotency_.discard(layout_));
+    MR_RETURN_IF_ERROR(batch.failure);
+  }
   idempotency_.end_apply(last_index);
   if (rows.expires_first() &&
       (!state_->expires_first || rows.expires_first() < state_->expires_first)) {
@@ -314,9 +324,10 @@ Status RocksStateMachine::apply_split(const Command& command, ReplicaId newborn,
   MR_ASSERT(decode_command(command.data, view) == ResultCode::kApplied);
   const SplitRange& split = view.split;
   StatePosition child;
+  RocksState::Prefetched prefetched;
   {
     const MutexLock lock(state_->mutex);
-    state_->prefetched = {};  // It was read for the whole range.
+    prefetched = std::exchange(state_->prefetched, {});  // It was read for the whole range.
     child = state_->applied;
   }
   moves_ = state_->moves;
@@ -325,6 +336,12 @@ Status RocksStateMachine::apply_split(const Command& command, ReplicaId newborn,
   result = {static_cast<uint64_t>(divides ? ResultCode::kApplied : ResultCode::kStaleRange), {}};
   if (divides) {
     RocksBatch& batch = engine_.batch_of_thread();
+    MR_RETURN_IF_ERROR(batch.failure);
+    idempotency_.follow(layout_.tablet, child.position.index);
+    idempotency_.begin_apply(
+        batch.rows, is_pending(),
+        prefetched.at == child.position.index ? prefetched.index.get() : nullptr);
+    batch.failure = without_retry(idempotency_.discard(layout_));
     MR_RETURN_IF_ERROR(batch.failure);
     const std::optional<StatePosition> no_neighbour;
     RocksRows rows(*state_, batch, prefetched_, layout_, no_neighbour, idempotency_);
@@ -343,7 +360,6 @@ Status RocksStateMachine::apply_split(const Command& command, ReplicaId newborn,
                             : drop_offspring(child, batch);
     state_->locks->drop_from(split.key);
     divide(split, descriptor_);
-    idempotency_.discard();
   }
   return apply({}, command.index, command.term, {});
 }
@@ -403,11 +419,26 @@ void RocksStateMachine::want_horizon(IndexReads& reads) const {
   }
 }
 
+StateMachine::Prefetch RocksStateMachine::prefetch_spill() {
+  const LogIndex at = applied_index();
+  idempotency_.follow(layout_.tablet, at);
+  IndexReads reads;
+  reads.is_committed = !is_pending();
+  idempotency_.want_spill(reads);
+  if (reads.empty()) return {nullptr, 1};
+  Task spill = [state = state_, at, reads = std::move(reads)]() mutable {
+    std::shared_ptr<FetchedIndex> index = fetch_index(*state, std::move(reads));
+    const MutexLock lock(state->mutex);
+    state->prefetched = {at, {}, std::move(index)};
+  };
+  return {std::move(spill), 1};
+}
+
 StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> commands) {
   if (std::exchange(moves_, state_->moves) != state_->moves) look_again();
   // A step of a merge is applied alone: it changes which rows the other commands see.
   if (is_merge_step(commands.front().data)) {
-    return {nullptr, find_neighbour(commands.front()) ? size_t{1} : 0};
+    return find_neighbour(commands.front()) ? prefetch_spill() : Prefetch();
   }
   if (is_store_command(commands.front().data)) {
     const bool is_readable = descriptor_.kind == RangeDescriptor::Kind::kStore && !is_pending();
@@ -456,6 +487,10 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
   if (wanted.index.commands > 0) {
     idempotency_.want_oldest(commands[covered - 1].index, wanted.index);
     want_horizon(wanted.index);
+  }
+  if (is_split(commands[covered - 1].data)) {
+    wanted.index.is_committed = !is_pending();
+    idempotency_.want_spill(wanted.index);
   }
   if (!wanted.counts.empty() &&
       list_counted(*state_, at, ReadTier::kCached, wanted.counts, wanted.listed)) {

@@ -15,10 +15,12 @@ namespace multiraft::kv::testing {
 
 class KeyspaceRanges {
  public:
-  explicit KeyspaceRanges(EngineKind kind, const KvListeners& listeners = {})
+  explicit KeyspaceRanges(EngineKind kind, const KvListeners& listeners = {},
+                          uint32_t cluster_version = kNewestClusterVersion)
       : kind_(kind),
         listeners_(listeners),
-        engine(make_engine(kind, directory_.path(), disk_, listeners)) {
+        cluster_version_(cluster_version),
+        engine(make_engine(kind, directory_.path(), disk_, listeners, cluster_version)) {
     open("", kFirstRangeGroup);
     run("", encode_claim("", ""));
   }
@@ -70,13 +72,14 @@ class KeyspaceRanges {
     ASSERT_TRUE(restore((*this)[key], snapshot).is_ok());
     EXPECT_EQ(hash_of((*this)[key]), hash);
   }
+  void upgrade() { engine->allow_formats_of(cluster_version_ = kNewestClusterVersion); }
   /// Does nothing in memory, where states end with their engine.
   void restart() {
     if (kind_ == EngineKind::kMemory) return;
     ASSERT_TRUE(engine->flush().is_ok());
     for (auto& entry : ranges_) entry.second.machine.reset();
     engine.reset();
-    engine = make_engine(kind_, directory_.path(), disk_, listeners_);
+    engine = make_engine(kind_, directory_.path(), disk_, listeners_, cluster_version_);
     for (auto& entry : ranges_) entry.second.machine = open_group(*engine, entry.second.id.value);
   }
 
@@ -96,6 +99,7 @@ class KeyspaceRanges {
 
   const EngineKind kind_;
   const KvListeners listeners_;
+  uint32_t cluster_version_;
   TempDir directory_;
   FaultyDisk disk_;
 

@@ -33,6 +33,7 @@ class RocksTest : public ::testing::Test {
     auto engine = make_rocksdb_engine(options());
     ASSERT_TRUE(engine.is_ok()) << engine.status().to_string();
     engine_ = std::move(*engine);
+    engine_->allow_formats_of(kNewestClusterVersion);
   }
   /// Loses power, with everything that was not synced, and starts again on a working disk.
   void crash(uint64_t keep_seed = 0) {

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/cluster_version.h"
 #include "kv/command.h"
 #include "kv/kv_engine.h"
 #include "kv/testing/faulty_disk.h"
@@ -50,13 +51,15 @@ inline RocksOptions small_rocks(const std::string& directory) {
 }
 
 inline std::unique_ptr<KvEngine> make_engine(EngineKind kind, const std::string& directory,
-                                             FaultyDisk& disk, const KvListeners& listeners = {}) {
+                                             FaultyDisk& disk, const KvListeners& listeners = {},
+                                             uint32_t cluster_version = kNewestClusterVersion) {
   if (kind == EngineKind::kMemory) return make_memory_engine(listeners);
   RocksOptions options = small_rocks(directory);
   options.listeners = listeners;
   options.env = disk.env();
   auto engine = make_rocksdb_engine(options);
   EXPECT_TRUE(engine.is_ok()) << engine.status().to_string();
+  (*engine)->allow_formats_of(cluster_version);
   return std::move(*engine);
 }
 
