@@ -158,13 +158,25 @@ bool may_stay_after_cancellation(const RegistryView& view, const GroupRecord& gr
 
 // A leader reports a voter that is gone before it changes the others, so this is never too late.
 void Registry::keep_needed_voters(GroupId range) {
-  const OperationRecord* change =
-      view_->operations().of_group(OperationKind::kChangeMembers, range);
-  if (!change || change->steps_total != 1) return;
-  const OperationTarget& target = change->left.front();
-  if (target.before == Place::kVoter && target.wanted != Place::kVoter &&
-      depends_on_a_new_voter(*view_, *view_->group(range), 0)) {
-    run(CancelOperation{change->id});
+  const OperationTable operations = view_->operations();  // Keeps the records alive.
+  for (const auto& change : operations.all()) {
+    if (!change->is_running() || change->kind != OperationKind::kChangeMembers ||
+        change->group != range || change->steps_total != 1) {
+      continue;
+    }
+    const GroupRecord& group = *view_->group(range);
+    const OperationTarget& target = change->left.front();
+    const bool can_vote_again =
+        target.wanted == Place::kLearner ||
+        (target.wanted == Place::kNone && member_to_call_back(group, target.node) != nullptr);
+    if (target.before != Place::kVoter || !can_vote_again ||
+        !depends_on_a_new_voter(*view_, group, 0)) {
+      continue;
+    }
+    give_place(range, target.node, Place::kVoter, true);
+    end(*change, OperationState::kFailed,
+        "the range needs this voter, because another one has left it meanwhile: retry when its "
+        "new replica has caught up");
   }
 }
 

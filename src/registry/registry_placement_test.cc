@@ -118,9 +118,11 @@ TEST_F(RegistryPlacement, NewVoterOfACancelledMove_ThatHasTakenOver_Stays) {
 TEST_F(RegistryPlacement, SurplusVoterIsRemoved_ButAnotherIsGoneAlready_ItStays) {
   const ReplicaRemoved correction = cancel_a_move_too_late();
   const ReplicaId needed = apply_.replica(kRange, 2);
+  apply_(join(5));
+  apply_(place({{NodeId(5), Place::kLearner}}));  // Another change is running too.
   const OperationId removal = apply_(place({{NodeId(2), Place::kNone}})).operation;
   apply_(correction);
-  EXPECT_EQ(state_of(removal), OperationState::kCancelled);
+  EXPECT_EQ(state_of(removal), OperationState::kFailed);
   EXPECT_EQ(apply_.replica(kRange, 2), needed);
 }
 
