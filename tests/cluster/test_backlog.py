@@ -1,4 +1,4 @@
-"""A node that was stopped catches up from the log, although it has missed more than its tail."""
+"""A log keeps the entries that a stopped node has missed, and no old ones that all nodes have."""
 
 import os
 from collections.abc import Callable
@@ -48,3 +48,31 @@ def test_StoppedNode_CatchesUpFromTheLog_OfAnotherLeader(
     assert absent.metric("multiraft_peer_bytes_received_total") <= 3 * MISSED_MIB * MIB
     leader.start().wait_ready()
     eventually(lambda: follower.metric(BACKLOG) == 0, "the backlog is deleted")
+
+
+def test_WritesToManyRanges_LeaveAShortLog_ThatRestoresThemAfterAKill(
+    new_cluster: Callable[..., Cluster],
+) -> None:
+    """No range reaches its own limits, and the memtable is too large to be flushed unasked."""
+    segment_mib, ranges = 13, 16
+    flags = [*STEADY, "-workers=1", f"-log_segment_mb={segment_mib}", "-engine_buffer_kb=131072"]
+    node = new_cluster(flags=flags).start(1)[1]
+    prefixes = [f"{number:02}/" for number in range(ranges)]
+    assert node.ask("POST", "/v1/ranges/split", {"keys": prefixes}).status == 200
+    values: dict[str, bytes] = {}
+
+    def put_everywhere(name: object, size: int) -> None:
+        for path in (f"/v1/kv/{prefix}{name}" for prefix in prefixes):
+            values[path] = os.urandom(size)
+            assert node.ask("PUT", path, values[path], again=(429, 503, 504)).status == 204
+
+    def is_short() -> bool:
+        put_everywhere("small", 1)  # The log of an idle range would be deleted anyway.
+        return bool(node.metric("multiraft_log_entry_bytes") < 3 * segment_mib * MIB)
+
+    for number in range(20):
+        put_everywhere(number, MIB // 4)
+    eventually(is_short, "old entries are deleted", interval_s=0.2)
+    node.kill()
+    node.start().wait_ready()
+    assert all(node.ask("GET", path).body == value for path, value in values.items())

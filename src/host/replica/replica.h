@@ -113,6 +113,8 @@ class Replica {
   bool drop_log_backlog();  ///< Returns false if the log may not be cut now.
   void cut_for_space();     ///< Releases the tail and drops the backlog.
   void trim_if_idle();
+  void age_log_entries() { log_cutter_.age_entries(); }
+  bool trim_old_entries();
   // See BacklogLimit.
   bool wants_snapshot_measured() const { return log_cutter_.wants_measurement(); }
   /// Null if no measurement is wanted, or if no snapshot can be taken now.

@@ -72,6 +72,23 @@ TEST_F(ReplicaBacklogTest, TailThatTheWorkerReleases_JoinsTheBacklog) {
   EXPECT_EQ(log().first_index(), LogIndex(2));
 }
 
+TEST_F(ReplicaBacklogTest, OldEntries_AreDeleted_AsFarAsEveryMemberHasThem) {
+  commit(50);
+  const LogIndex old = log().last_index();
+  group_->age_log_entries();
+  commit(20);
+  acknowledge(4, 30);
+  acknowledge(5, 70);
+  EXPECT_TRUE(group_->trim_old_entries());
+  EXPECT_EQ(log().first_index(), LogIndex(2));
+  group_->age_log_entries();
+  EXPECT_TRUE(group_->trim_old_entries());
+  EXPECT_EQ(log().first_index(), LogIndex(31));
+  acknowledge(4, 70);
+  EXPECT_TRUE(group_->trim_old_entries());
+  EXPECT_EQ(log().first_index(), old + 1);
+}
+
 TEST_F(ReplicaBacklogTest, UnacknowledgedProbe_IsRepeatedWithoutEntries) {
   commit(50);
   services_->sent.clear();

@@ -153,6 +153,8 @@ void Replica::snapshot_measured(uint64_t log_bytes, uint64_t snapshot_bytes) {
   cut_log();
 }
 
+bool Replica::trim_old_entries() { return !may_cut() || log_cutter_.trim_old(*core_); }
+
 void Replica::trim_if_idle() {
   if (may_cut()) log_cutter_.trim_if_idle(*core_);
 }

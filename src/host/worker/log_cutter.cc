@@ -122,6 +122,19 @@ void LogCutter::trim_if_idle(const raft::Raft& core) {
   cut_through(through);
 }
 
+bool LogCutter::trim_old(const raft::Raft& core) {
+  if (old_through_ < log_.first_index()) return true;
+  const LogIndex applied = state_machine_.applied_index();
+  const LogIndex unneeded =
+      std::min({old_through_, applied, snapshot_floor(core), common_index(core)});
+  const LogIndex durable = durable_index();
+  cut_through(std::min(unneeded, durable));
+  // Saving a whole state would cost more than the copies that it avoids.
+  if (durable >= unneeded || state_machine_.in_memory()) return true;
+  make_state_durable(applied);
+  return false;
+}
+
 void LogCutter::make_state_durable(LogIndex applied) {
   if (!state_machine_.in_memory()) {
     services_.request_flush(services_.options().engine(log_.group()));

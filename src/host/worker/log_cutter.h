@@ -11,6 +11,7 @@
 // this is stored: after a restart, the entries are released again.
 
 #include <cstdint>
+#include <utility>
 
 #include "host/log_retention.h"
 #include "host/replica/conf_history.h"
@@ -45,6 +46,10 @@ class LogCutter {
   /// Call this now and then. If nothing was appended since the last call, deletes entries that no
   /// member needs any more.
   void trim_if_idle(const raft::Raft& core);
+  /// The entries that existed at the previous call count as old from now on.
+  void age_entries() { old_through_ = std::exchange(last_when_aged_, log_.last_index()); }
+  /// Deletes the old entries that no member needs. False if some of them wait for a flush.
+  bool trim_old(const raft::Raft& core);
 
   /// The last entry that all members have, except those that this log can no longer serve. A leader
   /// sends it with its heartbeats, so that its successor has kept the same entries.
@@ -88,6 +93,8 @@ class LogCutter {
   StateSaver saver_;
   BacklogLimit backlog_limit_;
   LogIndex last_when_trimmed_;  ///< The end of the log at the last trim_if_idle().
+  LogIndex last_when_aged_;
+  LogIndex old_through_;
   /// These two mean nothing once the start of the log has reached `released_`.
   LogIndex released_;
   uint64_t backlog_bytes_ = 0;

@@ -27,8 +27,25 @@ void LogTrimmer::trim_idle(const ReplicaTable& replicas) {
   }
 }
 
+// If hundreds of groups share the writes, none reaches its own limits before its entries are many
+// segments old. The log would read those back one by one, and copy them to free their segments.
+void LogTrimmer::trim_old(const ReplicaTable& replicas, const log::Log& log,
+                          env::MonotonicTime now) {
+  const uint64_t written = log.stats().bytes_written / node_.options.log_segment_bytes;
+  if (std::exchange(segments_written_, written) != written) {
+    for (Replica* replica : replicas.in_order()) replica->age_log_entries();
+    next_old_trim_ = now;
+  }
+  if (!next_old_trim_ || now < *next_old_trim_) return;
+  next_old_trim_.reset();
+  for (Replica* replica : replicas.in_order()) {
+    if (!replica->trim_old_entries()) next_old_trim_ = now + kCutIntervalNs;
+  }
+}
+
 void LogTrimmer::tick(const ReplicaTable& replicas, const log::Log& log, env::MonotonicTime now) {
   trim_idle(replicas);
+  trim_old(replicas, log, now);
   measure_next(replicas);
   const LogRetentionLimits& limits = node_.options.log_retention;
   const log::LogRetained kept = log.retained();

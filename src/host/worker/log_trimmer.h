@@ -1,9 +1,10 @@
 #pragma once
-// Deletes log entries that are kept for no good reason: in idle groups, and in the largest logs if
-// all groups of a worker together keep too much (log_retention.h).
+// Deletes log entries that are kept for no good reason: in idle groups, in old segments, and in the
+// largest logs if all groups of a worker together keep too much (log_retention.h).
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "env/clock.h"
@@ -29,6 +30,7 @@ class LogTrimmer {
 
  private:
   void trim_idle(const ReplicaTable& replicas);
+  void trim_old(const ReplicaTable& replicas, const log::Log& log, env::MonotonicTime now);
   void measure_next(const ReplicaTable& replicas);
   void limit_tails(const ReplicaTable& replicas);
   void limit_backlogs(const ReplicaTable& replicas, const log::Log& log);
@@ -37,6 +39,8 @@ class LogTrimmer {
   SnapshotMeter meter_;
   size_t next_idle_ = 0;  ///< Position in ReplicaTable::in_order().
   env::MonotonicTime no_cut_before_;
+  uint64_t segments_written_ = 0;
+  std::optional<env::MonotonicTime> next_old_trim_;
   bool has_backlogs_ = false;
   std::vector<LogTail> to_measure_;  ///< The largest backlog is last.
   uint64_t segments_ = 0;            ///< As of the last limit_backlogs(), like the next field.
