@@ -75,14 +75,16 @@ TokenFilter make_token_filter(const RocksState& state, std::span<const HashedPla
 Status write_index_part(RocksState& state, const IndexReads& reads, rocksdb::WriteBatch& batch) {
   Progress::note();
   const MutexLock install(state.install_mutex);
-  const MutexLock build(state.engine.index_build_mutex());
-  if (state.closed || state.tablet.load() != reads.tablet ||
-      state.index_builds != reads.build_number) {
-    return {StatusCode::kUnavailable, "the index of idempotency keys is no longer needed"};
-  }
-  const rocksdb::Status written = state.engine.db().Write(unlogged(/*no_slowdown=*/false), &batch);
-  batch.Clear();
-  return from_rocks(written, "write an index of idempotency keys");
+  return state.engine.index_writes().run(state.group, [&]() -> Status {
+    if (state.closed || state.tablet.load() != reads.tablet ||
+        state.index_builds != reads.build_number) {
+      return {StatusCode::kUnavailable, "the index of idempotency keys is no longer needed"};
+    }
+    const rocksdb::Status written =
+        state.engine.db().Write(unlogged(/*no_slowdown=*/false), &batch);
+    batch.Clear();
+    return from_rocks(written, "write an index of idempotency keys");
+  });
 }
 
 Result<BuiltIndex> build_and_write_index(RocksState& state, IndexKeys& keys,

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/small_limits.h"
+#include "kv/rocks/rocks_verify.h"
 #include "kv/testing/index_rows.h"
 #include "kv/testing/keyspace_ranges.h"
 
@@ -131,6 +132,24 @@ TEST_F(InlineResponses, SpillWithoutItsSplit_LeavesNoRowOfAForgottenRequest) {
   }
 }
 
+TEST_F(InlineResponses, StepOfAMerge_SpillsOnlyIfItDiscardsTheIndex) {
+  for (auto* ranges : {&rocks_, &memory_}) ranges->split("m");
+  upgrade_and_fill();
+  MergeStep step{rocks_.id_of("a"), rocks_.id_of("z"), rocks_.descriptor("a").version,
+                 rocks_.descriptor("z").version};
+  const auto spills = [&](std::string_view key, CommandKind kind) {
+    const SharedBytes entry = encode_merge_step(kind, step);
+    const Command command{rocks_[key].applied_index() + 1, Term(1), entry.view()};
+    return rocks_[key].prefetch({&command, 1}).reads != nullptr;
+  };
+  EXPECT_FALSE(spills("a", CommandKind::kCancelMerge));
+  EXPECT_FALSE(spills("z", CommandKind::kThaw));
+  EXPECT_TRUE(spills("z", CommandKind::kFreeze));
+  rocks_.run("z", encode_merge_step(CommandKind::kFreeze, step));
+  step.voters = {ReplicaId::make(NodeId(1), 7)};
+  EXPECT_TRUE(spills("a", CommandKind::kAbsorb));
+}
+
 TEST_F(InlineResponses, SpillThatComesLate_WritesNothing) {
   upgrade_and_fill();
   Task spill = testing::spill_task(rocks_["a"]);
@@ -155,6 +174,9 @@ TEST_F(InlineResponses, HeadThatIsOutdatedOrMalformed_IsReported_InsteadOfBeingB
     ASSERT_TRUE(testing::db_of(*rocks_.engine).Put(unlogged(false), key, head).ok());
     EXPECT_EQ(rocks_["a"].hash().status().code(), StatusCode::kCorruption);
   }
+  ASSERT_TRUE(rocks_.engine->flush().is_ok());
+  const Status verified = verify_rocks(testing::db_of(*rocks_.engine).GetName(), false).status();
+  EXPECT_TRUE(verified.message().ends_with("cannot be read")) << verified.to_string();
 }
 
 }  // namespace

@@ -164,10 +164,8 @@ Result<std::unique_ptr<KvStateMachine>> RocksEngine::open_kv(GroupId group) {
   if (!locks) return locks.status();
   Result<std::optional<IndexHead>> index = read_index_head(*db_, group, *position);
   if (!index) return index.status();
-  if (*index && (*index)->has_inline_responses()) {
-    // The last write of a spill for the former state machine must not follow those of the new one.
-    const MutexLock wait_for_write(index_build_mutex_);
-  }
+  // The last write for the former state machine must not follow those of the new one.
+  index_writes_.await(group);
 
   const MutexLock lock(mutex_);
   if (open_groups_.contains(group)) return open_conflict(group);

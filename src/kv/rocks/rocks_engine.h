@@ -30,6 +30,7 @@
 #include "kv/rocks/garbage_collector.h"
 #include "kv/rocks/idempotency_budget.h"
 #include "kv/rocks/idempotency_rows.h"
+#include "kv/rocks/index_write_gate.h"
 #include "kv/rocks/level0_compactor.h"
 #include "kv/rocks/level0_room.h"
 #include "kv/rocks/passing_errors.h"
@@ -287,9 +288,7 @@ class RocksEngine final : public KvEngine {
     if (has_feature(cluster_version, Feature::kInlineResponses)) allows_inline_responses_ = true;
   }
   bool allows_inline_responses() const { return allows_inline_responses_; }
-  /// Held for each write of an index that is built or spilled on the pool, so that none follows the
-  /// removal of its group.
-  Mutex& index_build_mutex() { return index_build_mutex_; }
+  IndexWriteGate& index_writes() { return index_writes_; }
   ExpirySchedule& schedule() { return schedule_; }
   SharedTablets& shared_tablets() { return shared_tablets_; }
   TableBorders::Keys table_borders() { return table_borders_.current(*db_); }
@@ -333,7 +332,7 @@ class RocksEngine final : public KvEngine {
   IdempotencyBudget idempotency_budget_{
       options_.idempotency_bytes.value_or(options_.block_cache_bytes / 8)};
   std::atomic<bool> allows_inline_responses_ = false;
-  Mutex index_build_mutex_;
+  IndexWriteGate index_writes_;
   TableBorders table_borders_;
   std::atomic<uint64_t> staged_files_{0};
   Level0Room level0_room_{rocks_options_.level0_file_num_compaction_trigger};

@@ -17,7 +17,7 @@ constexpr size_t kPagesOnWorkerMax = 256;
 /// A group whose requests take more than this gives new ones their rows. A range waits for the
 /// spill when it is split or merged. An explicit group only has to sort them for a snapshot.
 size_t inline_bytes_max(GroupId group) {
-  return limit_of("inline bytes", (is_range_group(group) ? 8 : 64) * limits::kMiB);
+  return limit_of("inline bytes", (is_range_group(group) ? 12 : 64) * limits::kMiB);
 }
 
 /// What the small responses would take as rows.
@@ -70,8 +70,8 @@ Status RocksIdempotency::discard(const StatePosition& layout) {
 }
 
 void RocksIdempotency::stop_pool_writes() {
-  if (state_.index_builds++ == 0) return;
-  const MutexLock wait_for_write(state_.engine.index_build_mutex());
+  ++state_.index_builds;
+  state_.engine.index_writes().await(state_.group);
 }
 
 void RocksIdempotency::forget() {

@@ -55,10 +55,8 @@ void Erasure::leave_tablets() {
 // Uses range tombstones and a single flush, however many groups there are. An ingestion would block
 // the writes of all workers while the manifest is synced.
 Status erase_groups(RocksEngine& engine, std::span<const GroupId> groups) {
-  {
-    // The groups are closed, so the write that may be running is the last one of their indexes.
-    const MutexLock wait_for_write(engine.index_build_mutex());
-  }
+  // The groups are closed, so the write that may be running is the last one of their indexes.
+  for (const GroupId group : groups) engine.index_writes().await(group);
   rocksdb::WriteBatch batch;
   Erasure erasure(engine);
   for (const GroupId group : groups) {

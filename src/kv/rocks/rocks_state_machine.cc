@@ -106,6 +106,16 @@ void keep(std::string_view key, std::string_view stored, RocksState::Rows& rows)
   if (stored.size() <= kStoredBytesKept) rows.insert_or_assign(key, std::string(stored));
 }
 
+/// True for a split, a freeze or an absorb that takes effect in this range.
+bool discards_index(const Command& command, const RangeDescriptor& range) {
+  if (!is_split(command.data) && !is_merge_step(command.data)) return false;
+  CommandView view;
+  if (decode_command(command.data, view) != ResultCode::kApplied) return false;
+  if (view.kind == CommandKind::kSplit) return fits(view.split, range);
+  if (view.kind == CommandKind::kAbsorb) return is_undecided(view.merge, range);
+  return view.kind == CommandKind::kFreeze && view.merge.right_version == range.version;
+}
+
 /// A refused batch would be tried again forever, but one in which a read has failed is incomplete.
 Status without_retry(Status failure) {
   if (failure.code() != StatusCode::kOverloaded) return failure;
@@ -181,7 +191,7 @@ class RocksStateMachine final : public KvStateMachine {
   /// Returns the size of the key's row, or the limit for values if that is not in memory.
   size_t want(std::string_view key, Wanted& wanted) const;
   void want_horizon(IndexReads& reads) const;
-  /// For one command that may discard the index of idempotency keys.
+  /// For one command that discards the index of idempotency keys.
   Prefetch prefetch_spill();
 
   std::shared_ptr<RocksState> state_;
@@ -438,7 +448,8 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
   if (std::exchange(moves_, state_->moves) != state_->moves) look_again();
   // A step of a merge is applied alone: it changes which rows the other commands see.
   if (is_merge_step(commands.front().data)) {
-    return find_neighbour(commands.front()) ? prefetch_spill() : Prefetch();
+    if (!find_neighbour(commands.front())) return {};
+    return discards_index(commands.front(), descriptor_) ? prefetch_spill() : Prefetch{nullptr, 1};
   }
   if (is_store_command(commands.front().data)) {
     const bool is_readable = descriptor_.kind == RangeDescriptor::Kind::kStore && !is_pending();
@@ -488,7 +499,7 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     idempotency_.want_oldest(commands[covered - 1].index, wanted.index);
     want_horizon(wanted.index);
   }
-  if (is_split(commands[covered - 1].data)) {
+  if (discards_index(commands[covered - 1], descriptor_)) {
     wanted.index.is_committed = !is_pending();
     idempotency_.want_spill(wanted.index);
   }

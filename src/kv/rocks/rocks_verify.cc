@@ -6,6 +6,7 @@
 #include <cstdarg>
 #include <memory>
 
+#include "kv/rocks/idempotency_disk.h"
 #include "kv/rocks/rocks_keys.h"
 #include "kv/rocks/rocks_open.h"
 
@@ -47,6 +48,10 @@ Result<std::vector<StoredPosition>> verify_rocks(const std::string& directory, b
     const std::optional<StatePosition> stored = decode_position(to_view(at->value()));
     if (!group || !stored) {
       return Status(StatusCode::kCorruption, directory + ": a group's position is malformed");
+    }
+    if (!read_index_head(*db, *group, *stored)) {
+      return Status(StatusCode::kCorruption, directory + ": the idempotency keys of group " +
+                                                 to_string(*group) + " cannot be read");
     }
     positions.push_back({*group, stored->position.index, stored->position.term});
   }

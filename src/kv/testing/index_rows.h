@@ -33,9 +33,10 @@ inline std::map<std::string, std::string> index_rows(KvEngine& engine) {
 }
 
 /// What the pool does before a split; null if no response is inline.
-inline Task spill_task(StateMachine& machine) {
-  const SharedBytes split = encode_split(
-      {1, "m", {GroupId(kFirstRangeGroup.value + 1), {ReplicaId::make(NodeId(1), 7)}, {}}});
+inline Task spill_task(KvStateMachine& machine) {
+  const RangeDescriptor range = machine.reader()->descriptor();
+  const Offspring child{GroupId(kFirstRangeGroup.value + 1), {ReplicaId::make(NodeId(1), 7)}, {}};
+  const SharedBytes split = encode_split({range.version, range.start + '0', child});
   const Command command{machine.applied_index() + 1, Term(1), split.view()};
   return machine.prefetch({&command, 1}).reads;
 }
