@@ -111,6 +111,7 @@ struct Options {
   bool log_in_memory = false;
   /// How many entries the log of a group keeps for members that lag behind. Older entries that
   /// a member lacks are kept as well, while they are smaller than a snapshot and fit on the disk.
+  /// Old entries are deleted sooner if every member has them.
   uint64_t log_keep_entries = 1'000;
   /// Limit for all snapshots that leave this node, in bytes per second; 0 means no limit. Danger:
   /// without a limit, a new member of a large group can use up the network.

@@ -126,7 +126,8 @@ ABSL_FLAG(
     uint32_t, cache_mb, 0,
     "MiB of values that the engine caches in memory; 0: an eighth of the memory, at least 64");
 ABSL_FLAG(uint64_t, log_keep_entries, 1000,
-          "log entries kept per group, so that members that lag behind need no Raft snapshot");
+          "log entries kept per group, so that members that lag behind need no Raft snapshot; old "
+          "ones are deleted sooner if every member has them");
 ABSL_FLAG(uint32_t, log_keep_mb, 0,
           "limit in MiB per group for these entries, and for older ones that a member lacks; 0: "
           "based on the sizes of the group and the disk");

@@ -105,5 +105,34 @@ TEST_F(ReplicaBacklogTest, UnacknowledgedProbe_IsRepeatedWithoutEntries) {
   EXPECT_EQ(probes, 3U);
 }
 
+using FollowerBacklogTest = ReplicaTest;
+
+TEST_F(FollowerBacklogTest, LeaderAssumesAPositionBeforeTheLog_AllEntriesStay) {
+  options_.compaction.backlog_bytes_max = 20'000;
+  state_.durable = LogIndex(1'000'000);
+  create({1, 2, 3});
+  const auto receive_and_trim = [&](uint64_t entries, uint64_t common) {
+    step(raft::MessageType::kHeartbeat, 2, [&](raft::Message& m) { m.index = LogIndex(common); });
+    step(raft::MessageType::kApp, 2, [&](raft::Message& m) {
+      m.index = m.commit = log().last_index();
+      m.log_term = *log().term(m.index);
+      for (uint64_t i = 0; i < entries; ++i) {
+        raft::Entry& entry = m.entries.emplace_back();
+        entry.index = ++m.commit;
+        entry.term = m.term;
+      }
+    });
+    pass(2 * options_.heartbeat_ns);
+    for (int i = 0; i < 2; ++i) group_->age_log_entries();
+    EXPECT_TRUE(group_->trim_old_entries());
+  };
+  receive_and_trim(50, 30);
+  ASSERT_EQ(log().first_index(), LogIndex(31));
+  receive_and_trim(200, 10);
+  EXPECT_EQ(log().first_index(), LogIndex(31));
+  receive_and_trim(1, 240);
+  EXPECT_EQ(log().first_index(), LogIndex(241));
+}
+
 }  // namespace
 }  // namespace multiraft::host::testing

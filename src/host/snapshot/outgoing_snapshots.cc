@@ -85,7 +85,9 @@ void OutgoingSnapshots::follow(std::span<const raft::MemberProgress> members, Lo
       snapshot.match = member->match_index;
       snapshot.progress_at = now;
     }
-    if (snapshot.match.value + tail_entries / 2 >= applied.value) return true;
+    // Until the member has installed the snapshot, nothing else keeps the entries after it.
+    const bool is_installed = snapshot.match >= snapshot.index;
+    if (is_installed && snapshot.match.value + tail_entries / 2 >= applied.value) return true;
     if (member->recent_active) snapshot.answered_at = now;
     return now - snapshot.progress_at >= silence_ns ||
            now - std::max(snapshot.progress_at, snapshot.answered_at) >=

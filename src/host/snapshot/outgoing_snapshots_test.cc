@@ -42,6 +42,15 @@ TEST_F(OutgoingSnapshotsTest, Log_IsKeptUntilTheMemberHasCaughtUp) {  // trap 43
   EXPECT_EQ(floor(), LogIndex(1'000)) << "the tail that everybody has will do";
 }
 
+TEST_F(OutgoingSnapshotsTest, MemberThatLaggedOnlyALittle_HoldsTheLogUntilItHasInstalled) {
+  snapshots_.sent(kMember, LogIndex(980), 1);
+  ASSERT_TRUE(snapshots_.arrived(1, {0}));
+  follow(960, 1);
+  EXPECT_EQ(floor(), LogIndex(980));
+  follow(980, 2);
+  EXPECT_EQ(floor(), LogIndex(1'000));
+}
+
 TEST_F(OutgoingSnapshotsTest, Member_WithoutProgress_OrThatLeft_HoldsNothingBack) {
   snapshots_.sent(kMember, LogIndex(500), 1);
   ASSERT_TRUE(snapshots_.arrived(1, {0}));

@@ -10,6 +10,7 @@
 // snapshot has become smaller than the log, or the worker needs the space (log_trimmer.h). None of
 // this is stored: after a restart, the entries are released again.
 
+#include <algorithm>
 #include <cstdint>
 #include <utility>
 
@@ -56,7 +57,9 @@ class LogCutter {
   LogIndex common_index(const raft::Raft& core);
   /// A heartbeat of the leader has brought this value. Leaders of 0.3.0 and earlier send 0.
   void set_common_index(LogIndex index) {
-    if (index) common_ = index;
+    // A restarted leader only assumes that an absent member is at the start of the leader's log. A
+    // shorter log may well serve that member too, so it must not give the member up.
+    if (index) common_ = std::max(index, log_.log_start().index);
   }
 
   /// The state up to here survives a crash without the log.
