@@ -176,7 +176,7 @@ TEST_F(InlineResponses, HeadThatIsOutdatedOrMalformed_IsReported_InsteadOfBeingB
   }
   ASSERT_TRUE(rocks_.engine->flush().is_ok());
   const Status verified = verify_rocks(testing::db_of(*rocks_.engine).GetName(), false).status();
-  EXPECT_TRUE(verified.message().ends_with("cannot be read")) << verified.to_string();
+  EXPECT_NE(verified.message().find("idempotency keys"), std::string::npos) << verified.to_string();
 }
 
 }  // namespace

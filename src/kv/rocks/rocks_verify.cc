@@ -49,9 +49,8 @@ Result<std::vector<StoredPosition>> verify_rocks(const std::string& directory, b
     if (!group || !stored) {
       return Status(StatusCode::kCorruption, directory + ": a group's position is malformed");
     }
-    if (!read_index_head(*db, *group, *stored)) {
-      return Status(StatusCode::kCorruption, directory + ": the idempotency keys of group " +
-                                                 to_string(*group) + " cannot be read");
+    if (const auto head = read_index_head(*db, *group, *stored); !head) {
+      return Status(head.status().code(), directory + ": " + head.status().message());
     }
     positions.push_back({*group, stored->position.index, stored->position.term});
   }
