@@ -247,6 +247,7 @@ def test_Feed_IsManagedByOperators_AndAcknowledgedByItsUser(new_cluster):
         status = 204 if consumes else 403
         assert acknowledge(node, "own", position, headers).status == status
         assert node.ask("POST", "/v1/feeds/own/restart", None, headers).status == status
+    assert "--user other" in acknowledge(node, "own", position, other).json()["detail"]
     # A feed gives its user no right to read.
     with Events(node, "?prefix=secret/&checkpoint=1s", group=None, headers=shop) as events:
         assert events.status == 403

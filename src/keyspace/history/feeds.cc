@@ -55,7 +55,12 @@ service::Refusal authorize_for_feed(const Caller& caller, const registry::FeedRe
   if (caller.user && caller.user->name == feed.user) return std::nullopt;
   service::Refusal refused =
       service::authorize(caller, service::role_for_feed(caller, feed.name, role));
-  if (refused && caller.user) refused->detail = "the feed has another user, so " + refused->detail;
+  if (refused && caller.user) {
+    const std::string& user = caller.user->name;
+    refused->detail = "the feed does not belong to user " + user +
+                      ": if it should, repeat its `multiraftctl feed create` with --user " + user +
+                      ". Otherwise " + refused->detail;
+  }
   return refused;
 }
 
