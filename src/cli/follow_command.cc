@@ -142,7 +142,9 @@ Command follow_command() {
             "also save explicit groups, etcd stores and users this often between full copies"},
            {"keep", "DURATION", "how far back restore points are kept (default: as before, or 7d)"},
            {kMaxAgeOption.name, kMaxAgeOption.value,
-            "make health report this backup when its restore point is older (default 5m)"},
+            "make health report this backup when its restore point is older (default 5m, or three "
+            "times "
+            "--every if that is longer)"},
            kParallelOption}),
       run_follow};
 }
