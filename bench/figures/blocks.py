@@ -135,6 +135,12 @@ def ranges_summary(run: Recording) -> list[str]:
         {run.text("put, 64 ranges / one group", "rate_ratio")} times that of one group.""")]
 
 
+def idempotency(run: Recording) -> list[str]:
+    return [table(["ranges", "CPU time of a PUT with an idempotency key, against one without"], [
+        [str(count), run.text(f"{count} ranges, keyed / plain", "cpu_ratio")]
+        for count in run.options["ranges"]])]
+
+
 def latency(run: Recording) -> list[str]:
     return [paragraph(f"""A single client at the leader waits a median of
         {run.text("one client", "p50_us")} µs for a PUT, and {run.text("one client, GET", "p50_us")}

@@ -23,6 +23,8 @@ BENCHMARKS = {
     "latency": Benchmark("bench/latency/run --quick", ONCE, {"latency": blocks.latency}),
     "ranges": Benchmark("bench/ranges/run --quick --parts spread,forwarding", ONCE,
                         {"ranges": blocks.ranges, "ranges summary": blocks.ranges_summary}),
+    "idempotency": Benchmark("bench/http/idempotency --nodes 1 --seconds 20", f"{ONCE} --ranges 2",
+                             {"idempotency": blocks.idempotency}),
     "split": Benchmark("bench/split/run --splits 50", "--splits 2", {"split": blocks.split}),
     "library": Benchmark("bench/library/run --quick --parts groups", ONCE,
                          {"library": blocks.library}),
