@@ -50,7 +50,7 @@ mr_test(kv_pace_test SOURCES rocks/write_limit_test.cc DEPS mr_kv_testing)
 
 mr_test(kv_idempotency_test
   SOURCES idempotency_test.cc stamp_test.cc rocks/rocks_idempotency_test.cc
-          rocks/inline_responses_test.cc
+          rocks/index_write_gate_test.cc rocks/inline_responses_test.cc
   DEPS mr_kv_testing)
 
 mr_test(kv_deleted_test
