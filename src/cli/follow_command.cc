@@ -143,8 +143,7 @@ Command follow_command() {
            {"keep", "DURATION", "how far back restore points are kept (default: as before, or 7d)"},
            {kMaxAgeOption.name, kMaxAgeOption.value,
             "make health report this backup when its restore point is older (default 5m, or three "
-            "times "
-            "--every if that is longer)"},
+            "times --every if that is longer)"},
            kParallelOption}),
       run_follow};
 }

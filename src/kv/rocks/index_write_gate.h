@@ -12,8 +12,8 @@
 
 namespace multiraft::kv {
 
-/// Such a write first checks that it is still wanted. Whoever makes that check fail and then calls
-/// await() knows that no write for the group follows. Thread-safe.
+/// Each write first checks, inside run(), that its task has not been cancelled. After a thread has
+/// cancelled the task and await() has returned, that task writes nothing more. Thread-safe.
 class IndexWriteGate {
  public:
   Status run(GroupId group, absl::FunctionRef<Status()> check_and_write) {
