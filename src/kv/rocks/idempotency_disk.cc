@@ -161,10 +161,10 @@ std::vector<uint32_t> find_absent_hashes(const RocksState& state, IndexKeys& key
 }  // namespace
 
 Status damaged_index(GroupId group) {
-  return {StatusCode::kCorruption,
-          "the index of the idempotency keys of group " + to_string(group) +
-              " is damaged: check this node with multiraft-log verify, and use another member's "
-              "copy"};
+  return {StatusCode::kCorruption, "the index of the idempotency keys of group " +
+                                       to_string(group) +
+                                       " is damaged: if the group has other members, rebuild this "
+                                       "node from them with multiraft-log repair -from_peers"};
 }
 
 Result<std::optional<IndexHead>> read_index_head(rocksdb::DB& db, GroupId group,
@@ -220,6 +220,24 @@ Status for_each_entry(GroupId group, EntryPlace place, EntryPlace end, ReadIndex
     }
   }
   return Status::ok();
+}
+
+Status verify_index(rocksdb::DB& db, GroupId group, const StatePosition& state) {
+  const Result<std::optional<IndexHead>> stored = read_index_head(db, group, state);
+  if (!stored || !*stored) return stored.status();
+  const IndexHead& head = **stored;
+  IndexKeys keys(state.tablet, group);
+  PageReader pages(db, group, keys, head);
+  MR_RETURN_IF_ERROR(for_each_inline_row(
+      group, head.begin, head.end(), [&](uint64_t page) { return pages.read(page); },
+      [](std::string_view /*row*/, std::string_view /*contents*/) { return Status::ok(); }));
+  Result<std::string> row = std::string();
+  const auto read = [&](std::string_view key) -> Result<std::string_view> {
+    row = read_index_row(db, group, key);
+    if (!row) return row.status();
+    return std::string_view(*row);
+  };
+  return read_token_table(group, keys, head, read).status();
 }
 
 bool may_have_index(rocksdb::DB& db, IndexKeys& keys) {

@@ -20,6 +20,8 @@ namespace multiraft::kv {
 Result<std::optional<IndexHead>> read_index_head(rocksdb::DB& db, GroupId group,
                                                  const StatePosition& state,
                                                  const rocksdb::Snapshot* snapshot = nullptr);
+/// Reads the head, all pages and the table of the group's index, if it has one.
+Status verify_index(rocksdb::DB& db, GroupId group, const StatePosition& state);
 /// False if the index certainly has no committed rows.
 bool may_have_index(rocksdb::DB& db, IndexKeys& keys);
 /// The error for an index that contradicts itself.

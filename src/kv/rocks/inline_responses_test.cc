@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -9,6 +10,7 @@
 #include "kv/rocks/rocks_verify.h"
 #include "kv/testing/index_rows.h"
 #include "kv/testing/keyspace_ranges.h"
+#include "kv/testing/rocks_fixture.h"
 
 namespace multiraft::kv {
 namespace {
@@ -177,6 +179,45 @@ TEST_F(InlineResponses, HeadThatIsOutdatedOrMalformed_IsReported_InsteadOfBeingB
   ASSERT_TRUE(rocks_.engine->flush().is_ok());
   const Status verified = verify_rocks(testing::db_of(*rocks_.engine).GetName(), false).status();
   EXPECT_NE(verified.message().find("idempotency keys"), std::string::npos) << verified.to_string();
+}
+
+class DamagedIndex : public testing::RocksTest {
+ protected:
+  void SetUp() override {
+    start();
+    machine_ = testing::open_group(*engine_);
+    for (int i = 0; i < 300; ++i) {
+      testing::run(*engine_, *machine_, {encode_put("k", "v", {.token = key(i)})});
+    }
+    keys_.emplace(tablet_of(testing::index_rows(*engine_).begin()->first), GroupId(1));
+    ASSERT_TRUE(verify().is_ok());
+  }
+  void lose(std::string_view row) {
+    ASSERT_TRUE(testing::index_rows(*engine_).contains(std::string(row)));
+    ASSERT_TRUE(testing::db_of(*engine_).Delete(unlogged(false), to_slice(row)).ok());
+  }
+  Status verify() {
+    EXPECT_TRUE(testing::db_of(*engine_).Flush({}).ok());
+    return verify_rocks(dir_.path(), /*every_byte=*/true).status();
+  }
+
+  const SmallLimits limits_{[](std::string_view name, size_t usual, size_t) -> size_t {
+    return name == "tokens per table" ? 100 : usual;
+  }};
+  std::optional<IndexKeys> keys_;
+};
+
+TEST_F(DamagedIndex, LostPage_IsFoundByVerify_AndLoggedByWhoeverReadsTheState) {
+  lose(keys_->page(1));
+  EXPECT_NE(verify().message().find("repair -from_peers"), std::string::npos);
+  EXPECT_FALSE(machine_->hash().is_ok());
+  const std::lock_guard lock(warnings_mutex_);
+  EXPECT_NE(warnings_.find("idempotency keys of group 1"), std::string::npos) << warnings_;
+}
+
+TEST_F(DamagedIndex, LostRowOfTheTable_IsFoundByVerify) {
+  lose(keys_->table(0));
+  EXPECT_EQ(verify().code(), StatusCode::kCorruption);
 }
 
 }  // namespace

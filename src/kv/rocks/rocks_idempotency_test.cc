@@ -15,6 +15,7 @@
 
 #include "base/prng.h"
 #include "base/small_limits.h"
+#include "kv/rocks/idempotency_disk.h"
 #include "kv/rocks/rocks_engine.h"
 #include "kv/rocks/token_hashes.h"
 #include "kv/rocks/token_table.h"
@@ -271,6 +272,14 @@ class IndexHistory : public ::testing::TestWithParam<uint64_t> {
     rocks_.restart();
   }
 
+  void expect_intact_index(GroupId group) {
+    rocksdb::DB& db = db_of(*rocks_.engine);
+    std::string position;
+    ASSERT_TRUE(db.Get({}, position_key(group), &position).ok());
+    const Status verified = verify_index(db, group, *decode_position(position));
+    EXPECT_TRUE(verified.is_ok()) << verified.to_string();
+  }
+
   static constexpr int kUnstampedSteps = 40;
   static constexpr int kDowngradableSteps = 300;
   const SmallLimits limits_{[](std::string_view name, size_t usual, size_t) -> size_t {
@@ -321,6 +330,7 @@ TEST_P(IndexHistory, WithRestartsSplitsMergesAndSnapshots_BothEnginesAgree) {
       default:
         run_commands();
     }
+    expect_intact_index(rocks_.id_of(key));
   }
   for (const ResultCode code :
        {ResultCode::kOtherRequest, ResultCode::kForgotten, ResultCode::kResponseDropped}) {

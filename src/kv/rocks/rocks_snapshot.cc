@@ -28,22 +28,13 @@ class RocksCursor final : public RecordCursor {
         space_(state.position.descriptor.version > 0 ? Space::kTransactions : Space::kData),
         snapshot_(&engine.db(), snapshot) {}
 
-  Result<bool> next(Record& out) override {
-    Result<bool> more = step(out);
-    // The receiver of a snapshot or a backup only sees a stream that breaks off.
-    if (!more)
-      rocksdb::Error(engine_.rocks_options().info_log, "%s", more.status().message().c_str());
-    return more;
-  }
-
   // An iterator prevents memtables and table files from being freed; a snapshot does not.
   void pause() override {
     if (rows_) from_ = std::string(rows_->row().key) + '\0';  // The next possible key.
     rows_.reset();
   }
 
- private:
-  Result<bool> step(Record& out) {
+  Result<bool> next(Record& out) override {
     while (!ended_) {
       rows_ ? rows_->next() : resume();
       if (!rows_->valid()) {
@@ -67,6 +58,7 @@ class RocksCursor final : public RecordCursor {
     return false;
   }
 
+ private:
   void resume() {
     rocksdb::ReadOptions options;
     options.snapshot = snapshot_.snapshot();
@@ -83,6 +75,24 @@ class RocksCursor final : public RecordCursor {
   std::optional<RowWalker> rows_;
   std::optional<WalkCheck> check_;
   bool ended_ = false;
+};
+
+/// Logs errors, because the receiver of a snapshot or a backup only sees a stream that breaks off.
+class LoggingCursor final : public RecordCursor {
+ public:
+  LoggingCursor(std::unique_ptr<RecordCursor> rows, std::shared_ptr<rocksdb::Logger> log)
+      : rows_(std::move(rows)), log_(std::move(log)) {}
+
+  Result<bool> next(Record& out) override {
+    Result<bool> more = rows_->next(out);
+    if (!more) rocksdb::Error(log_, "%s", more.status().message().c_str());
+    return more;
+  }
+  void pause() override { rows_->pause(); }
+
+ private:
+  const std::unique_ptr<RecordCursor> rows_;
+  const std::shared_ptr<rocksdb::Logger> log_;
 };
 
 class RocksWriter final : public SnapshotWriter {
@@ -172,8 +182,9 @@ Status RocksWriter::finish() {
 std::unique_ptr<RecordCursor> make_rocks_cursor(RocksEngine& engine, GroupId group,
                                                 const StatePosition& state,
                                                 const rocksdb::Snapshot* snapshot) {
-  return with_inline_rows(std::make_unique<RocksCursor>(engine, state, snapshot), engine.db(),
-                          group, state, snapshot);
+  auto rows = with_inline_rows(std::make_unique<RocksCursor>(engine, state, snapshot), engine.db(),
+                               group, state, snapshot);
+  return std::make_unique<LoggingCursor>(std::move(rows), engine.rocks_options().info_log);
 }
 
 // Called on a worker's thread, so the first file is created with the first chunk.

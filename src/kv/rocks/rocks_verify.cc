@@ -49,9 +49,9 @@ Result<std::vector<StoredPosition>> verify_rocks(const std::string& directory, b
     if (!group || !stored) {
       return Status(StatusCode::kCorruption, directory + ": a group's position is malformed");
     }
-    if (const auto head = read_index_head(*db, *group, *stored); !head) {
-      return Status(head.status().code(), directory + ": " + head.status().message());
-    }
+    const Status index = every_byte ? verify_index(*db, *group, *stored)
+                                    : read_index_head(*db, *group, *stored).status();
+    if (!index) return Status(index.code(), directory + ": " + index.message());
     positions.push_back({*group, stored->position.index, stored->position.term});
   }
   if (!at->status().ok()) return failure(directory, at->status());

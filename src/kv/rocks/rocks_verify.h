@@ -17,7 +17,8 @@ struct StoredPosition {
 };
 
 /// Reads the positions of all groups, sorted by group. With `every_byte` also verifies all
-/// checksums. kCorruption names the damaged file. Writes nothing. Blocks.
+/// checksums and the indexes of idempotency keys. kCorruption names the damaged file. Writes
+/// nothing. Blocks.
 Result<std::vector<StoredPosition>> verify_rocks(const std::string& directory, bool every_byte);
 
 }  // namespace multiraft::kv
