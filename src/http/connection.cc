@@ -220,8 +220,8 @@ bool Connection::step_head() {
   if (!parsed.ok) return refuse(parsed.error, parsed.detail);
   if (!peer_.is_tls && set_.needs_tls(request_.head)) {
     return refuse(ProtocolError::kMalformed,
-                  "this port needs TLS: use https:// instead of http://, or give multiraftctl "
-                  "--cacert or --security-dir");
+                  "this port needs TLS: use https:// instead of http://, and give the client the "
+                  "cluster's CA certificate (multiraftctl: --cacert or --security-dir)");
   }
   if (probes_only_) {
     if (!set_.handler().is_probe(request_.head)) return refuse_connection(/*has_new_head=*/true);
