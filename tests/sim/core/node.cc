@@ -98,6 +98,7 @@ void Node::start(uint64_t seed) {
   config.check_quorum = settings_.check_quorum;
   config.announce_commits = settings_.announce_commits;
   config.quick_reads = (settings_.seed + id_.value) % 8 != 0;  // Some run an older program.
+  config.repeat_probes_empty = (settings_.seed + id_.value) % 8 > 1;
   if (settings_.leases) {
     config.promise_ms = static_cast<uint32_t>(raft::promise_ns(kElectionTicks, kTickNs) / 1'000);
     config.lease = this;
