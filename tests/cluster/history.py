@@ -206,10 +206,14 @@ class BankConsumer:
 
     def work(self) -> None:
         chance = random.Random(0)
+        checkpoints, patience = 0, 1
         while not self.closing.wait(0.05):
+            # A consumer that is behind gets no checkpoint until it has read its whole backlog.
+            patience = 2 * patience if self.checkpoints == checkpoints else 1
+            checkpoints = self.checkpoints
             self.progress = chance.choice([self.progress, self.checkpoint])
             try:
-                self.follow(chance.choice(self.nodes), events_max=chance.choice([10, 100, 1000]))
+                self.follow(chance.choice(self.nodes), patience * chance.choice([10, 100, 1000]))
             except (OSError, http.client.HTTPException):
                 continue
             except Exception as failure:
