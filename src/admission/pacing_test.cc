@@ -61,6 +61,8 @@ class PacingTest : public ::testing::Test {
     for (uint64_t id = 1; id <= 3; ++id) nodes_.emplace_back(*this, NodeId(id));
     for (Node& node : nodes_) executor_->post([&node] { node.exchange.start(); });
   }
+  // The executor runs its remaining tasks when it stops, and they use the nodes.
+  ~PacingTest() override { executor_->stop(); }
 
   PaceExchange::Hooks hooks_of(NodeId self) {
     PaceExchange::Hooks hooks;
