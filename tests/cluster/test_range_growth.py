@@ -217,6 +217,8 @@ def test_WatchOfAllKeys_MissesNothingAcrossSplitsAndAFailure(new_cluster):
     members = nodes_of(wait_range(cluster))
     inside = cluster[members[0]]
     outside = next(node for node in cluster if node.id not in members)
+    # A replica that moves leaves its history behind, so only the killed node might have it.
+    ask([inside], "PUT", "/v1/placement", {"paused": True})
     written = set()
 
     def write():
