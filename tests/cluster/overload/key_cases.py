@@ -263,7 +263,8 @@ def many_span_locks(client: Client) -> Http:
     """The bounds are as long as they can be, and no other client needs these spans."""
     starts = (long_key(f"c/{client.number}/{n}/") for n in range(COUNTS))
     spans = [span(start, start[:-1] + "y", 0) for start in starts]
-    return Http("POST", "/v1/txn", {"compare": [{"key": "t/0", "exists": False}, *spans],
+    # No shape writes this key. A transaction whose comparison fails need not wait for the lock.
+    return Http("POST", "/v1/txn", {"compare": [{"key": "t/absent", "exists": False}, *spans],
                                     "then": [put(client.key("g/0"))]})
 
 
