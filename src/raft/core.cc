@@ -132,11 +132,15 @@ void Core::step_in_lower_term(const Message& message) {
     send(std::move(answer));
     return;
   }
-  if (message.type == MessageType::kPreVote) {
-    log_info(id(), " rejects MsgPreVote of ", message.from, " for term ", message.term,
-             ": it is at term ", term_);
+  const bool pre_vote = message.type == MessageType::kPreVote;
+  // A stale candidate usually learns the term from its next pre-vote or from this replica's own
+  // campaign. With neither, it may never catch up with a term that a removed replica keeps raising.
+  const bool rejects_stale_votes = !config_.pre_vote && !promotable();
+  if (pre_vote || (message.type == MessageType::kVote && rejects_stale_votes)) {
+    log_info(id(), " rejects ", message_type_name(message.type), " of ", message.from, " for term ",
+             message.term, ": it is at term ", term_);
     Message answer;
-    answer.type = MessageType::kPreVoteResp;
+    answer.type = pre_vote ? MessageType::kPreVoteResp : MessageType::kVoteResp;
     answer.to = message.from;
     answer.term = term_;
     reject_vote(std::move(answer));

@@ -399,5 +399,21 @@ TEST(Membership, Stranger_WithAResponse_IsRefused) {
   EXPECT_EQ(group[1]->term(), Term(1));
 }
 
+// trap 7: replica 2 has applied its demotion, but replica 1 still needs its vote.
+TEST(Membership, Candidate_BehindTheTermOfANonVoter_CatchesUpInOneRound) {
+  Replica candidate(testing::test_config(1), conf_of({1, 2}));
+  Replica demoted(testing::test_config(2), conf_of({1}, {2}));
+  ASSERT_TRUE(demoted.receive(message_of(MessageType::kVote, 3, 2, 8)).is_ok());
+  demoted.take_sent();
+  for (int round = 0; round < 2; ++round) {
+    candidate->campaign();
+    candidate.pump();
+    for (Message& request : candidate.take_sent()) (void)demoted.receive(std::move(request));
+    for (Message& response : demoted.take_sent()) (void)candidate.receive(std::move(response));
+  }
+  EXPECT_EQ(candidate->role(), Role::kLeader);
+  EXPECT_EQ(candidate->term(), Term(9));
+}
+
 }  // namespace
 }  // namespace multiraft::raft
