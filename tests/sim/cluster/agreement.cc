@@ -17,17 +17,16 @@ std::string text_of(const std::optional<std::string>& value) {
 
 std::string Agreement::applied(GroupId id, const Command& command) {
   Group& group = groups_[id];
-  const size_t at = command.index.value;
-  if (group.log.size() <= at) group.log.resize(at + 1);
-  Applied& first = group.log[at];
+  const auto [at, is_new] = group.log.try_emplace(command.index);
+  Applied& first = at->second;
   const uint32_t checksum = crc32c(command.data);
   mix(id.value);
   mix(command.index.value);
   mix(checksum);
-  if (!first.known) {
+  if (is_new) {
     std::string_view request = command.data;
     if (kv::takes_time(request)) request.remove_suffix(sizeof(uint64_t));
-    first = {command.term, checksum, crc32c(request), true};
+    first = {command.term, checksum, crc32c(request)};
     return remember(id, group, command);
   }
   if (first.term == command.term && first.checksum == checksum) return "";
@@ -91,11 +90,12 @@ std::string Agreement::leads(NodeId node, GroupId group, Term term) {
 std::string Agreement::acknowledged(GroupId id, LogIndex index, std::string_view command) {
   Group& group = groups_[id];
   group.acknowledged = std::max(group.acknowledged, index);
-  if (index.value >= group.log.size() || !group.log[index.value].known) {
+  const auto entry = group.log.find(index);
+  if (entry == group.log.end()) {
     return "LOST: a write to group " + to_string(id) + " was acknowledged at index " +
            to_string(index) + ", where nobody has applied anything";
   }
-  if (group.log[index.value].request_checksum == crc32c(command)) return "";
+  if (entry->second.request_checksum == crc32c(command)) return "";
   return "LOST: a write to group " + to_string(id) +
          " was acknowledged by the answer to another one, that of index " + to_string(index);
 }

@@ -60,7 +60,6 @@ class Agreement {
     Term term;
     uint32_t checksum = 0;
     uint32_t request_checksum = 0;  ///< Without the time that a leader appends.
-    bool known = false;
   };
   /// The value of a key from index `since` on.
   struct Version {
@@ -68,7 +67,7 @@ class Agreement {
     std::optional<std::string> value;
   };
   struct Group {
-    std::vector<Applied> log;  ///< Indexed by log index.
+    std::map<LogIndex, Applied> log;  ///< A recovery skips billions of indexes.
     std::map<std::string, std::vector<Version>> keys;
     std::unordered_map<std::string, LogIndex> values;
     LogIndex acknowledged;
