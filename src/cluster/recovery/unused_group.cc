@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/sorted_ids.h"
+#include "cluster/common/roll_call.h"
 #include "cluster/recovery/replica_reports.h"
 #include "kv/reader_of.h"
 
@@ -37,6 +38,24 @@ class UnusedGroupRecovery : public std::enable_shared_from_this<UnusedGroupRecov
   UnusedGroupRecovery(NodeContext& context, Callback<void(bool)> done)
       : context_(context), done_(std::move(done)) {}
 
+  /// The other nodes may reach voters that this one cannot. This node is not asked, because its
+  /// read would take a whole request timeout, and the other responses would be stale by then.
+  void check_majority(const std::vector<NodeId>& answered) {
+    std::vector<NodeId> others = answered;
+    std::erase(others, context_.self);
+    ask_if_led(context_, others, kDefaultGroup, [self = shared_from_this(), answered](bool is_led) {
+      if (is_led) return self->done_(false);
+      self->compare_logs(answered);
+    });
+  }
+
+ private:
+  void compare_logs(const std::vector<NodeId>& answered) {
+    collect_reports(context_, answered, [self = shared_from_this()](const auto&, auto reports) {
+      self->check_log(complete_replica(self->context_.self, std::move(reports)));
+    });
+  }
+
   /// The log is read before the state, so that an entry that is applied in between is not missed.
   void check_log(ReplicaId own) {
     if (!own) return done_(false);
@@ -53,7 +72,6 @@ class UnusedGroupRecovery : public std::enable_shared_from_this<UnusedGroupRecov
                                     context_.guard_posted<Entries>(check));
   }
 
- private:
   void check_state() {
     auto decide = context_.guard_posted<bool>([self = shared_from_this()](bool is_unused) {
       if (!is_unused) return self->done_(false);
@@ -118,14 +136,9 @@ bool has_lost_half_of_default_group(const registry::RegistryView& view,
   return voters == 2 * live;
 }
 
-void recover_unused_default_group(NodeContext& context, std::vector<NodeId> answered,
+void recover_unused_default_group(NodeContext& context, const std::vector<NodeId>& answered,
                                   Callback<void(bool)> done) {
-  const auto recovery = std::make_shared<UnusedGroupRecovery>(context, std::move(done));
-  collect_reports(context, std::move(answered),
-                  [recovery, self = context.self](const std::vector<NodeId>&,
-                                                  std::vector<ReplicaReport> reports) {
-                    recovery->check_log(complete_replica(self, std::move(reports)));
-                  });
+  std::make_shared<UnusedGroupRecovery>(context, std::move(done))->check_majority(answered);
 }
 
 }  // namespace multiraft::cluster

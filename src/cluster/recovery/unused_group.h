@@ -2,8 +2,10 @@
 // Every node joins group 1, even in a cluster that never uses it. If half of the nodes fail, that
 // group alone can keep them from being removed, so the removal recovers it first.
 //
-// That loses nothing. Each acknowledged write is on a majority of the voters, and therefore on at
-// least one of any half of them. If the newest log of that half has no write, there was none.
+// Each acknowledged write is on a majority of the voters, and therefore on at least one of any half
+// of them. If the newest log of that half has no write, there was none. The other half may only be
+// cut off, so no node may know a leader, and each old replica retires when its node learns of the
+// recovery (docs/adr/0037-one-recovery.md).
 
 #include <vector>
 
@@ -23,7 +25,7 @@ bool has_lost_half_of_default_group(const registry::RegistryView& view,
 
 /// Recovers group 1 from this node's replica, if the replicas on `answered` prove that it holds no
 /// data. `done` receives true when the group has a leader again, on the controller's executor.
-void recover_unused_default_group(NodeContext& context, std::vector<NodeId> answered,
+void recover_unused_default_group(NodeContext& context, const std::vector<NodeId>& answered,
                                   Callback<void(bool)> done);
 
 }  // namespace multiraft::cluster

@@ -1,0 +1,108 @@
+// The removal of a node recovers an empty group 1 if half of its voters do not respond. Nobody has
+// declared those nodes lost, so they may only be cut off.
+
+#include <gtest/gtest.h>
+
+#include <memory>
+#include <optional>
+
+#include "kv/command.h"
+#include "sim_cluster.h"
+
+namespace multiraft::sim {
+namespace {
+
+using registry::kDefaultGroup;
+
+/// The parameter is the node that leads group 1. Node 1 removes node 4.
+class UnusedGroup : public testing::TestWithParam<uint64_t> {
+ protected:
+  void SetUp() override {
+    NodeSettings settings;
+    for (uint64_t id = 1; id <= 4; ++id) {
+      settings.id = NodeId(id);
+      cluster_.add(settings);
+      cluster_.start(id);
+      settings.join.push_back(settings.id);
+      pass(2);
+    }
+    ASSERT_TRUE(cluster_.wait_members(kDefaultGroup, {1, 2, 3, 4}));
+    const ReplicaId leader = record_at(1).member_on(NodeId(GetParam()))->replica;
+    cluster_.node(1).host().transfer_leadership(kDefaultGroup, leader);
+    pass(1);
+  }
+  void TearDown() override { EXPECT_EQ(cluster_.violation(), ""); }
+
+  void pass(int64_t seconds) {
+    cluster_.wait([] { return false; }, seconds * env::kSecond);
+  }
+
+  registry::GroupRecord record_at(uint64_t id) {
+    return *cluster_.node(id).controller().view()->group(kDefaultGroup);
+  }
+
+  void cut_from_other_half(uint64_t id, bool is_cut = true) {
+    const std::string own = SimNode::host_name(NodeId(id));
+    for (const NodeId other : {NodeId(3), NodeId(4)}) {
+      cluster_.network().set_cut(own, SimNode::host_name(other), is_cut);
+      cluster_.network().set_cut(SimNode::host_name(other), own, is_cut);
+    }
+  }
+
+  void begin_removal() {
+    SimNode& node = cluster_.node(1);
+    node.controller().change(registry::RemoveNode{NodeId(4), {}, 0}, {}, node.host().executor(0),
+                             [this](const auto& result) { removal_ = result.status; });
+  }
+
+  bool accepts_write(uint64_t id) {
+    const auto outcome = std::make_shared<std::optional<bool>>();
+    host::NodeHost& host = cluster_.node(id).host();
+    host.write(kDefaultGroup, kv::encode_put("key", std::to_string(++writes_)), host.executor(0),
+               [outcome](const host::WriteResult& result) { *outcome = result.status.is_ok(); });
+    EXPECT_TRUE(cluster_.wait([&] { return outcome->has_value(); }));
+    return outcome->value_or(false);
+  }
+
+  std::optional<Status> removal_;
+  uint64_t writes_ = 0;
+  SimCluster cluster_{GetParam(), /*verbose=*/false};
+};
+
+TEST_P(UnusedGroup, WithAMajorityThatTheRemovingNodeCannotReach_IsNotRecovered) {
+  const auto founders = record_at(1).founders;
+  cut_from_other_half(1);
+  begin_removal();
+  ASSERT_TRUE(cluster_.wait([&] { return removal_.has_value(); }));
+  EXPECT_EQ(removal_->code(), StatusCode::kConflict);
+  EXPECT_EQ(record_at(1).founders, founders);
+  EXPECT_TRUE(accepts_write(2));
+}
+
+TEST_P(UnusedGroup, WhoseRecoveryIsInterrupted_AcceptsNoWriteThatItWouldLose) {
+  cut_from_other_half(1);
+  cut_from_other_half(2);
+  cluster_.node(1).engine().set_stalled(true);  // The takeover cannot finish.
+  begin_removal();
+  ASSERT_TRUE(cluster_.wait([&] { return record_at(2).takeover.has_value(); }));
+  cluster_.stop(1);
+  cut_from_other_half(2, false);
+  pass(5);
+  ASSERT_TRUE(record_at(2).takeover);
+  for (uint64_t id = 2; id <= 4; ++id) EXPECT_FALSE(accepts_write(id)) << "node " << id;
+
+  cluster_.stop(2);
+  cluster_.start(2);
+  pass(5);
+  for (uint64_t id = 2; id <= 4; ++id) EXPECT_FALSE(accepts_write(id)) << "node " << id;
+
+  cut_from_other_half(1, false);
+  cluster_.start(1);
+  ASSERT_TRUE(cluster_.wait_members(kDefaultGroup, {1, 2, 3, 4}));
+  EXPECT_TRUE(accepts_write(3));
+}
+
+INSTANTIATE_TEST_SUITE_P(Leaders, UnusedGroup, testing::Values(2, 3, 4));
+
+}  // namespace
+}  // namespace multiraft::sim
