@@ -175,7 +175,7 @@ void FeedConsumer::connect(bool rewinds) {
   SimNode& node = machines.node(node_);
   worker_ = static_cast<uint32_t>(random.below(node.settings().workers));
   connected_at_ = scene_.truth().moment();
-  ranges_ = scene_.truth().count();
+  merges_ = scene_.truth().merges();
   is_rewound_ = rewinds && first_ != stored_;
   keyspace::WatchSpec spec;
   spec.start = feed_.start;
@@ -271,7 +271,7 @@ bool FeedConsumer::has_caught_up(std::string& missing) {
   if (!stream_ || is_rewound_) return false;
   // A checkpoint from before a merge frees rows only up to the lower of its two revisions, and
   // without a change only a new stream makes another one.
-  if (scene_.truth().count() != ranges_) {
+  if (scene_.truth().merges() != merges_) {
     resume_later();
     return false;
   }

@@ -87,7 +87,7 @@ class FeedConsumer {
   uint64_t node_ = 0;  ///< 0: it is not connected.
   uint32_t worker_ = 0;
   uint64_t connected_at_ = 0;  ///< A KeySpace::moment().
-  size_t ranges_ = 0;          ///< How many there were then.
+  size_t merges_ = 0;          ///< How many there had been by then.
   bool is_rewound_ = false;    ///< The stream began at `first_`, so its positions are not stored.
   bool is_stalled_ = false;
   std::unique_ptr<keyspace::ChangeStream> stream_;

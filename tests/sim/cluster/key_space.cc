@@ -186,6 +186,7 @@ std::string KeySpace::absorb(const Command& command, const kv::MergeStep& step) 
   have_pins_changed_ = true;
   if (!right.pins.empty()) MR_COVERAGE("sim: range with pins is absorbed");
   owners_.erase(upper.start);
+  ++merges_;
   std::string wrong = note_borders(step.left, left, command.index);
   if (wrong.empty() && borders(step.left)->version <= upper.version) {
     wrong = "BACK: " + text_of(upper) + " becomes a part of " + text_of(*borders(step.left));

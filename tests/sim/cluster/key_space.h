@@ -97,6 +97,7 @@ class KeySpace final : kv::ChangeFeed {
   bool has_no_saved_rows(std::string& missing) const;
 
   size_t count() const { return owners_.size(); }
+  size_t merges() const { return merges_; }
   /// The current borders of the range and their version.
   const kv::RangeDescriptor* borders(GroupId range) const;
 
@@ -136,6 +137,7 @@ class KeySpace final : kv::ChangeFeed {
   const std::unique_ptr<kv::KvEngine> engine_;
   std::map<GroupId, Range> ranges_;
   std::map<std::string, GroupId> owners_;  ///< By the first key of each range.
+  size_t merges_ = 0;
   std::map<std::string, Versions> keys_;
   std::unordered_map<std::string, kv::Revision> values_;
   /// While a command is applied: the spans that other transactions have locked in its range.
