@@ -84,10 +84,12 @@ void RangeKeeper::look_again() {
 void RangeKeeper::claim(GroupId group) {
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   const registry::GroupRecord* record = view->group(group);
-  // Only ranges with founders claim keys, and those are created from the registry.
-  if (!record && view->ranges().size() > 0) return;
-  if (!record) return claim_later(group);  // The registry here is outdated.
-  if (!record->range || record->founders.empty()) return;
+  // After a restart, the range may have a leader before the registry here has applied its creation.
+  const bool is_registry_behind =
+      view->ranges().size() == 0 || group.value - kFirstRangeGroup.value >= view->next_serial();
+  if (!record && is_registry_behind) return claim_later(group);
+  // Only ranges with founders claim keys.
+  if (!record || !record->range || record->founders.empty()) return;
   const SharedBytes command = kv::encode_claim(record->range->start, record->range->end);
   // The first range of a cluster has no predecessor.
   if (record->range->version == 1 && view->restorations() == 0) return write(group, command, [] {});

@@ -8,6 +8,9 @@ mr_testing(mr_crash_scenarios SOURCES ledger.cc scenarios.cc sim_cluster.cc DEPS
 # Bounded; scripts/crash_test runs all of it.
 mr_test(node_crash_test SOURCES node_crash_test.cc DEPS mr_crash_scenarios)
 mr_test(lost_majority_test SOURCES lost_majority_test.cc DEPS mr_sim_nodes)
+# In this seed, a node restarts before the range that fills a gap has claimed its keys.
+add_test(NAME lost_majority_90 COMMAND lost_majority_test)
+set_tests_properties(lost_majority_90 PROPERTIES ENVIRONMENT MULTIRAFT_RECOVERY_REPLAY=90)
 mr_test(unused_group_test SOURCES unused_group_test.cc DEPS mr_crash_scenarios)
 mr_test(serial_judge_test SOURCES serial_judge_test.cc DEPS mr_sim_nodes)
 
