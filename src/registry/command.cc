@@ -106,7 +106,10 @@ struct CommandFields {
   }
   void operator()(SplitDone& c) { io(c.range, c.offspring, c.key, c.version); }
   void operator()(DropReservation& c) { io(c.range, c.term); }
-  void operator()(RecoverGroups& c) { io(c.survivors); }
+  void operator()(RecoverGroups& c) {
+    io(c.survivors);
+    unless_default(c.is_automatic);
+  }
   void operator()(LearnGroups& c) { io(c.groups); }
   void operator()(PutRule& c) { io(c.rule); }
   void operator()(DeleteRule& c) { io(c.id); }
@@ -247,6 +250,10 @@ uint32_t version_needed(const RegistryCommand& command) {
   if (creation && creates_stores(*creation)) return version_of(Feature::kStores);
   if (const auto* join = std::get_if<RegisterNode>(&command); join && join->keeps_majorities) {
     return version_of(Feature::kSafeReplacements);
+  }
+  if (const auto* recovery = std::get_if<RecoverGroups>(&command);
+      recovery && recovery->is_automatic) {
+    return version_of(Feature::kZones);
   }
   if (concerns_automatic_boundaries(command)) return version_of(Feature::kTinyMerges);
   if (const auto* user = std::get_if<PutUser>(&command);

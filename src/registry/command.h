@@ -267,6 +267,8 @@ struct DropReservation {
 /// chosen the replicas with the newest logs. kStaleDecision if one of them is not known.
 struct RecoverGroups {
   std::vector<RemainingReplica> survivors;
+  /// No operator has given up a node, so it must not replace a takeover that is under way.
+  bool is_automatic = false;
   friend bool operator==(const RecoverGroups&, const RecoverGroups&) = default;
 };
 

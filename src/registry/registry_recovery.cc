@@ -104,11 +104,18 @@ RegistryOutcome Registry::run(const GiveUpNodes& c) {
 
 RegistryOutcome Registry::run(const RecoverGroups& c) {
   if (view_->empty()) return no_cluster();
+  std::vector<RemainingReplica> survivors;
   size_t replicas = 0;
   for (const RemainingReplica& survivor : c.survivors) {
     const GroupRecord* group = view_->group(survivor.group);
     if (survivor.group == kRegistryGroup) return conflict("group 0 is recovered in another way");
     if (!group) return no_such_group(survivor.group);
+    // Older versions replace every takeover, and all replicas of the registry must agree.
+    if (group->takeover && has_feature(view_->cluster_version(), Feature::kZones)) {
+      // The node may have replaced the survivor already, and could never begin a second takeover.
+      if (group->takeover->from == survivor.replica) continue;
+      if (c.is_automatic) return stale(group_text(survivor.group) + " is already being recovered");
+    }
     // An earlier attempt may have replaced the members already; then the node of the survivor died.
     const bool known = group->member(survivor.replica) != nullptr || group->takeover ||
                        view_->is_unlisted(*group, survivor.replica);
@@ -117,13 +124,14 @@ RegistryOutcome Registry::run(const RecoverGroups& c) {
                    group_text(survivor.group) + " any more");
     }
     replicas += group->members.size() + 2;
+    survivors.push_back(survivor);
   }
   if (!serials_left(replicas)) return serials_used_up();
   std::vector<GroupId> recovered;
-  for (const RemainingReplica& survivor : c.survivors) recovered.push_back(survivor.group);
+  for (const RemainingReplica& survivor : survivors) recovered.push_back(survivor.group);
   edit().mark_superseded(recovered);
-  for (const RemainingReplica& survivor : c.survivors) recover(survivor.group, survivor.replica);
-  return c.survivors.empty() ? nothing_to_do() : done();
+  for (const RemainingReplica& survivor : survivors) recover(survivor.group, survivor.replica);
+  return survivors.empty() ? nothing_to_do() : done();
 }
 
 /// All members get new replicas, so that no message of a former one is ever taken for one of the

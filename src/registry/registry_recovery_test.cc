@@ -72,6 +72,24 @@ TEST_F(RegistryRecoveryTest, SurvivorDiesBeforeItLeads_AnotherOneTakesOver) {
   EXPECT_EQ(apply_.group(2).takeover, (Takeover{second, apply_.replica(2, 2)}));
 }
 
+TEST_F(RegistryRecoveryTest, RepeatedDuringItsTakeover_KeepsTheSuccessor) {
+  const ReplicaId survivor = apply_.replica(2, 1);
+  ASSERT_EQ(recover(2, survivor).code, RegistryCode::kOk);
+  const ReplicaId successor = apply_.replica(2, 1);
+  EXPECT_EQ(recover(2, survivor).code, RegistryCode::kOk);
+  EXPECT_EQ(apply_.group(2).takeover, (Takeover{survivor, successor}));
+  EXPECT_FALSE(apply_.view().is_superseded(GroupId(2), successor));
+}
+
+TEST_F(RegistryRecoveryTest, Automatic_DoesNotReplaceATakeover) {
+  const RecoverGroups first{{{GroupId(1), apply_.replica(1, 1)}}, /*is_automatic=*/true};
+  const RecoverGroups second{{{GroupId(1), apply_.replica(1, 2)}}, /*is_automatic=*/true};
+  EXPECT_EQ(version_needed(first), 5u);
+  EXPECT_EQ(*decode_command(encode_command(first)), RegistryCommand(first));
+  ASSERT_EQ(apply_(first).code, RegistryCode::kOk);
+  EXPECT_EQ(apply_(second).code, RegistryCode::kStaleDecision);
+}
+
 TEST_F(RegistryRecoveryTest, ReplicaThatIsNoMember_IsRefused) {
   EXPECT_EQ(recover(2, apply_.replica(1, 1)).code, RegistryCode::kStaleDecision);
   EXPECT_EQ(recover(0, apply_.replica(0, 1)).code, RegistryCode::kConflict);

@@ -49,8 +49,8 @@ class UnusedGroup : public testing::TestWithParam<uint64_t> {
     }
   }
 
-  void begin_removal() {
-    SimNode& node = cluster_.node(1);
+  void begin_removal(uint64_t through = 1) {
+    SimNode& node = cluster_.node(through);
     node.controller().change(registry::RemoveNode{NodeId(4), {}, 0}, {}, node.host().executor(0),
                              [this](const auto& result) { removal_ = result.status; });
   }
@@ -100,6 +100,22 @@ TEST_P(UnusedGroup, WhoseRecoveryIsInterrupted_AcceptsNoWriteThatItWouldLose) {
   cluster_.start(1);
   ASSERT_TRUE(cluster_.wait_members(kDefaultGroup, {1, 2, 3, 4}));
   EXPECT_TRUE(accepts_write(3));
+}
+
+TEST_P(UnusedGroup, UnderConcurrentRemovals_IsRecoveredOnce) {
+  cluster_.network().set_delay({env::kMillisecond, 20 * env::kMillisecond});
+  cluster_.stop(3);
+  cluster_.stop(4);
+  pass(3);
+  for (uint64_t request = 0; request < 8; ++request) {
+    begin_removal(1 + request % 2);
+    cluster_.wait([] { return false; }, 10 * env::kMillisecond);
+  }
+  ASSERT_TRUE(cluster_.wait([&] { return record_at(1).takeover.has_value(); }));
+  const ReplicaId successor = record_at(1).takeover->to;
+  ASSERT_TRUE(cluster_.wait([&] { return !record_at(1).takeover; }));
+  EXPECT_TRUE(record_at(1).member(successor));
+  EXPECT_TRUE(accepts_write(successor.node().value));
 }
 
 INSTANTIATE_TEST_SUITE_P(Leaders, UnusedGroup, testing::Values(2, 3, 4));
