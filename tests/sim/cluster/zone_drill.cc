@@ -174,7 +174,9 @@ std::optional<service::Health> ZoneDrill::health_of(uint64_t id) {
 bool ZoneDrill::await_ok() {
   std::string last = "no node responds";
   env::MonotonicTime advised_at = machines_.now();
-  const env::MonotonicTime end = machines_.now() + limit_ns_;
+  // The operator repairs one group at a time, and some runs have hundreds.
+  const auto groups = static_cast<int64_t>(operators_.view()->group_count());
+  const env::MonotonicTime end = machines_.now() + limit_ns_ + groups * 3 * env::kSecond;
   while (machines_.now() < end && machines_.pass(settings_.election_ns() / 2)) {
     if (operators_.has_open_requests() || machines_.now() < trusted_from_) continue;
     const uint64_t witness = judge_.next_witness();
