@@ -108,7 +108,7 @@ struct CommandFields {
   void operator()(DropReservation& c) { io(c.range, c.term); }
   void operator()(RecoverGroups& c) {
     io(c.survivors);
-    unless_default(c.is_automatic);
+    unless_default(c.keeps_takeovers);
   }
   void operator()(LearnGroups& c) { io(c.groups); }
   void operator()(PutRule& c) { io(c.rule); }
@@ -252,7 +252,7 @@ uint32_t version_needed(const RegistryCommand& command) {
     return version_of(Feature::kSafeReplacements);
   }
   if (const auto* recovery = std::get_if<RecoverGroups>(&command);
-      recovery && recovery->is_automatic) {
+      recovery && recovery->keeps_takeovers) {
     return version_of(Feature::kZones);
   }
   if (concerns_automatic_boundaries(command)) return version_of(Feature::kTinyMerges);

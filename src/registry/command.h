@@ -267,8 +267,8 @@ struct DropReservation {
 /// chosen the replicas with the newest logs. kStaleDecision if one of them is not known.
 struct RecoverGroups {
   std::vector<RemainingReplica> survivors;
-  /// No operator has given up a node, so it must not replace a takeover that is under way.
-  bool is_automatic = false;
+  /// The proposer has seen no takeover of these groups, so it must not replace one.
+  bool keeps_takeovers = false;
   friend bool operator==(const RecoverGroups&, const RecoverGroups&) = default;
 };
 

@@ -114,7 +114,8 @@ RegistryOutcome Registry::run(const RecoverGroups& c) {
     if (group->takeover && has_feature(view_->cluster_version(), Feature::kZones)) {
       // The node may have replaced the survivor already, and could never begin a second takeover.
       if (group->takeover->from == survivor.replica) continue;
-      if (c.is_automatic) return stale(group_text(survivor.group) + " is already being recovered");
+      if (c.keeps_takeovers)
+        return stale(group_text(survivor.group) + " is already being recovered");
     }
     // An earlier attempt may have replaced the members already; then the node of the survivor died.
     const bool known = group->member(survivor.replica) != nullptr || group->takeover ||

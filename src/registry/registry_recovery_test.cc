@@ -81,9 +81,9 @@ TEST_F(RegistryRecoveryTest, RepeatedDuringItsTakeover_KeepsTheSuccessor) {
   EXPECT_FALSE(apply_.view().is_superseded(GroupId(2), successor));
 }
 
-TEST_F(RegistryRecoveryTest, Automatic_DoesNotReplaceATakeover) {
-  const RecoverGroups first{{{GroupId(1), apply_.replica(1, 1)}}, /*is_automatic=*/true};
-  const RecoverGroups second{{{GroupId(1), apply_.replica(1, 2)}}, /*is_automatic=*/true};
+TEST_F(RegistryRecoveryTest, PlannedBeforeATakeover_DoesNotReplaceIt) {
+  const RecoverGroups first{{{GroupId(1), apply_.replica(1, 1)}}, /*keeps_takeovers=*/true};
+  const RecoverGroups second{{{GroupId(1), apply_.replica(1, 2)}}, /*keeps_takeovers=*/true};
   EXPECT_EQ(version_needed(first), 5u);
   EXPECT_EQ(*decode_command(encode_command(first)), RegistryCommand(first));
   ASSERT_EQ(apply_(first).code, RegistryCode::kOk);

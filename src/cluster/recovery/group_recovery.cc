@@ -8,7 +8,6 @@
 #include "cluster/recovery/group_recovery.h"
 
 #include <algorithm>
-#include <deque>
 #include <iterator>
 #include <map>
 #include <memory>
@@ -22,6 +21,7 @@
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
 #include "cluster/common/roll_call.h"
+#include "cluster/recovery/command_queue.h"
 #include "cluster/recovery/missed_merges.h"
 #include "cluster/recovery/registry_recovery.h"
 #include "cluster/recovery/remnants.h"
@@ -35,23 +35,6 @@ constexpr size_t kGroupsAtOnce = 1'000;
 
 /// How long a round waits for takeovers or reads, so that one group cannot hold up the others.
 constexpr int64_t kRoundElections = 4;
-
-using CommandQueue = std::deque<registry::RegistryCommand>;
-
-/// One after the other, up to the first that fails. If none does, the view then shows them all.
-void propose_all(NodeContext& context, const std::optional<registry::Requester>& requester,
-                 CommandQueue commands, Callback<void(Status)> done) {
-  if (commands.empty()) return context.read_barrier(std::move(done));
-  const registry::RegistryCommand command = std::move(commands.front());
-  commands.pop_front();
-  auto next = [&context, requester, commands = std::move(commands),
-               done = std::move(done)](const Outcome& outcome) mutable {
-    const Status status = outcome ? outcome->status() : outcome.status();
-    if (!status) return done(status);
-    propose_all(context, requester, std::move(commands), std::move(done));
-  };
-  context.propose_for(requester, command, std::move(next));
-}
 
 bool recovers_ranges(const RecoveryPlan& plan) {
   return std::ranges::any_of(plan.groups,
@@ -93,11 +76,12 @@ class RecoveryRun : public std::enable_shared_from_this<RecoveryRun> {
   void check_nodes(const std::vector<NodeId>& live);
   void spare_replacements(const registry::RegistryView& view);
   void begin_round();
+  void confirm_view(const View& view, const Result<ReplicaReports>& remnants);
   void on_reports(const View& view, const Result<ReplicaReports>& remnants);
   void take_back(MissedMerge missed);
   void follow_plan(const registry::RegistryView& view);
   CommandQueue commands_for(const registry::RegistryView& view);
-  void add_takeovers(CommandQueue& commands);
+  void add_takeovers(const registry::RegistryView& view, CommandQueue& commands);
   void add_replacements(CommandQueue& commands);
   void propose_each(CommandQueue commands);
   void on_accepted(const registry::RegistryCommand& command);
@@ -220,9 +204,25 @@ void RecoveryRun::begin_round() {
                     // the two is seen.
                     self->remnants_.collect(answered,
                                             [self, view](const Result<ReplicaReports>& found) {
-                                              self->on_reports(view, found);
+                                              self->confirm_view(view, found);
                                             });
                   });
+}
+
+/// A concurrent request may have recovered a group since `view`. The plan would then ignore the
+/// report of its successor, and could replace keys that it still has by an empty range.
+void RecoveryRun::confirm_view(const View& view, const Result<ReplicaReports>& remnants) {
+  if (request_.dry_run) return on_reports(view, remnants);
+  context_.read_barrier([self = shared_from_this(), view, remnants](const Status& fresh) {
+    if (!fresh) return self->refuse(fresh, {});
+    const View now = self->context_.view();
+    const bool is_outdated = std::ranges::any_of(view->groups(), [&](const auto* before) {
+      const registry::GroupRecord* after = now->group(before->id);
+      return after && after->founders != before->founders;
+    });
+    if (is_outdated) return self->begin_round();
+    self->on_reports(view, remnants);
+  });
 }
 
 void RecoveryRun::on_reports(const View& view, const Result<ReplicaReports>& remnants) {
@@ -308,7 +308,7 @@ CommandQueue RecoveryRun::commands_for(const registry::RegistryView& view) {
     context_.log(raft::LogLevel::kWarn, "an operator gave up " + nodes_text(lost));
     commands.emplace_back(registry::GiveUpNodes{lost, live_});
   }
-  add_takeovers(commands);
+  add_takeovers(view, commands);
   // Until all survivors have applied their logs, a range without a copy may still get one.
   if (!recovers_ranges(plan_) && !is_recovery_under_way(view, live_, /*only_ranges=*/true)) {
     add_replacements(commands);
@@ -316,13 +316,16 @@ CommandQueue RecoveryRun::commands_for(const registry::RegistryView& view) {
   return commands;
 }
 
-void RecoveryRun::add_takeovers(CommandQueue& commands) {
+void RecoveryRun::add_takeovers(const registry::RegistryView& view, CommandQueue& commands) {
+  const bool can_keep = has_feature(view.cluster_version(), Feature::kZones);
   registry::RecoverGroups command;
   for (const RecoveryPlan::Group& group : plan_.groups) {
     serving_.erase(group.group);
+    const bool keeps = can_keep && !view.group(group.group)->takeover;
+    const bool fits = command.survivors.size() < kGroupsAtOnce && command.keeps_takeovers == keeps;
+    if (!fits && !command.survivors.empty()) commands.emplace_back(std::exchange(command, {}));
+    command.keeps_takeovers = keeps;
     command.survivors.push_back({group.group, group.survivor});
-    if (command.survivors.size() == kGroupsAtOnce)
-      commands.emplace_back(std::exchange(command, {}));
   }
   if (!command.survivors.empty()) commands.emplace_back(std::move(command));
 }
@@ -396,7 +399,7 @@ void RecoveryRun::on_rejected(const registry::RegistryCommand& command, const st
   }
   // One group is enough to make the registry reject the whole batch.
   for (const registry::RemainingReplica& survivor : batch->survivors) {
-    commands.emplace_front(registry::RecoverGroups{{survivor}});
+    commands.emplace_front(registry::RecoverGroups{{survivor}, batch->keeps_takeovers});
   }
 }
 
@@ -464,21 +467,6 @@ bool RecoveryRun::is_at_rest(const registry::RegistryView& view) const {
                       [&](NodeId node) { return has_member_on(view, node); });
 }
 
-/// For begin_rebuild(), once the registry has all that the replicas know.
-void fill_holes(NodeContext& context, const std::optional<registry::Requester>& requester,
-                const std::vector<NodeId>& answered, const std::vector<ReplicaReport>& reports,
-                Callback<void(Status)> done) {
-  const auto view = context.view();
-  CommandQueue commands;
-  if (has_feature(view->cluster_version(), Feature::kRecoveryRemovals) &&
-      answered == registered_nodes(*view) && !is_recovery_under_way(*view, answered)) {
-    RecoveryPlan plan = plan_recovery(*view, {}, answered, reports);
-    if (plan.gone.empty() && plan.groups.empty())
-      commands.assign(plan.gaps.begin(), plan.gaps.end());
-  }
-  propose_all(context, requester, std::move(commands), std::move(done));
-}
-
 }  // namespace
 
 void begin_recovery(NodeContext& context, Remnants& remnants, RestoreNow restore,
@@ -489,38 +477,6 @@ void begin_recovery(NodeContext& context, Remnants& remnants, RestoreNow restore
   std::make_shared<RecoveryRun>(context, remnants, std::move(restore), std::move(request),
                                 std::move(done))
       ->start();
-}
-
-void begin_rebuild(NodeContext& context, bool dry_run,
-                   const std::optional<registry::Requester>& requester,
-                   Callback<void(RebuildResult)> done) {
-  context.read_barrier([&context, dry_run, requester,
-                        reply = std::move(done)](const Status& fresh) mutable {
-    if (!fresh) return reply({fresh, {}, {}});
-    const std::vector<NodeId> nodes = registered_nodes(*context.view());
-    auto on_reports = [&context, dry_run, requester, nodes, reply = std::move(reply)](
-                          const std::vector<NodeId>& answered,
-                          const std::vector<ReplicaReport>& reports) mutable {
-      RebuildResult result{{}, plan_rebuild(*context.view(), reports), {}};
-      std::set_difference(nodes.begin(), nodes.end(), answered.begin(), answered.end(),
-                          std::back_inserter(result.silent));
-      if (dry_run) return reply(std::move(result));
-      CommandQueue commands;
-      if (!result.plan.groups.empty())
-        commands.emplace_back(registry::LearnGroups{result.plan.groups});
-      auto finish = [reply = std::move(reply), result = std::move(result)](Status status) mutable {
-        result.status = std::move(status);
-        reply(std::move(result));
-      };
-      propose_all(context, requester, std::move(commands),
-                  [&context, requester, answered, reports,
-                   finish = std::move(finish)](const Status& learned) mutable {
-                    if (!learned) return finish(learned);
-                    fill_holes(context, requester, answered, reports, std::move(finish));
-                  });
-    };
-    collect_reports(context, nodes, std::move(on_reports));
-  });
 }
 
 }  // namespace multiraft::cluster

@@ -15,9 +15,10 @@ constexpr LogIndex kRecoveredIndexMin{uint64_t{1} << 32};
 
 using Reports = std::vector<const ReplicaReport*>;
 
+/// Among equal logs the lowest id wins, so that concurrent requests choose the same survivor.
 bool has_newer_log(const ReplicaReport& report, const ReplicaReport* other) {
-  return !other || std::tie(other->last_term, other->last_index) <
-                       std::tie(report.last_term, report.last_index);
+  return !other || std::tie(other->last_term, other->last_index, report.replica) <
+                       std::tie(report.last_term, report.last_index, other->replica);
 }
 
 /// The copy with the newest boundaries among those that have the key; null if there is none.

@@ -43,7 +43,7 @@ Status add_keys(SnapshotReader& state, Keys& keys) {
 class Disasters {
  public:
   Disasters(uint64_t seed, bool traces)
-      : scheduler_(seed), network_(scheduler_, seed), random_(seed) {
+      : scheduler_(seed), network_(scheduler_, seed), random_(seed), has_rivals_(seed % 4 == 3) {
     watch_.applied = [](auto&&...) {};
     watch_.leads = [](auto&&...) {};
     watch_.say = [this, traces](NodeId id, std::string_view text) {
@@ -229,9 +229,31 @@ class Disasters {
     return check_writes(std::move(kept));
   }
 
+  /// Several operators send the same request, over links that are slow enough for them to overlap.
+  Status recover_concurrently(const std::vector<NodeId>& survivors,
+                              cluster::RecoveryRequest request) {
+    constexpr int kRequests = 8;
+    network_.set_delay({env::kMillisecond, 20 * env::kMillisecond});
+    request.wait_ns = 5 * env::kSecond;
+    const auto responses = std::make_shared<int>();
+    for (int i = 0; i < kRequests; ++i) {
+      SimNode& asked = node(survivors[random_.below(survivors.size())]);
+      asked.controller().recover_groups(request, asked.host().executor(0),
+                                        [responses](const auto&) { ++*responses; });
+      pass(static_cast<int64_t>(random_.below(60)) * env::kMillisecond);
+    }
+    MR_RETURN_IF_ERROR(wait("all recoveries return", [&] { return *responses == kRequests; }));
+    network_.set_delay(env::SimDelay());
+    return Status::ok();
+  }
+
   Status recover(const std::vector<NodeId>& survivors, const std::vector<NodeId>& lost) {
     cluster::RecoveryRequest request{lost};
     request.remove_lost = random_.below(2) == 0;
+    if (has_rivals_) {
+      request.resume = true;
+      MR_RETURN_IF_ERROR(recover_concurrently(survivors, request));
+    }
     cluster::RecoveryResult result;
     for (int attempt = 0; attempt < 20; ++attempt) {
       const NodeId id = survivors[random_.below(survivors.size())];
@@ -323,6 +345,7 @@ class Disasters {
   env::SimScheduler scheduler_;
   env::SimNetwork network_;
   Prng random_;
+  const bool has_rivals_;
   NodeWatch watch_;
   std::vector<NodeId> ids_;
   std::map<NodeId, std::unique_ptr<SimNode>> nodes_;

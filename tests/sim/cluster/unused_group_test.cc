@@ -64,6 +64,14 @@ class UnusedGroup : public testing::TestWithParam<uint64_t> {
     return outcome->value_or(false);
   }
 
+  void expect_one_takeover() {
+    ASSERT_TRUE(cluster_.wait([&] { return record_at(1).takeover.has_value(); }));
+    const ReplicaId successor = record_at(1).takeover->to;
+    ASSERT_TRUE(cluster_.wait([&] { return !record_at(1).takeover; }));
+    EXPECT_TRUE(record_at(1).member(successor));
+    EXPECT_TRUE(accepts_write(successor.node().value));
+  }
+
   std::optional<Status> removal_;
   uint64_t writes_ = 0;
   SimCluster cluster_{GetParam(), /*verbose=*/false};
@@ -111,11 +119,22 @@ TEST_P(UnusedGroup, UnderConcurrentRemovals_IsRecoveredOnce) {
     begin_removal(1 + request % 2);
     cluster_.wait([] { return false; }, 10 * env::kMillisecond);
   }
-  ASSERT_TRUE(cluster_.wait([&] { return record_at(1).takeover.has_value(); }));
-  const ReplicaId successor = record_at(1).takeover->to;
-  ASSERT_TRUE(cluster_.wait([&] { return !record_at(1).takeover; }));
-  EXPECT_TRUE(record_at(1).member(successor));
-  EXPECT_TRUE(accepts_write(successor.node().value));
+  expect_one_takeover();
+}
+
+TEST_P(UnusedGroup, UnderConcurrentRequestsOfOperators_IsRecoveredOnce) {
+  cluster_.network().set_delay({env::kMillisecond, 20 * env::kMillisecond});
+  cluster_.stop(3);
+  cluster_.stop(4);
+  pass(3);
+  cluster::RecoveryRequest request{{NodeId(3), NodeId(4)}};
+  request.wait_ns = 10 * env::kSecond;
+  request.resume = true;
+  for (const uint64_t id : {1u, 2u}) {
+    SimNode& node = cluster_.node(id);
+    node.controller().recover_groups(request, node.host().executor(0), [](const auto&) {});
+  }
+  expect_one_takeover();
 }
 
 INSTANTIATE_TEST_SUITE_P(Leaders, UnusedGroup, testing::Values(2, 3, 4));
