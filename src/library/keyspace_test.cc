@@ -177,7 +177,8 @@ TEST_F(KeyspaceTest, NodeWithoutTheRanges_ServesSingleKeysAndTransactions) {
 
   const std::string longest(limits::kKeyBytesMax, 'z');
   const std::string largest(limits::kValueBytesMax, 'v');
-  ASSERT_TRUE(keys.put(longest, largest));
+  const auto stored = keys.put(longest, largest);
+  ASSERT_TRUE(stored) << stored.status().to_string();
   EXPECT_TRUE(value_of(keys.get(longest)).value_or(KeyValue()).value == largest);
 }
 
