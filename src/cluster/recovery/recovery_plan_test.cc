@@ -69,6 +69,15 @@ TEST_F(RecoveryPlanTest, MajorityIsLost_TheNewestLogWins) {
   EXPECT_THAT(found.groups[0].lost, ElementsAre(NodeId(3), NodeId(4), NodeId(5)));
 }
 
+TEST_F(RecoveryPlanTest, EqualLogs_InEitherOrder_GiveTheSameSurvivor) {
+  make_group(5);
+  report(1, 2, 10);
+  report(2, 2, 10);
+  const ReplicaId survivor = plan({3, 4, 5}, {1, 2}).groups.at(0).survivor;
+  std::swap(reports_[0], reports_[1]);
+  EXPECT_EQ(plan({3, 4, 5}, {1, 2}).groups.at(0).survivor, survivor);
+}
+
 TEST_F(RecoveryPlanTest, HalfOfTheVoters_IsNoMajority) {
   make_group(4);
   report(1, 2, 10);

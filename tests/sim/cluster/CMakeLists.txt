@@ -8,9 +8,6 @@ mr_testing(mr_crash_scenarios SOURCES ledger.cc scenarios.cc sim_cluster.cc DEPS
 # Bounded; scripts/crash_test runs all of it.
 mr_test(node_crash_test SOURCES node_crash_test.cc DEPS mr_crash_scenarios)
 mr_test(lost_majority_test SOURCES lost_majority_test.cc DEPS mr_sim_nodes)
-# In this seed, a node restarts before the range that fills a gap has claimed its keys.
-add_test(NAME lost_majority_90 COMMAND lost_majority_test)
-set_tests_properties(lost_majority_90 PROPERTIES ENVIRONMENT MULTIRAFT_RECOVERY_REPLAY=90)
 mr_test(unused_group_test SOURCES unused_group_test.cc DEPS mr_crash_scenarios)
 mr_test(serial_judge_test SOURCES serial_judge_test.cc DEPS mr_sim_nodes)
 
@@ -34,6 +31,10 @@ add_test(NAME multiraft_sim COMMAND multiraft_sim --seeds 60)
 add_test(NAME multiraft_sim_merges COMMAND multiraft_sim --merge --seeds 20)
 add_test(NAME multiraft_sim_history COMMAND multiraft_sim --schedule history --seeds 5)
 if(NOT MR_SANITIZED)
+  # About one seed in twenty restarts a node before a new range has claimed its keys.
+  add_test(NAME lost_majority_sim_more COMMAND lost_majority_test)
+  set_tests_properties(lost_majority_sim_more PROPERTIES LABELS ci TIMEOUT 900
+                       ENVIRONMENT MULTIRAFT_RECOVERY_SEEDS=150)
   add_test(NAME multiraft_sim_more COMMAND multiraft_sim --first 61 --seeds 340)
   add_test(NAME multiraft_sim_more_merges COMMAND multiraft_sim --merge --first 21 --seeds 180)
   add_test(NAME multiraft_sim_zones COMMAND multiraft_sim --schedule zones --seeds 3)
