@@ -87,11 +87,17 @@ class UnusedGroupRecovery : public std::enable_shared_from_this<UnusedGroupRecov
     context_.log(raft::LogLevel::kInfo,
                  "group 1 has no data and no majority, so it continues from this node's replica");
     deadline_ = context_.now() + kTakeoverElections * context_.timing.election_ns;
-    context_.execute(registry::RecoverGroups{{{kDefaultGroup, own_}}, /*keeps_takeovers=*/true},
-                     [self = shared_from_this()](const Status&) {
-                       // After a refusal, the takeover of a concurrent removal serves as well.
-                       self->await_takeover();
-                     });
+    context_.execute(
+        registry::RecoverGroups{{{kDefaultGroup, own_}}, /*keeps_takeovers=*/true},
+        [self = shared_from_this()](const Status& status) {
+          if (!status) {
+            self->context_.log(
+                raft::LogLevel::kWarn,
+                "the registry did not confirm the recovery of group 1: " + status.message());
+          }
+          // After a refusal, the takeover of a concurrent removal serves as well.
+          self->await_takeover();
+        });
   }
 
   void await_takeover() {
