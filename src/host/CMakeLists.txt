@@ -29,7 +29,8 @@ mr_test(host_test REBINDS_PORTS
           replica/append_tracker_test.cc replica/apply_queue_test.cc replica/conf_history_test.cc
           replica/core_log_test.cc replica/leader_contact_test.cc replica/propose_codec_test.cc
           replica/read_queue_test.cc replica/recent_max_test.cc replica/replica_admission_test.cc
-          replica/replica_checksum_test.cc replica/replica_prefetch_test.cc
+          replica/replica_checksum_test.cc replica/replica_election_test.cc
+          replica/replica_prefetch_test.cc
           replica/replica_read_back_test.cc replica/replica_snapshot_test.cc
           replica/replica_split_test.cc replica/replica_stop_test.cc replica/replica_trim_test.cc
           replica/replica_trouble_test.cc replica/request_table_test.cc replica/write_queue_test.cc

@@ -107,7 +107,7 @@ bool Replica::transfer_leadership_away() {
     const raft::MemberProgress*& rival = is_drained ? best_drained : best;
     if (member.recent_active && is_better_successor(id(), member, rival)) rival = &member;
   }
-  if (best == nullptr && best_drained != nullptr) {
+  if (best == nullptr) {
     if (has_willing) return false;
     best = best_drained;
   }
@@ -313,8 +313,9 @@ std::optional<size_t> Replica::rank_as_heir(NodeId gone) const {
 }
 
 void Replica::campaign_later(int64_t delay_ns) {
-  services_.run_later(id(), replica(), delay_ns,
-                      [](Replica& group) { group.services_.campaign(group); });
+  services_.run_later(id(), replica(), delay_ns, [seen = leaders_seen()](Replica& group) {
+    if (group.leaders_seen() == seen) group.services_.campaign(group);
+  });
 }
 
 bool Replica::campaign() {
@@ -385,6 +386,7 @@ void Replica::handle_soft_state(const raft::SoftState& state) {
   const ReplicaId leader_before = std::exchange(announced_.state, state).leader;
   services_.leadership_changed(*this, leader_before);
   announced_.term = core_->term();
+  if (state.leader != raft::kNoReplica) ++announced_.leaders;
   if (state.leader != leader_before) write_pace_.begin(services_.now());
   if (state.leader != leader_before && state.leader == raft::kNoReplica) {
     leaderless_since_ = services_.now();

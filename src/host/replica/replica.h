@@ -77,8 +77,8 @@ class Replica {
   /// See NodeHost::propose_admin().
   void propose_admin(Term term, PendingWrite write);
   void transfer_leadership(ReplicaId to);
-  /// Campaigns after `delay_ns` if no leader is known by then, without waiting for the election
-  /// timeout. Pre-vote keeps this from disturbing an existing leader.
+  /// Campaigns after `delay_ns` unless it has learned of a leader by then, without waiting for the
+  /// election timeout. Pre-vote keeps this from disturbing an existing leader.
   void campaign_later(int64_t delay_ns);
   /// The process of a node ended. A leader sends its member there again what was on the way.
   void member_down(NodeId node);
@@ -103,6 +103,9 @@ class Replica {
   bool busy() const;
   /// The leader that was last reported to the worker.
   ReplicaId known_leader() const { return announced_.state.leader; }
+  /// How often it has learned of a leader. A planned campaign is dropped when this changes, because
+  /// pre-vote does not protect a later transfer of leadership from it.
+  uint32_t leaders_seen() const { return announced_.leaders; }
   /// True for a new member that has no configuration yet and waits for its first snapshot.
   bool unfilled() const { return core_->conf_state().empty(); }
   LogTail log_tail() const { return log_cutter_.tail(); }
@@ -318,6 +321,7 @@ class Replica {
   struct Announced {
     raft::SoftState state;  ///< To the listener, with the term.
     Term term;
+    uint32_t leaders = 0;
     bool commit_soon = false;  ///< The members will soon hear the new commit index.
     bool yielded = false;      ///< During a disk stall: leadership was offered to another member.
   };

@@ -63,21 +63,27 @@ void Worker::leaders_silent(NodeId node) {
 /// In each group one member campaigns after `delay_ns`. The next ones follow only if that had no
 /// result in the time that this number of elections may take.
 void Worker::call_heirs(const std::vector<Replica*>& orphans, NodeId gone, int64_t delay_ns) {
-  std::map<size_t, std::vector<CampaignQueue::Entry>> heirs;
+  struct Heir {
+    CampaignQueue::Entry entry;
+    uint32_t leaders_seen = 0;
+  };
+  std::map<size_t, std::vector<Heir>> heirs;
   // A drained node lets two other members try first.
   const size_t ranks_yielded = options().is_drained(options().identity.node) ? 2 : 0;
   for (const Replica* replica : orphans) {
     if (const auto rank = replica->rank_as_heir(gone)) {
-      heirs[*rank + ranks_yielded].push_back({replica->id(), replica->replica()});
+      heirs[*rank + ranks_yielded].push_back(
+          {{replica->id(), replica->replica()}, replica->leaders_seen()});
     }
   }
   const int64_t step_ns =
       3 * options().heartbeat_ns + static_cast<int64_t>(orphans.size()) * env::kMillisecond / 4;
   for (auto& [rank, entries] : heirs) {
     auto call = [this, called = std::move(entries)] {
-      for (const CampaignQueue::Entry& entry : called) {
+      for (const auto& [entry, leaders_seen] : called) {
         Replica* const replica = find(entry.group, entry.replica);
-        if (replica && replica->core().leader() == raft::kNoReplica) {
+        if (replica && replica->leaders_seen() == leaders_seen &&
+            replica->core().leader() == raft::kNoReplica) {
           campaigns_.add(entry, replica->busy());
         }
       }
