@@ -24,6 +24,9 @@ constexpr int64_t kRenewalTimeoutMs = 5'000;
 /// A node sends at most four backups per worker, and must also serve its clients.
 constexpr size_t kDownloadsPerNode = 2;
 constexpr size_t kDefaultDownloadsMax = 16;
+/// Health may call group 1 unused for this long after its first write: nodes check their replicas
+/// and exchange reports once per second each, and a report takes two requests of up to 3 s.
+constexpr int64_t kUsageReportAgeNs = 8 * env::kSecond;
 
 std::vector<NodeId> settled_voters_of(const registry::GroupRecord& group) {
   std::vector<NodeId> voters;
@@ -86,7 +89,10 @@ Status Saver::save_groups(const registry::RegistryView& registry) {
   std::vector<Task> tasks;
   for (const registry::GroupRecord* group : registry.groups()) {
     if (group->id == registry::kRegistryGroup || group->range) continue;
-    if (group->id == registry::kDefaultGroup && is_default_group_dispensable(client_)) continue;
+    if (group->id == registry::kDefaultGroup && is_default_group_dispensable(client_)) {
+      MR_RETURN_IF_ERROR(clients_.pause(kUsageReportAgeNs));
+      if (is_default_group_dispensable(client_)) continue;
+    }
     tasks.push_back({{group->id, "group-" + to_string(group->id), settled_voters_of(*group)}});
   }
   Meter meter(env_, progress_, "saving", "groups", tasks.size());

@@ -48,6 +48,7 @@ void UsageProbe::check() {
   host_->status(registry::kDefaultGroup, host_->executor(0),
                 if_alive(lifetime_, [this](const Result<host::ReplicaStatus>& replica) {
                   if (!replica) return finish(GroupUsage::kUnknown, {});
+                  if (!replica->last_index) return finish(GroupUsage::kUnused, {});
                   const LogIndex applied = replica->raft.applied_index;
                   if (applied < replica->last_index) return read_log(applied);
                   read_state(applied);

@@ -83,6 +83,13 @@ def test_Save_ThatIsToldOfNoSuchGroup_Fails(source, tmp_path, group):
         assert not (tmp_path / "b" / "MANIFEST").exists()
 
 
+def test_Save_ThatFindsHealthBehindTheFirstWrite_StillHasGroupOne(source, tmp_path):
+    stale = {"/v1/health": (200, "application/json", b'{"unused_without_quorum":[1]}')}
+    with proxy(source, lambda _, path: stale.pop(path, None)) as front:
+        ctl(front, "backup", "save", tmp_path / "b")
+    assert not stale and (tmp_path / "b" / "group-1").exists()
+
+
 def test_PartialBackup_IsSavedAndRestoredOnlyOnRequest(source, new_cluster, tmp_path):
     middle = source.ask("GET", "/v1/ranges").json()["ranges"][1]["id"]
     down = (504, PROBLEM, b'{"code":"outcome_unknown"}')

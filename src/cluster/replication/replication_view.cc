@@ -105,19 +105,24 @@ const NodeCondition& ReplicationView::condition(NodeId node) {
 
 bool ReplicationView::is_unused(const registry::GroupRecord& group) {
   if (group.id != registry::kDefaultGroup || group.store) return false;
-  size_t voters = 0;
   size_t witnesses = 0;
+  size_t unknown = 0;  // They may have voted for a write, even if their role is changing.
   for (const registry::MemberRecord& member : group.members) {
-    const auto& entry = condition(member.replica.node()).entry;
+    const NodeCondition& node = condition(member.replica.node());
     const nodes::GroupUsage usage =
-        entry ? entry->report.initial_group : nodes::GroupUsage::kUnknown;
+        node.entry ? node.entry->report.initial_group : nodes::GroupUsage::kUnknown;
     if (usage == nodes::GroupUsage::kUsed) return false;
-    if (!member.voter || !member.confirmed) continue;
-    ++voters;
-    witnesses += usage == nodes::GroupUsage::kUnused ? 1 : 0;
+    const bool is_settled = member.confirmed && !member.leaving;
+    if (is_settled && !member.voter) continue;
+    if (usage == nodes::GroupUsage::kUnknown || node.entry->report.worker_stalled ||
+        member.replica.serial() <= node.serial_floor) {
+      ++unknown;
+    } else if (is_settled) {
+      ++witnesses;
+    }
   }
   // Half of the voters include one of every majority, so one of them has each committed write.
-  return witnesses > 0 && 2 * witnesses >= voters;
+  return witnesses > 0 && witnesses >= unknown;
 }
 
 GroupReplication ReplicationView::of(const registry::GroupRecord& group) {

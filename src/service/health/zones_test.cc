@@ -273,6 +273,17 @@ TEST_F(ZonesTest, UnusedGroupOneWithoutQuorum_IsNoOutage_AndBlocksNoStop) {
   EXPECT_TRUE(stop({NodeId(), false, "d"}).is_down);
 }
 
+TEST_F(ZonesTest, GroupOne_IsNotUnused_IfASilentNewVoterMayCompleteAMajority) {
+  start("abcd");
+  nodes_[2].dead = nodes_[3].dead = true;
+  EXPECT_EQ(assess().unused_without_quorum.size(), 1u);
+  apply_(join(5, 1, 1, {}, kSupportedVersions));
+  NodeInfo& fifth = nodes_.emplace_back();
+  fifth.id = NodeId(5);
+  fifth.dead = true;
+  EXPECT_THAT(assess().unused_without_quorum, IsEmpty());
+}
+
 TEST_F(ZonesTest, AllZonesButOneAreDrained_IsDegraded) {
   start("abc");
   apply_(registry::DrainNode{NodeId(2)});
