@@ -57,12 +57,13 @@ bool is_index_wrong(const registry::RegistryView& view, GroupId range,
 }
 
 /// True if the range has keys that it had given away before it was recovered from an older copy.
+/// The versions are equal if the registry has missed the split too, and knows only the new range.
 bool has_missed_split(const registry::RegistryView& view, GroupId range,
                       const kv::RangeDescriptor& truth) {
   const registry::GroupRecord* record = view.group(range);
   if (!record || !record->range || record->is_reserved()) return false;
   const registry::RangeRecord& known = *record->range;
-  return truth.version < known.version && !known.end.empty() && truth.contains(known.end);
+  return truth.version <= known.version && !known.end.empty() && truth.contains(known.end);
 }
 
 /// Its number is never given out, and its serials are below every node's floor: each member takes
@@ -328,9 +329,12 @@ void RangeDivider::cut_back(GroupId range, const Facts& facts) {
   for (const registry::MemberRecord& m : other.members) nodes.push_back(m.replica.node());
   // The ranges behind the neighbour may be lost, and then these are the last copies of their keys.
   const bool reaches_further = !neighbour->end.empty() && facts.descriptor.contains(neighbour->end);
-  ask_if_led(context_, nodes, other.id, [this, range, facts, end, reaches_further](bool is_led) {
+  // No copy of this range has confirmed a boundary that was inferred from the neighbour.
+  const bool is_inferred = facts.descriptor.version == view->group(range)->range->version;
+  const bool needs_remnant = reaches_further || is_inferred;
+  ask_if_led(context_, nodes, other.id, [this, range, facts, end, needs_remnant](bool is_led) {
     if (!is_led) return look_again(range, context_.timing.election_ns);
-    if (!reaches_further) return confirm_cut(range, facts, end);
+    if (!needs_remnant) return confirm_cut(range, facts, end);
     saver_.save_remnant(range, facts.leader, [this, range, facts, end](const Status& saved) {
       if (!saved) return look_again(range, 10 * context_.timing.election_ns);
       confirm_cut(range, facts, end);
