@@ -77,6 +77,8 @@ enum class Feature : uint32_t {
   kBackups = 5,           ///< The registry records backups, and users can have the role `backup`.
   kCheckedSurplus = 5,    ///< A range keeps a surplus voter if another one turns out to be gone.
   kInlineResponses = 5,   ///< RocksDB keeps small responses only in its index of idempotency keys.
+  kSingleTakeovers = 5,   ///< A recovery does not replace the takeover of a concurrent one.
+  kSeals = 5,             ///< The removal of a node recovers an empty group 1.
 };
 
 constexpr uint32_t version_of(Feature feature) { return static_cast<uint32_t>(feature); }

@@ -194,7 +194,7 @@ Exit run_rebuild(Session& session, const Arguments& arguments) {
   if ((groups == 0 && !fills) || arguments.has("dry-run")) return Exit::kOk;
   const std::string consequences = std::to_string(groups) +
                                    " groups are entered in the registry as shown." +
-                                   (fills ? " Keys that no range holds start empty." : "");
+                                   (fills ? " Keys of which no node has a copy start empty." : "");
   if (!session.is_confirmed(arguments, consequences)) return Exit::kUsage;
   return rebuild(session, false).exit;
 }

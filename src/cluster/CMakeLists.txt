@@ -26,7 +26,7 @@ mr_module(cluster COLD
           lifecycle/return_check.cc recovery/registry_recovery.cc cluster_agent_recovery.cc
           recovery/missed_merges.cc recovery/copy_saver.cc recovery/remnants.cc
           recovery/serving_check.cc recovery/set_aside_store.cc recovery/unused_group.cc
-          recovery/registry_rebuild.cc
+          recovery/registry_rebuild.cc recovery/group_sealer.cc recovery/survey.cc
           placer/default_group.cc
   DEPS mr_host mr_registry mr_placement mr_state_dir mr_nodes mr_transport mr_raft mr_env mr_base
   PRIVATE_DEPS mr_kv mr_wire)

@@ -58,7 +58,7 @@ Controller::ClusterAgent::ClusterAgent(Controller& owner, host::NodeHost& host)
       drain_(context_),
       leader_hints_(context_),
       operations_(context_, leader_hints_, options_.operation_timeout_ns),
-      changes_(context_, operations_),
+      changes_(context_, operations_, sealer_),
       search_(context_, files_, addresses_, options_.join,
               [this](const std::string& why) { other_cluster(why); }),
       registration_(context_, files_, options_),
@@ -139,6 +139,7 @@ void Controller::ClusterAgent::start() {
   trust_link_.start();
   departure_.start();
   divider_.start();
+  sealer_.start();
   registry_changed();
 }
 

@@ -33,6 +33,7 @@
 #include "cluster/ranges/range_merger.h"
 #include "cluster/recovery/copy_saver.h"
 #include "cluster/recovery/group_recovery.h"
+#include "cluster/recovery/group_sealer.h"
 #include "cluster/recovery/registry_restore.h"
 #include "cluster/recovery/remnants.h"
 
@@ -60,6 +61,7 @@ class Controller::ClusterAgent {
   RemovalNotices& notices() { return notices_; }
   TrustLink& trust_link() { return trust_link_; }
   LeaderHints& leader_hints() { return leader_hints_; }
+  Remnants& remnants() { return remnants_; }
   RangeDivider& divider() { return divider_; }
   const RangeMerger& merger() const { return merger_; }
   PlacementAgent& placement() { return placement_; }
@@ -122,6 +124,7 @@ class Controller::ClusterAgent {
   CopySaver copy_saver_;
   Remnants remnants_;
   ReplicaReconciler replicas_;
+  GroupSealer sealer_{context_, files_, replicas_};
   MembershipReconciler keeper_;
   RangeKeeper ranges_;
   FlushHints flush_hints_;

@@ -18,6 +18,13 @@ Callback<void(Status)> with_status(JoinServer::Respond respond) {
   };
 }
 
+Callback<void(Result<ReplicaReports>)> with_reports(JoinServer::Respond respond) {
+  return [respond = std::move(respond)](const Result<ReplicaReports>& reports) mutable {
+    if (reports) return respond(StatusCode::kOk, encode(*reports));
+    respond(reports.status().code(), text_bytes(reports.status().message()));
+  };
+}
+
 /// True for a group that was deleted or a range that was merged away, which need no leader. A
 /// restored registry may have lost a group; of a range, its number tells when it was made.
 bool has_ended(const registry::RegistryView& view, NodeId asking, GroupId group) {
@@ -114,10 +121,9 @@ void Controller::ClusterAgent::answer(NodeId from, const AdminRequest& request, 
                       respond(StatusCode::kOk, encode(reports));
                     });
   } else if (std::get_if<RemnantsQuery>(&request)) {
-    remnants_.report([respond = std::move(respond)](const Result<ReplicaReports>& found) mutable {
-      if (found) return respond(StatusCode::kOk, encode(*found));
-      respond(found.status().code(), text_bytes(found.status().message()));
-    });
+    remnants_.report(with_reports(std::move(respond)));
+  } else if (const auto* seal = std::get_if<SealOrder>(&request)) {
+    sealer_.seal(seal->replica, with_reports(std::move(respond)));
   } else if (const auto* required = std::get_if<RegistryNotice>(&request)) {
     trust_link_.on_notice(required->mark);
     respond(StatusCode::kOk, {});

@@ -120,7 +120,7 @@ void Controller::rebuild_registry(bool dry_run, env::Executor& reply_on,
                                   Callback<void(RebuildResult)> done,
                                   const std::optional<registry::Requester>& requester) {
   request(reply_on, std::move(done), [dry_run, requester](ClusterAgent& agent, auto to) {
-    begin_rebuild(agent.context(), dry_run, requester, std::move(to));
+    begin_rebuild(agent.context(), agent.remnants(), dry_run, requester, std::move(to));
   });
 }
 

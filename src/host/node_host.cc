@@ -192,6 +192,7 @@ class NodeHostImpl final : public NodeHost {
     on_owner(group, &Worker::read, patience, group, mode, std::move(done), /*is_inspection=*/false);
   }
   Status open_workers();
+  Status retire_at_start();
   std::optional<int64_t> longest_stall_ns(std::optional<env::MonotonicTime> (Worker::*since)()
                                               const) const;
   void make_disk_guard();
@@ -228,6 +229,7 @@ Status NodeHostImpl::open() {
   }
   make_disk_guard();  // The workers use it from the start.
   MR_RETURN_IF_ERROR(open_workers());
+  MR_RETURN_IF_ERROR(retire_at_start());
   MR_RETURN_IF_ERROR(node_.snapshots->retain(
       recovered_, [this](GroupId group) { return !node_.owner_of(group).recovered_any(); }));
   node_.disk->start();
@@ -288,6 +290,18 @@ Status NodeHostImpl::open_workers() {
   for (size_t i = 0; i < node_.workers.size(); ++i) {
     MR_RETURN_IF_ERROR(opened[i]);
     for (const auto& replica : node_.workers[i]->replicas()) recovered_.push_back(replica);
+  }
+  return Status::ok();
+}
+
+Status NodeHostImpl::retire_at_start() {
+  if (!node_.options.starts_retired) return Status::ok();
+  for (const auto& [group, replica] : recovered_) {
+    const Result<bool> is_retired = node_.options.starts_retired(group, replica);
+    if (!is_retired) return is_retired.status();
+    if (!*is_retired) continue;
+    retire(group, replica, [](const ReadPermit&) {});
+    node_.owner_of(group).executor().run_and_wait([] {});
   }
   return Status::ok();
 }

@@ -76,6 +76,9 @@ struct HostOptions {
   /// Whether a replica was destroyed on this node or on an earlier disk of it. A split that is
   /// applied late, or again after a crash, must not create it again. Null: none was. Any thread.
   std::function<bool(ReplicaId)> was_destroyed;
+  /// Whether a replica in the log must be retired (NodeHost::retire()) before it can receive a
+  /// message. It is asked during the start, which an error ends. Null: none must.
+  std::function<Result<bool>(GroupId, ReplicaId)> starts_retired;
   /// Whether a client's command makes the state grow; such commands are refused while the disk is
   /// nearly full. Null: none does. Any thread.
   std::function<bool(GroupId, std::string_view command)> increases_state_size;

@@ -192,6 +192,10 @@ host::HostOptions Node::complete(NodeOptions& options) {
     return engine(group);
   };
   host.was_destroyed = [this](ReplicaId replica) { return controller_->was_destroyed(replica); };
+  host.starts_retired = [this](GroupId group, ReplicaId replica) -> Result<bool> {
+    if (group != registry::kDefaultGroup) return false;
+    return cluster::is_sealed(env_.file_system(), identity_->state_dir(), replica);
+  };
   host.command_clock = &cluster_clock_;
   host.knows_time = [this] { return report_exchange_->knows_time(); };
   host.is_drained = [this](NodeId node) { return cluster::is_drained(*registry_.view(), node); };

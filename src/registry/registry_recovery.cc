@@ -111,7 +111,7 @@ RegistryOutcome Registry::run(const RecoverGroups& c) {
     if (survivor.group == kRegistryGroup) return conflict("group 0 is recovered in another way");
     if (!group) return no_such_group(survivor.group);
     // Older versions replace every takeover, and all replicas of the registry must agree.
-    if (group->takeover && has_feature(view_->cluster_version(), Feature::kZones)) {
+    if (group->takeover && has_feature(view_->cluster_version(), Feature::kSingleTakeovers)) {
       // The node may have replaced the survivor already, and could never begin a second takeover.
       if (group->takeover->from == survivor.replica) continue;
       if (c.keeps_takeovers)

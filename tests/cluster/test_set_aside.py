@@ -189,7 +189,7 @@ def test_GroupThatTheSurvivorMissedIsCreatedAgain_ReturningNodesServeTheNewOne(n
     assert "7" in [copy["group"] for copy in get_json(two, "/v1/nodes/2/set-aside")["copies"]]
 
 
-def lose_a_range_behind_a_live_one(new_cluster):
+def miss_two_splits(new_cluster):
     cluster = new_cluster(flags=FLAGS).start(5)
     one, five = cluster[1], cluster[5]
     assert one.ask("PUT", "/v1/placement", {"paused": True}).status == 200
@@ -202,7 +202,12 @@ def lose_a_range_behind_a_live_one(new_cluster):
     eventually(lambda: len(read_ranges(one)) == 3, "the registry knows the splits")
     place(one, read_ranges(one)[1].id, [1, 2])
     put(one, "/v1/kv/n", b"new")
-    last_etag = put(one, "/v1/kv/z", b"lost")
+    return cluster, put(one, "/v1/kv/z", b"lost")
+
+
+def lose_a_range_behind_a_live_one(new_cluster):
+    cluster, last_etag = miss_two_splits(new_cluster)
+    one, five = cluster[1], cluster[5]
     cluster[3].kill()
     cluster[4].kill()
     eventually(five.start().is_listening, "node 5 answers")
@@ -215,9 +220,45 @@ def test_LostRangeBehindALiveOne_IsFilledFromTheSurvivorThatMissedTheSplits(new_
     for flags in (["--dry-run"], []):
         done = recover(one, "--lost", "3,4", *flags)
         assert (done["emptied"], done["refilled"]) == ([], [{"start": "t", "end": ""}])
-    keys = {key: item.value for key, item in read_items(one, "/v1").items()}
-    assert keys == {b"a": b"old", b"n": b"new", b"z": b"old"}
+    assert_newest_remaining_values(one)
     assert put(one, "/v1/kv/z", b"new") > last_etag
+
+
+def lose_the_registry_too(new_cluster):
+    cluster, _ = miss_two_splits(new_cluster)
+    five = cluster[5]
+    cluster.kill_all()
+    for node, flags in ((five, ["-force_new_registry"]), (cluster[1], []), (cluster[2], [])):
+        node.start(flags)
+        eventually(lambda n=node: n.is_listening() and has_registry_leader(n), "the new registry")
+    return five
+
+
+def assert_newest_remaining_values(node):
+    keys = {key: item.value for key, item in read_items(node, "/v1").items()}
+    assert keys == {b"a": b"old", b"n": b"new", b"z": b"old"}
+
+
+def test_RegistryHasMissedTheSplitsToo_TheLostRangeIsStillFilled(new_cluster):
+    five = lose_the_registry_too(new_cluster)
+    done = recover(five, "--lost", "3,4")
+    assert_newest_remaining_values(five)
+    assert done["emptied"] == []
+    assert five.ask("POST", "/v1/ranges/split", {"keys": ["c"]}).status == 200
+    assert_newest_remaining_values(five)
+
+
+def test_RebuildOfTheRegistry_FillsAHoleFromItsRemnant(new_cluster):
+    five = lose_the_registry_too(new_cluster)
+    recover(five, "--lost", "3,4", "--keep-nodes")
+    eventually(lambda: get_json(five, "/v1/nodes/5/set-aside")["copies"], "a remnant")
+    assert five.ask("PUT", "/v1/placement", {"paused": False}).status == 200
+    for lost in "34":
+        ctl(five, "node", "remove", lost, "--yes", "--force", "--no-wait")
+    eventually(lambda: len(get_json(five, "/v1/nodes")["nodes"]) == 3, "the lost nodes have left")
+    ctl(five, "unsafe", "rebuild-registry", "--yes")
+    assert value(five, "/v1/kv/z") == b"old"
+    assert_newest_remaining_values(five)
 
 
 def test_RefillIsInterrupted_TheRangeStaysClosed_AndIsFilledAfterARestart(new_cluster):

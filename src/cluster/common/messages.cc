@@ -33,6 +33,7 @@ struct AdminFields {
   void operator()(RemnantsQuery&) {}
   void operator()(RegistryNotice& m) { io(m.mark.restorations, m.mark.version); }
   void operator()(EnforcementCheck&) {}
+  void operator()(SealOrder& m) { io(m.replica); }
 };
 
 template <size_t I = 0>

@@ -148,11 +148,16 @@ struct RegistryNotice {
 struct EnforcementCheck {
   friend bool operator==(const EnforcementCheck&, const EnforcementCheck&) = default;
 };
+/// -> ReplicaReports. "Seal this replica of group 1, and report its log." Needs Feature::kSeals.
+struct SealOrder {
+  ReplicaId replica;
+  friend bool operator==(const SealOrder&, const SealOrder&) = default;
+};
 using AdminRequest =
     std::variant<MembershipCheck, RemovedNotice, LeaderQuery, IdentityProbe, MembersQuery,
                  LeaderHint, RegistryQuery, ReplicasQuery, RangeStatsQuery, LoadQuery,
                  TransferOrder, BorderOrder, PlacementQuery, FlushHint, MergeReadyQuery, ForceOrder,
-                 RestoreOrder, RemnantsQuery, RegistryNotice, EnforcementCheck>;
+                 RestoreOrder, RemnantsQuery, RegistryNotice, EnforcementCheck, SealOrder>;
 
 enum class MembershipStatus : uint8_t {
   kUnknown = 0,

@@ -3,6 +3,13 @@
 #include <utility>
 
 namespace multiraft::cluster {
+namespace {
+
+std::string seal_path(const std::string& state_dir, ReplicaId replica) {
+  return state_dir + "/sealed-" + std::to_string(replica.serial());
+}
+
+}  // namespace
 
 Result<state_dir::KnownNodes> read_known_nodes(env::FileSystem& fs, const std::string& state_dir) {
   const std::string path = state_dir + "/peers";
@@ -12,6 +19,13 @@ Result<state_dir::KnownNodes> read_known_nodes(env::FileSystem& fs, const std::s
   auto bytes = fs.read_file(path);
   if (!bytes) return bytes.status();
   return state_dir::decode_known_nodes(*bytes);
+}
+
+Result<bool> is_sealed(env::FileSystem& fs, const std::string& state_dir, ReplicaId replica) {
+  Result<bool> exists = fs.exists(seal_path(state_dir, replica));
+  // The last process may have ended before the marker was durable.
+  if (exists && *exists) MR_RETURN_IF_ERROR(fs.sync_directory(state_dir));
+  return exists;
 }
 
 NodeFiles::NodeFiles(NodeContext& context, state_dir::NodeIdentity& identity,
@@ -73,6 +87,29 @@ void NodeFiles::save_boots() {
   if (boots == addresses_.boots) return;
   addresses_.boots = std::move(boots);
   write_addresses(nullptr);
+}
+
+void NodeFiles::save_seal(ReplicaId replica, Callback<void(Status)> durable) {
+  thread_->post([&fs = context_.env.file_system(), path = seal_path(identity_.state_dir(), replica),
+                 done = context_.guard_posted(std::move(durable))]() mutable {
+    done(fs.write_file_atomically(path, {}));
+  });
+}
+
+void NodeFiles::if_sealed(ReplicaId replica, Task act) {
+  auto done = context_.guard_posted<Result<bool>>(
+      [this, act = std::move(act)](const Result<bool>& found) mutable {
+        if (!found) return context_.listener.on_fatal(found.status());
+        if (*found) act();
+      });
+  thread_->post([this, replica, done = std::move(done)]() mutable {
+    done(is_sealed(context_.env.file_system(), identity_.state_dir(), replica));
+  });
+}
+
+void NodeFiles::remove_seal(ReplicaId replica) {
+  thread_->post([&fs = context_.env.file_system(),
+                 path = seal_path(identity_.state_dir(), replica)] { (void)fs.remove(path); });
 }
 
 void NodeFiles::write_addresses(Task tried) {

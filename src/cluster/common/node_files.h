@@ -14,6 +14,8 @@ namespace multiraft::cluster {
 
 /// Reads the file `peers`; empty if there is none. Blocks.
 Result<state_dir::KnownNodes> read_known_nodes(env::FileSystem& fs, const std::string& state_dir);
+/// True if NodeFiles::save_seal() has marked the replica. Blocks.
+Result<bool> is_sealed(env::FileSystem& fs, const std::string& state_dir, ReplicaId replica);
 
 /// On the controller's executor. `identity` belongs to this object until close().
 class NodeFiles {
@@ -36,6 +38,12 @@ class NodeFiles {
   void save_addresses(state_dir::KnownNodes addresses, Task tried = nullptr);
   /// Saves what the transport knows about other nodes' state directories, if it has changed.
   void save_boots();
+
+  // -- The marker of a sealed replica (recovery/group_sealer.h).
+  void save_seal(ReplicaId replica, Callback<void(Status)> durable);
+  void if_sealed(ReplicaId replica, Task act);
+  /// For a replica that no longer exists. A marker that remains after a failure has no effect.
+  void remove_seal(ReplicaId replica);
 
   /// Writes everything that is queued. Blocks; not on the controller's executor.
   void close();

@@ -169,7 +169,7 @@ void ChangeRequests::judge_removal(const RequestPtr& request, registry::RemoveNo
       !has_lost_half_of_default_group(*view, removal.successors)) {
     return decide(false);
   }
-  recover_unused_default_group(context_, removal.successors, std::move(decide));
+  recover_unused_default_group(context_, sealer_, removal.successors, std::move(decide));
 }
 
 void ChangeRequests::remove_unless_behind(const RequestPtr& request, GroupId except) {

@@ -17,6 +17,7 @@
 
 namespace multiraft::cluster {
 
+class GroupSealer;
 class ReplicationView;
 
 struct ChangeOptions {
@@ -50,8 +51,8 @@ class ChangeRequests {
   using Done = Callback<void(ChangeResult)>;
 
   /// `leaders` waits for the leaders of new groups.
-  ChangeRequests(NodeContext& context, AdminOperations& leaders)
-      : context_(context), leaders_(leaders) {}
+  ChangeRequests(NodeContext& context, AdminOperations& leaders, GroupSealer& sealer)
+      : context_(context), leaders_(leaders), sealer_(sealer) {}
 
   /// Starts CreateGroups, DeleteGroup, ChangeMembers, RemoveNode, DrainNode, CancelOperation or a
   /// command of placement. Times and successors are filled in here, and so are the voters of a new
@@ -100,6 +101,7 @@ class ChangeRequests {
 
   NodeContext& context_;
   AdminOperations& leaders_;
+  GroupSealer& sealer_;
   std::vector<RequestPtr> waiting_;
 };
 

@@ -295,10 +295,15 @@ void MembershipReconciler::change(GroupId group, Term term, const Step& step) {
 /// they might still count it in a quorum (trap 26). Committing one entry with the new configuration
 /// guarantees that they know.
 void MembershipReconciler::confirm_removed(GroupId group, ReplicaId replica) {
+  report_after_barrier(group, registry::ReplicaRemoved{group, replica});
+}
+
+void MembershipReconciler::report_after_barrier(GroupId group,
+                                                const registry::RegistryCommand& command) {
   context_.host.barrier(group, context_.executor,
-                        context_.guard_posted<Status>([this, group, replica](const Status& status) {
+                        context_.guard_posted<Status>([this, group, command](const Status& status) {
                           if (!status) return finish(group, Next::kRetry);
-                          report(group, registry::ReplicaRemoved{group, replica});
+                          report(group, command);
                         }));
 }
 
@@ -307,7 +312,10 @@ void MembershipReconciler::settle(GroupId group, ReplicaId replica) {
   const registry::GroupRecord* record = view->group(group);
   const registry::MemberRecord* member = record ? record->member(replica) : nullptr;
   if (!member) return finish(group, Next::kRetry);
-  report(group, registry::MemberConfirmed{group, replica, member->voter});
+  const registry::MemberConfirmed command{group, replica, member->voter};
+  // lossless_survivor() assumes that no majority still counts by the configuration before.
+  if (group == registry::kDefaultGroup) return report_after_barrier(group, command);
+  report(group, command);
 }
 
 void MembershipReconciler::report(GroupId group, const registry::RegistryCommand& command) {

@@ -235,12 +235,6 @@ void ReplicaReconciler::update(GroupId group) {
   }
   set_wanted(group, local, wanted);
   if (local.hosted && !record) unlisted_.insert(group);
-  // The missing voters of group 1 may be alive (recovery/unused_group.h). While the takeover is
-  // unfinished, they must not commit a write with the help of this replica.
-  if (group == registry::kDefaultGroup && record && record->takeover && local.hosted &&
-      view.is_superseded(group, local.hosted)) {
-    context_.host.retire(group, local.hosted, [](const host::ReadPermit&) {});
-  }
   if (!local.doomed && is_removed(group, local)) {
     if (!is_range_group(group)) {
       doom(group, local);

@@ -26,6 +26,7 @@
 #include "cluster/recovery/registry_recovery.h"
 #include "cluster/recovery/remnants.h"
 #include "cluster/recovery/serving_check.h"
+#include "cluster/recovery/survey.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -76,8 +77,8 @@ class RecoveryRun : public std::enable_shared_from_this<RecoveryRun> {
   void check_nodes(const std::vector<NodeId>& live);
   void spare_replacements(const registry::RegistryView& view);
   void begin_round();
-  void confirm_view(const View& view, const Result<ReplicaReports>& remnants);
-  void on_reports(const View& view, const Result<ReplicaReports>& remnants);
+  void confirm_survey(Survey survey);
+  void on_survey();
   void take_back(MissedMerge missed);
   void follow_plan(const registry::RegistryView& view);
   CommandQueue commands_for(const registry::RegistryView& view);
@@ -123,11 +124,10 @@ class RecoveryRun : public std::enable_shared_from_this<RecoveryRun> {
   std::map<GroupId, RecoveryPlan::Group> recovered_;
   std::set<GroupId> serving_;
   // -- The current round.
-  std::vector<ReplicaReport> reports_;
+  Survey survey_;
   RecoveryPlan plan_;
   bool has_learned_ = false;
   bool is_keyspace_whole_ = false;
-  bool knows_remnants_ = false;
   bool has_progressed_ = false;  ///< The registry has accepted a command.
 };
 
@@ -184,8 +184,6 @@ void RecoveryRun::spare_replacements(const registry::RegistryView& view) {
 }
 
 void RecoveryRun::begin_round() {
-  // The view must not be newer than the reports: a replica that has taken over since would be
-  // missing in them.
   const View view = context_.view();
   spare_replacements(*view);
   // This node's copy of the registry may have lacked some nodes at the roll call.
@@ -195,40 +193,27 @@ void RecoveryRun::begin_round() {
            (!contains(live_, node) && context_.host.is_silent(context_.host.worker_of({}), node));
   });
   if (nodes.empty()) return refuse({StatusCode::kUnavailable, "the registry is changing"}, {});
-  collect_reports(context_, std::move(nodes),
-                  [self = shared_from_this(), view](const std::vector<NodeId>& answered,
-                                                    const std::vector<ReplicaReport>& reports) {
-                    self->live_ = answered;
-                    self->reports_ = reports;
-                    // A range saves its remnant before it drops the keys, so in this order one of
-                    // the two is seen.
-                    self->remnants_.collect(answered,
-                                            [self, view](const Result<ReplicaReports>& found) {
-                                              self->confirm_view(view, found);
-                                            });
-                  });
+  take_survey(
+      context_, remnants_, view, std::move(nodes),
+      [self = shared_from_this()](Survey survey) { self->confirm_survey(std::move(survey)); });
 }
 
-/// A concurrent request may have recovered a group since `view`. The plan would then ignore the
-/// report of its successor, and could replace keys that it still has by an empty range.
-void RecoveryRun::confirm_view(const View& view, const Result<ReplicaReports>& remnants) {
-  if (request_.dry_run) return on_reports(view, remnants);
-  context_.read_barrier([self = shared_from_this(), view, remnants](const Status& fresh) {
+void RecoveryRun::confirm_survey(Survey survey) {
+  survey_ = std::move(survey);
+  live_ = survey_.answered;
+  if (request_.dry_run) return on_survey();
+  context_.read_barrier([self = shared_from_this()](const Status& fresh) {
     if (!fresh) return self->refuse(fresh, {});
-    const View now = self->context_.view();
-    const bool is_outdated = std::ranges::any_of(view->groups(), [&](const auto* before) {
-      const registry::GroupRecord* after = now->group(before->id);
-      return after && after->founders != before->founders;
-    });
-    if (is_outdated) return self->begin_round();
-    self->on_reports(view, remnants);
+    if (is_outdated(self->survey_, *self->context_.view())) return self->begin_round();
+    self->on_survey();
   });
 }
 
-void RecoveryRun::on_reports(const View& view, const Result<ReplicaReports>& remnants) {
+void RecoveryRun::on_survey() {
+  const View view = survey_.view;
   // A registry that was created again may lack the last groups and splits.
   if (!request_.dry_run && view->restorations() > 0 && !std::exchange(has_learned_, true)) {
-    if (RebuildPlan missing = plan_rebuild(*view, reports_); !missing.groups.empty()) {
+    if (RebuildPlan missing = plan_rebuild(*view, survey_.reports); !missing.groups.empty()) {
       // A leader may have reported the same meanwhile. The next reports show what is left.
       return propose_all(context_, request_.requester,
                          {registry::LearnGroups{std::move(missing.groups)}},
@@ -236,12 +221,10 @@ void RecoveryRun::on_reports(const View& view, const Result<ReplicaReports>& rem
     }
   }
   has_learned_ = has_progressed_ = false;
-  knows_remnants_ = remnants.status().is_ok();
-  plan_ = plan_recovery(*view, request_.lost, live_, reports_,
-                        remnants ? remnants->replicas : std::vector<ReplicaReport>());
+  plan_ = plan_recovery(*view, request_.lost, live_, survey_.reports, survey_.remnants);
   // The log of a survivor may still contain the merge, so takeovers come first.
   if (!recovers_ranges(plan_) && plan_.silent.empty()) {
-    std::vector<MissedMerge> missed = find_missed_merges(*view, reports_);
+    std::vector<MissedMerge> missed = find_missed_merges(*view, survey_.reports);
     if (request_.dry_run) {
       is_needed_ |= !missed.empty();
     } else if (!missed.empty()) {
@@ -317,7 +300,7 @@ CommandQueue RecoveryRun::commands_for(const registry::RegistryView& view) {
 }
 
 void RecoveryRun::add_takeovers(const registry::RegistryView& view, CommandQueue& commands) {
-  const bool can_keep = has_feature(view.cluster_version(), Feature::kZones);
+  const bool can_keep = has_feature(view.cluster_version(), Feature::kSingleTakeovers);
   registry::RecoverGroups command;
   for (const RecoveryPlan::Group& group : plan_.groups) {
     serving_.erase(group.group);
@@ -340,7 +323,7 @@ void RecoveryRun::add_replacements(CommandQueue& commands) {
       commands.emplace_back(registry::DeleteGroup{group, context_.unix_ms()});
     }
   }
-  const size_t ready = knows_remnants_ ? std::min(plan_.gaps_ready, plan_.gaps.size()) : 0;
+  const size_t ready = survey_.knows_remnants ? std::min(plan_.gaps_ready, plan_.gaps.size()) : 0;
   for (size_t i = 0; i < ready; ++i) commands.emplace_back(plan_.gaps[i]);
 }
 
@@ -408,11 +391,14 @@ GroupHolders RecoveryRun::groups_to_probe(const registry::RegistryView& view) co
   // while they have no other copy, so then its version stays behind.
   const bool awaits_versions = can_give_up() && is_keyspace_whole_;
   GroupHolders holders;
-  for (const ReplicaReport& report : reports_) {
+  for (const ReplicaReport& report : survey_.reports) {
     const registry::GroupRecord* group = view.group(report.group);
     if (!group || group->takeover || serving_.contains(group->id)) continue;
     if (report.voters.empty() || view.is_removed(group->id, report.replica)) continue;
-    if (group->range && report.version < (awaits_versions ? group->range->version : 1)) continue;
+    if (const auto& range = group->range) {
+      if (awaits_versions ? is_behind(report, range->version, range->end) : report.version == 0)
+        continue;
+    }
     holders[group->id].push_back(report.replica.node());
   }
   return holders;
@@ -423,7 +409,7 @@ void RecoveryRun::check_serving(const registry::RegistryView& view) {
   const int64_t timeout_ns =
       std::clamp(deadline_ - context_.now(), election_ns / 2, kRoundElections * election_ns);
   const bool is_last =
-      plan_.groups.empty() && plan_.gaps.empty() && knows_remnants_ && is_at_rest(view);
+      plan_.groups.empty() && plan_.gaps.empty() && survey_.knows_remnants && is_at_rest(view);
   find_serving(context_, groups_to_probe(view), timeout_ns,
                [self = shared_from_this(), is_last](std::set<GroupId> serving) {
                  self->serving_.merge(serving);

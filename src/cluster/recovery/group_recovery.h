@@ -53,8 +53,8 @@ using RestoreNow = std::function<void(const std::vector<NodeId>& lost, Callback<
 void begin_recovery(NodeContext& context, Remnants& remnants, RestoreNow restore,
                     RecoveryRequest request, Callback<void(RecoveryResult)> done);
 /// Enters in the registry what the replicas of all nodes know and it lacks. If all nodes answer,
-/// keys that none of them has get empty ranges.
-void begin_rebuild(NodeContext& context, bool dry_run,
+/// keys without a range get one, which is empty unless a node has a former copy of them.
+void begin_rebuild(NodeContext& context, Remnants& remnants, bool dry_run,
                    const std::optional<registry::Requester>& requester,
                    Callback<void(RebuildResult)> done);
 

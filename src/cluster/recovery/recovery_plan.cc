@@ -165,7 +165,7 @@ void RecoveryPlanner::plan_gaps(const std::vector<ReplicaReport>& remnants) {
     } else {
       const auto found = borders_.find(range.group);
       before_gap_ = found == borders_.end() ? nullptr : found->second;
-      if (before_gap_ && before_gap_->version < range.version &&
+      if (before_gap_ && is_behind(*before_gap_, range.version, range.end) &&
           has_feature(view_.cluster_version(), Feature::kRecoveryMarks)) {
         uncut_.push_back(before_gap_);
       }
@@ -217,6 +217,49 @@ RecoveryPlan plan_recovery(const registry::RegistryView& view, const std::vector
   }
   planner.plan_gaps(remnants);
   return planner.take();
+}
+
+ReplicaId lossless_survivor(const registry::GroupRecord& group,
+                            const std::vector<ReplicaReport>& stopped) {
+  const ReplicaReport* newest = nullptr;
+  std::set<ReplicaId> stopped_ids;
+  // The survivor becomes a voter that stays, and the source of all other copies.
+  const auto rank = [&](const ReplicaReport& report) {
+    const registry::MemberRecord& member = *group.member(report.replica);
+    return std::tuple(report.last_term, report.last_index, !member.leaving, member.voter,
+                      -int64_t{report.replica.serial()});
+  };
+  for (const ReplicaReport& report : stopped) {
+    if (!group.member(report.replica) || report.voters.empty()) continue;
+    stopped_ids.insert(report.replica);
+    if (!newest || rank(*newest) < rank(report)) newest = &report;
+  }
+  if (!newest) return {};
+  // A registry that was created again from an old copy may lack voters.
+  const auto is_listed = [&](ReplicaId id) { return group.member(id) != nullptr; };
+  if (!std::ranges::all_of(newest->voters, is_listed) ||
+      !std::ranges::all_of(newest->voters_outgoing, is_listed)) {
+    return {};
+  }
+  // During a change of members, several configurations may be in use. So a stopped member counts
+  // only if it votes in all of them, and a running member counts if it may vote in any.
+  size_t blocking = 0;
+  size_t running = 0;
+  for (const registry::MemberRecord& member : group.members) {
+    const bool votes = contains(newest->voters, member.replica);
+    if (stopped_ids.contains(member.replica)) {
+      if (votes && member.voter && member.confirmed) ++blocking;
+      continue;
+    }
+    // The role of an unconfirmed member is changing, or changing back. Only a future voter that the
+    // log does not know yet has certainly never voted.
+    const bool is_learner = member.confirmed && !member.voter;
+    const bool is_new =
+        !member.confirmed && member.voter && !contains(newest->learners, member.replica);
+    const bool may_have_voted = member.leaving || !(is_learner || is_new);
+    if (votes || may_have_voted || contains(newest->voters_outgoing, member.replica)) ++running;
+  }
+  return blocking >= running ? newest->replica : ReplicaId();
 }
 
 bool is_recovery_under_way(const registry::RegistryView& view, const std::vector<NodeId>& live,

@@ -54,6 +54,12 @@ RecoveryPlan plan_recovery(const registry::RegistryView& view, const std::vector
                            const std::vector<ReplicaReport>& reports,
                            const std::vector<ReplicaReport>& remnants = {});
 
+/// The replica with the newest log among those in `stopped`, if the group can commit nothing
+/// without them; otherwise 0. That log has every committed entry. The reports must show the last
+/// configuration of each log, and `group` must be newer than they are.
+ReplicaId lossless_survivor(const registry::GroupRecord& group,
+                            const std::vector<ReplicaReport>& stopped);
+
 /// True while the registry expects something that changes the plan: a survivor on one of the
 /// `live` nodes is taking over, or a range has yet to say whether it has split.
 bool is_recovery_under_way(const registry::RegistryView& view, const std::vector<NodeId>& live,

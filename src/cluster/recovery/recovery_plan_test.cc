@@ -59,6 +59,33 @@ TEST_F(RecoveryPlanTest, MajorityIsLeft_NothingIsRecovered) {
   EXPECT_EQ(plan({3}, {1, 2, 4, 5}), RecoveryPlan());
 }
 
+TEST_F(RecoveryPlanTest, LosslessSurvivor_NeedsAStoppedVoterInEveryPossibleMajority) {
+  make_group(4);
+  registry::GroupRecord group = apply_.group(7);
+  for (registry::MemberRecord& member : group.members) member.confirmed = true;
+  report(1, 2, 10);
+  EXPECT_FALSE(lossless_survivor(group, reports_));
+  report(2, 2, 11);
+  EXPECT_EQ(lossless_survivor(group, reports_), apply_.replica(7, 2));
+
+  group.members.push_back({ReplicaId::make(NodeId(5), 99)});
+  EXPECT_TRUE(lossless_survivor(group, reports_)) << "nobody can add the fifth member any more";
+  group.members.back().leaving = true;
+  EXPECT_FALSE(lossless_survivor(group, reports_)) << "its removal may be uncommitted";
+  group.members.back().leaving = false;
+  reports_.back().voters.push_back(group.members.back().replica);
+  EXPECT_FALSE(lossless_survivor(group, reports_)) << "its promotion may be committed";
+
+  group.members.pop_back();
+  EXPECT_FALSE(lossless_survivor(group, reports_)) << "the registry lacks a voter";
+  reports_.back().voters = voters();
+  reports_.front().last_index = reports_.back().last_index;
+  group.members.front().leaving = true;
+  EXPECT_EQ(lossless_survivor(group, reports_), apply_.replica(7, 2)) << "node 1 is leaving";
+  std::erase(reports_.back().voters, apply_.replica(7, 1));
+  EXPECT_FALSE(lossless_survivor(group, reports_)) << "nodes 3 and 4 may be two of three";
+}
+
 TEST_F(RecoveryPlanTest, MajorityIsLost_TheNewestLogWins) {
   make_group(5);
   report(1, 2, 50);

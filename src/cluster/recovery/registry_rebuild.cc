@@ -8,35 +8,57 @@
 #include "cluster/common/roll_call.h"
 #include "cluster/recovery/command_queue.h"
 #include "cluster/recovery/group_recovery.h"
+#include "cluster/recovery/survey.h"
 
 namespace multiraft::cluster {
 namespace {
 
-/// For begin_rebuild(), once the registry has all that the replicas know.
-void fill_holes(NodeContext& context, const std::optional<registry::Requester>& requester,
-                const std::vector<NodeId>& answered, const std::vector<ReplicaReport>& reports,
-                Callback<void(Status)> done) {
-  const auto view = context.view();
-  CommandQueue commands;
-  if (has_feature(view->cluster_version(), Feature::kRecoveryRemovals) &&
-      answered == registered_nodes(*view) && !is_recovery_under_way(*view, answered)) {
-    RecoveryPlan plan = plan_recovery(*view, {}, answered, reports);
-    if (plan.gone.empty() && plan.groups.empty())
-      commands.assign(plan.gaps.begin(), plan.gaps.end());
+/// Returns no commands while a node is silent, or while groups need a recovery.
+Result<CommandQueue> commands_for_holes(const Survey& survey,
+                                        const registry::RegistryView& current) {
+  const registry::RegistryView& view = *survey.view;
+  if (!has_feature(view.cluster_version(), Feature::kRecoveryRemovals) ||
+      survey.answered != registered_nodes(view) || is_recovery_under_way(view, survey.answered)) {
+    return CommandQueue();
   }
-  propose_all(context, requester, std::move(commands), std::move(done));
+  const RecoveryPlan plan =
+      plan_recovery(view, {}, survey.answered, survey.reports, survey.remnants);
+  if (plan.gaps.empty() || !plan.gone.empty() || !plan.groups.empty()) return CommandQueue();
+  if (is_outdated(survey, current) || !survey.knows_remnants ||
+      plan.gaps_ready < plan.gaps.size()) {
+    return Status(StatusCode::kUnavailable,
+                  "the groups are registered, but some keys have no range yet, because a recovery "
+                  "is still working on their copies: repeat the request in a moment");
+  }
+  return CommandQueue(plan.gaps.begin(), plan.gaps.end());
+}
+
+/// For begin_rebuild(), once the registry has all that the replicas know.
+void fill_holes(NodeContext& context, Remnants& remnants,
+                const std::optional<registry::Requester>& requester, Callback<void(Status)> done) {
+  auto on_survey = [&context, requester, done = std::move(done)](Survey survey) mutable {
+    context.read_barrier([&context, requester, survey = std::move(survey),
+                          done = std::move(done)](const Status& fresh) mutable {
+      if (!fresh) return done(fresh);
+      Result<CommandQueue> commands = commands_for_holes(survey, *context.view());
+      if (!commands) return done(commands.status());
+      propose_all(context, requester, std::move(*commands), std::move(done));
+    });
+  };
+  const auto view = context.view();
+  take_survey(context, remnants, view, registered_nodes(*view), std::move(on_survey));
 }
 
 }  // namespace
 
-void begin_rebuild(NodeContext& context, bool dry_run,
+void begin_rebuild(NodeContext& context, Remnants& remnants, bool dry_run,
                    const std::optional<registry::Requester>& requester,
                    Callback<void(RebuildResult)> done) {
-  context.read_barrier([&context, dry_run, requester,
+  context.read_barrier([&context, &remnants, dry_run, requester,
                         reply = std::move(done)](const Status& fresh) mutable {
     if (!fresh) return reply({fresh, {}, {}});
     const std::vector<NodeId> nodes = registered_nodes(*context.view());
-    auto on_reports = [&context, dry_run, requester, nodes, reply = std::move(reply)](
+    auto on_reports = [&context, &remnants, dry_run, requester, nodes, reply = std::move(reply)](
                           const std::vector<NodeId>& answered,
                           const std::vector<ReplicaReport>& reports) mutable {
       RebuildResult result{{}, plan_rebuild(*context.view(), reports), {}};
@@ -51,10 +73,10 @@ void begin_rebuild(NodeContext& context, bool dry_run,
         reply(std::move(result));
       };
       propose_all(context, requester, std::move(commands),
-                  [&context, requester, answered, reports,
+                  [&context, &remnants, requester, is_complete = answered == nodes,
                    finish = std::move(finish)](const Status& learned) mutable {
-                    if (!learned) return finish(learned);
-                    fill_holes(context, requester, answered, reports, std::move(finish));
+                    if (!learned || !is_complete) return finish(learned);
+                    fill_holes(context, remnants, requester, std::move(finish));
                   });
     };
     collect_reports(context, nodes, std::move(on_reports));

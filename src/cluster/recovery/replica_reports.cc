@@ -60,6 +60,12 @@ void collect_pages(NodeContext& context, NodeId node, GroupId from, Collection& 
 
 }  // namespace
 
+ReplicaReport report_of(const host::ReplicaStatus& status) {
+  const raft::ConfState& conf = status.raft.conf_state;
+  return {status.group,  status.raft.id,   conf.voters,      conf.voters_outgoing,
+          conf.learners, status.last_term, status.last_index};
+}
+
 void report_replicas(NodeContext& context, GroupId from, Callback<void(ReplicaReports)> done) {
   context.list_replicas([&context, from, done = std::move(done)](const auto& all) mutable {
     ReplicaReports page;
@@ -67,9 +73,7 @@ void report_replicas(NodeContext& context, GroupId from, Callback<void(ReplicaRe
       if (status.group < from || status.group == registry::kRegistryGroup) continue;
       page.more = page.replicas.size() == kPageMax;
       if (page.more) break;
-      const raft::ConfState& conf = status.raft.conf_state;
-      page.replicas.push_back({status.group, status.raft.id, conf.voters, conf.voters_outgoing,
-                               conf.learners, status.last_term, status.last_index});
+      page.replicas.push_back(report_of(status));
     }
     add_borders(context, std::move(page), std::move(done));
   });

@@ -33,12 +33,22 @@ struct ReplicaReport {
   friend bool operator==(const ReplicaReport&, const ReplicaReport&) = default;
 };
 
+/// True if the replica has yet to adopt this version and end of its range. A rebuilt registry may
+/// have shortened the range without knowing a newer version.
+inline bool is_behind(const ReplicaReport& report, uint64_t version, const std::string& end) {
+  return report.version < version ||
+         (report.version == version && !end.empty() && report.has_key(end));
+}
+
 /// A page of them, group ids ascending.
 struct ReplicaReports {
   std::vector<ReplicaReport> replicas;
   bool more = false;
   friend bool operator==(const ReplicaReports&, const ReplicaReports&) = default;
 };
+
+/// It leaves the boundaries of a range unknown.
+ReplicaReport report_of(const host::ReplicaStatus& status);
 
 /// Reports this node's replicas, except that of group 0, from group `from` on.
 void report_replicas(NodeContext& context, GroupId from, Callback<void(ReplicaReports)> done);

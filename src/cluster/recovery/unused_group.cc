@@ -2,12 +2,12 @@
 
 #include <algorithm>
 #include <memory>
-#include <tuple>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "base/sorted_ids.h"
 #include "cluster/common/roll_call.h"
-#include "cluster/recovery/replica_reports.h"
+#include "cluster/recovery/recovery_plan.h"
 #include "kv/reader_of.h"
 
 namespace multiraft::cluster {
@@ -17,55 +17,59 @@ using registry::kDefaultGroup;
 
 constexpr int64_t kTakeoverElections = 10;
 
-/// This node's replica if its log has every committed entry; otherwise 0.
-ReplicaId complete_replica(NodeId self, std::vector<ReplicaReport> reports) {
-  std::erase_if(reports, [](const ReplicaReport& report) { return report.group != kDefaultGroup; });
-  const auto own = std::ranges::find_if(
-      reports, [self](const ReplicaReport& report) { return report.replica.node() == self; });
-  if (own == reports.end() || own->voters.empty() || !own->voters_outgoing.empty()) return {};
-  size_t voters = 0;
-  for (const ReplicaReport& report : reports) {
-    if (std::tie(own->last_term, own->last_index) < std::tie(report.last_term, report.last_index)) {
-      return {};
-    }
-    if (contains(own->voters, report.replica)) ++voters;
-  }
-  return 2 * voters >= own->voters.size() ? own->replica : ReplicaId();
+/// True if the log of `replica` has every committed entry.
+bool is_complete(ReplicaId replica, const registry::GroupRecord* group,
+                 const std::vector<ReplicaReport>& reports) {
+  if (!group) return false;
+  const auto find = [&](ReplicaId id) {
+    return std::ranges::find(reports, id, &ReplicaReport::replica);
+  };
+  const auto own = find(replica);
+  const auto newest = find(lossless_survivor(*group, reports));
+  return own != reports.end() && newest != reports.end() && own->last_term == newest->last_term &&
+         own->last_index == newest->last_index;
 }
 
 class UnusedGroupRecovery : public std::enable_shared_from_this<UnusedGroupRecovery> {
  public:
-  UnusedGroupRecovery(NodeContext& context, Callback<void(bool)> done)
-      : context_(context), done_(std::move(done)) {}
+  UnusedGroupRecovery(NodeContext& context, GroupSealer& sealer, Callback<void(bool)> done)
+      : context_(context), sealer_(sealer), done_(std::move(done)) {}
 
   /// The other nodes may reach voters that this one cannot. This node is not asked, because its
   /// read would take a whole request timeout, and the other responses would be stale by then.
   void check_majority(const std::vector<NodeId>& answered) {
+    const auto view = context_.view();
+    const registry::GroupRecord* group = view->group(kDefaultGroup);
+    const registry::MemberRecord* member = group ? group->member_on(context_.self) : nullptr;
+    if (!member) return done_(false);
+    own_ = member->replica;
     std::vector<NodeId> others = answered;
     std::erase(others, context_.self);
     ask_if_led(context_, others, kDefaultGroup, [self = shared_from_this(), answered](bool is_led) {
-      if (is_led) return self->done_(false);
+      if (is_led) return self->decline();
       self->compare_logs(answered);
     });
   }
 
  private:
   void compare_logs(const std::vector<NodeId>& answered) {
-    collect_reports(context_, answered, [self = shared_from_this()](const auto&, auto reports) {
-      self->check_log(complete_replica(self->context_.self, std::move(reports)));
-    });
+    collect_reports(context_, answered,
+                    [self = shared_from_this()](const auto&, const auto& reports) {
+                      const auto view = self->context_.view();
+                      if (!is_complete(self->own_, view->group(kDefaultGroup), reports))
+                        return self->decline();
+                      self->check_log();
+                    });
   }
 
   /// The log is read before the state, so that an entry that is applied in between is not missed.
-  void check_log(ReplicaId own) {
-    if (!own) return done_(false);
-    own_ = own;
+  void check_log() {
     using Entries = Result<std::vector<raft::Entry>>;
     const auto check = [self = shared_from_this()](const Entries& entries) {
       const auto is_blank = [](const raft::Entry& entry) {
         return entry.type == raft::EntryType::kNormal && entry.data.empty();
       };
-      if (!entries || !std::ranges::all_of(*entries, is_blank)) return self->done_(false);
+      if (!entries || !std::ranges::all_of(*entries, is_blank)) return self->decline();
       self->check_state();
     };
     context_.host.unapplied_entries(kDefaultGroup, context_.executor,
@@ -74,7 +78,7 @@ class UnusedGroupRecovery : public std::enable_shared_from_this<UnusedGroupRecov
 
   void check_state() {
     auto decide = context_.guard_posted<bool>([self = shared_from_this()](bool is_unused) {
-      if (!is_unused) return self->done_(false);
+      if (!is_unused) return self->decline();
       self->recover();
     });
     context_.host.inspect(kDefaultGroup,
@@ -83,21 +87,21 @@ class UnusedGroupRecovery : public std::enable_shared_from_this<UnusedGroupRecov
                           });
   }
 
+  /// The checks also fail if a concurrent removal has begun the recovery.
+  void decline() {
+    if (sealer_.has_sealed(own_)) return recover();
+    done_(false);
+  }
+
   void recover() {
-    context_.log(raft::LogLevel::kInfo,
-                 "group 1 has no data and no majority, so it continues from this node's replica");
     deadline_ = context_.now() + kTakeoverElections * context_.timing.election_ns;
-    context_.execute(
-        registry::RecoverGroups{{{kDefaultGroup, own_}}, /*keeps_takeovers=*/true},
-        [self = shared_from_this()](const Status& status) {
-          if (!status) {
-            self->context_.log(
-                raft::LogLevel::kWarn,
-                "the registry did not confirm the recovery of group 1: " + status.message());
-          }
-          // After a refusal, the takeover of a concurrent removal serves as well.
-          self->await_takeover();
-        });
+    sealer_.seal(own_, [&context = context_](const Result<ReplicaReports>& sealed) {
+      if (sealed) return;
+      context.log(raft::LogLevel::kWarn,
+                  "the recovery of group 1 has not begun here: " + sealed.status().message());
+    });
+    // After a failure, the takeover of a concurrent removal serves as well.
+    await_takeover();
   }
 
   void await_takeover() {
@@ -110,6 +114,7 @@ class UnusedGroupRecovery : public std::enable_shared_from_this<UnusedGroupRecov
   }
 
   NodeContext& context_;
+  GroupSealer& sealer_;
   Callback<void(bool)> done_;
   ReplicaId own_;
   env::MonotonicTime deadline_;
@@ -129,6 +134,7 @@ bool holds_no_data(const StateMachine& state) {
 
 bool has_lost_half_of_default_group(const registry::RegistryView& view,
                                     const std::vector<NodeId>& answered) {
+  if (!has_feature(view.cluster_version(), Feature::kSeals)) return false;
   const registry::GroupRecord* group = view.group(kDefaultGroup);
   // Without the sharded keyspace, the state machine may be one that this module cannot read.
   if (!group || !group->is_automatic || group->takeover || view.ranges().size() == 0) return false;
@@ -142,9 +148,9 @@ bool has_lost_half_of_default_group(const registry::RegistryView& view,
   return voters == 2 * live;
 }
 
-void recover_unused_default_group(NodeContext& context, const std::vector<NodeId>& answered,
-                                  Callback<void(bool)> done) {
-  std::make_shared<UnusedGroupRecovery>(context, std::move(done))->check_majority(answered);
+void recover_unused_default_group(NodeContext& context, GroupSealer& sealer,
+                                  const std::vector<NodeId>& answered, Callback<void(bool)> done) {
+  std::make_shared<UnusedGroupRecovery>(context, sealer, std::move(done))->check_majority(answered);
 }
 
 }  // namespace multiraft::cluster

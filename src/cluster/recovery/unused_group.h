@@ -1,16 +1,13 @@
 #pragma once
 // Every node joins group 1, even in a cluster that never uses it. If half of the nodes fail, that
 // group alone can keep them from being removed, so the removal recovers it first.
-//
-// Each acknowledged write is on a majority of the voters, and therefore on at least one of any half
-// of them. If the newest log of that half has no write, there was none. The other half may only be
-// cut off, so no node may know a leader, and each old replica retires when its node learns of the
-// recovery (docs/adr/0037-one-recovery.md).
+// This file decides whether to do so; group_sealer.h keeps a write that arrives in the meantime.
 
 #include <vector>
 
 #include "base/task.h"
 #include "cluster/common/node_context.h"
+#include "cluster/recovery/group_sealer.h"
 #include "multiraft/state_machine.h"
 
 namespace multiraft::cluster {
@@ -23,9 +20,9 @@ bool holds_no_data(const StateMachine& state);
 bool has_lost_half_of_default_group(const registry::RegistryView& view,
                                     const std::vector<NodeId>& answered);
 
-/// Recovers group 1 from this node's replica, if the replicas on `answered` prove that it holds no
-/// data. `done` receives true when the group has a leader again, on the controller's executor.
-void recover_unused_default_group(NodeContext& context, const std::vector<NodeId>& answered,
-                                  Callback<void(bool)> done);
+/// Recovers group 1 if the replicas on `answered` show that it has neither a leader nor data.
+/// `done` receives true when the group has a leader again, on the controller's executor.
+void recover_unused_default_group(NodeContext& context, GroupSealer& sealer,
+                                  const std::vector<NodeId>& answered, Callback<void(bool)> done);
 
 }  // namespace multiraft::cluster

@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "kv/command.h"
+#include "kv/reader_of.h"
 #include "sim_cluster.h"
 
 namespace multiraft::sim {
@@ -14,7 +15,7 @@ namespace {
 
 using registry::kDefaultGroup;
 
-/// The parameter is the node that leads group 1. Node 1 removes node 4.
+/// The parameter is the seed, and chooses the leader of group 1. Node 1 removes node 4.
 class UnusedGroup : public testing::TestWithParam<uint64_t> {
  protected:
   void SetUp() override {
@@ -27,7 +28,7 @@ class UnusedGroup : public testing::TestWithParam<uint64_t> {
       pass(2);
     }
     ASSERT_TRUE(cluster_.wait_members(kDefaultGroup, {1, 2, 3, 4}));
-    const ReplicaId leader = record_at(1).member_on(NodeId(GetParam()))->replica;
+    const ReplicaId leader = record_at(1).member_on(NodeId(2 + GetParam() % 3))->replica;
     cluster_.node(1).host().transfer_leadership(kDefaultGroup, leader);
     pass(1);
   }
@@ -62,6 +63,17 @@ class UnusedGroup : public testing::TestWithParam<uint64_t> {
                [outcome](const host::WriteResult& result) { *outcome = result.status.is_ok(); });
     EXPECT_TRUE(cluster_.wait([&] { return outcome->has_value(); }));
     return outcome->value_or(false);
+  }
+
+  bool has_key(uint64_t id) {
+    const auto found = std::make_shared<std::optional<bool>>();
+    const auto look = [found](const host::ReadPermit& permit) {
+      ASSERT_TRUE(permit.status.is_ok()) << permit.status.to_string();
+      *found = kv::reader_of(*permit.state_machine)->get("key")->has_value();
+    };
+    cluster_.node(id).host().read(kDefaultGroup, host::ReadMode::kLinearizable, look);
+    EXPECT_TRUE(cluster_.wait([&] { return found->has_value(); }));
+    return found->value_or(false);
   }
 
   void expect_one_takeover() {
@@ -122,6 +134,17 @@ TEST_P(UnusedGroup, UnderConcurrentRemovals_IsRecoveredOnce) {
   expect_one_takeover();
 }
 
+TEST_P(UnusedGroup, RemovalThatFindsItSealed_WaitsForTheTakeover) {
+  cluster_.stop(3);
+  cluster_.stop(4);
+  pass(3);
+  begin_removal(1);
+  cluster_.wait([] { return false; }, NodeSettings().election_ns / 2);
+  begin_removal(2);
+  ASSERT_TRUE(cluster_.wait([&] { return removal_.has_value(); }));
+  EXPECT_TRUE(removal_->is_ok()) << removal_->to_string();
+}
+
 TEST_P(UnusedGroup, UnderConcurrentRequestsOfOperators_IsRecoveredOnce) {
   cluster_.network().set_delay({env::kMillisecond, 20 * env::kMillisecond});
   cluster_.stop(3);
@@ -138,6 +161,59 @@ TEST_P(UnusedGroup, UnderConcurrentRequestsOfOperators_IsRecoveredOnce) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Leaders, UnusedGroup, testing::Values(2, 3, 4));
+
+/// The parameter also chooses the moment at which the removal is interrupted.
+class InterruptedRemoval : public UnusedGroup {
+ protected:
+  void run_until_interruption() {
+    const auto view = cluster_.node(1).controller().view();
+    const ReplicaId second = view->group(registry::kRegistryGroup)->member_on(NodeId(2))->replica;
+    cluster_.node(1).host().transfer_leadership(registry::kRegistryGroup, second);
+    pass(1);
+    delay_messages_of_node_1(120 * env::kMillisecond);
+    cut_from_other_half(1);
+    cut_from_other_half(2);
+    pass(3);
+    begin_removal();
+    cluster_.wait([] { return false; }, static_cast<int64_t>(GetParam()) * 100 * env::kMillisecond);
+  }
+
+  void expect_whole_group(bool is_written) {
+    delay_messages_of_node_1(env::kMillisecond);
+    cut_from_other_half(1, false);
+    pass(15);
+    EXPECT_TRUE(has_key(3) || !is_written);
+    for (uint64_t id = 1; id <= 3; ++id) EXPECT_TRUE(accepts_write(id)) << "node " << id;
+  }
+
+  void delay_messages_of_node_1(int64_t ns) {
+    cluster_.network().set_delay(SimNode::host_name(NodeId(1)), SimNode::host_name(NodeId(2)),
+                                 {ns, ns});
+  }
+};
+
+TEST_P(InterruptedRemoval, WhileTheOtherHalfReturns_LosesNoWrite) {
+  run_until_interruption();
+  delay_messages_of_node_1(4 * env::kSecond);
+  cut_from_other_half(2, false);
+  const bool is_written = accepts_write(2);
+  pass(5);
+  expect_whole_group(is_written);
+}
+
+TEST_P(InterruptedRemoval, ByARestartOfBothNodes_LosesNoWrite) {
+  run_until_interruption();
+  cluster_.stop(1);
+  cluster_.stop(2);
+  cut_from_other_half(2, false);
+  cluster_.start(2);
+  pass(3);
+  const bool is_written = accepts_write(3);
+  cluster_.start(1);
+  expect_whole_group(is_written);
+}
+
+INSTANTIATE_TEST_SUITE_P(Moments, InterruptedRemoval, testing::Range<uint64_t>(0, 20));
 
 }  // namespace
 }  // namespace multiraft::sim
