@@ -371,7 +371,10 @@ void Operators::look() {
       auto& seen = seen_[id];
       seen.clear();
       for (host::ReplicaStatus& status : all) {
-        if (!status.stopped.empty() && !machines_.damaged()) {
+        // The removal of a node may seal group 1. The end of the run shows whether it recovers.
+        const bool is_sealed = status.group == registry::kDefaultGroup &&
+                               status.stopped.starts_with("group 1 is being recovered");
+        if (!status.stopped.empty() && !is_sealed && !machines_.damaged()) {
           machines_.violate("STOPPED: node " + std::to_string(id) + ", group " +
                             to_string(status.group) + ": " + status.stopped);
         }
