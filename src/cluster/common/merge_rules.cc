@@ -19,6 +19,8 @@ using Phase = registry::MergeRecord::Phase;
 std::optional<Kind> duty_of_left(const RangeRecord& left, const RangeRecord& right,
                                  const kv::RangeDescriptor& truth) {
   const bool is_open = left.merge->phase == Phase::kDeciding;
+  // It has missed a split. Cutting it back raises its version, which cancels the merge.
+  if (truth.version == left.version && truth.end != left.end) return std::nullopt;
   if (truth.version == left.version) return is_open ? Kind::kDecide : Kind::kWait;
   if (truth.version == cancelled_version(left.version) && truth.end == left.end) {
     return is_open ? Kind::kReportCancelled : Kind::kWait;
@@ -32,6 +34,8 @@ std::optional<Kind> duty_of_right(const RangeRecord& record, const kv::RangeDesc
   if (truth.version < record.version || truth.version > thawed_version(record.version))
     return std::nullopt;
   if (record.merge->phase == Phase::kDeciding) {
+    // If it has missed a split, the left range must not get its old copies of others' keys.
+    if (truth.end != record.end) return Kind::kWait;
     return truth.version == record.version ? Kind::kFreeze : Kind::kWait;
   }
   // Also if it has never frozen: a kFreeze may still be on its way.
@@ -84,6 +88,10 @@ Status judge_readiness(const kv::MergeStep& step, const kv::RangeDescriptor& lef
   }
   if (!kv::is_undecided(step, left)) {
     return {StatusCode::kUnavailable, "its replica of the left range has not caught up"};
+  }
+  if (left.end.empty() || left.end != right.start) {
+    return {StatusCode::kConflict,
+            "its replicas are not adjacent, because a recovery has changed their boundaries"};
   }
   if (left_extents + right_extents > kv::kExtentsMax) {
     return {StatusCode::kConflict,

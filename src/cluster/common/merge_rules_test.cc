@@ -69,6 +69,14 @@ TEST_F(MergeRules, RecoveredRanges_ThatLackTheEndOfACancelledMerge_RepeatIt) {
   EXPECT_EQ(duty(kLeft, state(3, "", "m")), std::nullopt);
 }
 
+TEST_F(MergeRules, RangesWithOtherBoundariesThanInTheRegistry_DoNotMerge) {
+  apply_(registry::MergeRanges{kLeft});
+  EXPECT_EQ(duty(kLeft, state(2, "", "")), std::nullopt);
+  EXPECT_EQ(duty(right_, state(2, "m", "t")), Kind::kWait);
+  EXPECT_EQ(judge_readiness({kLeft, right_, 2, 2}, state(2, "", "t"), 1, frozen(3), 1).code(),
+            StatusCode::kConflict);
+}
+
 TEST_F(MergeRules, Node_WithTooManyExtents_IsNeverReady) {
   const kv::MergeStep step{kLeft, right_, 2, 2};
   EXPECT_TRUE(judge_readiness(step, state(2, "", "m"), kv::kExtentsMax - 1, frozen(3), 1));

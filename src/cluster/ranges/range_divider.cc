@@ -117,8 +117,9 @@ void RangeDivider::on_registry(const registry::RegistryView& before,
     const registry::GroupRecord* group = after.group(id);
     const registry::GroupRecord* former = before.group(id);
     if (!group || group->range->offspring || group->range->is_locked() ||
-        (former &&
-         (former->range->version > group->range->version || former->range->is_locked()))) {
+        (former && (former->range->version > group->range->version || former->range->is_locked() ||
+                    (former->range->version == group->range->version &&
+                     former->range->end != group->range->end)))) {
       on_leading(id);
     }
   });
@@ -145,7 +146,7 @@ void RangeDivider::glance(GroupId range) {
     const registry::GroupRecord* record = view->group(range);
     const bool agrees = record && record->range && !record->range->offspring &&
                         record->range->version == local->descriptor.version &&
-                        !local->descriptor.frozen;
+                        record->range->end == local->descriptor.end && !local->descriptor.frozen;
     if (!agrees) on_leading(range);
   });
 }
