@@ -161,11 +161,15 @@ void ChangeRequests::judge_removal(const RequestPtr& request, registry::RemoveNo
   };
   const std::string why = why_not({});
   if (why.empty()) return remove_unless_behind(request, {});
+  // Group 1 may be recovered, so another obstacle is the more useful one to report.
+  if (const std::string other = why_not(registry::kDefaultGroup); !other.empty()) {
+    return refuse(request, Status(StatusCode::kConflict, other), "would_lose_quorum");
+  }
   auto decide = [this, request, why](bool is_recovered) {
     if (is_recovered) return remove_unless_behind(request, registry::kDefaultGroup);
     refuse(request, Status(StatusCode::kConflict, why), "would_lose_quorum");
   };
-  if (contains(removal.successors, removal.node) || !why_not(registry::kDefaultGroup).empty() ||
+  if (contains(removal.successors, removal.node) ||
       !has_lost_half_of_default_group(*view, removal.successors)) {
     return decide(false);
   }
