@@ -79,6 +79,7 @@ enum class Feature : uint32_t {
   kInlineResponses = 5,   ///< RocksDB keeps small responses only in its index of idempotency keys.
   kSingleTakeovers = 5,   ///< A recovery does not replace the takeover of a concurrent one.
   kSeals = 5,             ///< The removal of a node recovers an empty group 1.
+  kRecoveryCleanup = 5,   ///< A recovery drops all merged ranges, and lets leaving nodes finish.
 };
 
 constexpr uint32_t version_of(Feature feature) { return static_cast<uint32_t>(feature); }

@@ -41,7 +41,7 @@ Controller::ClusterAgent::ClusterAgent(Controller& owner, host::NodeHost& host)
       files_(context_, owner.identity_, owner.serial_floor_),
       addresses_(context_, files_),
       copy_saver_(context_, owner.set_aside_, options_.has_keyspace),
-      remnants_(context_, owner.set_aside_),
+      remnants_(context_, owner.set_aside_, copy_saver_),
       replicas_(context_, files_, copy_saver_,
                 [this] {
                   return_check_.on_replicas();

@@ -2,6 +2,7 @@
 // cluster of its own.
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/limits.h"
@@ -41,12 +42,16 @@ bool is_gap_without(const RangeMap& ranges, const FillGap& gap) {
 
 /// The ranges with lower versions that begin within `wide`. A range keeps its first key for as long
 /// as it exists, so these were merged into others.
-std::vector<GroupId> swallowed_by(const RangeRecord& wide, const RangeMap& ranges) {
+std::vector<GroupId> swallowed_by(const RangeRecord& wide, const RegistryView& view) {
+  const RangeMap& ranges = view.ranges();
+  const bool includes_start = has_feature(view.cluster_version(), Feature::kRecoveryCleanup);
   std::vector<GroupId> swallowed;
   for (const RangeEntry* next = ranges.find_from(wide.start);
        next && (wide.end.empty() || next->start < wide.end);
        next = next->end.empty() ? nullptr : ranges.find_from(next->end)) {
-    if (next->start > wide.start && next->version < wide.version) swallowed.push_back(next->group);
+    const bool is_within =
+        next->start > wide.start || (includes_start && next->start == wide.start);
+    if (is_within && next->version < wide.version) swallowed.push_back(next->group);
   }
   return swallowed;
 }
@@ -131,7 +136,12 @@ RegistryOutcome Registry::run(const RecoverGroups& c) {
   std::vector<GroupId> recovered;
   for (const RemainingReplica& survivor : survivors) recovered.push_back(survivor.group);
   edit().mark_superseded(recovered);
-  for (const RemainingReplica& survivor : survivors) recover(survivor.group, survivor.replica);
+  std::vector<MemberRecord> dropped;
+  for (const RemainingReplica& survivor : survivors) {
+    std::ranges::copy(view_->group(survivor.group)->members, std::back_inserter(dropped));
+    recover(survivor.group, survivor.replica);
+  }
+  if (has_feature(view_->cluster_version(), Feature::kRecoveryCleanup)) finish_departures(dropped);
   return survivors.empty() ? nothing_to_do() : done();
 }
 
@@ -201,10 +211,13 @@ RegistryOutcome Registry::run(const LearnGroups& c) {
   }
   // All of the former borders go before the first new one comes: they may have changed places.
   for (const GroupRecord& record : records) next->erase_group(record.id);
+  std::vector<MemberRecord> dropped;
   for (const GroupRecord& record : records) {
     if (!record.range) continue;
-    for (const GroupId merged : swallowed_by(*record.range, next->ranges()))
+    for (const GroupId merged : swallowed_by(*record.range, *next)) {
+      std::ranges::copy(next->group(merged)->members, std::back_inserter(dropped));
       next->erase_group(merged);
+    }
   }
   size_t ranges = next->ranges().size();
   for (GroupRecord& record : records) {
@@ -222,6 +235,7 @@ RegistryOutcome Registry::run(const LearnGroups& c) {
     replace_lost_members(range);
     edit().put_group(std::move(range));
   }
+  if (has_feature(view_->cluster_version(), Feature::kRecoveryCleanup)) finish_departures(dropped);
   return c.groups.empty() ? nothing_to_do() : done();
 }
 

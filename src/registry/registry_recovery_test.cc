@@ -65,6 +65,17 @@ TEST_F(RegistryRecoveryTest, Recovered_HasNewReplicas_AndOldOnesStayUntilItLeads
   EXPECT_TRUE(apply_.view().is_removed(GroupId(2), survivor));
 }
 
+TEST_F(RegistryRecoveryTest, NodeWhoseLastMemberIsDropped_ContinuesToLeave) {
+  ASSERT_TRUE(apply_(RemoveNode{NodeId(3), {}, 0}).is_ok());
+  RecoverGroups all;
+  for (const GroupId group : apply_.view().groups_of(NodeId(3))) {
+    all.survivors.push_back({group, apply_.replica(group.value, 1)});
+  }
+  ASSERT_TRUE(apply_.group(0).member_on(NodeId(3)));
+  ASSERT_TRUE(apply_(all).is_ok());
+  EXPECT_FALSE(apply_.group(0).member_on(NodeId(3)));
+}
+
 TEST_F(RegistryRecoveryTest, SurvivorDiesBeforeItLeads_AnotherOneTakesOver) {
   const ReplicaId second = apply_.replica(2, 2);
   ASSERT_EQ(recover(2, apply_.replica(2, 1)).code, RegistryCode::kOk);

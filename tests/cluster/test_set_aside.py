@@ -5,6 +5,7 @@ import json
 import re
 import shutil
 
+import pytest
 from contents import get_json, read_items, read_ranges
 from harness import PORTS, eventually
 from stores import Store, start_with_stores
@@ -224,8 +225,7 @@ def test_LostRangeBehindALiveOne_IsFilledFromTheSurvivorThatMissedTheSplits(new_
     assert put(one, "/v1/kv/z", b"new") > last_etag
 
 
-def lose_the_registry_too(new_cluster):
-    cluster, _ = miss_two_splits(new_cluster)
+def lose_the_registry_too(cluster):
     five = cluster[5]
     cluster.kill_all()
     for node, flags in ((five, ["-force_new_registry"]), (cluster[1], []), (cluster[2], [])):
@@ -240,7 +240,7 @@ def assert_newest_remaining_values(node):
 
 
 def test_RegistryHasMissedTheSplitsToo_TheLostRangeIsStillFilled(new_cluster):
-    five = lose_the_registry_too(new_cluster)
+    five = lose_the_registry_too(miss_two_splits(new_cluster)[0])
     done = recover(five, "--lost", "3,4")
     assert_newest_remaining_values(five)
     assert done["emptied"] == []
@@ -248,8 +248,41 @@ def test_RegistryHasMissedTheSplitsToo_TheLostRangeIsStillFilled(new_cluster):
     assert_newest_remaining_values(five)
 
 
+@pytest.mark.parametrize("boundaries", ["m", "mt", "gt"])
+def test_RegistryHasMissedAMergeAndSplits_TheNewerRangeWins(new_cluster, boundaries, tmp_path):
+    cluster = new_cluster(flags=FLAGS).start(5)
+    one, five = cluster[1], cluster[5]
+
+    def split(keys):
+        assert one.ask("POST", "/v1/ranges/split", {"keys": list(keys)}).status == 200
+        eventually(lambda: len(read_ranges(one)) == 1 + len(keys), "the registry knows the splits")
+
+    assert one.ask("PUT", "/v1/placement", {"paused": True}).status == 200
+    place(one, read_ranges(one)[0].id, [3, 4, 5])
+    split("m")
+    eventually(lambda: len(read_ranges(five)) == 2, "node 5 knows the split")
+    for key in "anz":
+        put(one, f"/v1/kv/{key}", b"old")
+        wait_for_local_value(five, f"/v1/kv/{key}", b"old")
+    five.stop()
+    for shard in read_ranges(one):
+        place(one, shard.id, [3, 4])
+    ctl(one, "range", "merge", str(read_ranges(one)[0].id))
+    split(boundaries)
+    place(one, read_ranges(one)[1].id, [1, 2])
+    put(one, "/v1/kv/n", b"new")
+
+    recover(lose_the_registry_too(cluster), "--lost", "3,4")
+    assert_newest_remaining_values(five)
+    ctl(five, "backup", "save", str(tmp_path / "backup"))
+    for shard in read_ranges(five):
+        place(five, shard.id, [1, 2, 5])
+    ctl(five, "range", "merge", str(read_ranges(five)[-2].id))
+    assert_newest_remaining_values(five)
+
+
 def test_RebuildOfTheRegistry_FillsAHoleFromItsRemnant(new_cluster):
-    five = lose_the_registry_too(new_cluster)
+    five = lose_the_registry_too(miss_two_splits(new_cluster)[0])
     recover(five, "--lost", "3,4", "--keep-nodes")
     eventually(lambda: get_json(five, "/v1/nodes/5/set-aside")["copies"], "a remnant")
     assert five.ask("PUT", "/v1/placement", {"paused": False}).status == 200

@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "base/range_groups.h"
 
 namespace multiraft::cluster {
@@ -46,15 +47,17 @@ bool is_of_discarded_split(const registry::RegistryView& view,
   const registry::RangeEntry* listed = view.ranges().find(range.start);
   const auto found = listed ? evidence.find(listed->group) : evidence.end();
   const ReplicaReport* owner = found == evidence.end() ? nullptr : found->second.newest_borders;
-  return owner && owner->has_key(range.start) &&
-         std::ranges::all_of(owner->voters, [&](ReplicaId voter) {
-           return voter.serial() > range.replica.serial();
-         });
+  const auto is_newer = [&](ReplicaId id) { return id.serial() > range.replica.serial(); };
+  if (owner) return owner->has_key(range.start) && std::ranges::all_of(owner->voters, is_newer);
+  return listed && std::ranges::all_of(view.group(listed->group)->members, is_newer,
+                                       &registry::MemberRecord::replica);
 }
 
 /// Gives every key to the claim with the highest version. A claim keeps one piece: the first that
-/// is left of it.
-std::vector<Claim> settle(std::vector<Claim> claims, std::vector<KeySpan>& overlaps) {
+/// is left of it. A range never loses its first key, so one whose start has a newer owner was
+/// merged away. `drops_same_start`: the registry can drop it even if that owner has the same start.
+std::vector<Claim> settle(std::vector<Claim> claims, bool drops_same_start,
+                          std::vector<KeySpan>& overlaps) {
   std::sort(claims.begin(), claims.end(), [](const Claim& a, const Claim& b) {
     return std::tie(b.version, a.group) < std::tie(a.version, b.group);
   });
@@ -72,7 +75,9 @@ std::vector<Claim> settle(std::vector<Claim> claims, std::vector<KeySpan>& overl
         claim.keys.end = taken.start;
         break;  // What follows lies behind it.
       }
-      is_left = !taken.end.empty() && ends_before(taken.end, claim.keys.end);
+      const bool is_merged =
+          claim.version < newer.version && (drops_same_start || taken.start < claim.keys.start);
+      is_left = !is_merged && !taken.end.empty() && ends_before(taken.end, claim.keys.end);
       if (!is_left) break;
       claim.keys.start = taken.end;
     }
@@ -122,7 +127,9 @@ RebuildPlan plan_rebuild(const registry::RegistryView& view,
     if (report.version > 0) claims.push_back({{report.start, report.end}, report.version, group});
   }
   RebuildPlan plan;
-  const std::vector<Claim> settled = settle(std::move(claims), plan.overlaps);
+  const std::vector<Claim> settled =
+      settle(std::move(claims), has_feature(view.cluster_version(), Feature::kRecoveryCleanup),
+             plan.overlaps);
   plan.holes = holes_between(settled);
   std::map<GroupId, registry::KnownGroup> changes;
   const auto change = [&](GroupId group) -> registry::KnownGroup& {

@@ -78,6 +78,11 @@ TEST_F(RebuildPlanTest, ExplicitGroupThatTheRegistryMissed_IsLearnt) {
       << "the registry knows that this replica was removed";
 }
 
+TEST_F(RebuildPlanTest, SplitThatARecoveryHasDiscarded_IsNotLearntWhileTheOwnerIsSilent) {
+  ASSERT_TRUE(apply_(registry::RecoverGroups{{{kRange, apply_.replica(kRange.value, 1)}}}).is_ok());
+  EXPECT_EQ(plan_rebuild(apply_.view(), {report(kOther, lost_serial_, 2, "m", "")}), RebuildPlan());
+}
+
 TEST_F(RebuildPlanTest, TwoRangesClaimAKey_TheHigherVersionWins) {
   const RebuildPlan plan = plan_rebuild(apply_.view(), {report(kOther, lost_serial_, 3, "m", "t")});
   EXPECT_THAT(plan.overlaps, ElementsAre(KeySpan{"m", "t"}));

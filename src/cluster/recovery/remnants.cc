@@ -1,5 +1,6 @@
 #include "cluster/recovery/remnants.h"
 
+#include <algorithm>
 #include <deque>
 #include <optional>
 #include <utility>
@@ -22,6 +23,15 @@ ReplicaReport report_of_copy(const SetAsideCopy& copy) {
   const CopyLabel& label = copy.label;
   return {copy.group, copy.replica,  {},          {},       {}, copy.term,
           copy.index, label.version, label.start, label.end};
+}
+
+/// True if a newer range has the first key of the replica, and no range has one of its other keys.
+bool is_merged_and_needed(const registry::RangeMap& ranges, const ReplicaReport& replica) {
+  const registry::RangeEntry* owner = ranges.find(replica.start);
+  if (!owner || owner->group == replica.group || owner->version <= replica.version) return false;
+  while (owner && !owner->end.empty() && replica.has_key(owner->end))
+    owner = ranges.find(owner->end);
+  return owner == nullptr;
 }
 
 }  // namespace
@@ -75,6 +85,40 @@ struct Remnants::Refill {
 };
 
 void Remnants::report(Reported done) {
+  if (context_.view()->restorations() == 0) return list(std::move(done));
+  // The caller may just have taught a restored registry of a merge.
+  context_.read_barrier([this, done = std::move(done)](const Status& fresh) mutable {
+    if (!fresh) return done(fresh);
+    collect_reports(context_, {context_.self},
+                    [this, done = std::move(done)](const auto&, auto replicas) mutable {
+                      save_merged_ranges(std::move(replicas), std::move(done));
+                    });
+  });
+}
+
+void Remnants::save_merged_ranges(std::vector<ReplicaReport> replicas, Reported done) {
+  if (is_saving_) return done(Status(StatusCode::kUnavailable, "a remnant is being saved"));
+  const auto view = context_.view();
+  std::erase_if(replicas, [&](const ReplicaReport& each) {
+    SetAsideCopy copy{each.group, each.replica, {}, {}, {/*is_remnant=*/true}};
+    copy.label.version = each.version;
+    return !is_merged_and_needed(view->ranges(), each) ||
+           std::ranges::count(store_.remnant_ids(), copy.id()) > 0;
+  });
+  if (replicas.empty()) return list(std::move(done));
+  const ReplicaReport next = std::move(replicas.back());
+  replicas.pop_back();
+  is_saving_ = true;
+  auto saved = [this, rest = std::move(replicas),
+                done = std::move(done)](const Status& status) mutable {
+    is_saving_ = false;
+    if (!status) return done(status);
+    save_merged_ranges(std::move(rest), std::move(done));
+  };
+  saver_.save_remnant(next.group, next.replica, std::move(saved));
+}
+
+void Remnants::list(Reported done) {
   if (!refilling_.empty()) return done(Status(StatusCode::kUnavailable, "a range is being filled"));
   if (store_.count() == 0) return done(ReplicaReports());
   context_.host.pool().post(
