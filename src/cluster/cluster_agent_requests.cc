@@ -122,6 +122,8 @@ void Controller::ClusterAgent::answer(NodeId from, const AdminRequest& request, 
                     });
   } else if (std::get_if<RemnantsQuery>(&request)) {
     remnants_.report(with_reports(std::move(respond)));
+  } else if (std::get_if<RemnantsOrder>(&request)) {
+    remnants_.save_and_report(with_reports(std::move(respond)));
   } else if (const auto* seal = std::get_if<SealOrder>(&request)) {
     sealer_.seal(seal->replica, with_reports(std::move(respond)));
   } else if (const auto* required = std::get_if<RegistryNotice>(&request)) {

@@ -281,6 +281,41 @@ def test_RegistryHasMissedAMergeAndSplits_TheNewerRangeWins(new_cluster, boundar
     assert_newest_remaining_values(five)
 
 
+def leave_node_five_behind(new_cluster, voters):
+    cluster = new_cluster(flags=FLAGS).start(5)
+    one, five = cluster[1], cluster[5]
+    assert one.ask("PUT", "/v1/placement", {"paused": True}).status == 200
+    place(one, read_ranges(one)[0].id, voters)
+    eventually(lambda: list(read_ranges(five)[0].voters) == voters, "node 5 knows the voters")
+    put(one, "/v1/kv/z", b"old")
+    wait_for_local_value(cluster[voters[-1]], "/v1/kv/z", b"old")
+    five.stop()
+    return cluster, one, read_ranges(one)[0].id
+
+
+@pytest.mark.parametrize("voters", [[1, 2, 3], [1, 2, 5]])
+def test_RegistryHasMissedAMoveToTheLostNodes_TheKeysAreServedAgain(new_cluster, voters):
+    cluster, one, range_id = leave_node_five_behind(new_cluster, voters)
+    place(one, range_id, [3, 4])
+    for node in (one, cluster[2]):
+        node.wait_logged("its data here is being deleted")
+        node.stop()
+    five = lose_the_registry_too(cluster)
+    recover(five, "--lost", "3,4")
+    put(five, "/v1/kv/a", b"new")
+    assert 5 not in voters or value(five, "/v1/kv/z") == b"old"
+
+
+def test_LastCopyOfALostRange_IsInAReplicaThatItsGroupHasRemoved(new_cluster):
+    cluster, one, range_id = leave_node_five_behind(new_cluster, [3, 4, 5])
+    assert one.ask("POST", "/v1/ranges/split", {"keys": ["m"]}).status == 200
+    place(one, range_id, [1, 2])
+    five = lose_the_registry_too(cluster)
+    eventually(lambda: get_json(five, "/v1/nodes/5/set-aside")["copies"], "a remnant")
+    recover(five, "--lost", "3,4")
+    assert value(five, "/v1/kv/z") == b"old"
+
+
 def test_RebuildOfTheRegistry_FillsAHoleFromItsRemnant(new_cluster):
     five = lose_the_registry_too(miss_two_splits(new_cluster)[0])
     recover(five, "--lost", "3,4", "--keep-nodes")

@@ -34,6 +34,7 @@ struct AdminFields {
   void operator()(RegistryNotice& m) { io(m.mark.restorations, m.mark.version); }
   void operator()(EnforcementCheck&) {}
   void operator()(SealOrder& m) { io(m.replica); }
+  void operator()(RemnantsOrder&) {}
 };
 
 template <size_t I = 0>

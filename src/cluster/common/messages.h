@@ -153,11 +153,16 @@ struct SealOrder {
   ReplicaId replica;
   friend bool operator==(const SealOrder&, const SealOrder&) = default;
 };
+/// -> ReplicaReports. See Remnants::save_and_report(). Needs Feature::kRecoveryCleanup.
+struct RemnantsOrder {
+  friend bool operator==(const RemnantsOrder&, const RemnantsOrder&) = default;
+};
 using AdminRequest =
     std::variant<MembershipCheck, RemovedNotice, LeaderQuery, IdentityProbe, MembersQuery,
                  LeaderHint, RegistryQuery, ReplicasQuery, RangeStatsQuery, LoadQuery,
                  TransferOrder, BorderOrder, PlacementQuery, FlushHint, MergeReadyQuery, ForceOrder,
-                 RestoreOrder, RemnantsQuery, RegistryNotice, EnforcementCheck, SealOrder>;
+                 RestoreOrder, RemnantsQuery, RegistryNotice, EnforcementCheck, SealOrder,
+                 RemnantsOrder>;
 
 enum class MembershipStatus : uint8_t {
   kUnknown = 0,

@@ -39,6 +39,7 @@ std::vector<AdminRequest> admin_requests() {
           ForceOrder{},
           RestoreOrder{{NodeId(2), NodeId(3)}},
           RemnantsQuery{},
+          RemnantsOrder{},
           SealOrder{ReplicaId::make(NodeId(2), 7)},
           ReplicasQuery{GroupId(5)}};
 }

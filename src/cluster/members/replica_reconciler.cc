@@ -55,6 +55,8 @@ void if_split_is_discarded(NodeContext& context, GroupId range, Task act) {
 /// Limit for creations and destructions at the same time. A node that returns with an empty disk
 /// has thousands to create, and its worker has other work, too.
 constexpr size_t kReplicasParallelMax = 64;
+/// How long a leader may take to correct the boundaries of its range in the registry.
+constexpr int64_t kCorrectionElections = 4;
 
 }  // namespace
 
@@ -250,6 +252,11 @@ bool ReplicaReconciler::is_removed(GroupId group, const Local& local) const {
   const registry::NodeRecord* self = view.node(context_.self);
   if (!self || self->uuid != context_.uuid) return false;
   if (local.busy) return false;  // A takeover is about to change which replica is here.
+  // If a restored registry still lists the replica, only the lost registry can have removed it,
+  // and the members that have replaced it may be lost too.
+  const registry::GroupRecord* record = view.group(group);
+  if (record && record->member(local.hosted) && view.precedes_restoration(local.hosted))
+    return false;
   // The claim of another node only counts if the registry here has at least assigned this serial
   // number. Then it also lists all older replicas that have to be created here.
   const bool is_reported =
@@ -292,7 +299,24 @@ void ReplicaReconciler::inspect(GroupId range) {
     if (state && state->descriptor.frozen) return inspect_frozen(range, *state->descriptor.frozen);
     if (state && may_be_discarded_split(view, range, hosted(range)))
       local_.at(range).unknown = true;
+    if (state && view.group(range) && view.precedes_restoration(hosted(range)) &&
+        !view.is_superseded(range, hosted(range))) {
+      return inspect_restored(range, state->descriptor);
+    }
     inspected(range, true);
+  });
+}
+
+/// If the replica has missed a split, it may have the last copy of the other half. The restored
+/// registry shows that split only once the range's leader has corrected it.
+void ReplicaReconciler::inspect_restored(GroupId range, const kv::RangeDescriptor& state) {
+  context_.after(kCorrectionElections * context_.timing.election_ns, [this, range, state] {
+    const registry::GroupRecord* record = context_.followed->group(range);
+    if (!record) return inspected(range, false);
+    const std::string& end = record->range->end;
+    if (end.empty() || !state.owns(end)) return inspected(range, true);
+    saver_.save_remnant(range, hosted(range),
+                        [this, range](const Status& saved) { inspected(range, saved.is_ok()); });
   });
 }
 

@@ -92,6 +92,7 @@ class ReplicaReconciler {
   /// A removed replica of a range stays while this node needs its rows.
   void inspect(GroupId range);
   void inspect_frozen(GroupId range, const kv::Freeze& frozen);
+  void inspect_restored(GroupId range, const kv::RangeDescriptor& state);
   void inspected(GroupId range, bool may_go);
   void destroy_doomed();
   void destroy(GroupId group);

@@ -194,7 +194,7 @@ void RecoveryRun::begin_round() {
   });
   if (nodes.empty()) return refuse({StatusCode::kUnavailable, "the registry is changing"}, {});
   take_survey(
-      context_, remnants_, view, std::move(nodes),
+      context_, remnants_, view, std::move(nodes), request_.dry_run,
       [self = shared_from_this()](Survey survey) { self->confirm_survey(std::move(survey)); });
 }
 
@@ -220,6 +220,9 @@ void RecoveryRun::on_survey() {
                          [self = shared_from_this()](const Status&) { self->begin_round(); });
     }
   }
+  // A dry run cannot register those groups, which may need a recovery.
+  if (request_.dry_run && view->restorations() > 0)
+    is_needed_ |= !plan_rebuild(*view, survey_.reports).groups.empty();
   has_learned_ = has_progressed_ = false;
   plan_ = plan_recovery(*view, request_.lost, live_, survey_.reports, survey_.remnants);
   // The log of a survivor may still contain the merge, so takeovers come first.

@@ -33,8 +33,8 @@ const ReplicaReport* newest_with_key(const Reports& copies, const std::string& k
 class RecoveryPlanner {
  public:
   RecoveryPlanner(const registry::RegistryView& view, const std::vector<NodeId>& lost,
-                  const std::vector<NodeId>& answered)
-      : view_(view), lost_(lost), answered_(answered) {}
+                  const std::vector<NodeId>& answered, const std::vector<ReplicaReport>& reports)
+      : view_(view), lost_(lost), answered_(answered), reports_(reports) {}
 
   void consider(const registry::GroupRecord& group,
                 const std::vector<const ReplicaReport*>& replicas);
@@ -51,7 +51,7 @@ class RecoveryPlanner {
     const auto left = std::ranges::count_if(voters, remains);
     return voters.empty() || static_cast<size_t>(left) > voters.size() / 2;
   }
-  bool is_gone(const registry::GroupRecord& group) const;
+  bool is_gone(const registry::GroupRecord& group, const Reports& replicas) const;
   bool is_destroyed(GroupId group, ReplicaId replica, const Reports& replicas) const;
   bool can_elect(const ReplicaReport& report, const Reports& replicas) const;
   const ReplicaReport* choose_source(registry::FillGap& gap);
@@ -60,6 +60,7 @@ class RecoveryPlanner {
   const registry::RegistryView& view_;
   const std::vector<NodeId>& lost_;
   const std::vector<NodeId>& answered_;
+  const std::vector<ReplicaReport>& reports_;
   RecoveryPlan plan_;
   /// Reports of ranges that were or will be recovered. Other ranges cannot have missed a split.
   std::map<GroupId, const ReplicaReport*> borders_;
@@ -118,7 +119,7 @@ void RecoveryPlanner::consider(const registry::GroupRecord& group,
     borders_[group.id] = newest;
     plan_.groups.push_back(
         {group.id, newest->replica, newest->last_term, newest->last_index, std::move(lost)});
-  } else if (is_gone(group)) {
+  } else if (is_gone(group, replicas)) {
     plan_.gone.push_back(group.id);
   }
 }
@@ -141,14 +142,30 @@ bool RecoveryPlanner::can_elect(const ReplicaReport& report, const Reports& repl
 }
 
 /// For a group of which no node reports a state. Members that wait for theirs do not save it.
-bool RecoveryPlanner::is_gone(const registry::GroupRecord& group) const {
+bool RecoveryPlanner::is_gone(const registry::GroupRecord& group, const Reports& replicas) const {
+  // A restored registry may list members that have moved on. Any silent node could have their
+  // successors, and a member of a new range may still be waiting for its parent's split.
+  const bool has_heard_all = std::ranges::all_of(view_.nodes(), [this](const auto& node) {
+    return is_lost(node.id) || contains(answered_, node.id);
+  });
+  const auto has_parent = [&](ReplicaId id) {
+    return group.range && std::ranges::any_of(reports_, [&](const ReplicaReport& other) {
+             return other.replica.node() == id.node() && other.has_key(group.range->start);
+           });
+  };
+  const auto remains = [&](ReplicaId id) {
+    return !is_lost(id) &&
+           !(has_heard_all && is_destroyed(group.id, id, replicas) && !has_parent(id));
+  };
   std::vector<ReplicaId> voters;
   for (const registry::MemberRecord& member : group.members) {
     // A founder needs nobody to get its state; its node is about to create it.
-    if (group.is_founder(member.replica) && !is_lost(member.replica)) return false;
+    if (group.is_founder(member.replica) &&
+        (member.confirmed ? remains(member.replica) : !is_lost(member.replica)))
+      return false;
     if (member.voter && member.confirmed) voters.push_back(member.replica);
   }
-  return group.takeover || !has_majority(voters, [this](ReplicaId id) { return !is_lost(id); });
+  return group.takeover || !has_majority(voters, remains);
 }
 
 void RecoveryPlanner::plan_gaps(const std::vector<ReplicaReport>& remnants) {
@@ -209,7 +226,7 @@ RecoveryPlan plan_recovery(const registry::RegistryView& view, const std::vector
                            const std::vector<ReplicaReport>& remnants) {
   std::map<GroupId, std::vector<const ReplicaReport*>> by_group;
   for (const ReplicaReport& report : reports) by_group[report.group].push_back(&report);
-  RecoveryPlanner planner(view, lost, answered);
+  RecoveryPlanner planner(view, lost, answered, reports);
   for (const registry::GroupRecord* group : view.groups()) {
     if (group->id != registry::kRegistryGroup && !group->is_reserved()) {
       planner.consider(*group, by_group[group->id]);

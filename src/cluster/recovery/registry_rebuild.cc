@@ -46,7 +46,8 @@ void fill_holes(NodeContext& context, Remnants& remnants,
     });
   };
   const auto view = context.view();
-  take_survey(context, remnants, view, registered_nodes(*view), std::move(on_survey));
+  take_survey(context, remnants, view, registered_nodes(*view), /*is_dry_run=*/false,
+              std::move(on_survey));
 }
 
 }  // namespace

@@ -26,9 +26,9 @@ ReplicaReport report_of_copy(const SetAsideCopy& copy) {
 }
 
 /// True if a newer range has the first key of the replica, and no range has one of its other keys.
-bool is_merged_and_needed(const registry::RangeMap& ranges, const ReplicaReport& replica) {
+bool is_outdated_but_needed(const registry::RangeMap& ranges, const ReplicaReport& replica) {
   const registry::RangeEntry* owner = ranges.find(replica.start);
-  if (!owner || owner->group == replica.group || owner->version <= replica.version) return false;
+  if (!owner || owner->version <= replica.version) return false;
   while (owner && !owner->end.empty() && replica.has_key(owner->end))
     owner = ranges.find(owner->end);
   return owner == nullptr;
@@ -84,28 +84,27 @@ struct Remnants::Refill {
   }
 };
 
-void Remnants::report(Reported done) {
-  if (context_.view()->restorations() == 0) return list(std::move(done));
-  // The caller may just have taught a restored registry of a merge.
+void Remnants::save_and_report(Reported done) {
+  // The caller may just have corrected the boundaries in the registry.
   context_.read_barrier([this, done = std::move(done)](const Status& fresh) mutable {
     if (!fresh) return done(fresh);
     collect_reports(context_, {context_.self},
                     [this, done = std::move(done)](const auto&, auto replicas) mutable {
-                      save_merged_ranges(std::move(replicas), std::move(done));
+                      save_needed(std::move(replicas), std::move(done));
                     });
   });
 }
 
-void Remnants::save_merged_ranges(std::vector<ReplicaReport> replicas, Reported done) {
+void Remnants::save_needed(std::vector<ReplicaReport> replicas, Reported done) {
   if (is_saving_) return done(Status(StatusCode::kUnavailable, "a remnant is being saved"));
   const auto view = context_.view();
   std::erase_if(replicas, [&](const ReplicaReport& each) {
     SetAsideCopy copy{each.group, each.replica, {}, {}, {/*is_remnant=*/true}};
     copy.label.version = each.version;
-    return !is_merged_and_needed(view->ranges(), each) ||
+    return !is_outdated_but_needed(view->ranges(), each) ||
            std::ranges::count(store_.remnant_ids(), copy.id()) > 0;
   });
-  if (replicas.empty()) return list(std::move(done));
+  if (replicas.empty()) return report(std::move(done));
   const ReplicaReport next = std::move(replicas.back());
   replicas.pop_back();
   is_saving_ = true;
@@ -113,12 +112,12 @@ void Remnants::save_merged_ranges(std::vector<ReplicaReport> replicas, Reported 
                 done = std::move(done)](const Status& status) mutable {
     is_saving_ = false;
     if (!status) return done(status);
-    save_merged_ranges(std::move(rest), std::move(done));
+    save_needed(std::move(rest), std::move(done));
   };
   saver_.save_remnant(next.group, next.replica, std::move(saved));
 }
 
-void Remnants::list(Reported done) {
+void Remnants::report(Reported done) {
   if (!refilling_.empty()) return done(Status(StatusCode::kUnavailable, "a range is being filled"));
   if (store_.count() == 0) return done(ReplicaReports());
   context_.host.pool().post(
@@ -134,13 +133,18 @@ void Remnants::list(Reported done) {
       });
 }
 
-void Remnants::collect(const std::vector<NodeId>& nodes, Reported done) {
+void Remnants::collect(const std::vector<NodeId>& nodes, bool is_dry_run, Reported done) {
   if (!has_feature(context_.view()->cluster_version(), Feature::kRecoveryMarks)) {
     return done(ReplicaReports());
   }
-  const auto ask_one = [this](NodeId node, Reported answer) {
-    if (node == context_.self) return report(std::move(answer));
-    ask_node(context_, node, RemnantsQuery{}, 4 * context_.timing.election_ns, std::move(answer));
+  const bool saves = !is_dry_run && context_.view()->restorations() > 0 &&
+                     has_feature(context_.view()->cluster_version(), Feature::kRecoveryCleanup);
+  const auto ask_one = [this, saves](NodeId node, Reported answer) {
+    if (node == context_.self)
+      return saves ? save_and_report(std::move(answer)) : report(std::move(answer));
+    const int64_t timeout_ns = 4 * context_.timing.election_ns;
+    if (saves) return ask_node(context_, node, RemnantsOrder{}, timeout_ns, std::move(answer));
+    ask_node(context_, node, RemnantsQuery{}, timeout_ns, std::move(answer));
   };
   auto join = [done = std::move(done)](const Answers<Result<ReplicaReports>>& answers) mutable {
     ReplicaReports all;

@@ -1,8 +1,7 @@
 #pragma once
 // A recovered range that had missed splits drops the keys of other ranges, and saves its former
 // state as a remnant first. If one of those ranges has lost all replicas, its successor is created
-// on the node with the remnant, and is filled from it. A replica that has missed the merge
-// of its range becomes a remnant too, if no range has some of its keys.
+// on the node with the remnant, and is filled from it.
 
 #include <memory>
 #include <set>
@@ -23,11 +22,13 @@ class Remnants {
       : context_(context), store_(store), saver_(saver) {}
 
   using Reported = Callback<void(Result<ReplicaReports>)>;
-  /// Describes this node's remnants like replicas. Returns kUnavailable during a refill, and while
-  /// an earlier call is saving one.
+  /// Describes this node's remnants like replicas. Returns kUnavailable during a refill.
   void report(Reported done);
-  /// The same for all of these nodes, which may include this one. Fails if one of them does.
-  void collect(const std::vector<NodeId>& nodes, Reported done);
+  /// First saves each replica that has missed a split or a merge and has keys that no range has.
+  void save_and_report(Reported done);
+  /// Asks all of these nodes, which may include this one. Fails if one of them does. They save
+  /// replicas only if the registry was restored, and never in a dry run.
+  void collect(const std::vector<NodeId>& nodes, bool is_dry_run, Reported done);
 
   /// Loads the keys of a new range from the newest remnant here that has its first key, if there is
   /// one. The range may claim its keys once `done` has received ok. A refill that has failed or was
@@ -36,8 +37,7 @@ class Remnants {
 
  private:
   struct Refill;
-  void save_merged_ranges(std::vector<ReplicaReport> replicas, Reported done);
-  void list(Reported done);
+  void save_needed(std::vector<ReplicaReport> replicas, Reported done);
   void read_chunk(const std::shared_ptr<Refill>& job);
   void write_piece(const std::shared_ptr<Refill>& job);
   void end(Refill& job, const Status& status);

@@ -7,8 +7,8 @@ namespace multiraft::cluster {
 
 void take_survey(NodeContext& context, Remnants& remnants,
                  std::shared_ptr<const registry::RegistryView> view, std::vector<NodeId> nodes,
-                 Callback<void(Survey)> done) {
-  auto on_reports = [&remnants, view = std::move(view), done = std::move(done)](
+                 bool is_dry_run, Callback<void(Survey)> done) {
+  auto on_reports = [&remnants, is_dry_run, view = std::move(view), done = std::move(done)](
                         const std::vector<NodeId>& answered,
                         std::vector<ReplicaReport> reports) mutable {
     auto finish = [survey = Survey{view, answered, std::move(reports)},
@@ -18,7 +18,7 @@ void take_survey(NodeContext& context, Remnants& remnants,
       done(std::move(survey));
     };
     // A range saves its remnant before it drops the keys, so in this order one of the two is seen.
-    remnants.collect(answered, std::move(finish));
+    remnants.collect(answered, is_dry_run, std::move(finish));
   };
   collect_reports(context, std::move(nodes), std::move(on_reports));
 }

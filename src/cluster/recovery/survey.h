@@ -24,7 +24,7 @@ struct Survey {
 /// over since would be missing in them.
 void take_survey(NodeContext& context, Remnants& remnants,
                  std::shared_ptr<const registry::RegistryView> view, std::vector<NodeId> nodes,
-                 Callback<void(Survey)> done);
+                 bool is_dry_run, Callback<void(Survey)> done);
 
 /// True if a concurrent request has recovered a group since the survey began. A plan would ignore
 /// the report of its successor, and could replace keys that it still has by an empty range.
