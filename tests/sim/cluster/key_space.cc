@@ -318,7 +318,13 @@ bool KeySpace::has_no_saved_rows(std::string& missing) const {
     if (ranges_.at(id).pins.empty() && machine.reader()->saved_through()) return false;
     missing = "range " + to_string(id) + " has saved rows";
     for (const auto& [row, stored] : rows_of(machine).stored) {
-      if (row.first == kv::Space::kHistory) return false;
+      if (row.first != kv::Space::kHistory) continue;
+      missing += " through revision " + to_string(machine.reader()->saved_through());
+      for (const kv::Pin& pin : ranges_.at(id).pins.parts()) {
+        missing += std::string(pin.kind == kv::Pin::Kind::kSnapshot ? ", snapshot " : ", feed ") +
+                   std::to_string(pin.id) + " at " + to_string(pin.revision);
+      }
+      return false;
     }
   }
   return true;
