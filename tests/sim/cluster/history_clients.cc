@@ -43,7 +43,11 @@ bool HistoryClients::leave_nothing(int64_t limit_ns, std::string& missing) {
                                [&](FeedConsumer& each) { return each.has_caught_up(missing); }) &&
            scene_.truth().has_no_saved_rows(missing);
   };
-  if (!machines_.wait(is_acknowledged, limit_ns)) return false;
+  // Small limits may let a range trim only a few rows per second.
+  for (size_t rows = scene_.truth().saved_rows(); !machines_.wait(is_acknowledged, limit_ns);) {
+    const size_t before = std::exchange(rows, scene_.truth().saved_rows());
+    if (rows >= before) return false;
+  }
   // The saved rows are gone now, which a watch from an old position must notice.
   for (FeedConsumer& consumer : consumers_) consumer.rewind();
   if (!machines_.wait(is_acknowledged, limit_ns)) return false;

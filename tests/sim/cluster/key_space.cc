@@ -311,6 +311,16 @@ bool KeySpace::is_current(const registry::RangeMap& ranges) const {
   return same;
 }
 
+size_t KeySpace::saved_rows() const {
+  size_t count = 0;
+  for (const auto& [start, id] : owners_) {
+    for (const auto& [row, stored] : rows_of(*ranges_.at(id).machine).stored) {
+      if (row.first == kv::Space::kHistory) ++count;
+    }
+  }
+  return count;
+}
+
 bool KeySpace::has_no_saved_rows(std::string& missing) const {
   for (const auto& [start, id] : owners_) {
     kv::KvStateMachine& machine = *ranges_.at(id).machine;

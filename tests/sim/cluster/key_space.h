@@ -95,6 +95,7 @@ class KeySpace final : kv::ChangeFeed {
   /// True if no range has a saved row, and those without pins know that. Otherwise `missing` says
   /// which one is left.
   bool has_no_saved_rows(std::string& missing) const;
+  size_t saved_rows() const;
 
   size_t count() const { return owners_.size(); }
   size_t merges() const { return merges_; }

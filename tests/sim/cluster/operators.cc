@@ -514,6 +514,10 @@ bool Operators::logs_are_short(std::string& missing) const {
     for (const auto& [group, status] : replicas) {
       const uint64_t entries = status.last_index.value + 1 - status.first_index.value;
       if (entries <= most) continue;
+      // A state in memory is saved again only when the log has grown by half of its size.
+      const auto saved = machines_.node(node).disk().read_file(
+          "state/snap/state-" + to_string(group) + "-" + to_string(status.raft.id));
+      if (saved && status.log_bytes <= saved->size()) continue;
       missing = "node " + std::to_string(node) + " keeps " + std::to_string(entries) +
                 " entries of group " + to_string(group) + ", and should keep about " +
                 std::to_string(settings_.log_entries);
