@@ -253,7 +253,7 @@ uint32_t version_needed(const RegistryCommand& command) {
   }
   if (const auto* recovery = std::get_if<RecoverGroups>(&command);
       recovery && recovery->keeps_takeovers) {
-    return version_of(Feature::kZones);
+    return version_of(Feature::kSingleTakeovers);
   }
   if (concerns_automatic_boundaries(command)) return version_of(Feature::kTinyMerges);
   if (const auto* user = std::get_if<PutUser>(&command);
