@@ -78,25 +78,31 @@ Error GroupFinder::not_here(const registry::GroupRecord& group, NodeId leader) {
   Error error{StatusCode::kWrongNode, missing_text(group.id)};
   error.leader = leader;
   transport::Transport& transport = context_.host->transport();
-  bool any_gone = false;
-  for (const registry::MemberRecord& member : group.members) {
-    const registry::NodeRecord* node = view->node(member.replica.node());
-    if (!node || member.leaving || member.replica.node() == context_.node) continue;
-    if (is_gone(transport.nodes(), node->id, context_.clock->now())) {
-      any_gone = true;
-      continue;
+  bool is_elsewhere = false;
+  bool is_leaving_here = false;
+  // Leaving members keep serving if the nodes that should replace them are down.
+  for (const bool leaving : {false, true}) {
+    for (const registry::MemberRecord& member : group.members) {
+      const registry::NodeRecord* node = view->node(member.replica.node());
+      const bool is_here = member.replica.node() == context_.node;
+      is_leaving_here |= is_here && member.leaving;
+      if (!node || member.leaving != leaving || is_here) continue;
+      is_elsewhere = true;
+      if (!is_gone(transport.nodes(), node->id, context_.clock->now()))
+        error.members.push_back({node->id, node->api_address});
     }
-    error.members.push_back({node->id, node->api_address});
-  }
-  if (!error.members.empty() || any_gone) {
+    if (!is_elsewhere) break;
     error.members = order_for_redirect(
         std::move(error.members), [&](NodeId node) { return transport.contact(node); },
-        context_.clock->now(), redirects_++, leader);
-    if (error.members.empty()) {
-      error.code = StatusCode::kUnavailable;
-      error.detail += ", and none of the nodes that have one responds";
-      return error;
-    }
+        context_.clock->now(), redirects_, leader);
+    // Two members that have left already would redirect to each other.
+    if (!error.members.empty() || is_leaving_here) break;
+  }
+  ++redirects_;
+  if (is_elsewhere && error.members.empty()) {
+    error.code = StatusCode::kUnavailable;
+    error.detail += ", and none of the nodes that have one responds";
+    return error;
   }
   const registry::MemberRecord* own = group.member_on(context_.node);
   if (own) error.detail += " yet: it is still being created";
