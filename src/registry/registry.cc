@@ -11,12 +11,10 @@
 #include "registry/codec.h"
 #include "registry/lost_disks.h"
 #include "registry/rules.h"
+#include "registry/skipped_serials.h"
 
 namespace multiraft::registry {
 namespace {
-
-/// More than a group 0 could have used before the surviving node learned of it.
-constexpr uint32_t kSerialsSkipped = 1'000'000;
 
 bool valid_node_id(NodeId node) { return node.value >= 1 && node.value <= limits::kNodeIdMax; }
 bool valid_address(const std::string& address) {

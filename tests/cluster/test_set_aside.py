@@ -4,6 +4,7 @@ import concurrent.futures
 import json
 import re
 import shutil
+import signal
 
 import pytest
 from contents import get_json, read_items, read_ranges
@@ -304,6 +305,52 @@ def test_RegistryHasMissedAMoveToTheLostNodes_TheKeysAreServedAgain(new_cluster,
     recover(five, "--lost", "3,4")
     put(five, "/v1/kv/a", b"new")
     assert 5 not in voters or value(five, "/v1/kv/z") == b"old"
+
+
+@pytest.mark.parametrize("voters", [[1, 2, 5], [3]])
+def test_RegistryHasMissedAMoveToASilentNode_TheRecoveryWaitsForIt(new_cluster, voters):
+    cluster, one, range_id = leave_node_five_behind(new_cluster, voters)
+    place(one, range_id, [4])
+    put(one, "/v1/kv/z", b"new")
+    for node_id in set(voters) - {5}:
+        cluster[node_id].wait_logged("its data here is being deleted")
+        cluster[node_id].stop()
+    five = lose_the_registry_too(cluster)
+    request = {"lost": [3], "remove_lost": True}
+    refused = five.ask("POST", "/v1/unsafe/recover", request, again=(503,))
+    assert refused.status == 409 and b"node 4 did not respond" in refused.body, refused
+    cluster[4].start().wait_ready()
+    assert value(five, "/v1/kv/z") == b"new"
+
+
+@pytest.mark.parametrize("is_suspended", [False, True])
+def test_RegistryHasMissedAJoin_ThatNodeExitsWhenItReturns_AndKeepsItsData(
+    new_cluster, is_suspended
+):
+    cluster = new_cluster(flags=FLAGS).start(3)
+    one, two = cluster[1], cluster[2]
+    put(two, "/v1/kv/z", b"old")
+    assert two.ask("PUT", "/v1/placement", {"paused": True}).status == 200
+    one.kill()
+    four = cluster.add(4, join=two).start().wait_ready()
+    place(two, read_ranges(two)[0].id, [4])
+    put(four, "/v1/kv/z", b"only on node 4")
+    four.signal(signal.SIGSTOP if is_suspended else signal.SIGKILL)
+    two.kill()
+    cluster[3].kill()
+    eventually(one.start().is_listening, "node 1 responds")
+    recover(one, "--lost", "2,3")
+    put(one, "/v1/kv/z", b"new")
+
+    if is_suspended:
+        four.signal(signal.SIGCONT)
+    else:
+        four.start()
+    assert four.wait_exit() == 0
+    four.wait_logged("the cluster was recovered without this node")
+    four.join = None
+    four.start(["-force_new_cluster"]).wait_ready()
+    assert [value(node, "/v1/kv/z") for node in (one, four)] == [b"new", b"only on node 4"]
 
 
 def test_LastCopyOfALostRange_IsInAReplicaThatItsGroupHasRemoved(new_cluster):

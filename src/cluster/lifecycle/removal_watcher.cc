@@ -8,6 +8,7 @@
 #include "base/small_limits.h"
 #include "base/sorted_ids.h"
 #include "env/peer.h"
+#include "registry/skipped_serials.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -24,27 +25,26 @@ constexpr uint64_t kLearnerAsksEveryTicks = 5;
 }  // namespace
 
 MembershipStatus verdict_on(const registry::RegistryView& view, GroupId group, ReplicaId replica) {
-  if (view.is_removed(group, replica)) {
-    // A node destroys a replica that others call removed. If this may be the newest copy, the node
-    // has to wait for its own registry, which tells it to set the copy aside or to leave it alone.
-    const registry::NodeRecord* owner = view.node(replica.node());
-    const bool is_given_up = !owner || replica.serial() <= owner->serial_floor;
-    if (group != registry::kRegistryGroup && (is_given_up || view.is_superseded(group, replica))) {
-      return MembershipStatus::kUnknown;
-    }
-    // All replicas of a registered node are above its floor: this one was on another disk.
-    const registry::NodeRecord* node =
-        group == registry::kRegistryGroup ? view.node(replica.node()) : nullptr;
-    if (node && replica.serial() > node->serial_floor && view.precedes_restoration(replica) &&
-        view.group(registry::kRegistryGroup)->member_on(node->id)) {
+  // All replicas of a registered node are above its floor. Lower ones were on another disk.
+  const registry::NodeRecord* node = view.node(replica.node());
+  const bool is_on_known_disk = node && replica.serial() > node->serial_floor;
+  const bool is_removed = view.is_removed(group, replica);
+  if (group == registry::kRegistryGroup && view.precedes_restoration(replica)) {
+    if (is_removed && is_on_known_disk && view.group(group)->member_on(node->id))
       return MembershipStatus::kSuperseded;
-    }
-    if (group == registry::kRegistryGroup && view.precedes_restoration(replica) &&
+    // This includes a node whose join or new disk only the lost registry had recorded.
+    if ((is_removed || registry::is_of_replaced_registry(view, replica)) &&
         has_feature(view.cluster_version(), Feature::kRecoveryRemovals)) {
       return MembershipStatus::kGivenUp;
     }
-    return node && replica.serial() <= node->serial_floor ? MembershipStatus::kReplaced
-                                                          : MembershipStatus::kRemoved;
+  }
+  if (is_removed) {
+    if (group == registry::kRegistryGroup)
+      return node && !is_on_known_disk ? MembershipStatus::kReplaced : MembershipStatus::kRemoved;
+    // A node destroys a replica that others call removed. If this may be the newest copy, the node
+    // has to wait for its own registry, which tells it to set the copy aside or to leave it alone.
+    return is_on_known_disk && !view.is_superseded(group, replica) ? MembershipStatus::kRemoved
+                                                                   : MembershipStatus::kUnknown;
   }
   const registry::GroupRecord* record = view.group(group);
   return record && record->member(replica) ? MembershipStatus::kMember : MembershipStatus::kUnknown;

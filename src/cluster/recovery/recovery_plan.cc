@@ -108,6 +108,12 @@ void RecoveryPlanner::consider(const registry::GroupRecord& group,
       }
     }
   }
+  // A lost registry may have moved the group to any node.
+  if (std::ranges::any_of(group.members, [this](const registry::MemberRecord& member) {
+        return view_.precedes_restoration(member.replica);
+      })) {
+    for (const registry::NodeRecord& node : view_.nodes()) insert_id(members, node.id);
+  }
   bool decided = true;
   for (const NodeId node : members) {
     if (is_lost(node) || contains(answered_, node)) continue;
@@ -143,19 +149,14 @@ bool RecoveryPlanner::can_elect(const ReplicaReport& report, const Reports& repl
 
 /// For a group of which no node reports a state. Members that wait for theirs do not save it.
 bool RecoveryPlanner::is_gone(const registry::GroupRecord& group, const Reports& replicas) const {
-  // A restored registry may list members that have moved on. Any silent node could have their
-  // successors, and a member of a new range may still be waiting for its parent's split.
-  const bool has_heard_all = std::ranges::all_of(view_.nodes(), [this](const auto& node) {
-    return is_lost(node.id) || contains(answered_, node.id);
-  });
+  // A member of a new range may still be waiting for its parent's split.
   const auto has_parent = [&](ReplicaId id) {
     return group.range && std::ranges::any_of(reports_, [&](const ReplicaReport& other) {
              return other.replica.node() == id.node() && other.has_key(group.range->start);
            });
   };
   const auto remains = [&](ReplicaId id) {
-    return !is_lost(id) &&
-           !(has_heard_all && is_destroyed(group.id, id, replicas) && !has_parent(id));
+    return !is_lost(id) && (!is_destroyed(group.id, id, replicas) || has_parent(id));
   };
   std::vector<ReplicaId> voters;
   for (const registry::MemberRecord& member : group.members) {

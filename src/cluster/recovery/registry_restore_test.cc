@@ -89,6 +89,51 @@ TEST(RegistryRestored, NodeWhoseDiskIsReplacedAfterwards_IsGivenUp) {
   EXPECT_EQ(verdict_on(apply.view(), registry::kRegistryGroup, other), MembershipStatus::kGivenUp);
 }
 
+TEST(RegistryRestored, NodeThatJoinedTheLostOnes_IsGivenUp_AlsoIfItsIdIsReused) {
+  Applied former = cluster_of(3);
+  Applied lost = cluster_of(3);
+  const ReplicaId unknown = lost(join(4)).replica;
+  const auto verdict = [](Applied& witness, ReplicaId replica) {
+    return verdict_on(witness.view(), registry::kRegistryGroup, replica);
+  };
+  EXPECT_EQ(verdict(former, unknown), MembershipStatus::kUnknown);
+  Applied apply;
+  Applied behind;
+  apply(restore(former, 3));
+  behind(restore(former, 3));
+  EXPECT_EQ(verdict(apply, unknown), MembershipStatus::kGivenUp);
+
+  const ReplicaId successor = apply(join(4, 1, 2)).replica;
+  EXPECT_EQ(verdict(apply, unknown), MembershipStatus::kGivenUp);
+  EXPECT_EQ(verdict(apply, successor), MembershipStatus::kMember);
+  EXPECT_EQ(verdict(behind, successor), MembershipStatus::kUnknown);
+}
+
+TEST(RegistryRestored, DiskThatTheLostOnesAccepted_IsGivenUp) {
+  Applied former = cluster_of(3);
+  Applied lost = cluster_of(3);
+  const ReplicaId unknown = lost(join(2, 1, 2, uuid_of(2))).replica;
+  Applied apply;
+  apply(restore(former, 3));
+  EXPECT_EQ(verdict_on(apply.view(), registry::kRegistryGroup, unknown),
+            MembershipStatus::kGivenUp);
+}
+
+TEST(RegistryRestored, AbandonedRestoration_GivesUpNoNodeOfOneFromAnOlderCopy) {
+  Applied older = cluster_of(3);
+  Applied newer = cluster_of(3);
+  for (uint64_t group = 10; group < 30; ++group) newer(create(group, {2, 3}));
+  Applied abandoned;
+  abandoned(restore(newer, 2));
+  Applied current;
+  current(restore(older, 1));
+  for (const ReplicaId replica : {current.replica(0, 1), current(join(4)).replica}) {
+    ASSERT_TRUE(abandoned.view().precedes_restoration(replica));
+    EXPECT_EQ(verdict_on(abandoned.view(), registry::kRegistryGroup, replica),
+              MembershipStatus::kUnknown);
+  }
+}
+
 TEST(RegistryRestored, SecondTime_Works) {
   Applied former = cluster_of(3);
   Applied second;
