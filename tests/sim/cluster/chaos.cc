@@ -50,9 +50,10 @@ void Chaos::run() {
   const int64_t length = static_cast<int64_t>(settings_.chaos_elections) * settings_.election_ns();
   const env::MonotonicTime end = machines_.now() + length;
   const int64_t between = length / static_cast<int64_t>(settings_.faults);
-  // These two rely on all other nodes being well, so nodes only die and leave afterwards.
-  const bool moves_later =
-      settings_.schedule == Schedule::kOlderDisk || settings_.schedule == Schedule::kOneSickNode;
+  // These rely on all other nodes being well, so nodes only die and leave afterwards.
+  const bool moves_later = settings_.schedule == Schedule::kOlderDisk ||
+                           settings_.schedule == Schedule::kBadDisk ||
+                           settings_.schedule == Schedule::kOneSickNode;
   if (!moves_later && settings_.schedule != Schedule::kZones) moves_.begin();
   merges_.begin();
   while (machines_.now() < end && machines_.violation().empty()) {
@@ -379,14 +380,20 @@ void Chaos::flip_bit(uint64_t id) {
       "state/log/" + std::to_string(random_.below(machines_.node(id).settings().workers));
   const auto names = disk.list(folder);
   if (!names || names->empty()) return;
-  const std::string path = folder + "/" + (*names)[random_.below(names->size())];
-  auto file = disk.open(path, env::OpenMode::kRead);
-  const auto size = file ? (*file)->size() : Result<uint64_t>(file.status());
-  if (!size || *size == 0) return;
-  MR_COVERAGE("sim: flipped bit");
-  const uint64_t at = random_.below(std::min<uint64_t>(*size, 20'000));
-  machines_.say(id, "has a wrong bit in " + path + " at " + std::to_string(at));
-  (void)disk.flip_bit(path, at, static_cast<unsigned>(random_.below(8)));
+  // Many files are spare segments, and most bytes are padding, in which damage has no effect.
+  for (const std::string& name : *names) {
+    const std::string path = folder + "/" + name;
+    const Result<std::string> bytes = disk.read_file(path);
+    std::vector<uint64_t> used;
+    for (size_t at = 0; bytes && at < std::min<size_t>(bytes->size(), 20'000); ++at) {
+      if ((*bytes)[at] != 0) used.push_back(at);
+    }
+    if (used.empty()) continue;
+    MR_COVERAGE("sim: flipped bit");
+    const uint64_t at = used[random_.below(used.size())];
+    machines_.say(id, "has a wrong bit in " + path + " at " + std::to_string(at));
+    (void)disk.flip_bit(path, at, static_cast<unsigned>(random_.below(8)));
+  }
   // The damage is found at the next start, or when the entry is read.
   machines_.crash(id, env::CrashMode::kKeepAll, elections(1));
 }
