@@ -308,7 +308,7 @@ def test_RegistryHasMissedAMoveToTheLostNodes_TheKeysAreServedAgain(new_cluster,
 
 
 @pytest.mark.parametrize("voters", [[1, 2, 5], [3]])
-def test_RegistryHasMissedAMoveToASilentNode_TheRecoveryWaitsForIt(new_cluster, voters):
+def test_RegistryHasMissedAMoveToAnUnreachableNode_TheRecoveryWaitsForIt(new_cluster, voters):
     cluster, one, range_id = leave_node_five_behind(new_cluster, voters)
     place(one, range_id, [4])
     put(one, "/v1/kv/z", b"new")
@@ -321,6 +321,10 @@ def test_RegistryHasMissedAMoveToASilentNode_TheRecoveryWaitsForIt(new_cluster, 
     assert refused.status == 409 and b"node 4 did not respond" in refused.body, refused
     cluster[4].start().wait_ready()
     assert value(five, "/v1/kv/z") == b"new"
+    # The range is moving back to its former nodes, and must serve even if those are down.
+    put(five, "/v1/kv/a", b"later")
+    assert set(read_items(five, "/v1")) == {b"a", b"z"}
+    ctl(five, "backup", "save", cluster.folder / "backup")
 
 
 @pytest.mark.parametrize("is_suspended", [False, True])
