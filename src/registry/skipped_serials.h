@@ -1,5 +1,5 @@
 #pragma once
-// The serial numbers of replicas that a restoration of group 0 skips.
+// When group 0 is created again, it skips the serial numbers that the lost group 0 may have used.
 
 #include <cstdint>
 
@@ -10,9 +10,9 @@ namespace multiraft::registry {
 /// More than a group 0 could have used before the surviving node learned of it.
 inline constexpr uint32_t kSerialsSkipped = 1'000'000;
 
-/// True if the replica was created by a group 0 that `view` has replaced, and which has used the
-/// lowest of the skipped numbers. The highest ones do not count, because another restoration from
-/// an older copy uses them.
+/// True if the replica was created by a lost group 0 that `view` has replaced. That group has used
+/// only the lower half of the skipped numbers. A number in the upper half comes from a separate
+/// recovery that began with an older copy of the registry.
 inline bool is_of_replaced_registry(const RegistryView& view, ReplicaId replica) {
   const uint32_t later = replica.serial() + kSerialsSkipped / 2;
   return later > replica.serial() &&

@@ -119,7 +119,7 @@ TEST(RegistryRestored, DiskThatTheLostOnesAccepted_IsGivenUp) {
             MembershipStatus::kGivenUp);
 }
 
-TEST(RegistryRestored, AbandonedRestoration_GivesUpNoNodeOfOneFromAnOlderCopy) {
+TEST(RegistryRestored, AbandonedRecovery_GivesUpNoNodeOfALaterRecovery) {
   Applied older = cluster_of(3);
   Applied newer = cluster_of(3);
   for (uint64_t group = 10; group < 30; ++group) newer(create(group, {2, 3}));
