@@ -7,6 +7,7 @@
 #include "base/range_groups.h"
 #include "kv/pins/pin_command.h"
 #include "kv/txn/step.h"
+#include "log/format.h"
 #include "placement_rules.h"
 #include "random_time.h"
 
@@ -380,12 +381,14 @@ void Chaos::flip_bit(uint64_t id) {
       "state/log/" + std::to_string(random_.below(machines_.node(id).settings().workers));
   const auto names = disk.list(folder);
   if (!names || names->empty()) return;
+  // A damaged header in any file stops the node before it reads a batch.
+  const size_t first = random_.below(4) == 0 ? 0 : log::kBlockBytes;
   // Many files are spare segments, and most bytes are padding, in which damage has no effect.
   for (const std::string& name : *names) {
     const std::string path = folder + "/" + name;
     const Result<std::string> bytes = disk.read_file(path);
     std::vector<uint64_t> used;
-    for (size_t at = 0; bytes && at < std::min<size_t>(bytes->size(), 20'000); ++at) {
+    for (size_t at = first; bytes && at < std::min<size_t>(bytes->size(), 20'000); ++at) {
       if ((*bytes)[at] != 0) used.push_back(at);
     }
     if (used.empty()) continue;
@@ -395,7 +398,7 @@ void Chaos::flip_bit(uint64_t id) {
     (void)disk.flip_bit(path, at, static_cast<unsigned>(random_.below(8)));
   }
   // The damage is found at the next start, or when the entry is read.
-  machines_.crash(id, env::CrashMode::kKeepAll, elections(1));
+  if (random_.below(2) == 0) machines_.crash(id, env::CrashMode::kKeepAll, elections(1));
 }
 
 }  // namespace multiraft::sim
