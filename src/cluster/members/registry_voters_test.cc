@@ -95,6 +95,10 @@ TEST(RegistryVoters, DeadVoter_GivesItsPlaceToALiveLearner) {
               ElementsAre(1, 2, 4));
   EXPECT_THAT(Members().voters({1, 2, 3}).learners({4}).dead({3, 4}).chosen_by(1),
               ElementsAre(1, 2, 3));
+  // This also holds if there are too few live learners for all dead voters.
+  EXPECT_THAT(
+      Members().voters({1, 2, 3, 4, 5}).learners({6, 7}).dead({4, 5}).silent({7}).chosen_by(1),
+      ElementsAre(1, 2, 3, 6, 7));
 }
 
 TEST(RegistryVoters, FewerAreNeeded_TheSilentOneGoesAndNotALiveOne) {

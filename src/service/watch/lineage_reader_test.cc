@@ -186,13 +186,15 @@ TEST_F(LineageTest, ReplicaThatWasAwayDuringAMerge_DoesNotSkipTheChangesOfTheAbs
 TEST_F(LineageTest, MergeThatCameWithASnapshot_IsNotTakenForAnEarlierOne) {
   split("t");
   split("m");
-  put("z");
+  // An earlier position would need the left range's history, and be refused for that reason.
+  const uint64_t from = range_of("m").revision;
+  while (range_of("z").revision <= from) put("z");
   merge("m");
   Range& left = range_of("a");
   feed_.closed(ranges_.extract("t").mapped().id);
   left.revision += 10;
   feed_.replaced(left.id, kv::Revision(left.revision));
-  EXPECT_EQ(resume("t", "", kFirstRevision), nullptr);
+  EXPECT_EQ(resume("t", "", from), nullptr);
 }
 
 }  // namespace
