@@ -220,22 +220,25 @@ TEST_F(StrangersTest, Connections_OfAllKinds_HaveALimit_AndStrangersGoFirst) {
 }
 
 TEST_F(StrangersTest, Member_ThatIsBeingWelcomed_DoesNotMakeRoomForAStranger) {
-  env::Address address;
-  std::promise<std::unique_ptr<RawConnection>> stranger;
-  TestNode node(*env_, 1, {.adjust = [&](TransportOptions& o) {
-    o.connections_max = 1;
-    // Called after the hello is accepted and before the answer is written.
-    o.on_address = [&](NodeId, const env::Address&) {
-      stranger.set_value(std::make_unique<RawConnection>(*env_, address));
-    };
-  }});
-  address = node.address();
-  wire::Hello hello = hello_from(3, node);
-  hello.raft_address = "127.0.0.1:1";
-  RawConnection member(*env_, address);
-  EXPECT_EQ(member.greet(hello).code, StatusCode::kOk);
-  EXPECT_EQ(stranger.get_future().get()->read_to_end(), "");
-  EXPECT_EQ(node.transport->stats().connections_refused, 1u);
+  // Only in some rounds does the node accept the stranger before it has welcomed the member.
+  for (int round = 0; round < 100 && !HasFailure(); ++round) {
+    env::Address address;
+    std::promise<std::unique_ptr<RawConnection>> stranger;
+    TestNode node(*env_, 1, {.adjust = [&](TransportOptions& o) {
+      o.connections_max = 1;
+      // Called after the hello is accepted and before the answer is written.
+      o.on_address = [&](NodeId, const env::Address&) {
+        stranger.set_value(std::make_unique<RawConnection>(*env_, address));
+      };
+    }});
+    address = node.address();
+    wire::Hello hello = hello_from(3, node);
+    hello.raft_address = "127.0.0.1:1";
+    RawConnection member(*env_, address);
+    EXPECT_EQ(member.greet(hello).code, StatusCode::kOk);
+    EXPECT_EQ(stranger.get_future().get()->read_to_end(), "");
+    EXPECT_EQ(node.transport->stats().connections_refused, 1u);
+  }
 }
 
 TEST_F(StrangersTest, ClusterId_IsToldOnlyToThoseWhoKnowIt) {
