@@ -194,6 +194,7 @@ TEST_F(LineageTest, MergeThatCameWithASnapshot_IsNotTakenForAnEarlierOne) {
   feed_.closed(ranges_.extract("t").mapped().id);
   left.revision += 10;
   feed_.replaced(left.id, kv::Revision(left.revision));
+  EXPECT_EQ(resume("t", "", kFirstRevision), nullptr);
   EXPECT_EQ(resume("t", "", from), nullptr);
 }
 
