@@ -13,6 +13,18 @@
 #include "service/replies.h"
 
 namespace multiraft::service {
+namespace {
+
+/// Is lower for a node that became a member earlier, and highest for a node that is no member.
+uint32_t order_of_joining(const registry::GroupRecord& group, NodeId node) {
+  uint32_t serial = UINT32_MAX;
+  for (const registry::MemberRecord& member : group.members) {
+    if (member.replica.node() == node) serial = std::min(serial, member.replica.serial());
+  }
+  return serial;
+}
+
+}  // namespace
 
 // -- Using gossip.
 
@@ -79,40 +91,47 @@ Error GroupFinder::not_here(const registry::GroupRecord& group, NodeId leader) {
   error.leader = leader;
   transport::Transport& transport = context_.host->transport();
   bool is_elsewhere = false;
-  bool is_leaving_here = false;
-  // Leaving members keep serving if the nodes that should replace them are down.
+  bool is_any_up = false;
+  // Leaving members keep serving until the nodes that replace them are ready.
   for (const bool leaving : {false, true}) {
     for (const registry::MemberRecord& member : group.members) {
       const registry::NodeRecord* node = view->node(member.replica.node());
-      const bool is_here = member.replica.node() == context_.node;
-      is_leaving_here |= is_here && member.leaving;
-      if (!node || member.leaving != leaving || is_here) continue;
+      if (!node || member.leaving != leaving || node->id == context_.node) continue;
       is_elsewhere = true;
       if (!is_gone(transport.nodes(), node->id, context_.clock->now()))
         error.members.push_back({node->id, node->api_address});
     }
-    if (!is_elsewhere) break;
     error.members = order_for_redirect(
         std::move(error.members), [&](NodeId node) { return transport.contact(node); },
         context_.clock->now(), redirects_, leader);
-    // Two members that have left already would redirect to each other.
-    if (!error.members.empty() || is_leaving_here) break;
+    if (error.members.empty()) continue;
+    is_any_up = true;
+    if (error.members.front().node == leader) break;
+    // Other members may lack the state too. Redirects to earlier members cannot form a loop.
+    std::erase_if(error.members, [&](const MemberAddress& other) {
+      return order_of_joining(group, other.node) > order_of_joining(group, context_.node);
+    });
+    if (!error.members.empty()) break;
   }
   ++redirects_;
-  if (is_elsewhere && error.members.empty()) {
+  if (is_elsewhere && !is_any_up) {
     error.code = StatusCode::kUnavailable;
     error.detail += ", and none of the nodes that have one responds";
     return error;
   }
   const registry::MemberRecord* own = group.member_on(context_.node);
-  if (own) error.detail += " yet: it is still being created";
-  if ((own && group.is_founder(own->replica)) || error.members.empty()) {
+  if ((own && group.is_founder(own->replica)) || !is_elsewhere) {
     // Other founders may be no further, and would send the client back to this node.
-    error.code = StatusCode::kUnavailable;
-    error.is_being_set_up = true;
     error.detail = "group " + to_string(group.id) + " is being set up on node " +
                    to_string(context_.node) + ": try again";
+  } else if (error.members.empty()) {
+    error.detail += ", and finds no leader: check that the group's nodes are up, and try again";
+  } else {
+    if (own) error.detail += " yet: it is still being created";
+    return error;
   }
+  error.code = StatusCode::kUnavailable;
+  error.is_being_set_up = true;
   return error;
 }
 

@@ -1,7 +1,9 @@
 """What a node says of groups that it does not host: where they are, and all of them in pages."""
 
+import random
 import signal
 
+import pytest
 from harness import curl, eventually
 
 
@@ -69,6 +71,41 @@ def test_Redirect_NobodyAlive_IsUnavailable(new_cluster):
     # A moment later all of them count as dead; nobody is sent to them.
     eventually(lambda: cluster[4].get(2, "key").status in (503, 307), "an answer")
     assert cluster[4].request("GET", "/livez").status == 200
+
+
+@pytest.mark.parametrize("members", [[2, 3, 4], [2, 3]], ids=["grow", "move"])
+def test_MembersWithoutTheState_DoNotRedirectInALoop(new_cluster, members):
+    cluster = new_cluster().start(4)
+    one, path = cluster[1], "/v1/groups/8/kv/k"
+    assert one.ask("POST", "/v1/groups", {"id": 8, "members": [4]}).status == 201
+    assert cluster[4].ask("PUT", path, b"v", again=(404, 503, 504)).status == 204
+    cluster[4].kill()
+    assert one.ask("PUT", "/v1/groups/8/members?wait=0s&force=true", members).status == 202
+    nodes = [cluster[n] for n in (1, 2, 3)]
+    eventually(lambda: all(len(n.members(8)) == 3 for n in nodes), "all nodes know the members")
+
+    def statuses():
+        return {curl("-L", "--max-redirs", "3", node.url + path)[1] for node in nodes}
+
+    eventually(lambda: statuses() == {503}, "the redirects end with an error")
+    cluster[4].start()
+    eventually(lambda: statuses() == {200}, "the group serves again")
+
+
+@pytest.mark.parametrize("members", [[2], [2, 3]], ids=["one", "two"])
+def test_GroupThatMovesToNewNodes_IsReadThroughThem_BeforeTheyHaveItsState(new_cluster, members):
+    cluster = new_cluster(flags=["-snapshot_mb_per_s=1"]).start(3)
+    one, path = cluster[1], "/v1/groups/8/kv/k"
+    assert one.ask("POST", "/v1/groups", {"id": 8, "members": [1]}).status == 201
+    assert one.ask("PUT", path, b"v").status == 204
+    for i in range(40):
+        assert one.ask("PUT", f"{path}{i}", random.Random(i).randbytes(1_000_000)).status == 204
+    assert one.ask("PUT", "/v1/groups/8/members?wait=0s", members).status == 202
+    eventually(lambda: all(len(n.members(8)) > 1 for n in cluster), "all nodes know the members")
+    for node in (cluster[2], cluster[3]):
+        assert node.request("GET", path).status == 307
+        assert curl("-L", "--max-redirs", "3", node.url + path)[1:] == (200, "v")
+        assert node.request("GET", path + "?forward=1").body == b"v"
 
 
 def test_ListOfGroups_InPages_HasEachGroupOnce(new_cluster):
