@@ -177,6 +177,10 @@ void RangeCaller::answered_here(CallPtr call, RangeReply reply) {
     call->failure = std::move(reply);
     return end_round(std::move(call));
   }
+  // A redirect to these members could loop, but a request is forwarded only once.
+  if (!error.members.empty() && !call->caller.forwarded) {
+    return forward(std::move(call), error.members);
+  }
   // A request whose keys have moved was not applied, so it can be retried. Other refusals are
   // retried only for splits, because the service has already waited for a leader for the rest.
   if (error.reason == service::kRangeMoved || (is_split && is_refusal(error.code))) {

@@ -15,13 +15,26 @@
 namespace multiraft::service {
 namespace {
 
-/// Is lower for a node that became a member earlier, and highest for a node that is no member.
+constexpr uint32_t kNoMember = UINT32_MAX;
+
+/// The result is lower for a node that became a member earlier. Leaving members count too.
 uint32_t order_of_joining(const registry::GroupRecord& group, NodeId node) {
-  uint32_t serial = UINT32_MAX;
+  uint32_t serial = kNoMember;
   for (const registry::MemberRecord& member : group.members) {
     if (member.replica.node() == node) serial = std::min(serial, member.replica.serial());
   }
   return serial;
+}
+
+/// The order in which to try members. Leaving ones serve until their replacements have the state.
+enum class Choice : uint8_t { kLeader, kStaying, kLeaving, kMayRedirectBack };
+
+Choice choice_of(const registry::GroupRecord& group, NodeId self, NodeId other, NodeId leader) {
+  if (other == leader) return Choice::kLeader;
+  // The other member may lack the state too. Redirects to earlier members cannot form a loop.
+  if (order_of_joining(group, other) > order_of_joining(group, self))
+    return Choice::kMayRedirectBack;
+  return group.member_on(other) ? Choice::kStaying : Choice::kLeaving;
 }
 
 }  // namespace
@@ -71,7 +84,8 @@ void GroupFinder::refer(GroupId group, Callback<void(Error)> done) {
   if (const NodeId leader = likely_leader(group)) {
     const auto view = context_.controller->view();
     const registry::GroupRecord* record = view->group(group);
-    if (record && record->member_on(leader)) return done(not_here(*record, leader));
+    if (record && order_of_joining(*record, leader) != kNoMember)
+      return done(not_here(*record, leader));
   }
   context_.controller->find_leader(
       group, executor_, [this, group, done = std::move(done)](NodeId leader) mutable {
@@ -91,47 +105,38 @@ Error GroupFinder::not_here(const registry::GroupRecord& group, NodeId leader) {
   error.leader = leader;
   transport::Transport& transport = context_.host->transport();
   bool is_elsewhere = false;
-  bool is_any_up = false;
-  // Leaving members keep serving until the nodes that replace them are ready.
-  for (const bool leaving : {false, true}) {
-    for (const registry::MemberRecord& member : group.members) {
-      const registry::NodeRecord* node = view->node(member.replica.node());
-      if (!node || member.leaving != leaving || node->id == context_.node) continue;
-      is_elsewhere = true;
-      if (!is_gone(transport.nodes(), node->id, context_.clock->now()))
-        error.members.push_back({node->id, node->api_address});
-    }
-    error.members = order_for_redirect(
-        std::move(error.members), [&](NodeId node) { return transport.contact(node); },
-        context_.clock->now(), redirects_, leader);
-    if (error.members.empty()) continue;
-    is_any_up = true;
-    if (error.members.front().node == leader) break;
-    // Other members may lack the state too. Redirects to earlier members cannot form a loop.
-    std::erase_if(error.members, [&](const MemberAddress& other) {
-      return order_of_joining(group, other.node) > order_of_joining(group, context_.node);
-    });
-    if (!error.members.empty()) break;
+  for (const registry::MemberRecord& member : group.members) {
+    const registry::NodeRecord* node = view->node(member.replica.node());
+    if (!node || node->id == context_.node) continue;
+    is_elsewhere = true;
+    const bool is_duplicate = member.replica.serial() != order_of_joining(group, node->id);
+    if (!is_duplicate && !is_gone(transport.nodes(), node->id, context_.clock->now()))
+      error.members.push_back({node->id, node->api_address});
   }
-  ++redirects_;
-  if (is_elsewhere && !is_any_up) {
+  error.members = order_for_redirect(
+      std::move(error.members), [&](NodeId node) { return transport.contact(node); },
+      context_.clock->now(), redirects_++, leader);
+  const auto choice = [&](const MemberAddress& other) {
+    return choice_of(group, context_.node, other.node, leader);
+  };
+  std::stable_sort(error.members.begin(), error.members.end(),
+                   [&](const auto& a, const auto& b) { return choice(a) < choice(b); });
+  const registry::MemberRecord* own = group.member_on(context_.node);
+  if (is_elsewhere && error.members.empty()) {
     error.code = StatusCode::kUnavailable;
     error.detail += ", and none of the nodes that have one responds";
-    return error;
-  }
-  const registry::MemberRecord* own = group.member_on(context_.node);
-  if ((own && group.is_founder(own->replica)) || !is_elsewhere) {
+  } else if (!is_elsewhere || (own && group.is_founder(own->replica))) {
     // Other founders may be no further, and would send the client back to this node.
+    error.code = StatusCode::kUnavailable;
+    error.is_being_set_up = true;
     error.detail = "group " + to_string(group.id) + " is being set up on node " +
                    to_string(context_.node) + ": try again";
-  } else if (error.members.empty()) {
+  } else if (choice(error.members.front()) == Choice::kMayRedirectBack) {
+    error.code = StatusCode::kUnavailable;
     error.detail += ", and finds no leader: check that the group's nodes are up, and try again";
-  } else {
-    if (own) error.detail += " yet: it is still being created";
-    return error;
+  } else if (own) {
+    error.detail += " yet: it is still being created";
   }
-  error.code = StatusCode::kUnavailable;
-  error.is_being_set_up = true;
   return error;
 }
 

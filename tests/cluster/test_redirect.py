@@ -94,7 +94,7 @@ def test_MembersWithoutTheState_DoNotRedirectInALoop(new_cluster, members):
 
 @pytest.mark.parametrize("members", [[2], [2, 3]], ids=["one", "two"])
 def test_GroupThatMovesToNewNodes_IsReadThroughThem_BeforeTheyHaveItsState(new_cluster, members):
-    cluster = new_cluster(flags=["-snapshot_mb_per_s=1"]).start(3)
+    cluster = new_cluster(flags=["-snapshot_mb_per_s=1"]).start(4)
     one, path = cluster[1], "/v1/groups/8/kv/k"
     assert one.ask("POST", "/v1/groups", {"id": 8, "members": [1]}).status == 201
     assert one.ask("PUT", path, b"v").status == 204
@@ -102,10 +102,27 @@ def test_GroupThatMovesToNewNodes_IsReadThroughThem_BeforeTheyHaveItsState(new_c
         assert one.ask("PUT", f"{path}{i}", random.Random(i).randbytes(1_000_000)).status == 204
     assert one.ask("PUT", "/v1/groups/8/members?wait=0s", members).status == 202
     eventually(lambda: all(len(n.members(8)) > 1 for n in cluster), "all nodes know the members")
-    for node in (cluster[2], cluster[3]):
+    for node in (cluster[2], cluster[3], cluster[4]):
         assert node.request("GET", path).status == 307
-        assert curl("-L", "--max-redirs", "3", node.url + path)[1:] == (200, "v")
+        assert curl("-L", "--max-redirs", "1", node.url + path)[1:] == (200, "v")
         assert node.request("GET", path + "?forward=1").body == b"v"
+    assert cluster[4].request("GET", "/v1/groups/8/backup?forward=1").status == 200
+
+
+def test_MemberWithoutTheState_ForwardsALocalRead_ToOneThatJoinedLater(new_cluster):
+    cluster = new_cluster().start(4)
+    one, path = cluster[1], "/v1/groups/8/kv/k"
+    assert one.ask("POST", "/v1/groups", {"id": 8, "members": [4]}).status == 201
+    assert cluster[4].ask("PUT", path, b"v", again=(404, 503, 504)).status == 204
+    cluster[2].kill()
+    members = [4, {"id": 2, "type": "learner"}, {"id": 3, "type": "learner"}]
+    assert one.ask("PUT", "/v1/groups/8/members?wait=0s&force=true", members).status == 202
+    local = path + "?consistency=local"
+    eventually(lambda: cluster[3].request("GET", local).body == b"v", "node 3 has the state")
+    cluster[4].kill()
+    eventually(cluster[2].start().is_listening, "node 2 responds")
+    eventually(lambda: b"finds no leader" in cluster[2].request("GET", local).body, "no redirect")
+    assert cluster[2].request("GET", local + "&forward=1").body == b"v"
 
 
 def test_ListOfGroups_InPages_HasEachGroupOnce(new_cluster):

@@ -17,8 +17,9 @@ constexpr int64_t kPatienceHeartbeats = 3;
 constexpr size_t kHintsMax = 1'024;
 
 bool is_member(const registry::GroupRecord& record, NodeId node) {
-  const registry::MemberRecord* member = record.member_on(node);
-  return member && member->voter;
+  return std::ranges::any_of(record.members, [node](const registry::MemberRecord& member) {
+    return member.replica.node() == node && (member.voter || member.leaving);
+  });
 }
 
 }  // namespace
@@ -43,7 +44,7 @@ void LeaderHints::find(GroupId group, Callback<void(NodeId)> done) {
 void LeaderHints::ask(GroupId group, const registry::GroupRecord& record) {
   std::vector<NodeId> members;
   for (const registry::MemberRecord& m : record.members) {
-    if (m.replica.node() != context_.self && !m.leaving) members.push_back(m.replica.node());
+    if (m.replica.node() != context_.self) members.push_back(m.replica.node());
   }
   // If the group has lost its majority, each request would otherwise wait for the silent members.
   const uint32_t worker = context_.host.worker_of(registry::kRegistryGroup);
