@@ -1,9 +1,9 @@
 // Reads the key with which backups are encrypted.
 
 #include <absl/strings/ascii.h>
-#include <absl/strings/escaping.h>
 
 #include <algorithm>
+#include <boost/algorithm/hex.hpp>
 
 #include "base/base64.h"
 #include "base/typed_text.h"
@@ -29,7 +29,7 @@ std::string decode_key(std::string_view file) {
     std::erase_if(digits, absl::ascii_isspace);  // xxd and base64 wrap their lines.
     if (digits.size() == 2 * kEncryptionKeyBytes &&
         std::ranges::all_of(digits, absl::ascii_isxdigit)) {
-      return absl::HexStringToBytes(digits);
+      return boost::algorithm::unhex(digits);
     }
     if (trim_blanks(*text).find(' ') != std::string_view::npos) return "";
     return decode_base64(digits).value_or("");
