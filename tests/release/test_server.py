@@ -40,9 +40,10 @@ def test_Server_KeepsAKeyWhenItsLeaderIsKilled(binaries, monkeypatch):
 
 
 def test_Server_PassesTheClusterTests(binaries):
-    checker = CHECKOUT / "build/release/bin/linearizability_check"
-    assert checker.exists(), f"{checker} is missing: run scripts/check first"
-    (binaries / checker.name).symlink_to(checker)
+    for name in ("linearizability_check", "storage_tool"):
+        tool = CHECKOUT / "build/release/bin" / name
+        assert tool.exists(), f"{tool} is missing: run scripts/check first"
+        (binaries / name).symlink_to(tool)
     # run() would keep only the end of the output, which does not say why a test has failed.
     subprocess.run([CHECKOUT / "scripts/cluster_tests"], stdin=subprocess.DEVNULL, check=True,
                    env={**os.environ, "MULTIRAFT_BIN_DIR": str(binaries)})
