@@ -43,8 +43,10 @@ struct MemberAddress {
 
 struct Error {
   StatusCode code = StatusCode::kInternal;
-  std::string detail;                    ///< What happened and what to do, for people.
-  std::vector<MemberAddress> members{};  ///< For kWrongNode: whom to ask, a known leader first.
+  std::string detail;  ///< What happened and what to do, for people.
+  /// For kWrongNode: whom to ask, a known leader first. A kUnavailable may also list members, to
+  /// which a request can be forwarded but not redirected.
+  std::vector<MemberAddress> members{};
   /// More detail than `code`, for programs: "too_stale". Static text.
   std::string_view reason = {};
   NodeId leader = {};      ///< For kWrongNode: the leader, if known.
