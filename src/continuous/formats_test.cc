@@ -1,5 +1,5 @@
-#include <absl/strings/escaping.h>
 #include <gtest/gtest.h>
+#include <boost/algorithm/hex.hpp>
 
 #include "continuous/test_location.h"
 #include "continuous/times.h"
@@ -46,7 +46,7 @@ TEST(Layout, NamesHaveOneForm) {
 
 TEST(Layout, SmallFilesHaveTheirGoldenBytes) {
   const Identity identity{ClusterId(5), "b"};
-  const std::string identity_bytes = absl::HexStringToBytes(
+  const std::string identity_bytes = boost::algorithm::unhex<std::string>(
       "4d524d54434f4e5401000000"
       "0500000000000000"
       "0100000062");
@@ -54,7 +54,7 @@ TEST(Layout, SmallFilesHaveTheirGoldenBytes) {
   EXPECT_EQ(*decode_identity(identity_bytes), identity);
 
   const SegmentStart start{ClusterId(5), {9, 1}, "p", Point{{6, 2}, 3, 7}, RunId{8, 4}, 10, 11};
-  const std::string start_bytes = absl::HexStringToBytes(
+  const std::string start_bytes = boost::algorithm::unhex<std::string>(
       "4d524d545345474d01000000"
       "0500000000000000"
       "090000000000000001000000"
@@ -85,7 +85,7 @@ TEST(ChangeFile, HasItsGoldenBytes_AndNoPrefixOfThemIsAccepted) {
                 MR_RETURN_IF_ERROR(sink("a", test_row(4, "v")));
                 return sink("b", "");
               }).is_ok());
-  const std::string bytes = absl::HexStringToBytes(
+  const std::string bytes = boost::algorithm::unhex<std::string>(
       "4d524d5443484e4701000000"
       "29000000"
       "060000000000000002000000"

@@ -1,7 +1,7 @@
 #include "registry/codec.h"
 
-#include <absl/strings/escaping.h>
 #include <gtest/gtest.h>
+#include <boost/algorithm/hex.hpp>
 
 #include "base/prng.h"
 #include "base/range_groups.h"
@@ -454,7 +454,7 @@ TEST(RegistrySnapshot, BytesOfVersion5WithARange_AreTheDocumentedOnes) {
       "000000000000000000000000000000000700000000000000"
       // No rests of groups, operations, pause, rules or users.
       "0000000000000000000000000000000000";
-  auto view = RegistryReader::read(absl::HexStringToBytes(documented));
+  auto view = RegistryReader::read(boost::algorithm::unhex<std::string>(documented));
   ASSERT_TRUE(view) << view.status().to_string();
   EXPECT_TRUE(view->node(NodeId(1))->draining);
   EXPECT_EQ(view->node(NodeId(1))->etcd_host, "h");

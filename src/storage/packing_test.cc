@@ -2,6 +2,7 @@
 
 #include <absl/strings/escaping.h>
 #include <gtest/gtest.h>
+#include <boost/algorithm/hex.hpp>
 
 #include "base/base64.h"
 #include "base/bytes.h"
@@ -61,9 +62,11 @@ class PackingTest : public testing::Test {
 TEST_F(PackingTest, GoldenBytes) {
   EXPECT_EQ(absl::BytesToHexString(pack_three_frames(plain_)), kPlainGolden);
   EXPECT_EQ(absl::BytesToHexString(pack_three_frames(encrypted_)), kEncryptedGolden);
-  EXPECT_EQ(*unpack(absl::HexStringToBytes(kPlainGolden), plain_), "onetwoend");
-  EXPECT_EQ(*unpack(absl::HexStringToBytes(kEncryptedGolden), encrypted_), "onetwoend");
-  EXPECT_EQ(*unpack(absl::HexStringToBytes(kCompressedGolden), plain_), std::string(100, 'x'));
+  EXPECT_EQ(*unpack(boost::algorithm::unhex<std::string>(kPlainGolden), plain_), "onetwoend");
+  EXPECT_EQ(*unpack(boost::algorithm::unhex<std::string>(kEncryptedGolden), encrypted_),
+            "onetwoend");
+  EXPECT_EQ(*unpack(boost::algorithm::unhex<std::string>(kCompressedGolden), plain_),
+            std::string(100, 'x'));
 }
 
 TEST_F(PackingTest, AnyContent_IsReadAsItWasWritten) {
