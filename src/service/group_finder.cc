@@ -13,31 +13,6 @@
 #include "service/replies.h"
 
 namespace multiraft::service {
-namespace {
-
-constexpr uint32_t kNoMember = UINT32_MAX;
-
-/// The result is lower for a node that became a member earlier. Leaving members count too.
-uint32_t order_of_joining(const registry::GroupRecord& group, NodeId node) {
-  uint32_t serial = kNoMember;
-  for (const registry::MemberRecord& member : group.members) {
-    if (member.replica.node() == node) serial = std::min(serial, member.replica.serial());
-  }
-  return serial;
-}
-
-/// The order in which to try members. Leaving ones serve until their replacements have the state.
-enum class Choice : uint8_t { kLeader, kStaying, kLeaving, kMayRedirectBack };
-
-Choice choice_of(const registry::GroupRecord& group, NodeId self, NodeId other, NodeId leader) {
-  if (other == leader) return Choice::kLeader;
-  // The other member may lack the state too. Redirects to earlier members cannot form a loop.
-  if (order_of_joining(group, other) > order_of_joining(group, self))
-    return Choice::kMayRedirectBack;
-  return group.member_on(other) ? Choice::kStaying : Choice::kLeaving;
-}
-
-}  // namespace
 
 // -- Using gossip.
 
@@ -84,8 +59,7 @@ void GroupFinder::refer(GroupId group, Callback<void(Error)> done) {
   if (const NodeId leader = likely_leader(group)) {
     const auto view = context_.controller->view();
     const registry::GroupRecord* record = view->group(group);
-    if (record && order_of_joining(*record, leader) != kNoMember)
-      return done(not_here(*record, leader));
+    if (record && newest_replica_on(*record, leader)) return done(not_here(*record, leader));
   }
   context_.controller->find_leader(
       group, executor_, [this, group, done = std::move(done)](NodeId leader) mutable {
@@ -109,7 +83,7 @@ Error GroupFinder::not_here(const registry::GroupRecord& group, NodeId leader) {
     const registry::NodeRecord* node = view->node(member.replica.node());
     if (!node || node->id == context_.node) continue;
     is_elsewhere = true;
-    const bool is_duplicate = member.replica.serial() != order_of_joining(group, node->id);
+    const bool is_duplicate = member.replica != newest_replica_on(group, node->id);
     if (!is_duplicate && !is_gone(transport.nodes(), node->id, context_.clock->now()))
       error.members.push_back({node->id, node->api_address});
   }
@@ -117,7 +91,7 @@ Error GroupFinder::not_here(const registry::GroupRecord& group, NodeId leader) {
       std::move(error.members), [&](NodeId node) { return transport.contact(node); },
       context_.clock->now(), redirects_++, leader);
   const auto choice = [&](const MemberAddress& other) {
-    return choice_of(group, context_.node, other.node, leader);
+    return redirect_choice(group, context_.node, other.node, leader);
   };
   std::stable_sort(error.members.begin(), error.members.end(),
                    [&](const auto& a, const auto& b) { return choice(a) < choice(b); });
@@ -131,7 +105,7 @@ Error GroupFinder::not_here(const registry::GroupRecord& group, NodeId leader) {
     error.is_being_set_up = true;
     error.detail = "group " + to_string(group.id) + " is being set up on node " +
                    to_string(context_.node) + ": try again";
-  } else if (choice(error.members.front()) == Choice::kMayRedirectBack) {
+  } else if (choice(error.members.front()) == RedirectChoice::kMayRedirectBack) {
     error.code = StatusCode::kUnavailable;
     error.detail += ", and finds no leader: check that the group's nodes are up, and try again";
   } else if (own) {

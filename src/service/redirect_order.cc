@@ -44,4 +44,26 @@ std::vector<MemberAddress> order_for_redirect(std::vector<MemberAddress> members
   return members;
 }
 
+ReplicaId newest_replica_on(const registry::GroupRecord& group, NodeId node) {
+  ReplicaId newest;
+  for (const registry::MemberRecord& member : group.members) {
+    if (member.replica.node() == node && member.replica.serial() >= newest.serial())
+      newest = member.replica;
+  }
+  return newest;
+}
+
+RedirectChoice redirect_choice(const registry::GroupRecord& group, NodeId self, NodeId other,
+                               NodeId leader) {
+  // A node with two replicas replaces the one that has led, for example after a lost disk.
+  const auto is_there = [other](const auto& member) { return member.replica.node() == other; };
+  if (other == leader && std::ranges::count_if(group.members, is_there) == 1)
+    return RedirectChoice::kLeader;
+  // The other member may lack the state too. Redirects to older replicas cannot form a loop.
+  const ReplicaId own = newest_replica_on(group, self);
+  if (own && newest_replica_on(group, other).serial() > own.serial())
+    return RedirectChoice::kMayRedirectBack;
+  return group.member_on(other) ? RedirectChoice::kStaying : RedirectChoice::kLeaving;
+}
+
 }  // namespace multiraft::service

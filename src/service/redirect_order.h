@@ -7,6 +7,7 @@
 
 #include "env/clock.h"
 #include "nodes/contact_table.h"
+#include "registry/types.h"
 #include "service/service.h"
 
 namespace multiraft::service {
@@ -19,5 +20,15 @@ std::vector<MemberAddress> order_for_redirect(std::vector<MemberAddress> members
                                               const std::function<nodes::Contact(NodeId)>& contact,
                                               env::MonotonicTime now, uint64_t turn,
                                               NodeId leader = {});
+
+/// Leaving replicas count too. The result is empty if the node is no member.
+ReplicaId newest_replica_on(const registry::GroupRecord& group, NodeId node);
+
+/// The order in which to try members. Leaving ones serve until their replacements have the state.
+enum class RedirectChoice : uint8_t { kLeader, kStaying, kLeaving, kMayRedirectBack };
+
+/// Ranks the member `other` for the node `self`, which lacks the state of the group.
+RedirectChoice redirect_choice(const registry::GroupRecord& group, NodeId self, NodeId other,
+                               NodeId leader);
 
 }  // namespace multiraft::service

@@ -77,5 +77,20 @@ TEST_F(RedirectOrder, AllDead_IsNobody) {
   EXPECT_THAT(order(), ElementsAre());
 }
 
+TEST(RedirectChoice, NodeOnANewDisk_RedirectsToOlderReplicas_WhichDoNotRedirectBack) {
+  const NodeId replaced(1);
+  const NodeId other(2);
+  registry::GroupRecord group;
+  group.members = {{.replica = ReplicaId::make(replaced, 1), .leaving = true},
+                   {.replica = ReplicaId::make(other, 2)},
+                   {.replica = ReplicaId::make(replaced, 3)}};
+  for (const NodeId leader : {NodeId(), replaced}) {
+    EXPECT_EQ(redirect_choice(group, replaced, other, leader), RedirectChoice::kStaying);
+    EXPECT_EQ(redirect_choice(group, other, replaced, leader), RedirectChoice::kMayRedirectBack);
+    EXPECT_EQ(redirect_choice(group, NodeId(9), replaced, leader), RedirectChoice::kStaying);
+  }
+  EXPECT_EQ(redirect_choice(group, replaced, other, other), RedirectChoice::kLeader);
+}
+
 }  // namespace
 }  // namespace multiraft::service

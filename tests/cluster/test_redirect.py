@@ -1,6 +1,7 @@
 """What a node says of groups that it does not host: where they are, and all of them in pages."""
 
 import random
+import shutil
 import signal
 
 import pytest
@@ -123,6 +124,24 @@ def test_MemberWithoutTheState_ForwardsALocalRead_ToOneThatJoinedLater(new_clust
     eventually(cluster[2].start().is_listening, "node 2 responds")
     eventually(lambda: b"finds no leader" in cluster[2].request("GET", local).body, "no redirect")
     assert cluster[2].request("GET", local + "&forward=1").body == b"v"
+
+
+def test_FounderOnANewDisk_RedirectsALocalRead_WhileItsGroupHasNoLeader(new_cluster):
+    cluster = new_cluster().start(5)
+    cluster.wait_registry(5)
+    path = "/v1/groups/8/kv/k"
+    local = path + "?consistency=local"
+    assert cluster[1].ask("POST", "/v1/groups", {"id": 8, "members": [3, 4, 5]}).status == 201
+    assert cluster[4].ask("PUT", path, b"v", again=(404, 503, 504)).status == 204
+    eventually(lambda: cluster[4].request("GET", local).body == b"v", "node 4 has the value")
+    three = cluster[3]
+    three.kill()
+    cluster[5].kill()
+    shutil.rmtree(three.state_dir)
+    three.start(["-replace_lost_disk"])
+    eventually(lambda: three.is_listening() and three.get(1, "none").status == 404, "it joins")
+    eventually(lambda: not any(m.get("leader") for m in three.members(8)), "no member leads")
+    eventually(lambda: curl("-L", three.url + local)[1:] == (200, "v"), "node 4 serves the read")
 
 
 def test_ListOfGroups_InPages_HasEachGroupOnce(new_cluster):
