@@ -48,7 +48,8 @@ BENCHMARKS = {
                          {"clients": blocks.clients}),
     "tail": Benchmark("bench/tail/run --quick --parts compactions,splits",
                       f"{ONCE} --keys 1000 --rate 1000", {"tail": blocks.tail}),
-    "history": Benchmark("bench/history/run --quick --parts feed,snapshots,reads,idle",
+    # With fewer rounds, a single compaction can decide the cost of a feed.
+    "history": Benchmark("bench/history/run --quick --rounds 6 --parts feed,snapshots,reads,idle",
                          f"{ONCE} --cache-mb 1 --keys 2000 --ranges 4 --checkpoints 1 --rate 200",
                          {"history": blocks.history}),
     "backup": Benchmark("bench/backup/run --quick", "--mib 20", {"backup": blocks.backup}),
