@@ -183,9 +183,6 @@ def history(run: Recording) -> list[str]:
          "a feed"],
         ["the same with data of ten times the cache, so that the old value is rarely cached",
          f"{run.text('put, large data, feed / no feed', 'cpu_ratio')} times"],
-        ["PUT under a feed with a consumer",
-         f"{run.text('put, small data, consumer / feed', 'cpu_ratio')} times the CPU time without "
-         "a consumer"],
         ["scan at a [snapshot](use/snapshots.md)",
          f"{run.text('scan at a snapshot / scan', 'rate_ratio')} times the rate of a normal scan"],
         ["catching up from saved rows",
@@ -249,8 +246,9 @@ def groups(run: Recording) -> list[str]:
 
 
 def groups_summary(run: Recording) -> list[str]:
-    return [paragraph(f"""After `kill -9` of its leader, a group accepts the next write in about
-        {duration(run.value("kill, 1 group", "p50_ms"))}.""")]
+    _, some, _ = run.options["failover"]
+    return [paragraph(f"""After `kill -9` of a node with {some:,} groups, 99% of those that it led
+        accept a write within {duration(run.value(f"kill, {some} groups", "p99_ms"))}.""")]
 
 
 def split(run: Recording) -> list[str]:
