@@ -3,6 +3,7 @@
 import pytest
 
 import blocks
+import idle_machine
 import pages
 from catalog import Benchmark
 from recording import Recording, Refusal, duration, rounded
@@ -99,3 +100,13 @@ def test_Figures_HaveTwoSignificantDigits():
     assert list(map(rounded, values)) == ["0", "0.031", "1.0", "2.0", "10", "580", "150,000",
                                           "-0.25"]
     assert [duration(ms) for ms in (19.2, 996, 5400)] == ["19 ms", "1.0 s", "5.4 s"]
+
+
+def test_RunOnABusyHost_IsRefused(tmp_path, monkeypatch):
+    stat = tmp_path / "stat"
+    monkeypatch.setattr(idle_machine, "STAT", stat)
+    stat.write_text("cpu 0 0 0 0 0 0 0 5000")
+    with idle_machine.idle_host():
+        stat.write_text("cpu 900 0 50 0 0 0 0 5050")
+    with pytest.raises(Refusal, match="20% of the CPU time"), idle_machine.idle_host():
+        stat.write_text("cpu 1600 0 150 9000 0 0 0 5250")
