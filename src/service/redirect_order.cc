@@ -55,7 +55,8 @@ ReplicaId newest_replica_on(const registry::GroupRecord& group, NodeId node) {
 
 RedirectChoice redirect_choice(const registry::GroupRecord& group, NodeId self, NodeId other,
                                NodeId leader) {
-  // A node with two replicas replaces the one that has led, for example after a lost disk.
+  // A node is listed twice while its replica is replaced, for example after a lost disk. A hint
+  // that it leads may then refer to the old replica.
   const auto is_there = [other](const auto& member) { return member.replica.node() == other; };
   if (other == leader && std::ranges::count_if(group.members, is_there) == 1)
     return RedirectChoice::kLeader;
