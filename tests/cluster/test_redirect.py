@@ -129,6 +129,7 @@ def test_MemberWithoutTheState_ForwardsALocalRead_ToOneThatJoinedLater(new_clust
 def test_FounderOnANewDisk_RedirectsALocalRead_WhileItsGroupHasNoLeader(new_cluster):
     cluster = new_cluster().start(5)
     cluster.wait_registry(5)
+    cluster.wait_voters(1, [1, 2, 3, 4, 5])
     path = "/v1/groups/8/kv/k"
     local = path + "?consistency=local"
     assert cluster[1].ask("POST", "/v1/groups", {"id": 8, "members": [3, 4, 5]}).status == 201
