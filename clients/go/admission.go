@@ -12,10 +12,10 @@ import (
 const (
 	// Without this limit, a burst of calls would open more connections than a node accepts.
 	slotsMax = 128
-	// An overdue attempt that has waited for this long gives its slot back, unless too many are open.
-	slotTime        = 500 * time.Millisecond
-	openAttemptsMax = 512
-	laneSlotsMax    = 8
+	// An overdue attempt that has waited for this long trades its slot for a spare one.
+	slotTime      = 500 * time.Millisecond
+	spareSlotsMax = 384
+	laneSlotsMax  = 8
 	// A slot of a lane serves one rejection in this time, even if the node rejects at once.
 	lanePause = 250 * time.Millisecond
 
@@ -29,9 +29,8 @@ const (
 
 // admission limits the work that a client has in progress.
 type admission struct {
-	slots, uploads gate
-	openAttempts   atomic.Int32
-	uploadedAt     atomic.Int64 // The instant at which any upload has last made progress.
+	slots, spareSlots, uploads gate
+	uploadedAt                 atomic.Int64 // The instant at which any upload has last made progress.
 
 	mutex sync.Mutex
 	lanes map[string]*lane
@@ -53,7 +52,8 @@ type ticket struct {
 }
 
 func newAdmission() *admission {
-	return &admission{slots: gate{free: slotsMax}, uploads: gate{free: uploadBytesMax}, lanes: map[string]*lane{}}
+	return &admission{slots: gate{free: slotsMax}, spareSlots: gate{free: spareSlotsMax},
+		uploads: gate{free: uploadBytesMax}, lanes: map[string]*lane{}}
 }
 
 // admit waits until the request may be sent. It returns false if the call ends first.
@@ -83,8 +83,12 @@ func (t *ticket) releaseUnused(a *attempt, now instant) {
 		t.upload.release()
 	}
 	isStuck := silence >= slotTime && now >= a.overdueAt() && a.wasSent()
-	if t.slot.gate == &t.slots && isStuck && t.openAttempts.Load() < openAttemptsMax {
+	if t.slot.gate != &t.slots || !isStuck {
+		return
+	}
+	if spare, ok := t.spareSlots.tryTake(1); ok {
 		t.slot.release()
+		t.slot = spare
 	}
 }
 
@@ -96,7 +100,7 @@ func (t *ticket) release() {
 
 // pauseLaneSlot delays the release of a lane's slot, whose attempt has been rejected.
 func (t *ticket) pauseLaneSlot(sentAt instant) {
-	if slot := t.slot; slot.gate != nil && slot.gate != &t.slots {
+	if slot := t.slot; t.lane != nil && slot.gate == &t.lane.gate {
 		t.slot = permit{}
 		time.AfterFunc(sentAt+lanePause-clock(), slot.release)
 	}

@@ -254,7 +254,6 @@ func (c *call) send(way route, now instant) {
 		c.first = a
 	}
 	c.open = append(c.open, a)
-	c.admission.openAttempts.Add(1)
 }
 
 // review measures the uploads and trims the ticket. It returns when to do so again.
@@ -337,7 +336,6 @@ func (c *call) remove(a *attempt) {
 			break
 		}
 	}
-	c.admission.openAttempts.Add(-1)
 	if len(c.open) == 0 {
 		c.ticket.release()
 	}

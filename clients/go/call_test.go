@@ -256,7 +256,7 @@ func TestCallsToADeadGroupBlockNoOthers(t *testing.T) {
 		check(t, err)
 		awaitDiscovery(t, db)
 		a := db.caller.admission
-		if a.slots.free != slotsMax || a.uploads.free != uploadBytesMax || len(a.lanes) != 0 || a.openAttempts.Load() != 0 {
+		if a.slots.free != slotsMax || a.uploads.free != uploadBytesMax || len(a.lanes) != 0 || a.spareSlots.free != spareSlotsMax {
 			t.Errorf("%s: the calls have not given everything back: %+v", name, a)
 		}
 	}

@@ -24,14 +24,29 @@ type permit struct {
 	weight int
 }
 
+// tryTake returns false if the caller would have to wait.
+func (g *gate) tryTake(weight int) (permit, bool) {
+	g.mutex.Lock()
+	defer g.mutex.Unlock()
+	return g.takeIfFree(weight)
+}
+
+// takeIfFree needs the mutex.
+func (g *gate) takeIfFree(weight int) (permit, bool) {
+	if g.waiters.Len() > 0 || g.free < weight {
+		return permit{}, false
+	}
+	g.free -= weight
+	return permit{g, weight}, true
+}
+
 // take returns false if the context ends or the deadline passes first. Closing the client needs no
 // case here, because it ends the calls that hold the permits.
 func (g *gate) take(ctx context.Context, weight int, deadline instant) (permit, bool) {
 	g.mutex.Lock()
-	if g.waiters.Len() == 0 && g.free >= weight {
-		g.free -= weight
+	if taken, ok := g.takeIfFree(weight); ok {
 		g.mutex.Unlock()
-		return permit{g, weight}, true
+		return taken, true
 	}
 	granted := make(chan struct{})
 	place := g.waiters.PushBack(waiter{weight, granted})

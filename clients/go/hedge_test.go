@@ -62,6 +62,24 @@ func TestBurstAtASlowNodeIsNotHedgedAndKeepsItsSlots(t *testing.T) {
 	}
 }
 
+func TestCallsThatAreOverdueTogetherFreeNoMoreSlotsThanAreSpare(t *testing.T) {
+	shared, now := newAdmission(), clock()
+	var tickets []*ticket
+	for _, burst := range []int{20, slotsMax, slotsMax, slotsMax, slotsMax, slotsMax} {
+		for i := 0; i < burst && shared.slots.free > 0; i++ {
+			next := &ticket{admission: shared}
+			next.admit(background, &request{}, now+time.Hour)
+			tickets = append(tickets, next)
+		}
+		for _, each := range tickets {
+			each.releaseUnused(sentAttempt(&address{}, now), now+time.Minute)
+		}
+	}
+	if len(tickets) != 512 {
+		t.Fatalf("%d calls were admitted", len(tickets))
+	}
+}
+
 func TestResponseSetsTheUsualTimeOfItsAddress(t *testing.T) {
 	a, err := connect(t, reply("")).caller.call(background, &request{method: "GET", target: "/v1/kv/a"})
 	if check(t, err); a.to.overdueTime() == 0 {

@@ -142,6 +142,35 @@ def test_Call_WhoseThreeOpenAttemptsAreAllLost_HedgesAgain(node, db, monkeypatch
     assert db.get("k")
 
 
+def test_Burst_WithoutResponses_StartsAtMost512Calls(node, monkeypatch):
+    monkeypatch.setattr("multiraft._call.NODE_HEDGE_SECONDS", DEADLINE_S)
+    node.silent_paths = ("/v1/kv",)
+
+    def keys():
+        return {path for path in node.requests.copy() if path.startswith("/v1/kv")}
+
+    async def until(condition):
+        deadline = time.monotonic() + DEADLINE_S
+        while not condition():
+            assert time.monotonic() < deadline
+            await asyncio.sleep(0.01)
+
+    async def burst():
+        async with multiraft.AsyncClient(node.address, timeout=10 * DEADLINE_S) as db:
+            # These keep the number of open attempts from being a multiple of the number of slots.
+            calls = [asyncio.create_task(db.get(f"first{i}")) for i in range(20)]
+            await until(lambda: len(keys()) == 20 and node.requests.count("/livez") > 1)
+            calls += [asyncio.create_task(db.get(str(i))) for i in range(700)]
+            await until(lambda: len(keys()) >= 512)
+            await asyncio.sleep(1)  # Without the limit, more calls would start every half second.
+            for call in calls:
+                call.cancel()
+            await asyncio.gather(*calls, return_exceptions=True)
+
+    asyncio.run(burst())
+    assert len(keys()) == 512
+
+
 def test_Client_BetweenCalls_HasNoThread(node):
     program = """
         import sys, threading, multiraft

@@ -6,9 +6,9 @@ import { UPLOAD_BYTES_MIN, Uploads, WINDOW_BYTES_MIN } from "./uploads";
 
 /** Without these limits, a burst of calls would open more connections than a node accepts. */
 const FIRST_SLOTS = 128;
-const OPEN_ATTEMPTS_MAX = 512;
+const SPARE_SLOTS = 384;
 const LANE_SLOTS = 8;
-/** An overdue attempt that has waited this long gives its slot back. */
+/** An overdue attempt that has waited this long trades its slot for a spare one. */
 const SLOT_MS = 500;
 /** A slot of a lane serves one rejection in this time, even if the node rejects at once. */
 const REJECTION_MS = 250;
@@ -23,7 +23,7 @@ export class Admission {
   readonly uploads = new Uploads();
   readonly budget = new Budget();
   readonly first: Lane = { slots: new Slots(FIRST_SLOTS), window: this.uploads.window };
-  openAttempts = 0;
+  spareSlots = SPARE_SLOTS;
   readonly #lanes = new Map<string, Lane & { calls: number }>();
 
   enter(name: string): Lane {
@@ -44,6 +44,7 @@ export class Ticket {
   #lane: Lane;
   #laneName?: string;
   #slot: Claim;
+  #hasSpareSlot = false;
   readonly #upload?: Claim;
 
   constructor(private readonly admission: Admission, bodyBytes: number, onGranted: () => void) {
@@ -63,6 +64,8 @@ export class Ticket {
   }
 
   release() {
+    if (this.#hasSpareSlot) this.admission.spareSlots++;
+    this.#hasSpareSlot = false;
     if (this.#upload) this.#lane.window.release(this.#upload);
     this.#lane.slots.release(this.#slot);
   }
@@ -70,13 +73,15 @@ export class Ticket {
   /** Gives back what an attempt has held for too long. Returns when to call this again. */
   expire({ sentAt, address }: Attempt, now: number): number {
     if (!this.isHeld || this.#laneName !== undefined) return Infinity;
-    const { uploads, openAttempts } = this.admission;
+    const { uploads, spareSlots } = this.admission;
     const transitMs = this.#upload ? uploads.transitMs : 0;
     const dueAt = sentAt + Math.max(SLOT_MS, address.overdueMs) + transitMs;
     if (now < dueAt) return Math.min(dueAt, now + SLOT_MS);
-    if (openAttempts >= OPEN_ATTEMPTS_MAX) return now + SLOT_MS;
+    if (spareSlots === 0) return now + SLOT_MS;
     if (this.#upload) uploads.noteStall(this.#upload.weight, sentAt);
     this.release();
+    this.#hasSpareSlot = true;
+    this.admission.spareSlots--;
     return Infinity;
   }
 

@@ -271,7 +271,6 @@ export class Call {
   }
 
   #count(attempts: number) {
-    this.#admission.openAttempts += attempts;
     if (this.#isUpload) this.#admission.uploads.openBytes += attempts * this.#bodyBytes;
   }
 

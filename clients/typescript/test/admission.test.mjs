@@ -2,16 +2,27 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import { connect, eventually, isForGroup, refuse, startCalls, startNode } from "./mock_node.mjs";
+import {
+  blockEventLoop, connect, eventually, isForGroup, refuse, startCalls, startNode,
+} from "./mock_node.mjs";
 
 test("a burst of calls that get no response starts at most 512 of them", async (t) => {
   const keys = new Set();
-  const db = connect(t, await startNode(t, { handle: (_, { url }) => keys.add(url) }));
+  const node = await startNode(t, { handle: (_, { url }) => keys.add(url) });
+  const db = connect(t, node);
   let started = 0;
+  // These calls keep the number of open attempts from being a multiple of the number of slots.
+  startCalls(20, () => db.get(String(started++)));
+  await eventually(() => node.probes > 1);
   startCalls(1000, () => db.get(String(started++)));
-  await eventually(() => keys.size > 128);
-  await sleep(2000); // Without the limit, 128 more calls would start every half second.
-  assert.ok(keys.size <= 512, `${keys.size} calls`);
+  // After a stall, the end of a probe makes all calls give up their slots in the same turn.
+  node.probe = (response) => {
+    response.end();
+    if (keys.size < 512 && node.probes < 8) blockEventLoop(600);
+  };
+  await eventually(() => keys.size >= 512);
+  await sleep(1000); // Without the limit, 128 more calls would start every half second.
+  assert.equal(keys.size, 512);
 });
 
 test("calls that get no response give their slots to others", async (t) => {

@@ -17,9 +17,8 @@ from ._system import backoff, log, now
 from .errors import Error, InvalidRequest, OutcomeUnknown, Unavailable
 
 OPEN_PER_CALL_MAX = 6
-OPEN_PER_CLIENT_MAX = 512
 RETRY_SECONDS_MIN = 0.1
-# After this time, an unanswered attempt causes a probe. If overdue, it gives its slot back.
+# After this time, an unanswered attempt causes a probe. If overdue, it moves to a spare slot.
 SLOW_SECONDS = 0.5
 NODE_HEDGE_SECONDS = 2.0
 PROXY_HEDGE_SECONDS = 0.5
@@ -115,7 +114,6 @@ class Call:
     def abandon(self) -> None:
         self._is_abandoned = True
         for attempt in self._open.copy():
-            self.scope.attempts.discard(attempt)
             self.scope.pool.discard(attempt.connection)
 
     def _check_end(self, time: float) -> None:
@@ -232,10 +230,15 @@ class Call:
                 address.suspect_at = max(address.suspect_at, connection.active_at + SLOW_SECONDS)
             if connection.was_sent and not is_uploading:
                 self._leave(scope.uploads)
-                has_room = len(scope.attempts) < OPEN_PER_CLIENT_MAX
                 patience = max(SLOW_SECONDS - TICK_SECONDS, address.overdue_seconds)
-                if has_room and time >= attempt.started_at + patience:
-                    self._leave(scope.slots)
+                if time >= attempt.started_at + patience:
+                    self._move_to_spare_slot()
+
+    def _move_to_spare_slot(self) -> None:
+        scope = self.scope
+        if scope.slots in self._gates and scope.spare_slots.try_enter(self, 1):
+            self._gates.append(scope.spare_slots)
+            self._leave(scope.slots)
 
     def _next_start(self, time: float) -> float:
         if not self._open:
@@ -316,7 +319,6 @@ class Call:
             request.is_stream,
         )
         self._open.append(attempt)
-        scope.attempts.add(attempt)
         self._tried[address] = time
 
     def _make_room_for_hedge(self) -> None:
@@ -331,7 +333,6 @@ class Call:
 
     def _remove(self, attempt: Exchange) -> Exchange:
         self._open.remove(attempt)
-        self.scope.attempts.discard(attempt)
         return attempt
 
     def _close_attempts(self) -> None:
@@ -437,6 +438,7 @@ class Call:
         self._needs_turn, self._needs_new_connection = True, needs_new_connection
         if not self._open:
             self._leave(self.scope.slots)
+            self._leave(self.scope.spare_slots)
             self._leave(self.scope.uploads)
 
     def _error(self) -> Error:

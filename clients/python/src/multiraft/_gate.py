@@ -16,14 +16,21 @@ class Gate:
         self._holders: dict[object, int] = {}
         self._waiting: OrderedDict[object, tuple[int, Signal]] = OrderedDict()
 
-    def enter(self, holder: object, weight: int) -> bool:
-        """Returns False if the holder is queued. It may ask again, and must leave() in the end."""
+    def try_enter(self, holder: object, weight: int) -> bool:
+        """Returns False if the holder would have to wait."""
         with self._lock:
             if holder in self._holders:
                 return True
             if weight <= self._room and not self._waiting:
                 self._holders[holder] = weight
                 self._room -= weight
+                return True
+            return False
+
+    def enter(self, holder: object, weight: int) -> bool:
+        """Returns False if the holder is queued. It may ask again, and must leave() in the end."""
+        with self._lock:
+            if self.try_enter(holder, weight):
                 return True
             if holder not in self._waiting:
                 self._waiting[holder] = weight, self._runtime.signal()

@@ -5,13 +5,14 @@ import weakref
 from ._cluster import Cluster
 from ._credentials import Credentials
 from ._gate import Gate
-from ._pool import Exchange, Pool
+from ._pool import Pool
 from ._prober import Prober
 from ._runtime import Runtime
 from ._tokens import Tokens
 
 # Without a limit, gathering thousands of calls would open as many connections.
 SLOTS = 128
+SPARE_SLOTS = 384
 LANE_SLOTS = 8
 UPLOAD_BYTES_MAX = 4 << 20
 
@@ -23,9 +24,9 @@ class Scope:
         self.credentials = credentials
         self.pool = Pool(runtime, credentials)
         self.prober = Prober(cluster, self.pool, runtime, credentials)
-        self.attempts: set[Exchange] = set()
         # In the blocking client, the number of the application's threads is the limit.
         self.slots = None if runtime.is_blocking else Gate(runtime, SLOTS)
+        self.spare_slots = Gate(runtime, SPARE_SLOTS)
         self.uploads = Gate(runtime, UPLOAD_BYTES_MAX)
         self.tokens = Tokens()
         self._lanes: weakref.WeakValueDictionary[str, Gate] = weakref.WeakValueDictionary()
