@@ -64,10 +64,14 @@ export class Ticket {
   }
 
   release() {
-    if (this.#hasSpareSlot) this.admission.spareSlots++;
-    this.#hasSpareSlot = false;
     if (this.#upload) this.#lane.window.release(this.#upload);
     this.#lane.slots.release(this.#slot);
+  }
+
+  /** A spare slot stands for an open connection, so it outlasts a hedge that fails. */
+  releaseSpareSlot() {
+    if (this.#hasSpareSlot) this.admission.spareSlots++;
+    this.#hasSpareSlot = false;
   }
 
   /** Gives back what an attempt has held for too long. Returns when to call this again. */
@@ -77,11 +81,11 @@ export class Ticket {
     const transitMs = this.#upload ? uploads.transitMs : 0;
     const dueAt = sentAt + Math.max(SLOT_MS, address.overdueMs) + transitMs;
     if (now < dueAt) return Math.min(dueAt, now + SLOT_MS);
-    if (spareSlots === 0) return now + SLOT_MS;
+    if (spareSlots === 0 && !this.#hasSpareSlot) return now + SLOT_MS;
     if (this.#upload) uploads.noteStall(this.#upload.weight, sentAt);
     this.release();
+    if (!this.#hasSpareSlot) this.admission.spareSlots--;
     this.#hasSpareSlot = true;
-    this.admission.spareSlots--;
     return Infinity;
   }
 

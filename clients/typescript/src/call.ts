@@ -271,6 +271,7 @@ export class Call {
   }
 
   #count(attempts: number) {
+    if (this.#open.length === 0) this.#ticket?.releaseSpareSlot();
     if (this.#isUpload) this.#admission.uploads.openBytes += attempts * this.#bodyBytes;
   }
 

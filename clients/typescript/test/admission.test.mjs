@@ -25,6 +25,19 @@ test("a burst of calls that get no response starts at most 512 of them", async (
   assert.equal(keys.size, 512);
 });
 
+test("a call keeps its spare slot when its hedge is rejected", async (t) => {
+  const keys = new Set();
+  const handle = (response, { url }) =>
+    keys.has(url) ? refuse(response, 503, "unavailable") : keys.add(url);
+  const node = await startNode(t, { handle });
+  const db = connect(t, node);
+  let started = 0;
+  startCalls(1000, () => db.get(String(started++)));
+  await eventually(() => keys.size >= 512 && node.requests.length > keys.size + 32);
+  await sleep(600); // The calls that wait for a spare slot look for one every half second.
+  assert.equal(keys.size, 512);
+});
+
 test("calls that get no response give their slots to others", async (t) => {
   const node = await startNode(t, {
     handle: (response, request) => isForGroup(request) || response.end("value"),
