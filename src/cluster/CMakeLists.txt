@@ -16,7 +16,8 @@ mr_module(cluster COLD
           members/change_requests.cc members/deletion_reporter.cc members/former_leader.cc
           members/leader_fitness.cc members/leader_hints.cc members/leadership_drain.cc
           members/membership_reconciler.cc members/plan.cc members/quorum_check.cc
-          members/registry_voters.cc members/replica_reconciler.cc placer/load_reporter.cc
+          members/registry_voters.cc members/replica_reconciler.cc
+          members/state_search.cc placer/load_reporter.cc
           placer/node_survey.cc placer/placement_agent.cc placer/placement_commands.cc
           placer/placement_messages.cc placer/placer.cc placer/removal_check.cc
           replication/progress_tracker.cc replication/replication_view.cc

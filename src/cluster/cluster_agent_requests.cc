@@ -5,6 +5,7 @@
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "cluster/cluster_agent.h"
+#include "cluster/members/state_search.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -101,6 +102,8 @@ void Controller::ClusterAgent::answer(NodeId from, const AdminRequest& request, 
     leader_hints_.answer(hint->group, [respond = std::move(respond)](NodeId leader) mutable {
       respond(StatusCode::kOk, encode_leader_hint(leader));
     });
+  } else if (const auto* state = std::get_if<StateQuery>(&request)) {
+    confirm_state(context_, state->group, with_status(std::move(respond)));
   } else if (const auto* measured = std::get_if<RangeStatsQuery>(&request)) {
     const std::optional<RangeStats> stats = range_stats_.find(measured->range);
     if (!stats) return respond(StatusCode::kNotFound, text_bytes("the range is not measured here"));

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "cluster/cluster_agent.h"
 #include "cluster/lifecycle/confirmations.h"
+#include "cluster/members/state_search.h"
 
 namespace multiraft::cluster {
 
@@ -56,8 +57,8 @@ constexpr std::string_view kNotRunning = "this node is starting or shutting down
 template <class Answer>
 Answer refusal() {
   Status status(StatusCode::kUnavailable, std::string(kNotRunning));
-  if constexpr (std::is_same_v<Answer, NodeId>) {
-    return NodeId();
+  if constexpr (std::is_same_v<Answer, NodeId> || std::is_same_v<Answer, std::vector<NodeId>>) {
+    return {};
   } else if constexpr (std::is_aggregate_v<Answer>) {
     Answer answer;
     answer.status = std::move(status);
@@ -137,6 +138,14 @@ void Controller::find_leader(GroupId group, env::Executor& reply_on, Callback<vo
   request(reply_on, std::move(done), [group](ClusterAgent& agent, auto to) {
     agent.leader_hints().find(group, std::move(to));
   });
+}
+
+void Controller::find_state(GroupId group, std::vector<NodeId> nodes, env::Executor& reply_on,
+                            Callback<void(std::vector<NodeId>)> done) {
+  request(reply_on, std::move(done),
+          [group, nodes = std::move(nodes)](ClusterAgent& agent, auto to) mutable {
+            find_nodes_with_state(agent.context(), group, std::move(nodes), std::move(to));
+          });
 }
 
 void Controller::remove_member(GroupId group, NodeId node, env::Executor& reply_on,

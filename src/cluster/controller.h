@@ -178,6 +178,9 @@ class Controller final : public host::HostListener {
   /// Finds the node that leads a group without a replica here, by asking its members. 0: they do
   /// not know one, or do not answer soon.
   void find_leader(GroupId group, env::Executor& reply_on, Callback<void(NodeId)> done);
+  /// `done` gets those of `nodes` that confirm soon that they have the state of the group.
+  void find_state(GroupId group, std::vector<NodeId> nodes, env::Executor& reply_on,
+                  Callback<void(std::vector<NodeId>)> done);
 
   // -- host::HostListener
   void on_leadership(GroupId group, const raft::SoftState& state, Term term) override;

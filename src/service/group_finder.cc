@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "base/coverage.h"
 #include "cluster/replication/replication_view.h"
@@ -59,22 +60,42 @@ void GroupFinder::refer(GroupId group, Callback<void(Error)> done) {
   if (const NodeId leader = likely_leader(group)) {
     const auto view = context_.controller->view();
     const registry::GroupRecord* record = view->group(group);
-    if (record && newest_replica_on(*record, leader)) return done(not_here(*record, leader));
+    if (record && newest_replica_on(*record, leader))
+      return refer_with_hint(group, leader, std::move(done));
   }
-  context_.controller->find_leader(
-      group, executor_, [this, group, done = std::move(done)](NodeId leader) mutable {
-        // Keeps the record alive.
-        const auto view = context_.controller->view();
-        if (const registry::GroupRecord* record = view->group(group)) {
-          done(not_here(*record, leader));
-        } else {
-          done({StatusCode::kUnavailable, "group " + to_string(group) + " is changing: try again"});
-        }
-      });
+  context_.controller->find_leader(group, executor_,
+                                   [this, group, done = std::move(done)](NodeId leader) mutable {
+                                     refer_with_hint(group, leader, std::move(done));
+                                   });
 }
 
-Error GroupFinder::not_here(const registry::GroupRecord& group, NodeId leader) {
+void GroupFinder::refer_with_hint(GroupId group, NodeId leader, Callback<void(Error)> done) {
+  const uint64_t turn = redirects_++;
+  Error error = not_here(group, leader, {}, turn);
   const auto view = context_.controller->view();
+  const registry::GroupRecord* record = view->group(group);
+  // Other nodes need not ask, because any member that they choose knows the way.
+  const bool is_member = record && newest_replica_on(*record, context_.node);
+  if (!is_member || error.is_being_set_up || error.members.empty() ||
+      redirect_choice(*record, context_.node, error.members.front().node, leader, {}) ==
+          RedirectChoice::kLeader) {
+    return done(std::move(error));
+  }
+  std::vector<NodeId> others;
+  for (const MemberAddress& member : error.members) others.push_back(member.node);
+  context_.controller->find_state(group, std::move(others), executor_,
+                                  [this, group, leader, turn, done = std::move(done)](
+                                      const std::vector<NodeId>& with_state) mutable {
+                                    done(not_here(group, leader, with_state, turn));
+                                  });
+}
+
+Error GroupFinder::not_here(GroupId id, NodeId leader, std::span<const NodeId> with_state,
+                            uint64_t turn) {
+  const auto view = context_.controller->view();
+  if (!view->group(id))
+    return {StatusCode::kUnavailable, "group " + to_string(id) + " is changing: try again"};
+  const registry::GroupRecord& group = *view->group(id);
   Error error{StatusCode::kWrongNode, missing_text(group.id)};
   error.leader = leader;
   transport::Transport& transport = context_.host->transport();
@@ -89,9 +110,9 @@ Error GroupFinder::not_here(const registry::GroupRecord& group, NodeId leader) {
   }
   error.members = order_for_redirect(
       std::move(error.members), [&](NodeId node) { return transport.contact(node); },
-      context_.clock->now(), redirects_++, leader);
+      context_.clock->now(), turn, leader);
   const auto choice = [&](const MemberAddress& other) {
-    return redirect_choice(group, context_.node, other.node, leader);
+    return redirect_choice(group, context_.node, other.node, leader, with_state);
   };
   std::stable_sort(error.members.begin(), error.members.end(),
                    [&](const auto& a, const auto& b) { return choice(a) < choice(b); });

@@ -3,6 +3,7 @@
 // if the registry here is outdated or unreachable.
 
 #include <cstdint>
+#include <span>
 #include <utility>
 
 #include "base/range_groups.h"
@@ -57,7 +58,9 @@ class GroupFinder {
  private:
   /// For a group in the registry: asks its members for the leader.
   void refer(GroupId group, Callback<void(Error)> done);
-  Error not_here(const registry::GroupRecord& group, NodeId leader);
+  /// The next step, in which a member may also ask the others whether they have the state.
+  void refer_with_hint(GroupId group, NodeId leader, Callback<void(Error)> done);
+  Error not_here(GroupId id, NodeId leader, std::span<const NodeId> with_state, uint64_t turn);
   /// Answers without asking other nodes, if possible. False if nothing is known.
   bool answer_if_known(GroupId group, Callback<void(Error)>& done);
   /// " (as of 12 s ago...)" if the registry is unreachable; otherwise empty.

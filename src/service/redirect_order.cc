@@ -54,17 +54,20 @@ ReplicaId newest_replica_on(const registry::GroupRecord& group, NodeId node) {
 }
 
 RedirectChoice redirect_choice(const registry::GroupRecord& group, NodeId self, NodeId other,
-                               NodeId leader) {
+                               NodeId leader, std::span<const NodeId> with_state) {
   // A node is listed twice while its replica is replaced, for example after a lost disk. A hint
   // that it leads may then refer to the old replica.
   const auto is_there = [other](const auto& member) { return member.replica.node() == other; };
   if (other == leader && std::ranges::count_if(group.members, is_there) == 1)
     return RedirectChoice::kLeader;
+  const bool stays = group.member_on(other) != nullptr;
+  if (std::ranges::count(with_state, other) > 0)
+    return stays ? RedirectChoice::kStayingWithState : RedirectChoice::kLeavingWithState;
   // The other member may lack the state too. Redirects to older replicas cannot form a loop.
   const ReplicaId own = newest_replica_on(group, self);
   if (own && newest_replica_on(group, other).serial() > own.serial())
     return RedirectChoice::kMayRedirectBack;
-  return group.member_on(other) ? RedirectChoice::kStaying : RedirectChoice::kLeaving;
+  return stays ? RedirectChoice::kStaying : RedirectChoice::kLeaving;
 }
 
 }  // namespace multiraft::service

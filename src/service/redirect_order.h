@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <span>
 #include <vector>
 
 #include "env/clock.h"
@@ -25,10 +26,18 @@ std::vector<MemberAddress> order_for_redirect(std::vector<MemberAddress> members
 ReplicaId newest_replica_on(const registry::GroupRecord& group, NodeId node);
 
 /// The order in which to try members. Leaving ones serve until their replacements have the state.
-enum class RedirectChoice : uint8_t { kLeader, kStaying, kLeaving, kMayRedirectBack };
+enum class RedirectChoice : uint8_t {
+  kLeader,
+  kStayingWithState,
+  kLeavingWithState,
+  kStaying,
+  kLeaving,
+  kMayRedirectBack
+};
 
-/// Ranks the member `other` for the node `self`, which lacks the state of the group.
+/// Ranks the member `other` for the node `self`, which lacks the state of the group. The nodes
+/// in `with_state` have just confirmed that they have it.
 RedirectChoice redirect_choice(const registry::GroupRecord& group, NodeId self, NodeId other,
-                               NodeId leader);
+                               NodeId leader, std::span<const NodeId> with_state);
 
 }  // namespace multiraft::service

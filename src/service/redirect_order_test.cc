@@ -85,11 +85,26 @@ TEST(RedirectChoice, NodeOnANewDisk_RedirectsToOlderReplicas_WhichDoNotRedirectB
                    {.replica = ReplicaId::make(other, 2)},
                    {.replica = ReplicaId::make(replaced, 3)}};
   for (const NodeId leader : {NodeId(), replaced}) {
-    EXPECT_EQ(redirect_choice(group, replaced, other, leader), RedirectChoice::kStaying);
-    EXPECT_EQ(redirect_choice(group, other, replaced, leader), RedirectChoice::kMayRedirectBack);
-    EXPECT_EQ(redirect_choice(group, NodeId(9), replaced, leader), RedirectChoice::kStaying);
+    EXPECT_EQ(redirect_choice(group, replaced, other, leader, {}), RedirectChoice::kStaying);
+    EXPECT_EQ(redirect_choice(group, other, replaced, leader, {}),
+              RedirectChoice::kMayRedirectBack);
+    EXPECT_EQ(redirect_choice(group, NodeId(9), replaced, leader, {}), RedirectChoice::kStaying);
   }
-  EXPECT_EQ(redirect_choice(group, replaced, other, other), RedirectChoice::kLeader);
+  EXPECT_EQ(redirect_choice(group, replaced, other, other, {}), RedirectChoice::kLeader);
+}
+
+TEST(RedirectChoice, MembersThatHaveConfirmedTheirState_ComeBeforeAllButTheLeader) {
+  registry::GroupRecord group;
+  for (uint32_t id = 1; id <= 6; ++id)
+    group.members.push_back({.replica = ReplicaId::make(NodeId(id), id), .leaving = id == 1});
+  const std::vector<NodeId> with_state = {NodeId(1), NodeId(5)};
+  const auto choice = [&](uint64_t other) {
+    return redirect_choice(group, NodeId(3), NodeId(other), NodeId(6), with_state);
+  };
+  EXPECT_LT(choice(6), choice(5));
+  EXPECT_LT(choice(5), choice(1));
+  EXPECT_LT(choice(1), choice(2));
+  EXPECT_EQ(choice(4), RedirectChoice::kMayRedirectBack);
 }
 
 }  // namespace

@@ -110,7 +110,7 @@ def test_GroupThatMovesToNewNodes_IsReadThroughThem_BeforeTheyHaveItsState(new_c
     assert cluster[4].request("GET", "/v1/groups/8/backup?forward=1").status == 200
 
 
-def test_MemberWithoutTheState_ForwardsALocalRead_ToOneThatJoinedLater(new_cluster):
+def test_MemberWithoutTheState_RefersALocalRead_ToOneThatJoinedLater(new_cluster):
     cluster = new_cluster().start(4)
     one, path = cluster[1], "/v1/groups/8/kv/k"
     assert one.ask("POST", "/v1/groups", {"id": 8, "members": [4]}).status == 201
@@ -122,8 +122,30 @@ def test_MemberWithoutTheState_ForwardsALocalRead_ToOneThatJoinedLater(new_clust
     eventually(lambda: cluster[3].request("GET", local).body == b"v", "node 3 has the state")
     cluster[4].kill()
     eventually(cluster[2].start().is_listening, "node 2 responds")
-    eventually(lambda: b"finds no leader" in cluster[2].request("GET", local).body, "no redirect")
+    eventually(lambda: not any(m.get("leader") for m in cluster[3].members(8)), "no member leads")
+    url = cluster[2].url + local
+    eventually(lambda: curl("-L", "--max-redirs", "1", url)[1:] == (200, "v"), "node 3 serves it")
     assert cluster[2].request("GET", local + "&forward=1").body == b"v"
+
+
+def test_MembersWithoutTheState_RedirectStraightToOneThatHasIt_WithoutALeader(new_cluster):
+    cluster = new_cluster().start(6)
+    cluster.wait_registry(5)
+    one, path = cluster[1], "/v1/groups/8/kv/k"
+    local = path + "?consistency=local"
+    assert one.ask("POST", "/v1/groups", {"id": 8, "members": [5, 6]}).status == 201
+    assert cluster[6].ask("PUT", path, b"v", again=(404, 503, 504)).status == 204
+    eventually(lambda: cluster[5].request("GET", local).body == b"v", "node 5 has the value")
+    cluster[6].kill()
+    eventually(lambda: not any(m.get("leader") for m in cluster[5].members(8)), "no member leads")
+    assert one.ask("PUT", "/v1/groups/8/members?wait=0s&force=true", [1, 2, 3, 4]).status == 202
+    empty = [cluster[n] for n in (1, 2, 3, 4)]
+    eventually(lambda: all(len(n.members(8)) == 6 for n in empty), "all nodes know the members")
+
+    def results():
+        return {curl("-L", "--max-redirs", "1", node.url + local)[1:] for node in empty * 3}
+
+    eventually(lambda: results() == {(200, "v")}, "one redirect is enough")
 
 
 def test_FounderOnANewDisk_RedirectsALocalRead_WhileItsGroupHasNoLeader(new_cluster):

@@ -35,6 +35,7 @@ struct AdminFields {
   void operator()(EnforcementCheck&) {}
   void operator()(SealOrder& m) { io(m.replica); }
   void operator()(RemnantsOrder&) {}
+  void operator()(StateQuery& m) { io(m.group); }
 };
 
 template <size_t I = 0>

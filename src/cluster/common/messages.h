@@ -157,12 +157,18 @@ struct SealOrder {
 struct RemnantsOrder {
   friend bool operator==(const RemnantsOrder&, const RemnantsOrder&) = default;
 };
+/// -> nothing, or why not. "Does your replica of the group have its state?" Nodes of 0.3.0 and
+/// earlier refuse this request as malformed, which the sender takes for a no.
+struct StateQuery {
+  GroupId group;
+  friend bool operator==(const StateQuery&, const StateQuery&) = default;
+};
 using AdminRequest =
     std::variant<MembershipCheck, RemovedNotice, LeaderQuery, IdentityProbe, MembersQuery,
                  LeaderHint, RegistryQuery, ReplicasQuery, RangeStatsQuery, LoadQuery,
                  TransferOrder, BorderOrder, PlacementQuery, FlushHint, MergeReadyQuery, ForceOrder,
                  RestoreOrder, RemnantsQuery, RegistryNotice, EnforcementCheck, SealOrder,
-                 RemnantsOrder>;
+                 RemnantsOrder, StateQuery>;
 
 enum class MembershipStatus : uint8_t {
   kUnknown = 0,
