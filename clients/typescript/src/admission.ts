@@ -68,6 +68,15 @@ export class Ticket {
     this.#lane.slots.release(this.#slot);
   }
 
+  /** A call needs a spare slot before it releases its slot while an attempt is open. */
+  takeSpareSlot(): boolean {
+    if (!this.#hasSpareSlot && this.admission.spareSlots > 0) {
+      this.admission.spareSlots--;
+      this.#hasSpareSlot = true;
+    }
+    return this.#hasSpareSlot;
+  }
+
   /** A spare slot stands for an open connection, so it outlasts a hedge that fails. */
   releaseSpareSlot() {
     if (this.#hasSpareSlot) this.admission.spareSlots++;
@@ -77,15 +86,13 @@ export class Ticket {
   /** Gives back what an attempt has held for too long. Returns when to call this again. */
   expire({ sentAt, address }: Attempt, now: number): number {
     if (!this.isHeld || this.#laneName !== undefined) return Infinity;
-    const { uploads, spareSlots } = this.admission;
+    const { uploads } = this.admission;
     const transitMs = this.#upload ? uploads.transitMs : 0;
     const dueAt = sentAt + Math.max(SLOT_MS, address.overdueMs) + transitMs;
     if (now < dueAt) return Math.min(dueAt, now + SLOT_MS);
-    if (spareSlots === 0 && !this.#hasSpareSlot) return now + SLOT_MS;
+    if (!this.takeSpareSlot()) return now + SLOT_MS;
     if (this.#upload) uploads.noteStall(this.#upload.weight, sentAt);
     this.release();
-    if (!this.#hasSpareSlot) this.admission.spareSlots--;
-    this.#hasSpareSlot = true;
     return Infinity;
   }
 

@@ -337,10 +337,11 @@ export class Call {
     if (!this.#hasGivenUp && (reply.status || !isExplained)) this.#reason = problem;
     this.#lastFailure = { attempt, reply };
     this.#noteTried(reply.address);
-    if (reply.status === 503 || reply.status === 504) {
-      this.#ticket?.enterLane(reply, reply.endedAt - attempt.startedAt);
-    } else {
-      this.#ticket?.release();
+    const ticket = this.#ticket;
+    if (ticket && (this.#open.length === 0 || ticket.takeSpareSlot())) {
+      const needsLane = reply.status === 503 || reply.status === 504;
+      if (needsLane) ticket.enterLane(reply, reply.endedAt - attempt.startedAt);
+      else ticket.release();
     }
     const retryAfterMs = (Number(headerOf(reply, "retry-after")) || 0) * 1000;
     this.#sendAt = reply.endedAt + retryAfterMs + backoffMs(this.#failures++);

@@ -38,6 +38,25 @@ test("a call keeps its spare slot when its hedge is rejected", async (t) => {
   assert.equal(keys.size, 512);
 });
 
+for (const status of [429, 503]) {
+  test(`a call without a spare slot keeps its slot when its hedge gets a ${status}`, async (t) => {
+    const keys = new Set();
+    const node = await startNode(t, {
+      headers: { "Multiraft-Time": "" }, // The writes, which take all spare slots, cannot hedge.
+      handle: (response, { url }) =>
+        keys.has(url) ? refuse(response, status, "unavailable") : keys.add(url),
+    });
+    const db = connect(t, node);
+    let started = 0;
+    startCalls(384, () => db.put(String(started++), "value"));
+    await eventually(() => keys.size === 384);
+    startCalls(500, () => db.get(String(started++)));
+    await eventually(() => keys.size >= 512 && node.requests.length > keys.size + 32);
+    await sleep(600);
+    assert.equal(keys.size, 512);
+  });
+}
+
 test("calls that get no response give their slots to others", async (t) => {
   const node = await startNode(t, {
     handle: (response, request) => isForGroup(request) || response.end("value"),
