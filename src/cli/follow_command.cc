@@ -133,7 +133,7 @@ void report_saved(Session& session, const storage::Storage& location,
 Command follow_command() {
   return {
       "backup follow",
-      "Keeps a continuous backup, from which any moment of the last days can be restored.",
+      "Keeps a continuous backup, with a restore point for every few seconds of the last days.",
       {kLocation},
       location_options(
           {{"every", "DURATION", "the interval of restore points (default 5s)"},

@@ -54,7 +54,7 @@ bool warn_of_missing_groups(Session& session, const Result<continuous::RestorePl
   return true;
 }
 
-/// Empty unless the time falls between two periods.
+/// Empty unless the time falls between two periods, or long after the last one.
 std::string gap_sentence(const continuous::Catalog& catalog, uint64_t at_ms) {
   const std::vector<continuous::Period> periods = catalog.periods();
   for (size_t i = 1; i < periods.size(); ++i) {
@@ -63,7 +63,10 @@ std::string gap_sentence(const continuous::Catalog& catalog, uint64_t at_ms) {
            " to " + time_text(periods[i].first_ms) +
            ", so the writes of that time are only in the later of these two restore points";
   }
-  return "";
+  if (periods.empty() || at_ms <= periods.back().next_due_ms) return "";
+  return "warning: the backup has no restore point after " + time_text(periods.back().last_ms) +
+         ", so later writes cannot be restored. If the saved cluster still exists, check that its "
+         "follower is running";
 }
 
 /// The follower may have added points and finished archives since the restore began.

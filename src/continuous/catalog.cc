@@ -253,6 +253,7 @@ std::vector<Period> Catalog::periods() const {
       periods.push_back({point.time_ms});
     }
     periods.back().last_ms = point.time_ms;
+    periods.back().next_due_ms = point.time_ms + 2 * start.every_ms + kIdlePauseMs;
     ++periods.back().points;
   }
   return periods;

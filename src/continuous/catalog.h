@@ -61,6 +61,7 @@ struct Period {
   uint64_t first_ms = 0;
   uint64_t last_ms = 0;
   uint64_t points = 0;
+  uint64_t next_due_ms = 0;  ///< A follower that runs has saved another point by this time.
 };
 
 /// Nothing if the location has no identity file.

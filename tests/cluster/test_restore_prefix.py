@@ -3,11 +3,12 @@
 import json
 import os
 import threading
+import time
 
 import pytest
 from contents import SHARDED, key_path, read_items
 from events import Events
-from following import Location
+from following import Location, time_text
 from history import changes_by_key, split, values_of
 from test_backup import ctl
 from test_backup_faults import one_node
@@ -69,6 +70,16 @@ def test_Replace_MakesThePrefixEqual_AndWatchesSeeEachChange(mistake):
     # The follower has recorded both the mistake and its correction.
     mistake.moment = mistake.location.next_point(mistake.node)
     assert mistake.restore("--replace", "--dry-run").stdout == ""
+
+
+def test_TimeLongAfterTheLastPoint_GetsAWarning(mistake):
+    assert "warning" not in mistake.restore("--replace", "--dry-run").stderr
+    location = mistake.location
+    location.followers[0].kill()
+    # A time may be up to a minute ahead of the clock, which spares the test the wait.
+    later = ("--at", time_text(time.time() + 50))
+    for words in (("inspect",), ("restore", "--prefix", "orders/", "--replace", "--dry-run")):
+        assert "follower is running" in location.run(mistake.node, *words, *later).stderr
 
 
 def test_ExistingKeys_AreKept_UnlessTheyAreToBeReplaced(mistake):
