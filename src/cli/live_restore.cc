@@ -103,7 +103,12 @@ Exit restore_keys_live(Session& session, const Arguments& arguments, storage::St
   RefusalWatch watch(session.client());
   const auto fail = [&](const Status& status) {
     const Exit exit = explain_backup_error(session, status);
-    return watch.is_refused ? Exit::kNotAllowed : exit;
+    if (!watch.is_refused) return exit;
+    // The node names only the role of the request that it refused, which may have been a read.
+    const std::string& prefix = options->new_prefix;
+    return session.fail(Exit::kNotAllowed,
+                        "this restore needs the role writer for " +
+                            (prefix.empty() ? "these keys" : "the prefix " + printable(prefix)));
   };
   // A user who has mistyped the endpoint should not have to wait.
   const Result<ClusterId> cluster = backup::ask_cluster(session.client());
@@ -160,8 +165,9 @@ Exit restore_keys_live(Session& session, const Arguments& arguments, storage::St
   if (!done) {
     return fail({done.status().code(),
                  absl::StrCat(done.status().message(),
-                              ". Some keys may be restored: run the command again with ",
-                              replaces ? "--replace" : "--continue")});
+                              ". Some keys may have been restored. When the cause is fixed, run "
+                              "the command again",
+                              replaces ? "" : " with --continue")});
   }
   session.show_progress("");
   session.show(counts_text(*done, replaces, {"created", "overwrote", "deleted", "kept"}) + "\n",

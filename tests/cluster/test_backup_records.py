@@ -131,6 +131,18 @@ def test_BackupRole_SavesTheCluster_ButCannotRestoreOrChangeIt(secure, saver, tm
     assert answer.status == 200, answer
 
 
+def test_RestoreOfAPrefix_ThatIsRefused_NamesTheRoleAndTheTarget(secure, tmp_path):
+    assert secure[1].ask("PUT", "/v1/kv/seats/1", b"ada").status == 204
+    secure_ctl(secure, "backup", "save", tmp_path / "saved")
+    words = ("backup", "restore", tmp_path / "saved", "--prefix", "seats/", "--to-prefix", "old/")
+    # The first user fails while the keys are compared, and the second when they are written.
+    for name, prefix in (("stranger", "seats/"), ("onlooker", "old/")):
+        user = new_user(secure, name, [{"role": "reader", "group": "sharded", "prefix": prefix}])
+        token = user["Authorization"].removeprefix("Bearer ")
+        refusal = secure_ctl(secure, *words, "--yes", token=token, status=7)
+        assert "needs the role writer for the prefix old/" in refusal
+
+
 def test_BackupRole_UsesOnlyItsOwnFeedsAndSnapshots(secure, saver):
     node = secure[3]
     assert node.ask("PUT", "/v1/feeds/billing", {}).status == 200
