@@ -33,13 +33,8 @@ void find_nodes_with_state(NodeContext& context, GroupId group, std::vector<Node
 }
 
 void confirm_state(NodeContext& context, GroupId group, Callback<void(Status)> done) {
-  context.replica_status(
-      group, [done = std::move(done)](const Result<host::ReplicaStatus>& status) mutable {
-        if (!status) return done(status.status());
-        // A replica has no configuration until its first snapshot arrives.
-        if (!status->raft.conf_state.empty() && status->stopped.empty()) return done(Status::ok());
-        done(Status(StatusCode::kNotFound, "the replica has no state yet, or has stopped"));
-      });
+  context.host.inspect(group, [done = context.guard_posted(std::move(done))](
+                                  const host::ReadPermit& permit) mutable { done(permit.status); });
 }
 
 }  // namespace multiraft::cluster

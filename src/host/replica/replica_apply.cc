@@ -201,9 +201,13 @@ void Replica::finish_apply() {
 
 void Replica::read(ReadMode mode, PendingRead read) {
   if (stopped()) return fail_read(std::move(read), stop_.why);
+  // The core has a snapshot's configuration before the state machine has its data. A local read
+  // would not wait for the data.
+  const bool would_see_no_state = mode == ReadMode::kLocal && install_.under_way() &&
+                                  state_machine_->applied_index() == LogIndex{};
   // This replica waits for its first snapshot: only other nodes can serve the read. Group 0 has
   // members on all nodes, so there the read waits.
-  if (id() != GroupId{} && unfilled()) {
+  if (id() != GroupId{} && (unfilled() || would_see_no_state)) {
     MR_COVERAGE("read at a replica without its state");
     return fail_read(
         std::move(read),

@@ -55,11 +55,21 @@ class GroupSnapshotTest : public ReplicaTest {
     message.from = replica(2);
     message.to = replica(1);
     message.term = Term(3);
-    raft::Snapshot snapshot{LogIndex(index), Term(3), log().log_start().conf_state};
+    raft::Snapshot snapshot{LogIndex(index), Term(3), {}};
+    snapshot.conf_state.voters = {replica(1), replica(2), replica(3)};
     message.snapshot = std::make_shared<raft::Snapshot>(snapshot);
     auto writer = FakeStateMachine(state_).restore(snapshot.index, snapshot.term);
     ASSERT_TRUE(group().snapshot_received(std::move(message), std::move(*writer)));
     run();
+  }
+  /// The result of a local read, which must not wait.
+  StatusCode read_locally(bool is_inspection) {
+    auto code = std::make_shared<StatusCode>(StatusCode::kInternal);
+    PendingRead read;
+    read.is_inspection = is_inspection;
+    read.done = [code](const ReadPermit& permit) { *code = permit.status.code(); };
+    group().read(ReadMode::kLocal, std::move(read));
+    return *code;
   }
   void finish_install(size_t which, const Status& status) {
     FakeServices::Install& install = services_->installs.at(which);
@@ -74,6 +84,20 @@ class GroupSnapshotTest : public ReplicaTest {
 };
 
 // -- Taking a snapshot.
+
+TEST_F(GroupSnapshotTest, Read_DuringTheFirstInstall_NeverSeesTheEmptyState) {
+  create({});
+  receive_another(500);
+  ASSERT_EQ(services_->installs.size(), 1u);
+  EXPECT_EQ(read_locally(/*is_inspection=*/false), StatusCode::kNotFound);
+  EXPECT_EQ(read_locally(/*is_inspection=*/true), StatusCode::kNotFound);
+  // The engine tells its listeners before the worker learns of the new state, and they inspect it.
+  ASSERT_TRUE(services_->installs[0].writer->finish());
+  EXPECT_EQ(read_locally(/*is_inspection=*/true), StatusCode::kOk);
+  services_->installs[0].done(group(), Status::ok());
+  run();
+  EXPECT_EQ(read_locally(/*is_inspection=*/false), StatusCode::kOk);
+}
 
 TEST_F(GroupSnapshotTest, Install_WithoutDescriptors_IsUndone) {
   receive_snapshot();
