@@ -312,7 +312,8 @@ void RangeCaller::answered_there(CallPtr call, RangeReply reply) {
     // request. That happens if a leader fails right after a split that its followers have not
     // applied yet.
     reply.result = service::Error{StatusCode::kUnavailable,
-                                  "no node that was asked has the range yet: try again"};
+                                  "no node that was asked has the group's data yet: try again, and "
+                                  "check that the group's nodes are up"};
   }
   if (!call->retry.has_time(clock.now())) return finish(std::move(call), std::move(reply));
   call->failure = std::move(reply);

@@ -243,7 +243,9 @@ void MergedWatch::pause(PartAt at) {
     wake_soon();
     return later(Retry::kLongestPauseNs, &MergedWatch::look_up, at);
   }
-  fail(watch_unavailable("no member of one of the ranges can be watched now: try again"));
+  fail(
+      watch_unavailable("no member of a group with these keys can be watched now: try again, and "
+                        "check that the group's nodes are up"));
 }
 
 void MergedWatch::end_attempt(Part& part) {
