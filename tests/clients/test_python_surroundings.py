@@ -14,9 +14,11 @@ import time
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from unittest.mock import Mock
 
 import multiraft
 import pytest
+from multiraft._pool import Pool
 
 DEADLINE_S = 90
 EVENT = b'id: 2\nevent: put\ndata: {"key":"k","value":"v","etag":"2"}\n\n'
@@ -169,6 +171,16 @@ def test_Burst_WithoutResponses_StartsAtMost512Calls(node, monkeypatch):
 
     asyncio.run(burst())
     assert len(keys()) == 512
+
+
+def test_IdleConnections_ToSeveralNodes_ShareOneLimit(monkeypatch):
+    monkeypatch.setattr("multiraft._pool.IDLE_CONNECTIONS_MAX", 4)
+    pool = Pool(None, None)
+    used = []
+    for number, address in enumerate("aaabbbccc"):
+        used.append(Mock(address=address, active_at=number, response=Mock(closes=False)))
+        pool.give_back(used[-1])
+    assert [connection.close.called for connection in used] == [True] * 5 + [False] * 4
 
 
 def test_Client_BetweenCalls_HasNoThread(node):

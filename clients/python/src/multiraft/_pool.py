@@ -5,6 +5,7 @@ There is no mutex that a signal handler or a finalizer could find locked.
 """
 
 import itertools
+import math
 import os
 from dataclasses import dataclass
 
@@ -15,6 +16,7 @@ from ._http import ResponseParser
 from ._runtime import Runtime
 from ._system import now
 
+# This is for all addresses together, because Python keeps the usual limit of 1,024 descriptors.
 IDLE_CONNECTIONS_MAX = 256
 # A firewall may have forgotten an older connection without telling either side.
 IDLE_SECONDS_MAX = 50
@@ -90,12 +92,24 @@ class Pool:
         except LookupError:
             return None
 
-    def give_back(self, connection: Connection, idle_max: int = IDLE_CONNECTIONS_MAX) -> None:
+    def give_back(self, connection: Connection, idle_max: float = math.inf) -> None:
         idle = self._idle.setdefault(connection.address, [])
         if self.is_closed or connection.response.closes or len(idle) >= idle_max:
             self.discard(connection)
         else:
             idle.append(connection)
+            lists = list(self._idle.values())
+            if sum(map(len, lists)) > IDLE_CONNECTIONS_MAX:
+                oldest = [first for each in lists for first in each[:1]]
+                if first := min(oldest, key=lambda each: each.active_at, default=None):
+                    self._discard_if_idle(first)
+
+    def _discard_if_idle(self, connection: Connection) -> None:
+        try:
+            self._idle.get(connection.address, []).remove(connection)
+        except ValueError:  # Another thread has taken it.
+            return
+        self.discard(connection)
 
     def discard(self, connection: Connection) -> None:
         # A child process must not shut down a socket that it shares with its parent.
@@ -108,14 +122,9 @@ class Pool:
             self.discard(connection)
 
     def discard_idle(self, address: Address, unused_since: float) -> None:
-        idle = self._idle.get(address, [])
-        for connection in idle.copy():
+        for connection in self._idle.get(address, []).copy():
             if connection.active_at < unused_since:
-                try:
-                    idle.remove(connection)
-                except ValueError:  # Another thread has taken it.
-                    continue
-                self.discard(connection)
+                self._discard_if_idle(connection)
 
     def discard_expired(self, addresses: list[Address]) -> None:
         """Also drops the connections to any address that is not among `addresses`."""
