@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -27,6 +28,22 @@ struct Valve {
   uint64_t refused = 0;
   size_t bytes_in_batch = 0;  ///< Applied and not committed.
   size_t batch_bytes_max = 0;
+  std::function<Status()> before_install;  ///< Its error makes the installation fail.
+};
+
+class ValveWriter final : public SnapshotWriter {
+ public:
+  ValveWriter(Valve& valve, std::unique_ptr<SnapshotWriter> inner)
+      : valve_(valve), inner_(std::move(inner)) {}
+  Status append(std::string_view chunk) override { return inner_->append(chunk); }
+  Status finish() override {
+    if (valve_.before_install) MR_RETURN_IF_ERROR(valve_.before_install());
+    return inner_->finish();
+  }
+
+ private:
+  Valve& valve_;
+  std::unique_ptr<SnapshotWriter> inner_;
 };
 
 class ValveMachine final : public kv::KvStateMachine {
@@ -48,7 +65,10 @@ class ValveMachine final : public kv::KvStateMachine {
   bool in_memory() const override { return inner_->in_memory(); }
   Result<std::unique_ptr<SnapshotReader>> snapshot() override { return inner_->snapshot(); }
   Result<std::unique_ptr<SnapshotWriter>> restore(LogIndex index, Term term) override {
-    return inner_->restore(index, term);
+    auto writer = inner_->restore(index, term);
+    if (!writer) return writer;
+    return std::unique_ptr<SnapshotWriter>(
+        std::make_unique<ValveWriter>(valve_, std::move(*writer)));
   }
   Result<uint64_t> hash() override { return inner_->hash(); }
   std::shared_ptr<const kv::KvReader> reader() const override { return inner_->reader(); }
@@ -107,6 +127,51 @@ class StalledEngineTest : public testing::StallHosts {
 
   Valve valve_[3];
 };
+
+/// Node 3 is asked to take over a group while it installs a snapshot, for which it has no space.
+class AbortedInstallTest : public StalledEngineTest {
+ protected:
+  static constexpr GroupId kLate{9};
+  static ReplicaId successor() { return ReplicaId::make(NodeId(3), 9); }
+
+  void run(bool is_founder) {
+    raft::Snapshot founders{LogIndex(1), Term(1), {}};
+    for (size_t i = 0; i < 3; ++i) founders.conf_state.voters.push_back(replica(i));
+    for (size_t i = 0; i < 2; ++i) create(i, kLate, founders);
+    ASSERT_EQ(put(0, kLate, "k", "v").code(), StatusCode::kOk);
+    pass(2 * kElectionNs);
+    for (size_t i = 0; i < 2; ++i) {
+      NodeHost& host = *node(i).host;
+      host.compact(kLate, kElectionNs, host.executor(0), [](const Result<LogIndex>&) {});
+    }
+    pass(2 * kElectionNs);
+    valve_[2].before_install = [this] {
+      NodeHost& host = *node(2).host;
+      host.take_over(kLate, replica(2), successor(), host.executor(0),
+                     [this](Status status) { result_ = std::move(status); });
+      return Status(StatusCode::kNoSpace, "the disk is full");
+    };
+    create(2, kLate, is_founder ? founders : raft::Snapshot{});
+    ASSERT_TRUE(until([&] { return warned(2, "no disk space to install"); }));
+    valve_[2].before_install = [] { return Status(StatusCode::kNoSpace, "the disk is full"); };
+    ASSERT_TRUE(until([&] { return result_.has_value(); }));
+  }
+
+  std::optional<Status> result_;
+};
+
+TEST_F(AbortedInstallTest, TakeOver_ContinuesWithTheOldState) {
+  ASSERT_NO_FATAL_FAILURE(run(/*is_founder=*/true));
+  EXPECT_EQ(result_->code(), StatusCode::kOk);
+  EXPECT_EQ(status(2, kLate).id, successor());
+  EXPECT_EQ(put(2, kLate, "k", "new").code(), StatusCode::kOk);
+}
+
+TEST_F(AbortedInstallTest, TakeOver_WithoutAnyState_IsRefused) {
+  ASSERT_NO_FATAL_FAILURE(run(/*is_founder=*/false));
+  EXPECT_EQ(result_->code(), StatusCode::kNotFound);
+  EXPECT_EQ(status(2, kLate).id, replica(2));
+}
 
 TEST_F(StalledEngineTest, OtherEngine_DuringARefusal_IsNotHeldUp) {
   shut(0);

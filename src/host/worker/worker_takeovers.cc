@@ -35,7 +35,6 @@ void Worker::take_over(GroupId group, ReplicaId from, ReplicaId to, Callback<voi
   if (starting_.takeovers.contains(group)) {
     return done(Status(StatusCode::kConflict, "the replica is already being replaced"));
   }
-  if (Status status = former->retire(to); !status) return done(std::move(status));
   starting_.takeovers[group] = {from, to, std::move(done), {}, 0};
   await_retired(group);
 }
@@ -68,6 +67,15 @@ void Worker::await_retired(GroupId group) {
   Takeover& takeover = starting_.takeovers.at(group);
   Replica* const former = find(group, takeover.from);
   MR_ASSERT_MSG(former != nullptr, "a replica was removed while it was being replaced");
+  // A replica that fails to install a snapshot starts over. It then has to retire again, and has no
+  // state if that was its first snapshot.
+  Status retiring =
+      former->unfilled()
+          ? Status(StatusCode::kNotFound,
+                   "the replica that was chosen for the recovery has no state; stop "
+                   "this node, and repeat `unsafe recover` with it among the lost nodes")
+          : former->retire(takeover.to);
+  if (!retiring) return starting_.takeovers.extract(group).mapped().done(std::move(retiring));
   former->retry_reads();
   if (!former->retired()) {
     return after(options().heartbeat_ns / 10, group, &Worker::await_retired);
