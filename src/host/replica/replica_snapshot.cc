@@ -34,6 +34,10 @@ Result<std::unique_ptr<Replica>> Replica::restart_from_disk(std::unique_ptr<Repl
   auto restarted = start(stuck->services_, stuck->log_, std::move(stuck->state_machine_),
                          stuck->log_cutter_.saver().saved_index());
   if (!restarted) return restarted;
+  // A split may bring the state that the snapshot did not.
+  if (const Replica& fresh = **restarted; fresh.unfilled()) {
+    (void)stuck->services_.nursery().occupy(fresh.id(), fresh.replica(), /*empty=*/true);
+  }
   (*restarted)->install_.wait_as(stuck->install_);
   (*restarted)->log_cutter_.saver().continue_from(stuck->log_cutter_.saver());
   return restarted;

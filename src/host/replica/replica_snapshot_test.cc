@@ -99,6 +99,15 @@ TEST_F(GroupSnapshotTest, Read_DuringTheFirstInstall_NeverSeesTheEmptyState) {
   EXPECT_EQ(read_locally(/*is_inspection=*/false), StatusCode::kOk);
 }
 
+TEST_F(GroupSnapshotTest, FirstInstall_ThatFails_LetsASplitFillTheReplica) {
+  create({});
+  ASSERT_TRUE(services_->nursery().occupy(kGroup, replica(1), /*empty=*/true));
+  receive_another(500);
+  EXPECT_FALSE(services_->nursery().conceive(kGroup, replica(1)));
+  finish_install(0, no_space_);
+  EXPECT_TRUE(services_->nursery().conceive(kGroup, replica(1)));
+}
+
 TEST_F(GroupSnapshotTest, Install_WithoutDescriptors_IsUndone) {
   receive_snapshot();
   finish_install(0, Status(StatusCode::kOverloaded, "too many open files"));
