@@ -81,6 +81,9 @@ struct ReplicaStatus {
   bool change_pending = false;
   bool is_stuck = false;  ///< As in ReadPermit.
   std::string stopped;    ///< Why the replica serves nobody any more; empty if it does.
+  /// It is installing a snapshot. `raft` and `last_index` already show that snapshot, although the
+  /// installation can still fail. `last_term` is that of the former log.
+  bool is_installing = false;
 };
 
 /// How far a replica has come and, if it leads, how far its members have.

@@ -123,6 +123,7 @@ class RecoveryRun : public std::enable_shared_from_this<RecoveryRun> {
   std::optional<MissedMerge> suspected_;  ///< A replica of it has caught up before this round.
   std::map<GroupId, RecoveryPlan::Group> recovered_;
   std::set<GroupId> serving_;
+  std::set<GroupId> awaited_;  ///< The log has said that their recovery waits.
   // -- The current round.
   Survey survey_;
   RecoveryPlan plan_;
@@ -307,6 +308,14 @@ void RecoveryRun::add_takeovers(const registry::RegistryView& view, CommandQueue
   registry::RecoverGroups command;
   for (const RecoveryPlan::Group& group : plan_.groups) {
     serving_.erase(group.group);
+    if (group.is_provisional) {
+      if (!awaited_.insert(group.group).second) continue;
+      context_.log(raft::LogLevel::kWarn,
+                   "the recovery of group " + to_string(group.group) +
+                       " waits for a replica that is installing a snapshot. If this lasts, free "
+                       "disk space on the nodes of the group, or restart them");
+      continue;
+    }
     const bool keeps = can_keep && !view.group(group.group)->takeover;
     const bool fits = command.survivors.size() < kGroupsAtOnce && command.keeps_takeovers == keeps;
     if (!fits && !command.survivors.empty()) commands.emplace_back(std::exchange(command, {}));

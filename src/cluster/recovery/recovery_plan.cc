@@ -77,6 +77,7 @@ void RecoveryPlanner::consider(const registry::GroupRecord& group,
   // The replica with the newest log may not have applied the last change of members yet. If another
   // one has, its configuration decides whether the group has a majority.
   const ReplicaReport* current = nullptr;
+  bool is_provisional = false;
   const auto destroyed = [&](ReplicaId id) { return is_destroyed(group.id, id, replicas); };
   for (const ReplicaReport* replica : replicas) {
     if (!replica->last_index || replica->voters.empty()) continue;  // It waits for its state.
@@ -87,6 +88,7 @@ void RecoveryPlanner::consider(const registry::GroupRecord& group,
       if (can_elect(*replica, replicas)) return;
       continue;
     }
+    is_provisional |= replica->is_installing();
     if (has_newer_log(*replica, newest)) newest = replica;
     const bool is_outdated = std::ranges::any_of(replica->voters, destroyed) ||
                              std::ranges::any_of(replica->voters_outgoing, destroyed);
@@ -123,8 +125,8 @@ void RecoveryPlanner::consider(const registry::GroupRecord& group,
   if (!decided) return;
   if (newest) {
     borders_[group.id] = newest;
-    plan_.groups.push_back(
-        {group.id, newest->replica, newest->last_term, newest->last_index, std::move(lost)});
+    plan_.groups.push_back({group.id, newest->replica, newest->last_term, newest->last_index,
+                            std::move(lost), is_provisional});
   } else if (is_gone(group, replicas)) {
     plan_.gone.push_back(group.id);
   }
@@ -248,7 +250,7 @@ ReplicaId lossless_survivor(const registry::GroupRecord& group,
                       -int64_t{report.replica.serial()});
   };
   for (const ReplicaReport& report : stopped) {
-    if (!group.member(report.replica) || report.voters.empty()) continue;
+    if (!group.member(report.replica) || report.voters.empty() || report.is_installing()) continue;
     stopped_ids.insert(report.replica);
     if (!newest || rank(*newest) < rank(report)) newest = &report;
   }

@@ -96,6 +96,25 @@ TEST_F(RecoveryPlanTest, MajorityIsLost_TheNewestLogWins) {
   EXPECT_THAT(found.groups[0].lost, ElementsAre(NodeId(3), NodeId(4), NodeId(5)));
 }
 
+TEST_F(RecoveryPlanTest, ReplicaThatInstallsASnapshot_MakesTheChoiceProvisional) {
+  make_group(5);
+  report(1, 2, 900);
+  report(2, 2, 100);
+  EXPECT_FALSE(plan({3, 4, 5}, {1, 2}).groups.at(0).is_provisional);
+  reports_.pop_back();
+  report(2, 0, 1'000);
+  EXPECT_TRUE(plan({3, 4, 5}, {1, 2}).groups.at(0).is_provisional);
+}
+
+TEST_F(RecoveryPlanTest, LosslessSurvivor_DoesNotCountAReplicaThatInstallsASnapshot) {
+  make_group(4);
+  registry::GroupRecord group = apply_.group(7);
+  for (registry::MemberRecord& member : group.members) member.confirmed = true;
+  report(1, 2, 10);
+  report(2, 0, 50);
+  EXPECT_FALSE(lossless_survivor(group, reports_));
+}
+
 TEST_F(RecoveryPlanTest, EqualLogs_InEitherOrder_GiveTheSameSurvivor) {
   make_group(5);
   report(1, 2, 10);

@@ -62,8 +62,9 @@ void collect_pages(NodeContext& context, NodeId node, GroupId from, Collection& 
 
 ReplicaReport report_of(const host::ReplicaStatus& status) {
   const raft::ConfState& conf = status.raft.conf_state;
-  return {status.group,  status.raft.id,   conf.voters,      conf.voters_outgoing,
-          conf.learners, status.last_term, status.last_index};
+  const Term last_term = status.is_installing ? Term() : status.last_term;
+  return {status.group,  status.raft.id, conf.voters,      conf.voters_outgoing,
+          conf.learners, last_term,      status.last_index};
 }
 
 void report_replicas(NodeContext& context, GroupId from, Callback<void(ReplicaReports)> done) {

@@ -18,12 +18,15 @@ struct ReplicaReport {
   std::vector<ReplicaId> voters;
   std::vector<ReplicaId> voters_outgoing;
   std::vector<ReplicaId> learners;
-  Term last_term;  ///< Of the last entry in its log.
+  Term last_term;  ///< Of the last entry in its log; 0 while it installs a snapshot.
   LogIndex last_index;
   /// The borders of a range, as in the replica's state. Version 0: not known.
   uint64_t version = 0;
   std::string start = {};
   std::string end = {};
+
+  /// The replica ends up either at `last_index` or, if the installation fails, where it was before.
+  bool is_installing() const { return last_index && !last_term; }
 
   bool has_key(const std::string& key) const {
     return version > 0 && start <= key && (end.empty() || key < end);

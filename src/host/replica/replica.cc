@@ -43,6 +43,7 @@ ReplicaStatus Replica::status() const {
   status.change_pending = core_->pending_conf_change();
   status.is_stuck = is_stuck();
   status.stopped = stop_.why.message();
+  status.is_installing = install_.under_way();
   return status;
 }
 

@@ -72,8 +72,9 @@ void Worker::await_retired(GroupId group) {
   Status retiring =
       former->unfilled()
           ? Status(StatusCode::kNotFound,
-                   "the replica that was chosen for the recovery has no state; stop "
-                   "this node, and repeat `unsafe recover` with it among the lost nodes")
+                   "the replica that was chosen for the recovery has no state. Wait until the "
+                   "other groups have copies on other nodes, then stop this node and repeat "
+                   "`unsafe recover` with it among the lost nodes")
           : former->retire(takeover.to);
   if (!retiring) return starting_.takeovers.extract(group).mapped().done(std::move(retiring));
   former->retry_reads();

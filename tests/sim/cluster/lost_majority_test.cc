@@ -65,16 +65,44 @@ class Disasters {
   }
 
   Status run() {
-    for (const NodeId id : ids_) {
-      MR_RETURN_IF_ERROR(node(id).start());
-      MR_RETURN_IF_ERROR(wait("a node joins", [&] { return node(id).ready(); }));
-      node(id).set_join(ids_);
-    }
+    MR_RETURN_IF_ERROR(start_nodes());
     for (int round = 0; round < kDisasters; ++round) {
       MR_RETURN_IF_ERROR(add_group());
       MR_RETURN_IF_ERROR(disaster());
     }
     return Status::ok();
+  }
+
+  /// Two voters are lost and the third has missed a write, which survives only in the snapshot that
+  /// a new member is installing.
+  Status run_during_an_installation() {
+    MR_RETURN_IF_ERROR(start_nodes());
+    MR_RETURN_IF_ERROR(add_group());
+    MR_RETURN_IF_ERROR(settle(ids_));
+    const GroupId group(last_group_);
+    const NodeId lagging = ids_[0], newcomer = ids_[3];
+    const std::vector<NodeId> lost{ids_[1], ids_[2]}, survivors{lagging, newcomer, ids_[4]};
+    const registry::GroupRecord record = *node(newcomer).controller().view()->group(group);
+    crash(lagging);
+    MR_RETURN_IF_ERROR(wait("a write", [&] { return write(record); }));
+    const std::string key = *acknowledged_.begin();
+    MR_RETURN_IF_ERROR(hold_first_installation(group, newcomer));
+    for (const NodeId id : lost) crash(id);
+    MR_RETURN_IF_ERROR(node(lagging).start());
+    pass(env::kSecond);
+
+    const auto early = call<cluster::RecoveryResult>(lagging, [&](auto& on, auto done) {
+      cluster::RecoveryRequest request{lost};
+      request.wait_ns = 3 * env::kSecond;
+      node(lagging).controller().recover_groups(request, on, done);
+    });
+    node(newcomer).environment().set_paused("snapshots", false);
+    MR_RETURN_IF_ERROR(early.status);
+    if (!contains(early.plan.unavailable, group)) return violation("the recovery has not waited");
+    MR_RETURN_IF_ERROR(recover(survivors, lost));
+    Keys live, set_aside;
+    MR_RETURN_IF_ERROR(read_node(newcomer, live, set_aside));
+    return live.contains(key) ? Status::ok() : violation("the recovery has chosen the older copy");
   }
 
   /// The number of acknowledged writes that only a copy outside of the cluster's groups had.
@@ -124,6 +152,41 @@ class Disasters {
   std::vector<host::ReplicaStatus> replicas_of(NodeId id) {
     return call<std::vector<host::ReplicaStatus>>(
         id, [&](auto& on, auto done) { node(id).host().list(on, done); });
+  }
+
+  Status start_nodes() {
+    for (const NodeId id : ids_) {
+      MR_RETURN_IF_ERROR(node(id).start());
+      MR_RETURN_IF_ERROR(wait("a node joins", [&] { return node(id).ready(); }));
+      node(id).set_join(ids_);
+    }
+    return Status::ok();
+  }
+
+  /// Adds a learner, and pauses its snapshot thread once it has received the group's state.
+  Status hold_first_installation(GroupId group, NodeId id) {
+    cluster::ChangeOptions options;
+    options.force = true;
+    const registry::ChangeMembers add{group, false, true, {{id, registry::Place::kLearner}}};
+    node(id).controller().change(add, options, node(id).host().executor(0), [](auto) {});
+    const auto await = [&](const auto& holds) {
+      const auto matches = [&](const auto& each) { return each.group == group && holds(each); };
+      const auto end = scheduler_.clock().now() + 5 * env::kSecond;
+      while (std::ranges::none_of(replicas_of(id), matches)) {
+        if (scheduler_.clock().now() >= end) return violation("no snapshot is installed");
+        pass(env::kMillisecond);
+      }
+      return Status::ok();
+    };
+    // An installation takes no simulated time, so it is first held at its announcement in the log.
+    network_.set_delay({5 * env::kMillisecond, 5 * env::kMillisecond});
+    MR_RETURN_IF_ERROR(await([](const auto& each) { return each.raft.hard_state.term > Term(1); }));
+    node(id).environment().set_paused("log-0", true);
+    MR_RETURN_IF_ERROR(await([](const auto& each) { return each.is_installing; }));
+    node(id).environment().set_paused("snapshots", true);
+    node(id).environment().set_paused("log-0", false);
+    network_.set_delay(env::SimDelay());
+    return Status::ok();
   }
 
   /// Waits until these nodes agree on the registry, and no member is being added or removed.
@@ -368,6 +431,13 @@ TEST(LostMajorities, AfterEachRecovery_AllGroupsServe_AndEveryAcknowledgedWriteH
     rescued += disasters.rescued();
   }
   EXPECT_TRUE(replay || rescued > 0) << "no recovery has continued from an older copy";
+}
+
+TEST(LostMajorities, NewestCopyIsBeingInstalled_TheRecoveryWaitsForIt) {
+  for (const uint64_t seed : {1, 2}) {
+    const Status status = Disasters(seed, /*traces=*/false).run_during_an_installation();
+    EXPECT_TRUE(status.is_ok()) << status.message() << ", seed " << seed;
+  }
 }
 
 }  // namespace
