@@ -38,7 +38,8 @@ class RecoveryPlanner {
 
   void consider(const registry::GroupRecord& group,
                 const std::vector<const ReplicaReport*>& replicas);
-  /// After all groups were considered.
+  // After all groups were considered:
+  void hold_parents();
   void plan_gaps(const std::vector<ReplicaReport>& remnants);
   RecoveryPlan take() { return std::move(plan_); }
 
@@ -171,6 +172,21 @@ bool RecoveryPlanner::is_gone(const registry::GroupRecord& group, const Reports&
   return group.takeover || !has_majority(voters, remains);
 }
 
+/// A takeover applies the whole log. A split in it would drop the keys of a range that is being
+/// installed on the same node, and these are the last copy if that installation fails.
+void RecoveryPlanner::hold_parents() {
+  std::vector<std::string> starts;
+  for (const RecoveryPlan::Group& planned : plan_.groups) {
+    const auto& range = view_.group(planned.group)->range;
+    if (planned.is_provisional && range) starts.push_back(range->start);
+  }
+  for (RecoveryPlan::Group& planned : plan_.groups) {
+    planned.is_provisional |= std::ranges::any_of(starts, [&](const std::string& start) {
+      return borders_.at(planned.group)->has_key(start);
+    });
+  }
+}
+
 void RecoveryPlanner::plan_gaps(const std::vector<ReplicaReport>& remnants) {
   if (view_.ranges().size() == 0) return;
   for (const ReplicaReport& remnant : remnants) {
@@ -235,6 +251,7 @@ RecoveryPlan plan_recovery(const registry::RegistryView& view, const std::vector
       planner.consider(*group, by_group[group->id]);
     }
   }
+  planner.hold_parents();
   planner.plan_gaps(remnants);
   return planner.take();
 }

@@ -20,8 +20,8 @@ struct RecoveryPlan {
     Term last_term;
     LogIndex last_index;
     std::vector<NodeId> lost;  ///< Nodes of its former voters, ascending.
-    /// A replica is installing a snapshot. Nobody may take over until that has succeeded or failed,
-    /// because only then is it known which copy is the newest.
+    /// A replica with some of its keys is installing a snapshot. Nobody may take over until that
+    /// has succeeded or failed, because only then is it known which copy is the newest.
     bool is_provisional = false;
     friend bool operator==(const Group&, const Group&) = default;
   };

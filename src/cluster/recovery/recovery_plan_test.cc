@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "base/range_groups.h"
 #include "registry/testing/commands.h"
 
 namespace multiraft::cluster {
@@ -104,6 +105,32 @@ TEST_F(RecoveryPlanTest, ReplicaThatInstallsASnapshot_MakesTheChoiceProvisional)
   reports_.pop_back();
   report(2, 0, 1'000);
   EXPECT_TRUE(plan({3, 4, 5}, {1, 2}).groups.at(0).is_provisional);
+}
+
+TEST_F(RecoveryPlanTest, ParentThatHasTheKeysOfAnInstallingRange_WaitsToo) {
+  make_group(1);
+  report(1, 2, 10);
+  apply_(registry::EnableRanges{{NodeId(1), NodeId(2), NodeId(3)}});
+  apply_.settle_all();
+  const std::vector<ReplicaId> parent = apply_.group(kFirstRangeGroup.value).founders;
+  apply_(registry::ReserveSplit{kFirstRangeGroup, 1, Term(1), parent, {}});
+  const GroupId id = apply_.group(kFirstRangeGroup.value).range->offspring;
+  apply_(registry::SplitDone{kFirstRangeGroup, id, "m", 2});
+  std::vector<ReplicaId> child;
+  for (uint64_t node = 1; node <= 3; ++node) child.push_back(apply_.replica(id.value, node));
+  reports_.push_back({id, child[0], child, {}, {}, Term(), LogIndex(50)});
+  reports_.push_back({kFirstRangeGroup, parent[0], parent, {}, {}, Term(2), LogIndex(9), 1});
+  const auto parent_waits = [&] {
+    const RecoveryPlan found = plan_recovery(apply_.view(), {NodeId(2), NodeId(3)},
+                                             {NodeId(1), NodeId(4), NodeId(5)}, reports_);
+    const auto planned =
+        std::ranges::find(found.groups, kFirstRangeGroup, &RecoveryPlan::Group::group);
+    return found.groups.at(static_cast<size_t>(planned - found.groups.begin())).is_provisional;
+  };
+  EXPECT_TRUE(parent_waits());
+  reports_.back().version = 2;
+  reports_.back().end = "m";
+  EXPECT_FALSE(parent_waits());
 }
 
 TEST_F(RecoveryPlanTest, LosslessSurvivor_DoesNotCountAReplicaThatInstallsASnapshot) {
