@@ -49,6 +49,13 @@ void explain_losses(Session& session, const json::value& answer, bool removes) {
   if (survivor != nullptr) {
     session.complain("the registry continues from the copy of node " + json::serialize(*survivor));
   }
+  for (const json::value& group : list_in(answer, "groups")) {
+    if (find_field(group, "provisional") == nullptr) continue;
+    session.complain(
+        "the plan for group " + json::serialize(group.at("id")) +
+        " can still change, because a replica is installing a snapshot. If that fails, "
+        "an older copy is left, or none. Repeat the dry run until this warning is gone");
+  }
   if (const json::array& gone = list_in(answer, "gone"); !gone.empty()) {
     session.complain("no copy is left of the groups " + json::serialize(gone) +
                      (removes ? ". Explicit groups among them are deleted"

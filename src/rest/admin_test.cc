@@ -7,6 +7,7 @@
 #include <boost/json/serialize.hpp>
 #include <boost/json/value.hpp>
 
+#include "rest/operation_text.h"
 #include "rest/testing/fake_service.h"
 
 namespace multiraft::rest {
@@ -68,6 +69,14 @@ TEST_F(AdminTest, Recovery_ShowsItsPlan) {
        {"{}", R"({"lost":2})", R"({"lost":[0]})", R"({"lost":[2],"dry":true})"}) {
     expect_problem(s_.request("POST", "/v1/unsafe/recover", body), 400, "bad_request");
   }
+}
+
+TEST(RecoveryText, PlanThatCanStillChange_IsMarked) {
+  service::RecoveryAnswer answer;
+  answer.plan.groups.emplace_back().is_provisional = true;
+  EXPECT_EQ(
+      json::parse(recovery_text(answer, /*dry_run=*/true)).at("groups").at(0).at("provisional"),
+      true);
 }
 
 TEST_F(AdminTest, RebuiltRegistry_SaysWhatItHasLearnt) {

@@ -163,6 +163,7 @@ std::string recovery_text(const service::RecoveryAnswer& answer, bool dry_run) {
                      {"last_term", to_string(group.last_term)},
                      {"last_index", to_string(group.last_index)},
                      {"lost", api::numbers_json(group.lost)}};
+    if (group.is_provisional) row["provisional"] = true;
     if (!dry_run) {
       row["has_leader"] = std::binary_search(answer.led.begin(), answer.led.end(), group.group);
     }

@@ -263,3 +263,10 @@ def test_Events_BehindAProxy_AreThoseOfOneNode():
 def test_LeaderShow_WithoutAGroup_MentionsRangeList():
     done, _ = run("leader show", group=())
     assert done.returncode == USAGE and "range list" in done.stderr
+
+
+def test_RecoveryPlan_ThatCanStillChange_HasAWarning():
+    plan = answer(200, groups=[{"id": "7"}, {"id": "8", "provisional": True}])
+    done, _ = run("unsafe recover --lost 2 --dry-run", plan, group=())
+    assert done.returncode == 0
+    assert re.findall(r'group "(\d+)" can still change', done.stderr) == ["8"]
