@@ -434,7 +434,7 @@ TEST(LostMajorities, AfterEachRecovery_AllGroupsServe_AndEveryAcknowledgedWriteH
 }
 
 TEST(LostMajorities, NewestCopyIsBeingInstalled_TheRecoveryWaitsForIt) {
-  for (const uint64_t seed : {1, 2}) {
+  for (uint64_t seed = 1; seed <= 2; ++seed) {
     const Status status = Disasters(seed, /*traces=*/false).run_during_an_installation();
     EXPECT_TRUE(status.is_ok()) << status.message() << ", seed " << seed;
   }
