@@ -54,7 +54,8 @@ void explain_losses(Session& session, const json::value& answer, bool removes) {
     session.complain(
         "the plan for group " + json::serialize(group.at("id")) +
         " can still change, because a replica is installing a snapshot. If that fails, "
-        "an older copy is left, or none. Repeat the dry run until this warning is gone");
+        "an older copy is left, or none. Repeat the dry run in a moment. If this warning stays, "
+        "free disk space on the nodes of the group, or restart them");
   }
   if (const json::array& gone = list_in(answer, "gone"); !gone.empty()) {
     session.complain("no copy is left of the groups " + json::serialize(gone) +

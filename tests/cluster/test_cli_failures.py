@@ -270,3 +270,4 @@ def test_RecoveryPlan_ThatCanStillChange_HasAWarning():
     done, _ = run("unsafe recover --lost 2 --dry-run", plan, group=())
     assert done.returncode == 0
     assert re.findall(r'group "(\d+)" can still change', done.stderr) == ["8"]
+    assert "free disk space" in done.stderr

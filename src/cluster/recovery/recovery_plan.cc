@@ -173,7 +173,8 @@ bool RecoveryPlanner::is_gone(const registry::GroupRecord& group, const Reports&
 }
 
 /// A takeover applies the whole log. A split in it would drop the keys of a range that is being
-/// installed on the same node, and these are the last copy if that installation fails.
+/// installed on the same node, and these are the last copy if that installation fails. Parents on
+/// other nodes wait too, which only delays them.
 void RecoveryPlanner::hold_parents() {
   std::vector<std::string> starts;
   for (const RecoveryPlan::Group& planned : plan_.groups) {
