@@ -46,6 +46,17 @@ TEST_F(ForceRegistryTest, MajorityIsThere_IsRefused_AndTheNodeWasNeverReady) {
   EXPECT_FALSE(cluster_.ready(3));
 }
 
+TEST_F(ForceRegistryTest, SnapshotIsBeingInstalled_IsRefused_AndNothingIsGivenUp) {
+  cluster_.kill(1);
+  cluster_.kill(2);
+  node_.is_installing = true;
+  ASSERT_TRUE(cluster_.start(3));
+  cluster_.run_until([&] { return node_.force_refused || said("creating group 0 again"); });
+  ASSERT_FALSE(said("creating group 0 again"));
+  ASSERT_TRUE(node_.force_refused.has_value());
+  EXPECT_THAT(node_.force_refused->message(), HasSubstr("installing a snapshot"));
+}
+
 TEST_F(ForceRegistryTest, PlanThatFindsNoRoom_IsWrittenOnceThereIs) {
   cluster_.kill(1);
   cluster_.kill(2);

@@ -218,6 +218,10 @@ void RegistryRestore::ask(const host::ReplicaStatus& status) {
   if (status.raft.soft_state.leader != raft::kNoReplica) {
     return refuse("group 0 has a leader: start without the flag");
   }
+  // Its position would be that of the snapshot, but its copy of the registry is still the old one.
+  if (status.is_installing) {
+    return refuse("this node is still installing a snapshot of group 0: start without the flag");
+  }
   if (context_.view()->empty()) {
     return refuse("this node has no copy of the registry: use the flag on another node");
   }

@@ -42,6 +42,7 @@ struct FakeNode {
   bool up = false;
   bool replaces_lost_disk = false;  ///< See ControllerOptions; wipe() sets it.
   bool forces_registry = false;     ///< See ControllerOptions; for the next start only.
+  bool is_installing = false;       ///< Its replicas say that they are installing snapshots.
   /// Versions of the program that starts next. By default the first version, without ranges,
   /// because their groups would disturb tests that count groups.
   VersionRange versions{1, 1};

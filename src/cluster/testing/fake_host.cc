@@ -181,6 +181,7 @@ host::ReplicaStatus FakeHost::status_of(GroupId id, const StoredReplica& stored)
   host::ReplicaStatus status;
   status.group = id;
   status.last_index = group.last();
+  status.is_installing = node_.is_installing;
   status.raft.id = stored.replica;
   status.raft.hard_state.term = group.term;
   status.raft.applied_index = stored.applied;
