@@ -68,6 +68,8 @@ class RecoveryPlanner {
   const ReplicaReport* before_gap_ = nullptr;  ///< Of the last range with a copy in plan_gaps().
   Reports uncut_;  ///< Ranges that have missed splits, and still have the keys of other ranges.
   Reports remnants_;
+  /// Groups to recover whose copies may be narrower once a snapshot is installed.
+  std::set<GroupId> installing_;
 };
 
 void RecoveryPlanner::consider(const registry::GroupRecord& group,
@@ -126,6 +128,7 @@ void RecoveryPlanner::consider(const registry::GroupRecord& group,
   if (!decided) return;
   if (newest) {
     borders_[group.id] = newest;
+    if (is_provisional) installing_.insert(group.id);
     plan_.groups.push_back({group.id, newest->replica, newest->last_term, newest->last_index,
                             std::move(lost), is_provisional});
   } else if (is_gone(group, replicas)) {
@@ -201,7 +204,8 @@ void RecoveryPlanner::plan_gaps(const std::vector<ReplicaReport>& remnants) {
       add_gap(range.start, range.end, &range);
     } else {
       const auto found = borders_.find(range.group);
-      before_gap_ = found == borders_.end() ? nullptr : found->second;
+      const bool is_known = found != borders_.end() && !installing_.contains(range.group);
+      before_gap_ = is_known ? found->second : nullptr;
       if (before_gap_ && is_behind(*before_gap_, range.version, range.end) &&
           has_feature(view_.cluster_version(), Feature::kRecoveryMarks)) {
         uncut_.push_back(before_gap_);

@@ -38,6 +38,18 @@ class RecoveryPlanTest : public ::testing::Test {
                         {},
                         {}});
   }
+  /// Splits a range on nodes 1 to 3 at "m", and returns the upper half.
+  GroupId make_two_ranges() {
+    make_group(1);
+    report(1, 2, 10);
+    apply_(registry::EnableRanges{{NodeId(1), NodeId(2), NodeId(3)}});
+    apply_.settle_all();
+    const std::vector<ReplicaId> parent = apply_.group(kFirstRangeGroup.value).founders;
+    apply_(registry::ReserveSplit{kFirstRangeGroup, 1, Term(1), parent, {}});
+    const GroupId id = apply_.group(kFirstRangeGroup.value).range->offspring;
+    apply_(registry::SplitDone{kFirstRangeGroup, id, "m", 2});
+    return id;
+  }
   /// The plan for group 7 alone.
   RecoveryPlan plan(std::vector<uint64_t> lost, std::vector<uint64_t> answered) {
     const auto ids = [](const std::vector<uint64_t>& numbers) {
@@ -108,14 +120,8 @@ TEST_F(RecoveryPlanTest, ReplicaThatInstallsASnapshot_MakesTheChoiceProvisional)
 }
 
 TEST_F(RecoveryPlanTest, ParentThatHasTheKeysOfAnInstallingRange_WaitsToo) {
-  make_group(1);
-  report(1, 2, 10);
-  apply_(registry::EnableRanges{{NodeId(1), NodeId(2), NodeId(3)}});
-  apply_.settle_all();
+  const GroupId id = make_two_ranges();
   const std::vector<ReplicaId> parent = apply_.group(kFirstRangeGroup.value).founders;
-  apply_(registry::ReserveSplit{kFirstRangeGroup, 1, Term(1), parent, {}});
-  const GroupId id = apply_.group(kFirstRangeGroup.value).range->offspring;
-  apply_(registry::SplitDone{kFirstRangeGroup, id, "m", 2});
   std::vector<ReplicaId> child;
   for (uint64_t node = 1; node <= 3; ++node) child.push_back(apply_.replica(id.value, node));
   reports_.push_back({id, child[0], child, {}, {}, Term(), LogIndex(50)});
@@ -131,6 +137,16 @@ TEST_F(RecoveryPlanTest, ParentThatHasTheKeysOfAnInstallingRange_WaitsToo) {
   reports_.back().version = 2;
   reports_.back().end = "m";
   EXPECT_FALSE(parent_waits());
+}
+
+TEST_F(RecoveryPlanTest, KeysThatAnInstallationMayDrop_AreNotPromised) {
+  make_two_ranges();
+  const std::vector<ReplicaId> parent = apply_.group(kFirstRangeGroup.value).founders;
+  reports_.push_back({kFirstRangeGroup, parent[0], parent, {}, {}, Term(2), LogIndex(9), 1});
+  const auto heir = [&] { return plan({2, 3}, {1, 4, 5}).gaps.at(0).heir; };
+  EXPECT_EQ(heir(), kFirstRangeGroup);
+  reports_.back().last_term = Term();
+  EXPECT_FALSE(heir());
 }
 
 TEST_F(RecoveryPlanTest, LosslessSurvivor_DoesNotCountAReplicaThatInstallsASnapshot) {
