@@ -43,19 +43,23 @@ bool is_incomplete(const json::value& answer) {
   return complete != nullptr && *complete == false;
 }
 
+void warn_if_provisional(Session& session, const json::value& plan) {
+  for (const json::value& group : list_in(plan, "groups")) {
+    if (find_field(group, "provisional") == nullptr) continue;
+    session.complain(
+        "the plan for group " + json::serialize(group.at("id")) +
+        " can still change, because a replica with some of its keys is installing a snapshot. "
+        "The recovery waits for that. If it fails, an older copy is left, or none. Repeat the dry "
+        "run in a moment. If this warning stays, free disk space on the surviving nodes. Restart "
+        "them only as a last resort, because that can discard the snapshot");
+  }
+}
+
 /// Says what the table of the recovered groups does not.
 void explain_losses(Session& session, const json::value& answer, bool removes) {
   const json::value* survivor = find_field(answer, "registry_survivor");
   if (survivor != nullptr) {
     session.complain("the registry continues from the copy of node " + json::serialize(*survivor));
-  }
-  for (const json::value& group : list_in(answer, "groups")) {
-    if (find_field(group, "provisional") == nullptr) continue;
-    session.complain(
-        "the plan for group " + json::serialize(group.at("id")) +
-        " can still change, because a replica is installing a snapshot. If that fails, "
-        "an older copy is left, or none. Repeat the dry run in a moment. If this warning stays, "
-        "free disk space on the nodes of the group, or restart them");
   }
   if (const json::array& gone = list_in(answer, "gone"); !gone.empty()) {
     session.complain("no copy is left of the groups " + json::serialize(gone) +
@@ -65,7 +69,14 @@ void explain_losses(Session& session, const json::value& answer, bool removes) {
   }
   if (const json::array& emptied = list_in(answer, "emptied"); !emptied.empty()) {
     session.complain("these keys start empty: " + json::serialize(emptied) +
-                     ". backup restore DIR --start KEY --end KEY restores them");
+                     ". backup restore DIR --start KEY --end KEY restores them. After the "
+                     "recovery, set-aside list shows whether a node has kept an older copy");
+  }
+  if (const json::array& inherited = list_in(answer, "inherited"); !inherited.empty()) {
+    session.complain(
+        "these keys return to the range that had them before a split, and lose the writes since "
+        "then: " +
+        json::serialize(inherited));
   }
   if (const json::array& refilled = list_in(answer, "refilled"); !refilled.empty()) {
     session.complain(
@@ -80,7 +91,7 @@ void explain_losses(Session& session, const json::value& answer, bool removes) {
 
 /// Adds the response to a further request to `total`.
 void add_progress(const json::value& more, json::object& total) {
-  for (const char* name : {"groups", "gone", "emptied", "refilled"}) {
+  for (const char* name : {"groups", "gone", "emptied", "refilled", "inherited"}) {
     for (const json::value& item : list_in(more, name)) {
       json::array& items =
           total[name].is_array() ? total[name].as_array() : total[name].emplace_array();
@@ -111,9 +122,9 @@ Exit complete_recovery(Session& session, json::array lost, bool removes, json::v
     if (requests == kRecoveryRequestsMax || stalled == kStalledRequestsMax) {
       if (!unavailable.empty())
         session.complain("these groups are unavailable: " + json::serialize(unavailable));
-      return session.fail(
-          Exit::kUnavailable,
-          "the recovery has not ended yet: check health, and run the command again");
+      return session.fail(Exit::kUnavailable,
+                          "the recovery has not ended yet: check health and the warnings of "
+                          "unsafe recover --dry-run, and run the command again");
     }
     Result<client::Response> response =
         session.client().call(recovery_request(lost, false, removes, resumes));
@@ -147,9 +158,9 @@ Exit run_recover(Session& session, const Arguments& arguments) {
   const bool removes = !arguments.has("keep-nodes") && plan.as_object().contains("removed");
   if (removes) plan.as_object()["removed"] = *lost;
   if (!removes && !lost->empty()) {
-    plan.as_object().erase("emptied");
-    plan.as_object().erase("refilled");
+    for (const char* name : {"emptied", "refilled", "inherited"}) plan.as_object().erase(name);
   }
+  warn_if_provisional(session, plan);
   if (arguments.has("dry-run") || !arguments.has("yes")) {
     explain_losses(session, plan, removes);
     session.show_rows(kRecoveredColumns, plan, "groups");

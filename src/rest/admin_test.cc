@@ -79,6 +79,15 @@ TEST(RecoveryText, PlanThatCanStillChange_IsMarked) {
       true);
 }
 
+TEST(RecoveryText, KeysThatReturnToTheirFormerRange_AreListed) {
+  service::RecoveryAnswer answer;
+  answer.plan.gaps.push_back({"m", "t"});
+  answer.plan.gaps.back().heir = GroupId(7);
+  const json::value text = json::parse(recovery_text(answer, /*dry_run=*/true));
+  EXPECT_EQ(text.at("inherited"), json::parse(R"([{"start":"m","end":"t"}])"));
+  EXPECT_EQ(text.at("emptied"), json::array());
+}
+
 TEST_F(AdminTest, RebuiltRegistry_SaysWhatItHasLearnt) {
   const Answer answer = s_.request("POST", "/v1/unsafe/rebuild-registry", "");
   EXPECT_EQ(json::parse(answer.body), json::parse(R"({"dry_run":false,"silent":[3],"overlaps":[],

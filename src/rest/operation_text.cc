@@ -173,9 +173,10 @@ std::string recovery_text(const service::RecoveryAnswer& answer, bool dry_run) {
   for (const GroupId group : answer.plan.gone) gone.emplace_back(to_string(group));
   std::vector<cluster::KeySpan> emptied;
   std::vector<cluster::KeySpan> refilled;
+  std::vector<cluster::KeySpan> inherited;
   for (const registry::FillGap& gap : answer.plan.gaps) {
-    if (gap.heir) continue;
-    (answer.plan.refilled.contains(gap.start) ? refilled : emptied).push_back({gap.start, gap.end});
+    auto& without_heir = answer.plan.refilled.contains(gap.start) ? refilled : emptied;
+    (gap.heir ? inherited : without_heir).push_back({gap.start, gap.end});
   }
   json::object out{{"dry_run", dry_run},
                    {"complete", answer.plan.is_complete},
@@ -190,6 +191,7 @@ std::string recovery_text(const service::RecoveryAnswer& answer, bool dry_run) {
   std::string text = json::serialize(out);
   text.pop_back();
   if (!refilled.empty()) text += ",\"refilled\":" + spans_text(refilled);
+  if (!inherited.empty()) text += ",\"inherited\":" + spans_text(inherited);
   return text + ",\"emptied\":" + spans_text(emptied) + "}\n";
 }
 

@@ -271,3 +271,13 @@ def test_RecoveryPlan_ThatCanStillChange_HasAWarning():
     assert done.returncode == 0
     assert re.findall(r'group "(\d+)" can still change', done.stderr) == ["8"]
     assert "free disk space" in done.stderr
+    done, _ = run("unsafe recover --lost 2 --yes", plan, answer(200, groups=[]), group=())
+    assert done.returncode == 0 and "can still change" in done.stderr
+
+
+def test_Recovery_NamesTheKeysThatAreOlderOrEmpty_AndWhereTheyMayBe():
+    spans = {"inherited": [{"start": "a", "end": "m"}], "emptied": [{"start": "m", "end": ""}]}
+    result = answer(200, groups=[], removed=[2], **spans)
+    done, _ = run("unsafe recover --lost 2 --yes", result, result, group=())
+    assert re.search(r'return to the range.*"start":"a"', done.stderr)
+    assert re.search(r'start empty.*"start":"m".*set-aside list', done.stderr)

@@ -185,7 +185,8 @@ def test_SurvivorHasMissedASplit_ItsRangeKeepsAllKeys(new_cluster):
     cluster[4].kill()
     eventually(five.start().is_listening, "node 5 answers")
     eventually(lambda: has_registry_leader(five), "the registry has a majority")
-    assert recover(one, "--lost", "3,4")["emptied"] == []
+    done = recover(one, "--lost", "3,4")
+    assert (done["emptied"], done["inherited"]) == ([], [{"start": "m", "end": ""}])
     assert [value(one, path) for path in KEYS] == [b"old"] * 3
     assert one.ask("POST", "/v1/ranges/split", {"keys": ["n"]}).status == 200
     assert list(read_items(one, "/v1")) == [b"a", b"z"]

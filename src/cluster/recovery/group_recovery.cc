@@ -313,7 +313,8 @@ void RecoveryRun::add_takeovers(const registry::RegistryView& view, CommandQueue
       context_.log(raft::LogLevel::kWarn,
                    "the recovery of group " + to_string(group.group) +
                        " waits for a replica that is installing a snapshot. If this lasts, free "
-                       "disk space on the nodes of the group, or restart them");
+                       "disk space on the surviving nodes. Restart them only as a last resort, "
+                       "because that can discard the snapshot");
       continue;
     }
     const bool keeps = can_keep && !view.group(group.group)->takeover;
