@@ -49,9 +49,10 @@ void warn_if_provisional(Session& session, const json::value& plan) {
     session.complain(
         "the plan for group " + json::serialize(group.at("id")) +
         " can still change, because a replica with some of its keys is installing a snapshot. "
-        "The recovery waits for that. If it fails, an older copy is left, or none. Repeat the dry "
-        "run in a moment. If this warning stays, free disk space on the surviving nodes. Restart "
-        "them only as a last resort, because that can discard the snapshot");
+        "The recovery waits for that. If it succeeds, that replica drops the keys that a split "
+        "has moved. If it fails, an older copy is left, or none. Repeat the dry run in a moment. "
+        "If this warning stays, free disk space on the surviving nodes. Restart them only as a "
+        "last resort, because that can discard the snapshot");
   }
 }
 
@@ -74,8 +75,8 @@ void explain_losses(Session& session, const json::value& answer, bool removes) {
   }
   if (const json::array& inherited = list_in(answer, "inherited"); !inherited.empty()) {
     session.complain(
-        "these keys return to the range that had them before a split, and lose the writes since "
-        "then: " +
+        "these keys return to the range that had them before a split, and are only as new as its "
+        "copy: " +
         json::serialize(inherited));
   }
   if (const json::array& refilled = list_in(answer, "refilled"); !refilled.empty()) {
@@ -122,9 +123,12 @@ Exit complete_recovery(Session& session, json::array lost, bool removes, json::v
     if (requests == kRecoveryRequestsMax || stalled == kStalledRequestsMax) {
       if (!unavailable.empty())
         session.complain("these groups are unavailable: " + json::serialize(unavailable));
+      const std::string list = json::serialize(lost);
+      const std::string flag = lost.empty() ? "" : " --lost " + list.substr(1, list.size() - 2);
       return session.fail(Exit::kUnavailable,
                           "the recovery has not ended yet: check health and the warnings of "
-                          "unsafe recover --dry-run, and run the command again");
+                          "unsafe recover --dry-run" +
+                              flag + ", and run the command again");
     }
     Result<client::Response> response =
         session.client().call(recovery_request(lost, false, removes, resumes));

@@ -275,6 +275,13 @@ def test_RecoveryPlan_ThatCanStillChange_HasAWarning():
     assert done.returncode == 0 and "can still change" in done.stderr
 
 
+def test_Recovery_ThatStalls_NamesADryRunThatWorks():
+    for removed, advice in (([], "--dry-run --lost 2,3, and"), ([2, 3], "--dry-run, and")):
+        stalled = answer(200, groups=[], removed=removed, complete=False, unavailable=["7"])
+        done, _ = run("unsafe recover --lost 2,3 --yes", *[stalled] * 8, group=())
+        assert done.returncode == UNAVAILABLE and advice in done.stderr
+
+
 def test_Recovery_NamesTheKeysThatAreOlderOrEmpty_AndWhereTheyMayBe():
     spans = {"inherited": [{"start": "a", "end": "m"}], "emptied": [{"start": "m", "end": ""}]}
     result = answer(200, groups=[], removed=[2], **spans)

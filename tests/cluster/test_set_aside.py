@@ -226,6 +226,17 @@ def test_LostRangeBehindALiveOne_IsFilledFromTheSurvivorThatMissedTheSplits(new_
     assert put(one, "/v1/kv/z", b"new") > last_etag
 
 
+def test_CopyOfARange_GivesBackMissingKeys_AndReplacesNoNewerOne(new_cluster, tmp_path):
+    one, five, _ = lose_a_range_behind_a_live_one(new_cluster)
+    recover(one, "--lost", "3,4")
+    ctl(one, "del", "z")
+    [copy] = copies_in(five)
+    saved = tmp_path / "saved"
+    ctl(one, "set-aside", "export", "5", copy["id"], saved)
+    ctl(one, "backup", "restore", saved, "--start", "m", "--partial", "--continue", "--yes")
+    assert_newest_remaining_values(one)
+
+
 def lose_the_registry_too(cluster):
     five = cluster[5]
     cluster.kill_all()
