@@ -670,6 +670,38 @@ TEST(StepDown, Leader_FollowsNobodyInTheSameTermAndAnotherIsElected) {
   EXPECT_NE(group[1]->leader(), ReplicaId(1));
 }
 
+/// Replica 2 campaigns `count` times and hears nothing, while the others commit in term 2.
+void commit_without_candidate(Group& group, int count) {
+  group.isolate(2);
+  for (int i = 0; i < count; ++i) {
+    group[2]->campaign();
+    group.settle();
+  }
+  ASSERT_TRUE(group[1].receive(message_of(MessageType::kVote, 2, 1, 1)).is_ok());
+  group.elect(1);
+  ASSERT_EQ(group[1]->term(), Term(2));
+  ASSERT_EQ(group[1]->status().hard_state.commit, LogIndex(1));
+}
+
+TEST(LateVote, ElectsALeaderOfAPastTerm_WhichCommitsNothing) {
+  Group group(3);
+  ASSERT_NO_FATAL_FAILURE(commit_without_candidate(group, 1));
+  ASSERT_TRUE(group[2].receive(message_of(MessageType::kVoteResp, 1, 2, 1)).is_ok());
+  ASSERT_EQ(group[2]->role(), Role::kLeader);
+  group.heal();
+  group.tick(2);
+  EXPECT_EQ(group[2]->leader(), ReplicaId(1));
+  EXPECT_EQ(group[2].entry(1).term, Term(2));
+}
+
+TEST(LateVote, ThatIsForgedForALaterTerm_BreaksLeaderCompleteness) {
+  Group group(3);
+  ASSERT_NO_FATAL_FAILURE(commit_without_candidate(group, 3));
+  ASSERT_TRUE(group[2]->step(message_of(MessageType::kVoteResp, 1, 2, 3)).is_ok());
+  EXPECT_EQ(group.invariants.after_step(group[2].core()),
+            "replica 2: was elected without committed entry 2/1");
+}
+
 TEST(Electable, Replica_ThatIsNot_NeitherCampaignsNorTakesOver) {
   Group group(3);
   group[1]->set_electable(false);

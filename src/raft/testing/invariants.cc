@@ -1,5 +1,7 @@
 #include "raft/testing/invariants.h"
 
+#include <algorithm>
+
 #include "base/sorted_ids.h"
 #include "raft/core.h"
 
@@ -145,15 +147,17 @@ std::string GroupInvariants::check_leader(const Raft& raft) {
   if (known->second != core.id()) {
     return broken(core, "leads term ", core.term(), " as ", known->second, " does");
   }
-  // Leader completeness. Because logs match, the newest committed entry stands for all before it.
-  if (first && !commits_.empty()) {
-    const auto& [index, term] = *commits_.rbegin();
-    const bool compacted = index < core.log().first_index();
-    if (!compacted && !core.log().matches({term, index})) {
-      return broken(core, "was elected without committed entry ", term, "/", index);
-    }
-  }
-  return {};
+  if (!first) return {};
+  // Leader completeness holds only for the commits of earlier terms, since a late vote can elect a
+  // leader of a past term. Because logs match, the newest such entry stands for all before it.
+  const auto newest = std::find_if(commits_.rbegin(), commits_.rend(), [&](const auto& each) {
+    return each.second.committed_in < core.term();
+  });
+  if (newest == commits_.rend()) return {};
+  const LogIndex index = newest->first;
+  const Term term = newest->second.entry_term;
+  if (index < core.log().first_index() || core.log().matches({term, index})) return {};
+  return broken(core, "was elected without committed entry ", term, "/", index);
 }
 
 std::string GroupInvariants::check_commits(const Raft& raft) {
@@ -162,9 +166,9 @@ std::string GroupInvariants::check_commits(const Raft& raft) {
   for (LogIndex index = log.committed(); index >= log.first_index(); index = index - 1) {
     const Result<Term> term = log.term(index);
     if (!term.is_ok()) return broken(core, "does not know the term of committed ", index);
-    const auto [known, first] = commits_.try_emplace(index, *term);
-    if (known->second != *term) {
-      return broken(core, "committed ", *term, "/", index, ", others ", known->second);
+    const auto [known, first] = commits_.try_emplace(index, Commit{*term, core.term()});
+    if (known->second.entry_term != *term) {
+      return broken(core, "committed ", *term, "/", index, ", others ", known->second.entry_term);
     }
     if (!first) break;  // Earlier ones match too, as logs do.
   }

@@ -33,7 +33,11 @@ class GroupInvariants {
   std::map<ReplicaId, HardState> last_;
   /// Votes by (voter, term). They survive crashes, since a vote is durable before it is sent.
   std::map<std::pair<ReplicaId, Term>, ReplicaId> votes_;
-  std::map<LogIndex, Term> commits_;
+  struct Commit {
+    Term entry_term;
+    Term committed_in;  ///< The term of the first replica that knew of the commit.
+  };
+  std::map<LogIndex, Commit> commits_;
   std::map<LogIndex, Entry> applied_;
 };
 
