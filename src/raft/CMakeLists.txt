@@ -18,5 +18,5 @@ mr_test(raft_parts_test
 mr_test(raft_core_test
   SOURCES election_test.cc entry_checksum_test.cc hibernation_test.cc lease_test.cc log_view_test.cc
           membership_test.cc read_index_test.cc replication_test.cc step_test.cc
-          storage_writes_test.cc patient_follower_test.cc
+          storage_writes_test.cc patient_follower_test.cc leadership_transfer_test.cc
   DEPS mr_raft_testing)
