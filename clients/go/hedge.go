@@ -108,7 +108,9 @@ func (c *cluster) assess(open []*attempt, now instant) (delay time.Duration, are
 	areDown = true
 	for _, a := range open {
 		areDown = areDown && a.to.failure != nil
-		delay, isLossy = a.to.hedgeDelay(len(a.request.body), now), now < a.to.lossyUntil
+		delay = a.to.hedgeDelay(len(a.request.body), now)
+		// An address that has been down during the call has probably lost its attempts too.
+		isLossy = now < a.to.lossyUntil || a.to.failedAt > open[0].startedAt
 	}
 	return delay, areDown, isLossy
 }

@@ -81,6 +81,30 @@ def test_Write_WhoseFourAttemptsAreRejectedLate_IsNotInDoubt(drivers, cluster, n
     at_once(check, drivers)
 
 
+@pytest.mark.long
+def test_Write_WhoseSixAttemptsAndAProbeAreLost_GetsASeventh(drivers, cluster, new_proxy, prefix):
+    """A balancer that takes turns can pass every attempt to a frozen node."""
+
+    def check(driver):
+        def lose_six(request):
+            attempts = len(proxy.plan.key_requests())
+            if request.is_for("kv|txn"):
+                return Fault.SILENCE if attempts <= 6 else None
+            is_lost = b" /livez " in request.head and attempts >= 4 and next(probes) == 0
+            return Fault.SILENCE if is_lost else None
+
+        probes = itertools.count()
+        proxy = new_proxy(cluster.nodes[1], edit_response=as_a_proxy)
+        db = driver.open([proxy.address], timeout=55)
+        db.get(prefix)
+        proxy.plan.requests.clear()
+        proxy.plan.choose = lose_six
+        return driver.language, outcome(db.begin("put", prefix, b""))
+
+    results = at_once(check, drivers)
+    assert dict(results) == {driver.language: "ok" for driver in drivers}
+
+
 def test_Address_WhoseFirstThreeProbesAreLost_GetsAFourth(drivers, cluster, new_proxy, prefix):
     def is_served(driver):
         def lose_three(request):

@@ -192,7 +192,8 @@ export class Call {
   #hasRoom(now: number): boolean {
     if (this.#open.length < OPEN_ATTEMPTS_MAX || !this.request.isWrite) return true;
     const { address } = this.#open[1]!;
-    return this.#isInDoubt || !!address.problem || address.losesRequests(now);
+    const wasDown = !!address.problem || address.failedAt > this.#open[0]!.startedAt;
+    return this.#isInDoubt || wasDown || address.losesRequests(now);
   }
 
   #hedgeAt(now: number): number {

@@ -269,7 +269,8 @@ class Call:
         if len(self._open) < OPEN_PER_CALL_MAX or not self._request.writes or self._is_lost:
             return True
         address = self._open[1].address
-        return address.failure is not None or time < address.loses_requests_until
+        was_down = address.failure is not None or address.failed_at > self._open[0].started_at
+        return was_down or time < address.loses_requests_until
 
     def _hedge_delay(self, address: Address, time: float) -> float:
         if time < address.loses_requests_until and not self._is_upload:
