@@ -43,12 +43,13 @@ func (a *address) hedgeDelay(bodyBytes int, now instant) time.Duration {
 // hedgeTime returns when the call, which has open attempts, should send another one.
 func (c *call) hedgeTime(now instant) (at instant, needsToken bool) {
 	newest := c.open[len(c.open)-1]
-	delay, areDown, isLossy := c.cluster.assess(c.open, now)
+	delay, areDown := c.cluster.assess(c.open, now)
 	if c.request.isWrite && c.idempotencyTime == 0 && newest.wasSent() {
 		return c.deadline, false
 	}
 	// Abandoning an attempt puts a write in doubt, so that needs a sign that the attempt is lost.
-	if len(c.open) == attemptsPerCallMax && c.request.isWrite && !c.isInDoubt && !areDown && !isLossy {
+	if len(c.open) == attemptsPerCallMax && c.request.isWrite && !c.isInDoubt &&
+		!c.cluster.mayHaveLost(c.open[1].to, c.open[0].startedAt, now) {
 		return c.deadline, false
 	}
 	var progressAt, overdueAt instant
@@ -102,17 +103,22 @@ func (c *call) makeRoom() bool {
 }
 
 // assess describes the addresses of a call's open attempts. The delay is that of the newest one.
-func (c *cluster) assess(open []*attempt, now instant) (delay time.Duration, areDown, isLossy bool) {
+func (c *cluster) assess(open []*attempt, now instant) (delay time.Duration, areDown bool) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
 	areDown = true
 	for _, a := range open {
 		areDown = areDown && a.to.failure != nil
 		delay = a.to.hedgeDelay(len(a.request.body), now)
-		// An address that has been down during the call has probably lost its attempts too.
-		isLossy = now < a.to.lossyUntil || a.to.failedAt > open[0].startedAt
 	}
-	return delay, areDown, isLossy
+	return delay, areDown
+}
+
+// mayHaveLost reports whether the address loses requests, or was down at any time after since.
+func (c *cluster) mayHaveLost(to *address, since, now instant) bool {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	return to.failure != nil || to.failedAt > since || now < to.lossyUntil
 }
 
 // noteRecovery learns from a call that has needed several attempts. It gets the first one, the

@@ -150,3 +150,25 @@ func TestCallReplacesAnAttemptAtAnAddressThatLosesRequests(t *testing.T) {
 	_, err := db.Put(background, "a", nil)
 	check(t, err)
 }
+
+func TestOnlyTheAddressOfTheReplacedAttemptDecidesOnASeventh(t *testing.T) {
+	now := clock()
+	signs := map[string]func(*address){
+		"is down":        func(a *address) { a.failure = &Error{} },
+		"was down":       func(a *address) { a.failedAt = now + time.Second },
+		"loses requests": func(a *address) { a.lossyUntil = now + lossMemory },
+	}
+	for name, mark := range signs {
+		for marked := 0; marked < attemptsPerCallMax; marked++ {
+			c := &call{caller: &caller{cluster: &cluster{}}, request: &request{isWrite: true},
+				idempotencyTime: 1, began: now, deadline: now + time.Hour}
+			for len(c.open) < attemptsPerCallMax {
+				c.open = append(c.open, sentAttempt(&address{}, now))
+			}
+			mark(c.open[marked].to)
+			if at, _ := c.hedgeTime(now + 2*time.Second); (at < c.deadline) != (marked == 1) {
+				t.Errorf("the address of attempt %d %s: the hedge follows after %v", marked, name, at-now)
+			}
+		}
+	}
+}
