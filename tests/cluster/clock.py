@@ -5,6 +5,7 @@ import threading
 import time
 
 SANITIZED = "MULTIRAFT_SANITIZED" in os.environ
+THREAD_SANITIZED = os.environ.get("MULTIRAFT_SANITIZED") == "tsan"
 # Sanitized servers are several times slower, so every deadline and timeout is multiplied by this.
 SLOWDOWN = 5 if SANITIZED else 1
 

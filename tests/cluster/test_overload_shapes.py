@@ -4,14 +4,19 @@ The cases are in overload/. bench/overload/run sends the same shapes for longer 
 """
 
 import pytest
-from clock import SLOWDOWN
+from clock import SLOWDOWN, THREAD_SANITIZED
 from harness import STEADY_ELECTION_MS
 from overload import burst, catalog, testbed
 from overload.shape import Fixed
 
 FLOODS = catalog.floods(testbed.SHORT)
 FLOOD_IN_CI = "all shapes at once, forwarded"
-assert FLOOD_IN_CI in FLOODS
+# They can exceed a request's deadline or the silence that peers tolerate, which no flag extends.
+TOO_SLOW_FOR_TSAN = {
+    "DELETE /v1/kv: long keys, under abandoned pins, direct",
+    "POST /v1/txn: counts of the largest value, direct",
+}
+assert {FLOOD_IN_CI, *TOO_SLOW_FOR_TSAN} <= FLOODS.keys()
 
 
 @pytest.mark.smoke
@@ -41,4 +46,6 @@ def bed(new_shared_cluster):
 def test_Flood_HarmsNoNode(bed, title):
     result = burst.run(bed, FLOODS[title])
     print(f"peaks {result.peaks_mib} MiB, {result.served} served, {result.refused} refused")
+    if THREAD_SANITIZED and title in TOO_SLOW_FOR_TSAN and result.faults() and not result.crashes:
+        pytest.xfail(f"too slow under ThreadSanitizer: {result.faults()}")
     assert not result.faults(), "\n".join(result.faults())

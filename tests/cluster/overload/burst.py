@@ -101,8 +101,7 @@ class Result:
         faults = [*self.crashes, *self.wrong_responses]
         if self.exceeds_memory:
             faults.append(f"with -memory_mb={MEMORY_MIB}, the peaks are {self.peaks_mib} MiB")
-        # A sanitized worker can be busy until its peers give it up, a time that no flag extends.
-        if self.elections and not SANITIZED:
+        if self.elections:
             faults.append(f"{self.elections} elections in other groups\n{self.election_log}")
         return faults
 
@@ -157,8 +156,6 @@ class Flood:
         return [
             (burst, tally) for burst, tally in zip(self.bursts, self.tallies)
             if not (is_crowded or Mode.LOCKED in burst.mode or burst.count_served(tally))
-            # A sanitized node may apply even a single large write only after its deadline.
-            and not (SANITIZED and tally.outcomes["504"])
         ]
 
     async def _wait_for_effects(self) -> None:
