@@ -11,12 +11,9 @@ from overload.shape import Fixed
 
 FLOODS = catalog.floods(testbed.SHORT)
 FLOOD_IN_CI = "all shapes at once, forwarded"
-# They can exceed a request's deadline or the silence that peers tolerate, which no flag extends.
-TOO_SLOW_FOR_TSAN = {
-    "DELETE /v1/kv: long keys, under abandoned pins, direct",
-    "POST /v1/txn: counts of the largest value, direct",
-}
-assert {FLOOD_IN_CI, *TOO_SLOW_FOR_TSAN} <= FLOODS.keys()
+# Its first deletion can exceed the deadline of a request, which no flag extends.
+TOO_SLOW_FOR_TSAN = "DELETE /v1/kv: long keys, under abandoned pins, direct"
+assert FLOOD_IN_CI in FLOODS and TOO_SLOW_FOR_TSAN in FLOODS
 
 
 @pytest.mark.smoke
@@ -46,6 +43,6 @@ def bed(new_shared_cluster):
 def test_Flood_HarmsNoNode(bed, title):
     result = burst.run(bed, FLOODS[title])
     print(f"peaks {result.peaks_mib} MiB, {result.served} served, {result.refused} refused")
-    if THREAD_SANITIZED and title in TOO_SLOW_FOR_TSAN and result.faults() and not result.crashes:
+    if THREAD_SANITIZED and title == TOO_SLOW_FOR_TSAN and result.faults() and not result.crashes:
         pytest.xfail(f"too slow under ThreadSanitizer: {result.faults()}")
     assert not result.faults(), "\n".join(result.faults())
