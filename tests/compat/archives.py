@@ -3,13 +3,13 @@
 import dataclasses
 import datetime
 import pathlib
-import subprocess
 
+from bucket import save_through_s3
 from contents import SHARDED, get_json, group_space, read_groups, read_ranges
 from counters import write_counters, write_stamped
 from dates import FUTURE, PAST, Clock
 from expected import Expected
-from harness import BIN, Cluster, Node, eventually
+from harness import Cluster, Node, eventually
 from packing import EXPECTED, pack, recording_cluster
 from writer import Writer
 
@@ -53,6 +53,14 @@ def end(nodes: list[Node], killed: bool) -> None:
             node.kill()
         else:
             assert node.stop() == 0
+
+
+def wait_newest_version(node: Node) -> None:
+    def has_risen() -> bool:
+        status = get_json(node, "/v1/cluster")
+        return bool(status["cluster_version"] == status["supported_versions"]["max"])
+
+    eventually(has_risen, "the cluster version rises")
 
 
 def save_states(node: Node) -> None:
@@ -128,8 +136,8 @@ def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:
             writer.write_overdue(space, f"{area}/overdue")
     expected.save(cluster.folder / EXPECTED)
     if recipe == RECIPES[0]:
-        save = ["--endpoints", nodes[0].url, "backup", "save", cluster.folder / "backup"]
-        subprocess.run([BIN / "multiraftctl", *save], check=True)
+        clock = Clock(cluster.folder, PAST)
+        save_through_s3(clock, cluster.folder / "backup", "--endpoints", nodes[0].url)
         pack(cluster.folder, [EXPECTED, "backup"], out / "backup.tar.xz")
     end(nodes, recipe.killed)
     pack(cluster.folder, [EXPECTED, *map(str, cluster.nodes)], out / f"{recipe.name}.tar.xz")

@@ -10,10 +10,9 @@ from archives import end, start
 from contents import Json, group_space
 from dates import FUTURE, NEXT_DAY
 from harness import Cluster, Node
-from packing import EXPECTED, pack, recording_cluster, save_expected
+from packing import ENGINES, EXPECTED, pack, recording_cluster, save_expected
 from writer import cluster_time
 
-ENGINES = ("rocksdb", "memory")
 SAVED, LOGGED = 7, 8
 LARGE_VALUE = bytes(1 << 20)
 LARGE_RESPONSES = 70  # A group keeps 64 MiB of them.

@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import os
 import pathlib
 import sys
 import tarfile
@@ -13,21 +14,37 @@ from harness import STEADY, Cluster
 TESTDATA = pathlib.Path(__file__).parent / "testdata"
 EXPECTED = "expected.json"
 BEFORE_0_3 = ("17b2f40", "b6a4667", "85f7587")
+BEFORE_0_4 = (*BEFORE_0_3, "4b7b4aa")
+ENGINES = ("rocksdb", "memory")
+
+
+def releases() -> list[pathlib.Path]:
+    """The directories in testdata, and the one that `dry_run` has recorded."""
+    unreleased = os.environ.get("MULTIRAFT_RECORDING")
+    return sorted(TESTDATA.glob("*/")) + ([pathlib.Path(unreleased)] if unreleased else [])
 
 
 def releases_with(name: str) -> list[pathlib.Path]:
     """The directories of the releases for which this file was recorded."""
-    found = sorted(path.parent for path in TESTDATA.glob(f"*/{name}"))
+    found = [release for release in releases() if (release / name).exists()]
     assert found, f"no release in {TESTDATA} has {name}"
     return found
 
 
-def releases_since_0_3(name: str) -> list[pathlib.Path]:
-    """The directories of 0.3.0 and all later releases, each of which must have this file."""
-    found = sorted(path for path in TESTDATA.glob("*/") if path.name not in BEFORE_0_3)
+def releases_except(earlier: Sequence[str], name: str) -> list[pathlib.Path]:
+    """The directories of all other releases, each of which must have this file."""
+    found = [release for release in releases() if release.name not in earlier]
     for release in found:
         assert (release / name).exists(), f"{release} lacks {name}; record all parts"
     return found
+
+
+def releases_since_0_3(name: str) -> list[pathlib.Path]:
+    return releases_except(BEFORE_0_3, name)
+
+
+def releases_since_0_4(name: str) -> list[pathlib.Path]:
+    return releases_except(BEFORE_0_4, name)
 
 
 @contextlib.contextmanager

@@ -9,6 +9,7 @@ import dataclasses
 import pathlib
 
 from archives import end, save_states, start
+from bucket import save_through_s3
 from contents import Json, get_json, read_ranges
 from dates import FUTURE, Clock
 from harness import NOT_YET, Cluster, Node, eventually
@@ -91,7 +92,7 @@ def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:
     small = {"id": SMALL_GROUP, "members": [1], "target_voters": 3}
     assert one.ask("POST", "/v1/groups", small).status == 201
     if recipe == RECIPES[0]:
-        clock.ctl("--endpoints", one.url, "backup", "save", directory / "backup")
+        save_through_s3(clock, directory / "backup", "--endpoints", one.url)
         pack(directory, ["backup"], out / BACKUP)
     two.start().wait_ready()
     save_expected(directory, {"copies": wait_copies(two)})

@@ -76,7 +76,7 @@ def save_backup(clock: Clock, backup: pathlib.Path) -> None:
 
 def restore_backups(clock: Clock, node: Node, backup: pathlib.Path) -> None:
     """Each partial restore loads its first range, and is interrupted at its second one."""
-    restore = ["backup", "restore", backup, "--yes"]
+    restore = ["backup", "restore", backup, "--yes", "--parallel=1"]
     clock.ctl("--endpoints", node.url, *restore)
     assert node.ask("DELETE", "/v1/kv?start=a").status == 204
     interrupt(clock, node, value_of("b"), *restore, "--start", "a", "--end", "m")

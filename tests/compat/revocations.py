@@ -7,6 +7,7 @@ certificates, and the record names them by their paths without .crt and .key.
 import pathlib
 
 from archives import end, save_states
+from bucket import save_through_s3
 from contents import Json, get_json
 from dates import FUTURE, Clock
 from harness import Cluster, Node, eventually
@@ -109,7 +110,7 @@ def make(cluster: Cluster, out: pathlib.Path) -> None:
     record["listed"] = get_json(node, REVOCATIONS)
     save_expected(directory, record)
 
-    clock.ctl(*admin_options(node), "backup", "save", directory / "backup")
+    save_through_s3(clock, directory / "backup", *admin_options(node))
     pack(directory, [EXPECTED, "backup", *SECRETS], out / BACKUP)
     end([node], killed=True)
     trust = (node.state_dir / "trust").read_bytes()

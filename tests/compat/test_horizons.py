@@ -4,8 +4,8 @@ import pytest
 from archives import start
 from contents import group_space
 from dates import FUTURE, HOUR_S, NEXT_DAY
-from horizons import ENGINES, LOGGED, SAVED, archive_of, increment, send
-from packing import load_expected, releases_since_0_3, unpack
+from horizons import LOGGED, SAVED, archive_of, increment, send
+from packing import ENGINES, load_expected, releases_since_0_3, unpack
 
 RELEASES = releases_since_0_3(archive_of(ENGINES[0]))
 REFUSALS = {"forgotten": "idempotency_key_expired", "dropped": "response_expired"}

@@ -3,7 +3,7 @@
 import subprocess
 
 import pytest
-from archives import RECIPES, SPACES
+from archives import RECIPES, SPACES, wait_newest_version
 from contents import (
     EQUAL,
     SHARDED,
@@ -35,14 +35,6 @@ def start_all(cluster, flags=()):
     for node in cluster:
         node.start(flags)
     cluster.wait_ready()
-
-
-def wait_newest_version(node):
-    def risen():
-        told = get_json(node, "/v1/cluster")
-        return told["cluster_version"] == told["supported_versions"]["max"]
-
-    eventually(risen, "the cluster version rises")
 
 
 def wait_compared_unasked(node):

@@ -5,7 +5,7 @@ from contents import SHARDED, read_items
 from dates import NEXT_DAY, Clock
 from exports import start_node
 from packing import load_expected, releases_since_0_3, releases_with, unpack
-from transactions import PARTIAL_BACKUP, RECIPES, WORKLOAD, Workload, add_nodes, wait_rows
+from transactions import PARTIAL_BACKUP, RECIPES, Workload, add_nodes, wait_rows
 
 RELEASES = releases_with(f"{RECIPES[0].name}.tar.xz")
 
@@ -21,23 +21,23 @@ def test_UnfinishedTransactions_EndAsTheirHomeDecides(cluster, is_isolated, rele
     if not is_isolated:
         pytest.skip("the nodes use their former ports, and a network namespace needs root")
     unpack(release / f"{recipe.name}.tar.xz", cluster.folder)
-    expected = load_expected(cluster.folder)
-    response, workload = expected["response"], Workload(expected.get("has_counters", False))
+    response, workload = load_expected(cluster.folder)["response"], Workload.of(release)
+    undecided = workload.undecided
     values_before, values_after = workload.values_before, workload.values_after
     home, *others = add_nodes(cluster, recipe)
 
     # Without the home nobody can know the decisions, so the locks must stay.
     for node in others:
         node.start()
-    for node in others:
+    for node, transactions in zip(others, (1, len(undecided))):
         node.wait_ready()
-        wait_rows(node, workload.locks, 0)
+        wait_rows(node, transactions * workload.locks, 0)
 
     home.start().wait_ready()
     for node in cluster:
         wait_rows(node, 0, 0)
     for node in cluster:
-        assert values_at(node) == {**values_after("committed"), **values_before("pending")}
+        assert values_at(node) == {**values_after("committed"), **values_before(*undecided)}
     items = read_items(home, SHARDED)
     operations = workload.request_of("committed")[2]["then"]
     for operation, result in zip(operations, response["results"]):
@@ -45,16 +45,17 @@ def test_UnfinishedTransactions_EndAsTheirHomeDecides(cluster, is_isolated, rele
             item = items[put["key"].encode()]
             assert (item.etag, bool(item.expires_at)) == (int(result["put"]["etag"]), "ttl" in put)
 
-    # A retry learns the outcome of the committed transaction, and runs the aborted one again.
+    # A retry learns the outcome of the committed transaction, and runs the aborted ones again.
     replayed = others[0].ask(*workload.request_of("committed"))
     assert (replayed.headers["Idempotency-Replayed"], replayed.json()) == ("true", response)
-    assert others[0].ask(*workload.request_of("pending")).json()["succeeded"]
-    assert values_at(home) == {**values_after("committed"), **values_after("pending")}
+    for name in undecided:
+        assert others[0].ask(*workload.request_of(name)).json()["succeeded"]
+    assert values_at(home) == values_after("committed", *undecided)
 
-    keys = [*values_before("committed"), *values_after("committed")]
+    keys = [*values_before("committed"), *values_after("committed"), "k/committed/span/new"]
     for key in keys:
         assert home.ask("PUT", f"/v1/kv/{key}", b"writable").status == 204
-    assert values_at(home) == {**dict.fromkeys(keys, "writable"), **values_after("pending")}
+    assert values_at(home) == {**dict.fromkeys(keys, "writable"), **values_after(*undecided)}
 
 
 @pytest.mark.smoke
@@ -72,9 +73,10 @@ def test_PartialBackup_RestoresLockedKeysWithTheirEarlierValues(cluster, release
     def in_range(prefix, values):
         return {key: value for key, value in values.items() if key.startswith(prefix)}
 
+    workload = Workload.of(release)
     # Only the third range had learned of the commit.
     assert values_at(node) == {
-        **in_range("k", WORKLOAD.values_before("committed")),
-        **in_range("s", WORKLOAD.values_after("committed")),
-        **in_range(("k", "s"), WORKLOAD.values_before("pending")),
+        **in_range("k", workload.values_before("committed")),
+        **in_range("s", workload.values_after("committed")),
+        **in_range(("k", "s"), workload.values_before(*workload.undecided)),
     }

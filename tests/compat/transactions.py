@@ -1,8 +1,11 @@
-"""Records three nodes that are killed in the middle of two transactions across ranges.
+"""Records three nodes that are killed in the middle of three transactions across ranges.
 
-Each node holds the only replica of one range. Node 1 coordinates both transactions and has their
+Each node holds the only replica of one range. Node 1 coordinates all transactions and has their
 home keys. The transaction "committed" has its commit decision on node 1, but its keys on node 2 are
-still locked. The transaction "pending" has no decision, and its keys on nodes 1 and 3 are locked.
+still locked. The other two have no decision, and their keys on node 3 are locked. "begun" also has
+locks and a record on node 1, whereas "pending" has a ticket, so its home knows nothing of it.
+
+Before 0.4.0 there is no "begun", and "pending" has the locks and the record on node 1.
 """
 
 import concurrent.futures
@@ -11,11 +14,12 @@ import json
 import pathlib
 import signal
 import subprocess
+from collections.abc import Sequence
 
 from contents import Json, read_ranges
 from dates import FUTURE, YEAR_S, Clock
 from harness import BIN, Cluster, Node, eventually
-from packing import EXPECTED, pack, recording_cluster, save_expected
+from packing import BEFORE_0_3, BEFORE_0_4, EXPECTED, pack, recording_cluster, save_expected
 
 BOUNDARIES = ["h", "q"]
 PREFIXES = "aks"  # One in each range.
@@ -41,21 +45,30 @@ class Workload:
     """What each transaction does in each range. Those of 0.2.0 change no counter."""
 
     has_counters: bool = True
+    has_counts: bool = True  # From 0.4.0 on, each transaction also locks a span.
+
+    @staticmethod
+    def of(release: pathlib.Path) -> "Workload":
+        return Workload(release.name not in BEFORE_0_3, release.name not in BEFORE_0_4)
+
+    @property
+    def undecided(self) -> list[str]:
+        return ["begun", "pending"] if self.has_counts else ["pending"]
 
     @property
     def locks(self) -> int:
         """Per transaction and range."""
-        return 4 if self.has_counters else 3
+        return 3 + self.has_counters + self.has_counts
 
-    def values(self, name: str, values: dict[str, str], counter: str) -> dict[str, str]:
+    def values(self, names: Sequence[str], values: dict[str, str], counter: str) -> dict[str, str]:
         values = {**values, "counter": counter} if self.has_counters else values
-        return {f"{p}/{name}/{key}": value for p in PREFIXES for key, value in values.items()}
+        return {f"{p}/{n}/{key}": values[key] for p in PREFIXES for n in names for key in values}
 
-    def values_before(self, name: str) -> dict[str, str]:
-        return self.values(name, {"replaced": "old", "deleted": "old"}, "40")
+    def values_before(self, *names: str) -> dict[str, str]:
+        return self.values(names, {"replaced": "old", "deleted": "old"}, "40")
 
-    def values_after(self, name: str) -> dict[str, str]:
-        return self.values(name, {"replaced": "new", "ttl": "new"}, "42")
+    def values_after(self, *names: str) -> dict[str, str]:
+        return self.values(names, {"replaced": "new", "ttl": "new"}, "42")
 
     def request_of(self, name: str) -> tuple[str, str, Json, dict[str, str]]:
         body: Json = {"compare": [], "then": [], "else": []}
@@ -68,9 +81,12 @@ class Workload:
             ]
             if self.has_counters:
                 body["then"].append({"add": {"key": f"{base}/counter", "by": "2"}})
+            if self.has_counts:
+                body["compare"].append({"prefix": f"{base}/span/", "count": 0})
             wrong = {"key": f"{base}/replaced", "value": "of the wrong branch"}
             body["else"].append({"put": wrong})
-        return "POST", "/v1/txn", body, {"Idempotency-Key": name}
+        # Only a transaction with an idempotency key gets a ticket.
+        return "POST", "/v1/txn", body, {} if name == "begun" else {"Idempotency-Key": name}
 
 
 WORKLOAD = Workload()
@@ -113,9 +129,8 @@ def start_with_one_range_each(cluster: Cluster, recipe: Recipe) -> list[Node]:
         answer = first.ask("POST", f"/v1/ranges/{shard.id}/move?force=true", move)
         assert answer.status == 200, answer
     eventually(lambda: [r.voters for r in read_ranges(first)] == [(1,), (2,), (3,)], "the moves")
-    for name in ("committed", "pending"):
-        for key, value in WORKLOAD.values_before(name).items():
-            assert first.ask("PUT", f"/v1/kv/{key}", value.encode()).status == 204
+    for key, value in WORKLOAD.values_before("committed", *WORKLOAD.undecided).items():
+        assert first.ask("PUT", f"/v1/kv/{key}", value.encode()).status == 204
     return nodes
 
 
@@ -165,19 +180,20 @@ def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:
         wait_rows(one, 0, 1)
         wait_rows(three, 0, 0)
 
-        # This transaction cannot commit, because it waits for its locks on node 2.
-        pending = pool.submit(one.request, *WORKLOAD.request_of("pending"))
+        # These transactions cannot commit, because they wait for their locks on node 2.
+        undecided = [pool.submit(one.request, *WORKLOAD.request_of(n)) for n in WORKLOAD.undecided]
         wait_rows(one, WORKLOAD.locks, 2)
-        wait_rows(three, WORKLOAD.locks, 0)
+        wait_rows(three, 2 * WORKLOAD.locks, 0)
         save(one)
         save(three)
         cluster.kill_all()
-        assert pending.exception(), pending.result()
+        for each in undecided:
+            assert each.exception(), each.result()
 
     # The logs prove that nothing was aborted, finished or forgotten in the last moment.
     steps = [logged_steps(node) for node in cluster]
-    assert steps == [["begin", "commit", "begin"], ["lock"], ["lock", "finish", "lock"]], steps
-    save_expected(cluster.folder, {"response": response.json(), "has_counters": True})
+    assert steps == [["decide", "begin"], ["lock"], ["lock", "finish", "lock", "lock"]], steps
+    save_expected(cluster.folder, {"response": response.json()})
     pack(cluster.folder, [EXPECTED, "1", "2", "3"], out / f"{recipe.name}.tar.xz")
     if recipe == RECIPES[0]:
         save_partial_backup(cluster, out)

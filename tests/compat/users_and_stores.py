@@ -4,6 +4,7 @@ import dataclasses
 import pathlib
 
 from archives import end, save_states
+from bucket import save_through_s3
 from contents import Json, read_ranges
 from dates import FUTURE, Clock
 from harness import Cluster, eventually
@@ -92,7 +93,7 @@ def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:
 
     if recipe == RECIPES[0]:
         admin = ["--endpoints", node.url, "--security-dir", directory / "security"]
-        clock.ctl(*admin, "backup", "save", directory / "backup")
+        save_through_s3(clock, directory / "backup", *admin)
         pack(directory, [EXPECTED, "backup", *secrets], out / BACKUP)
     if not recipe.secure:
         files = [save_snapshot(store, name) for name in ("multiraft", "etcd")]
