@@ -71,9 +71,9 @@ class Location:
     def points(self, node: Node) -> list[str]:
         return [point["time"] for point in self.inspect(node).get("points", [])]
 
-    def next_point(self, node: Node) -> str:
+    def next_point(self, node: Node, clock_shift_s: int = 0) -> str:
         """Waits for a restore point that has all acknowledged writes."""
-        now = time.time()
+        now = time.time() + clock_shift_s
 
         def newest() -> str | None:
             # Deleting a key changes the keyspace, so that an idle feed has a checkpoint.

@@ -15,6 +15,8 @@ PAST = datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)
 # Certificates are valid only for some years from FUTURE on, so archives that contain them are
 # opened at FUTURE or at this date, when the recorded TTLs of an hour have expired.
 NEXT_DAY = FUTURE + datetime.timedelta(days=1)
+# At this date, a snapshot with the longest TTL still exists, and a backup needs no new base.
+HOURS_LATER = FUTURE + datetime.timedelta(hours=2)
 
 HOUR_S = 3600
 YEAR_S = 31_536_000
@@ -28,8 +30,8 @@ class Clock:
         if not library.exists():
             source = pathlib.Path(__file__).with_name("shifted_clock.c")
             subprocess.run(["cc", "-shared", "-fPIC", "-o", library, source], check=True)
-        shift_s = int(date.timestamp() - time.time())
-        self.env = {"LD_PRELOAD": str(library), "CLOCK_SHIFT_S": str(shift_s)}
+        self.shift_s = int(date.timestamp() - time.time())
+        self.env = {"LD_PRELOAD": str(library), "CLOCK_SHIFT_S": str(self.shift_s)}
 
     def ctl(self, *arguments: object, status: int = 0, timeout_s: int = 60) -> str:
         """Runs multiraftctl, which must exit with `status`, and returns its output."""

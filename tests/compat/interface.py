@@ -16,6 +16,7 @@ from users import create_token, set_grants
 Request = tuple[str, str, Any]
 
 TXN = {"compare": [{"key": "k", "exists": True}], "then": [{"get": {"key": "k"}}]}
+BACKUP = {"location": "s3://b/p", "restore_point": "2020-01-01T00:00:00.000Z", "max_age": 300}
 FIRST_REQUESTS: list[Request] = [
     ("PUT", "/1", {"Key": "k", "Value": "v"}),
     ("POST", "/1", {"Key": "gone", "Value": "v"}),
@@ -65,6 +66,15 @@ LATER_REQUESTS: list[Request] = [
     ("DELETE", "/v1/groups/4", None),
     ("POST", "/v1/nodes/2/drain", None),
     ("DELETE", "/v1/nodes/2/drain", None),
+    ("POST", "/v1/txn", {"then": [{"put": {"key": "k", "value": "v", "keep_ttl": True}}]}),
+    ("POST", "/v1/txn", {"compare": [{"prefix": "none", "count": 0}], "then": TXN["then"]}),
+    ("POST", "/v1/ranges/release", {"keys": ["none"]}),
+    ("POST", "/v1/snapshots", {"prefix": "k"}),
+    *(("PUT", f"/v1/feeds/{name}", {"prefix": "k"}) for name in ("f", "gone")),
+    ("POST", "/v1/feeds/f/restart", None),
+    ("DELETE", "/v1/feeds/gone", None),
+    *(("PUT", f"/v1/backups/{name}", BACKUP) for name in ("b", "gone")),
+    ("DELETE", "/v1/backups/gone", None),
     *(
         ("GET", path, None)
         for path in (
@@ -72,7 +82,8 @@ LATER_REQUESTS: list[Request] = [
             "/v1/ranges/4611686018427387904 /v1/placement /v1/placement/rules "
             "/v1/placement/rules/r /v1/groups/1/members /v1/cluster /v1/nodes/1 /v1/operations "
             "/v1/health /v1/events?limit=1 /readyz?caught_up /v1/nodes/2/ok-to-stop /v1/restores "
-            "/v1/nodes/1/set-aside /v1/nodes/1/set-aside/1-1"
+            "/v1/nodes/1/set-aside /v1/nodes/1/set-aside/1-1 /v1/feeds /v1/feeds/f /v1/feeds/gone "
+            "/v1/backups /v1/backups/b /v1/backups/gone /v1/zones/none/ok-to-stop"
         ).split()
     ),
 ]

@@ -7,11 +7,14 @@ import sys
 from collections.abc import Callable
 
 import archives
+import backup_locations
 import exports
 import horizons
+import idempotency_index
 import interface
 import isolation
 import node_directories
+import pins
 import recoveries
 import remnants
 import restores
@@ -19,6 +22,7 @@ import revocations
 import security_layouts
 import transactions
 import users_and_stores
+import zoned_registry
 from harness import ROOT
 
 
@@ -34,6 +38,10 @@ PARTS: dict[str, Callable[[pathlib.Path], None]] = {
     "users-and-stores": users_and_stores.record,
     "transactions": transactions.record,
     "horizons": horizons.record,
+    "idempotency-index": idempotency_index.record,
+    "pins": pins.record,
+    "backup-locations": backup_locations.record,
+    "zones": zoned_registry.record,
     "restores": restores.record,
     "recoveries": recoveries.record,
     "remnants": remnants.record,

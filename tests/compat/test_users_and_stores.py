@@ -1,6 +1,7 @@
 """The users and the etcd stores of a release keep their rights, their history and their leases."""
 
 import pytest
+from archives import wait_newest_version
 from dates import FUTURE, NEXT_DAY, Clock
 from packing import load_expected, releases_with, unpack
 from recorded_tls import tls_context
@@ -45,6 +46,7 @@ def test_StateDirectory_KeepsUsersAndStore(cluster, clock, release, recipe):
     check_store_writes(store)
     keys = store.keys_at()
     if recipe.secure:
+        wait_newest_version(node)
         write_users(node, users, "upgraded")
     node.kill()
     node.env = clock.env

@@ -14,6 +14,7 @@ GRANTS: dict[str, list[Json]] = {
     "binary": [{"role": "writer", "group": "*", "prefix_base64": "//4="}],
     "monitor": [{"role": "monitor"}],
     "operator": [{"role": "operator"}],
+    "backup": [{"role": "backup"}],
     "root": [{"role": "admin"}],
     "nobody": [],
 }
@@ -21,10 +22,10 @@ GRANTS: dict[str, list[Json]] = {
 REQUESTS = (
     ("PUT", "/v1/kv/shop/probe", b"v", {"shop", "root"}),
     ("PUT", "/v1/kv/shoq", b"v", {"root"}),
-    ("GET", "/v1/groups/1/kv", None, {"shop", "root"}),
+    ("GET", "/v1/groups/1/kv", None, {"shop", "backup", "root"}),
     ("PUT", "/v1/groups/1/kv/shop/probe", b"v", {"root"}),
     ("PUT", "/v1/groups/1/kv/%FF%FEprobe", b"v", {"binary", "root"}),
-    ("GET", "/v1/nodes", None, {"monitor", "operator", "root"}),
+    ("GET", "/v1/nodes", None, {"monitor", "operator", "backup", "root"}),
     ("PUT", "/v1/placement", {"paused": False}, {"operator", "root"}),
     ("GET", USERS, None, {"root"}),
 )

@@ -1,0 +1,83 @@
+"""Records a bucket with continuous, encrypted and multipart backups, and the node they are from.
+
+The node has changes that its followers have not saved yet.
+"""
+
+import pathlib
+
+from archives import end
+from bucket import download
+from change_log import ChangeLog
+from contents import Json
+from dates import FUTURE, Clock
+from exports import start_node
+from following import QUICKLY, Location
+from harness import Cluster, Node, eventually
+from packing import EXPECTED, pack, recording_cluster, save_expected
+from s3_mock import MockS3
+
+ARCHIVE = "backup-locations.tar.xz"
+CONTINUOUS = ("continuous", "continuous-encrypted")
+SINGLE = {"single-encrypted": (), "single-in-parts": ("--uncompressed",)}
+KEY_FILE, BUCKET = "backup.key", "bucket"
+# Together they fill several frames of a packed file, and two parts of an uncompressed one.
+LARGE_VALUES = {f"large/{digit}": digit * (3 << 20) for digit in "123"}
+GROUP_KEY = "/v1/groups/1/kv/follower"
+
+
+def location_of(name: str, directory: pathlib.Path, s3: MockS3, clock: Clock) -> Location:
+    options = ["--key-file", directory / KEY_FILE] if name.endswith("-encrypted") else []
+    return Location(f"s3://backups/{name}", directory, options, s3.environment() | clock.env)
+
+
+def follow(location: Location, node: Node, log: ChangeLog, clock: Clock, *options: str) -> Json:
+    """Runs a follower for one round of changes, and returns the restore point after them."""
+    follower = location.follow([node], *QUICKLY, *options)
+    location.next_point(node, clock.shift_s)
+    log.write_round(str(len(log.changes)))
+    point = {"time": location.next_point(node, clock.shift_s), "count": len(log.changes)}
+    follower.terminate()
+    follower.wait(60)
+    return point
+
+
+def record_points(location: Location, node: Node, log: ChangeLog, clock: Clock) -> list[Json]:
+    """The second follower starts a segment without a base, and saves group 1 on its own."""
+    log.writer.send(204, "PUT", GROUP_KEY, b"first")
+    first = follow(location, node, log, clock)
+    log.write_round("between-the-followers")
+    log.writer.send(204, "PUT", GROUP_KEY, b"second")
+    follower = location.follow([node], *QUICKLY, "--groups-every", "1s")
+    eventually(lambda: "groups/" in location.run(node, "inspect").stdout, "the groups are saved")
+    follower.terminate()
+    follower.wait(60)
+    return [{**first, "group": "first"}, {**follow(location, node, log, clock), "group": "second"}]
+
+
+def make(cluster: Cluster, s3: MockS3, out: pathlib.Path) -> None:
+    directory, clock = cluster.folder, Clock(cluster.folder, FUTURE)
+    (directory / KEY_FILE).write_text(bytes(range(32)).hex() + "\n")
+    node = start_node(cluster, clock)
+    log = ChangeLog(node)
+    log.writer.split(b"k")
+    log.write_round("base")
+    points = {}
+    for name in CONTINUOUS:
+        with location_of(name, directory, s3, clock) as location:
+            points[name] = record_points(location, node, log, clock)
+    log.write_round("unsaved")
+    for key, value in LARGE_VALUES.items():
+        log.put({key: value})
+    for name, options in SINGLE.items():
+        location_of(name, directory, s3, clock).run(node, "save", *options)
+    end([node], killed=True)
+
+    assert any(".part-2." in key for key in s3.objects)
+    download(s3, directory / BUCKET)
+    save_expected(directory, {"changes": log.changes, "points": points})
+    pack(directory, [EXPECTED, KEY_FILE, BUCKET, "1"], out / ARCHIVE)
+
+
+def record(out: pathlib.Path) -> None:
+    with recording_cluster() as cluster, MockS3() as s3:
+        make(cluster, s3, out)

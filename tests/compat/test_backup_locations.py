@@ -1,0 +1,65 @@
+"""The backups in a release's bucket are restored, and today's follower continues them."""
+
+import re
+
+import pytest
+from backup_locations import ARCHIVE, BUCKET, CONTINUOUS, GROUP_KEY, SINGLE, follow, location_of
+from bucket import upload
+from change_log import ChangeLog
+from contents import SHARDED, read_items
+from dates import HOURS_LATER, Clock
+from exports import start_node
+from packing import load_expected, recording_cluster, releases_since_0_4, unpack
+from s3_mock import MockS3
+
+pytestmark = pytest.mark.parametrize("release", releases_since_0_4(ARCHIVE), ids=lambda p: p.name)
+
+
+@pytest.fixture
+def clock(cluster):
+    return Clock(cluster.folder, HOURS_LATER)
+
+
+@pytest.fixture
+def location(cluster, clock, release, name):
+    unpack(release / ARCHIVE, cluster.folder)
+    with MockS3() as s3, location_of(name, cluster.folder, s3, clock) as opened:
+        upload(cluster.folder / BUCKET, s3)
+        yield opened
+
+
+def bases_of(location, node):
+    bases = set(re.findall(r"bases/[\w.-]+", location.run(node, "inspect").stdout))
+    assert bases
+    return bases
+
+
+def restored(location, clock, *options):
+    """The sharded keys of a new cluster, and the key of its group 1."""
+    with recording_cluster() as target:
+        node = start_node(target, clock)
+        location.run(node, "restore", "--yes", *options)
+        items = read_items(node, SHARDED)
+        items.pop(b"tick", None)  # Location.next_point() writes and deletes it.
+        return items, node.ask("GET", GROUP_KEY).text()
+
+
+@pytest.mark.parametrize("name", SINGLE)
+def test_SingleBackup_IsRestoredWhole(cluster, clock, location):
+    log = ChangeLog(cluster.add(1), load_expected(cluster.folder))
+    location.run(cluster[1], "verify")
+    assert restored(location, clock) == (log.items(), "second")
+
+
+@pytest.mark.smoke("continuous-encrypted-*")
+@pytest.mark.parametrize("name", CONTINUOUS)
+def test_ContinuousBackup_IsContinued_AndRestoresOldAndNewPoints(cluster, clock, location, name):
+    expected, node = load_expected(cluster.folder), start_node(cluster, clock)
+    log, bases = ChangeLog(node, expected), bases_of(location, node)
+    newest = {**follow(location, node, log, clock), "group": "second"}
+    # A new base would hide that the follower could not use the recorded position.
+    assert bases_of(location, node) == bases
+    location.run(node, "verify")
+    for point in (*expected["points"][name], newest):
+        found = restored(location, clock, "--at", point["time"])
+        assert found == (log.items(point["count"]), point["group"])

@@ -1,0 +1,33 @@
+"""A release's registry keeps the zones, the origins of boundaries and the records of backups."""
+
+import pytest
+from archives import start
+from contents import read_ranges
+from dates import NEXT_DAY, Clock
+from harness import eventually
+from packing import load_expected, releases_since_0_4, unpack
+from zoned_registry import ARCHIVES, KEPT, add_nodes, backup_records, wait_zones
+
+
+@pytest.mark.parametrize("archive", ARCHIVES)
+@pytest.mark.parametrize("release", releases_since_0_4(ARCHIVES[0]), ids=lambda path: path.name)
+def test_Registry_KeepsZonesBoundariesAndBackups(cluster, is_isolated, release, archive):
+    if not is_isolated:
+        pytest.skip("the nodes use their former ports, and a network namespace needs root")
+    unpack(release / archive, cluster.folder)
+    cluster.flags += ["-election_ms=500", "-merge_after_s=1"]
+    one, two, three = add_nodes(cluster)
+    start([one, two], NEXT_DAY)
+    wait_zones(one)  # Only the registry has the zone of a node that is down.
+    recorded = load_expected(cluster.folder)["backups"]
+    for old, new in zip(recorded, backup_records(two), strict=True):
+        assert old.items() <= new.items()
+
+    three.env = one.env
+    three.start().wait_ready()
+    eventually(lambda: [each.start.decode() for each in read_ranges(one)] == ["", *KEPT],
+               "only the released boundary is removed", 120)
+    clock = Clock(cluster.folder, NEXT_DAY)
+    for each in read_ranges(one)[:-1]:
+        show = ("--endpoints", one.url, "range", "show", each.id)
+        eventually(lambda: "range release" in clock.ctl(*show), f"{each.end} stays", interval_s=0.2)
