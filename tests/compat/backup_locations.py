@@ -13,10 +13,12 @@ from dates import FUTURE, Clock
 from exports import start_node
 from following import QUICKLY, Location
 from harness import Cluster, Node, eventually
+from interruption import interrupt
 from packing import EXPECTED, pack, recording_cluster, save_expected
 from s3_mock import MockS3
 
 ARCHIVE = "backup-locations.tar.xz"
+HALF_RESTORED = "backup-locations-half-restored.tar.xz"
 CONTINUOUS = ("continuous", "continuous-encrypted")
 SINGLE = {"single-encrypted": (), "single-in-parts": ("--uncompressed",)}
 KEY_FILE, BUCKET = "backup.key", "bucket"
@@ -54,6 +56,18 @@ def record_points(location: Location, node: Node, log: ChangeLog, clock: Clock) 
     return [{**first, "group": "first"}, {**follow(location, node, log, clock), "group": "second"}]
 
 
+def restore_command(directory: pathlib.Path, point: Json) -> list[object]:
+    return ["backup", "restore", directory / BUCKET / CONTINUOUS[0], "--yes", "--at", point["time"]]
+
+
+def record_half_restored(clock: Clock, restore: list[object], out: pathlib.Path) -> None:
+    with recording_cluster() as target:
+        node = start_node(target, clock)
+        interrupt(clock, node, b"t/replaced", *restore, "--parallel=1")
+        end([node], killed=True)
+        pack(target.folder, ["1"], out / HALF_RESTORED)
+
+
 def make(cluster: Cluster, s3: MockS3, out: pathlib.Path) -> None:
     directory, clock = cluster.folder, Clock(cluster.folder, FUTURE)
     (directory / KEY_FILE).write_text(bytes(range(32)).hex() + "\n")
@@ -76,6 +90,7 @@ def make(cluster: Cluster, s3: MockS3, out: pathlib.Path) -> None:
     download(s3, directory / BUCKET)
     save_expected(directory, {"changes": log.changes, "points": points})
     pack(directory, [EXPECTED, KEY_FILE, BUCKET, "1"], out / ARCHIVE)
+    record_half_restored(clock, restore_command(directory, points[CONTINUOUS[0]][0]), out)
 
 
 def record(out: pathlib.Path) -> None:

@@ -8,8 +8,11 @@ from harness import BIN, Node, eventually
 from holding_proxy import HoldingProxy
 
 
-def interrupt(clock: Clock, node: Node, marker: bytes, *arguments: object) -> None:
-    """The first request that contains `marker` does not reach the node, nor does any later one."""
+def interrupt(clock: Clock, node: Node, marker: bytes, *arguments: object) -> str:
+    """The first request that contains `marker` does not reach the node, nor does any later one.
+
+    Returns the endpoint that the command has used.
+    """
     proxy = HoldingProxy(node.api_port, marker, freezes=True)
     with proxy:
         command = [f"{BIN}/multiraftctl", f"--endpoints={proxy.address}", "--timeout=60"]
@@ -23,3 +26,4 @@ def interrupt(clock: Clock, node: Node, marker: bytes, *arguments: object) -> No
             finally:
                 client.kill()
         assert proxy.is_holding.is_set(), f"multiraftctl has exited without sending {marker!r}"
+    return str(proxy.address)

@@ -9,13 +9,14 @@ from archives import end, save_states, start
 from change_log import ChangeLog
 from contents import Json, get_json
 from dates import FUTURE, HOUR_S
+from events import Events
 from harness import Cluster, Node, eventually
 from history import Snapshot, acknowledge, create_feed, take_through_checkpoint, watch_from
 from packing import ENGINES, EXPECTED, pack, recording_cluster, save_expected
 
 # The lost feeds have the range from this key on, and all other pins have the keys before it.
 END = "z"
-ROUNDS = {"saved": (b"c", b"k"), "logged": (b"p", b"c")}  # A new boundary, and a removed one.
+ROUNDS = ("saved", "logged")
 
 
 def archive_of(engine: str) -> str:
@@ -37,7 +38,8 @@ def write_round(node: Node, log: ChangeLog, name: str) -> Json:
     """Each `count` is the number of changes before a snapshot or a position."""
     create_feed(node, name, end=END)
     create_feed(node, "deleted", end=END)
-    snapshot, first = Snapshot(node, end=END, ttl=24 * HOUR_S), len(log.changes)
+    snapshot, first = Snapshot(node, end=END, ttl=HOUR_S), len(log.changes)
+    log.writer.send(204, "PATCH", snapshot.path, {"ttl": 24 * HOUR_S})
     released, expired = (Snapshot(node, end=END, ttl=ttl) for ttl in (24 * HOUR_S, HOUR_S))
     log.write_round(f"{name}-acknowledged")
     released.release()
@@ -47,10 +49,7 @@ def write_round(node: Node, log: ChangeLog, name: str) -> Json:
     with watch_from(node, snapshot.position, end=END) as events:
         position = take_through_checkpoint(events, acknowledged - first)[1].id
     assert acknowledge(node, name, position).status == 204
-    log.write_round(f"{name}-before-the-split")
-    log.writer.split(ROUNDS[name][0])
-    log.writer.merge(ROUNDS[name][1])
-    log.write_round(f"{name}-after-the-merge")
+    log.write_round(f"{name}-unacknowledged")
     return {
         "snapshot": {"id": snapshot.id, "count": first},
         "gone": [released.id, expired.id],
@@ -68,10 +67,16 @@ def make(engine: str, cluster: Cluster, out: pathlib.Path) -> None:
         log.writer.split(boundary.encode())
     log.write_round("unpinned")
     rounds = {"saved": write_round(node, log, "saved")}
+    log.writer.split(b"p")
+    log.writer.merge(b"k")
+    log.write_round("merged")
     save_states(node)
     rounds["logged"] = write_round(node, log, "logged")
+    with Events(node, "?with_history=true") as events:
+        node.write(1, "watched", "before")
+        watch_id = events.take()[0].id
     end([node], killed=True)
-    save_expected(cluster.folder, {"changes": log.changes, "rounds": rounds})
+    save_expected(cluster.folder, {"changes": log.changes, "rounds": rounds, "watch_id": watch_id})
     pack(cluster.folder, [EXPECTED, "1"], out / archive_of(engine))
 
 

@@ -11,6 +11,7 @@ import backup_locations
 import exports
 import horizons
 import idempotency_index
+import imports
 import interface
 import isolation
 import node_directories
@@ -49,6 +50,7 @@ PARTS: dict[str, Callable[[pathlib.Path], None]] = {
     "security": security_layouts.record,
     "node-directories": node_directories.record,
     "exports": exports.record,
+    "imports": imports.record,
     "interface": interface.record,
     "examples": record_examples,
 }

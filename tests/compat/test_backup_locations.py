@@ -1,14 +1,26 @@
 """The backups in a release's bucket are restored, and today's follower continues them."""
 
 import re
+import shutil
 
 import pytest
-from backup_locations import ARCHIVE, BUCKET, CONTINUOUS, GROUP_KEY, SINGLE, follow, location_of
+from backup_locations import (
+    ARCHIVE,
+    BUCKET,
+    CONTINUOUS,
+    GROUP_KEY,
+    HALF_RESTORED,
+    SINGLE,
+    follow,
+    location_of,
+    restore_command,
+)
 from bucket import upload
 from change_log import ChangeLog
 from contents import SHARDED, read_items
 from dates import HOURS_LATER, Clock
 from exports import start_node
+from harness import eventually
 from packing import load_expected, recording_cluster, releases_since_0_4, unpack
 from s3_mock import MockS3
 
@@ -34,14 +46,18 @@ def bases_of(location, node):
     return bases
 
 
+def items_of(node):
+    items = read_items(node, SHARDED)
+    items.pop(b"tick", None)  # Location.next_point() writes and deletes it.
+    return items
+
+
 def restored(location, clock, *options):
     """The sharded keys of a new cluster, and the key of its group 1."""
     with recording_cluster() as target:
         node = start_node(target, clock)
         location.run(node, "restore", "--yes", *options)
-        items = read_items(node, SHARDED)
-        items.pop(b"tick", None)  # Location.next_point() writes and deletes it.
-        return items, node.ask("GET", GROUP_KEY).text()
+        return items_of(node), node.ask("GET", GROUP_KEY).text()
 
 
 @pytest.mark.parametrize("name", SINGLE)
@@ -63,3 +79,16 @@ def test_ContinuousBackup_IsContinued_AndRestoresOldAndNewPoints(cluster, clock,
     for point in (*expected["points"][name], newest):
         found = restored(location, clock, "--at", point["time"])
         assert found == (log.items(point["count"]), point["group"])
+
+
+def test_InterruptedRestoreToATime_IsResumed(cluster, clock, release):
+    unpack(release / ARCHIVE, cluster.folder)
+    shutil.rmtree(cluster.folder / "1")
+    unpack(release / HALF_RESTORED, cluster.folder)
+    expected, node = load_expected(cluster.folder), cluster.add(1)
+    node.env = clock.env
+    eventually(node.start().is_listening, "the node listens")
+    point = expected["points"][CONTINUOUS[0]][0]
+    eventually(lambda: b'"restoring"' in node.request("GET", "/v1/kv/t").body, "it is unfinished")
+    clock.ctl("--endpoints", node.url, *restore_command(cluster.folder, point), "--continue")
+    assert items_of(node) == ChangeLog(node, expected).items(point["count"])

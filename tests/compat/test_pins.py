@@ -5,6 +5,7 @@ from archives import end, start
 from change_log import ChangeLog
 from contents import SHARDED, get_json, item_of, read_items
 from dates import HOURS_LATER
+from events import Events
 from harness import eventually
 from history import acknowledge, problem_of, take_through_checkpoint, watch_from
 from packing import ENGINES, load_expected, releases_since_0_4, unpack
@@ -52,6 +53,10 @@ def test_SnapshotsAndFeeds_KeepTheirHistory_UntilItIsReleased(cluster, release, 
     log, rounds = ChangeLog(node, expected), expected["rounds"]
     start([node], HOURS_LATER)
     assert read_items(node, SHARDED, end=END) == log.items()
+    node.write(1, "watched", "after")
+    with Events(node, "?with_history=true", last_event_id=expected["watch_id"]) as events:
+        assert events.take()[0].data["value"] == "after"
+
     log.writer.split(b"h/new")
     log.writer.merge(b"p")
     log.write_round("upgraded")
@@ -67,4 +72,4 @@ def test_SnapshotsAndFeeds_KeepTheirHistory_UntilItIsReleased(cluster, release, 
     for name, recorded in rounds.items():
         assert acknowledge(node, name, follow(node, log, recorded["feed"])).status == 204
         assert problem_of(acknowledge(node, f"lost-{name}", recorded["lost"])) == (410, "compacted")
-    eventually(lambda: node.metric("multiraft_history_bytes") == 0, "the saved rows are removed")
+    eventually(lambda: node.metric("multiraft_history_bytes") == 0, "no pin needs a saved row")

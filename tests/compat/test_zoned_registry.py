@@ -4,9 +4,26 @@ import pytest
 from archives import start
 from contents import read_ranges
 from dates import NEXT_DAY, Clock
+from exports import start_node
 from harness import eventually
 from packing import load_expected, releases_since_0_4, unpack
-from zoned_registry import ARCHIVES, KEPT, add_nodes, backup_records, wait_zones
+from zoned_registry import (
+    ARCHIVES,
+    BACKUP,
+    KEPT,
+    QUICK_MERGES,
+    add_nodes,
+    backup_records,
+    wait_zones,
+)
+
+
+def check_only_the_released_boundary_is_removed(node, clock):
+    eventually(lambda: [each.start.decode() for each in read_ranges(node)] == ["", *KEPT],
+               "only the released boundary is removed", 120)
+    for each in read_ranges(node)[:-1]:
+        show = ("--endpoints", node.url, "range", "show", each.id)
+        eventually(lambda: "range release" in clock.ctl(*show), f"{each.end} stays", interval_s=0.2)
 
 
 @pytest.mark.parametrize("archive", ARCHIVES)
@@ -15,7 +32,7 @@ def test_Registry_KeepsZonesBoundariesAndBackups(cluster, is_isolated, release, 
     if not is_isolated:
         pytest.skip("the nodes use their former ports, and a network namespace needs root")
     unpack(release / archive, cluster.folder)
-    cluster.flags += ["-election_ms=500", "-merge_after_s=1"]
+    cluster.flags += QUICK_MERGES
     one, two, three = add_nodes(cluster)
     start([one, two], NEXT_DAY)
     wait_zones(one)  # Only the registry has the zone of a node that is down.
@@ -25,9 +42,14 @@ def test_Registry_KeepsZonesBoundariesAndBackups(cluster, is_isolated, release, 
 
     three.env = one.env
     three.start().wait_ready()
-    eventually(lambda: [each.start.decode() for each in read_ranges(one)] == ["", *KEPT],
-               "only the released boundary is removed", 120)
+    check_only_the_released_boundary_is_removed(one, Clock(cluster.folder, NEXT_DAY))
+
+
+@pytest.mark.parametrize("release", releases_since_0_4(BACKUP), ids=lambda path: path.name)
+def test_Backup_KeepsTheOriginsOfBoundaries(cluster, release):
+    unpack(release / BACKUP, cluster.folder)
+    cluster.flags += QUICK_MERGES
     clock = Clock(cluster.folder, NEXT_DAY)
-    for each in read_ranges(one)[:-1]:
-        show = ("--endpoints", one.url, "range", "show", each.id)
-        eventually(lambda: "range release" in clock.ctl(*show), f"{each.end} stays", interval_s=0.2)
+    node = start_node(cluster, clock)
+    clock.ctl("--endpoints", node.url, "backup", "restore", cluster.folder / "backup", "--yes")
+    check_only_the_released_boundary_is_removed(node, clock)

@@ -62,13 +62,15 @@ def write_users(node: Node, record: Json, round_: str) -> None:
         record["valid"][user] = [token["token"] for token in tokens]
 
     root, removed = f"root@{round_}", f"removed@{round_}"
+    # Unlike the built-in admin, this user is checked again whenever the log is replayed.
+    as_root = bearer(record["valid"][root][0])
     revoked = create_token(node, root)
-    assert node.ask("DELETE", f"{USERS}/{root}/tokens/{revoked['id']}").status == 204
+    assert node.ask("DELETE", f"{USERS}/{root}/tokens/{revoked['id']}", None, as_root).status == 204
     set_grants(node, removed, [{"role": "admin"}])
     record["rejected"][f"revoked@{round_}"] = revoked["token"]
     record["rejected"][f"expired@{round_}"] = create_token(node, root, ttl=HOUR_S)["token"]
     record["rejected"][removed] = create_token(node, removed)["token"]
-    assert node.ask("DELETE", f"{USERS}/{removed}").status == 204
+    assert node.ask("DELETE", f"{USERS}/{removed}", None, as_root).status == 204
 
     # An idempotency key belongs to its user, so each round can use the same one.
     shop = f"shop@{round_}"
