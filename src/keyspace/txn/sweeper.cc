@@ -89,26 +89,33 @@ void Sweeper::examine(const Name& name, const Seen& seen) {
   });
   auto act = [this, id = name.second, seen,
               done = std::move(done)](const service::Reply<service::GroupInfo>& group) mutable {
+    if (!group.is_ok() || !group.value().leader) return done();
     // Leaving the work to the leader only avoids duplicates. It is safe for several nodes to sweep.
-    if (!group.is_ok() || group.value().leader != ranges_.service.node()) return done();
-    sweep(id, std::move(seen), std::move(done));
+    // A fence concerns no other range, so its leader can always lift it.
+    const bool is_leader = group.value().leader == ranges_.service.node();
+    if (!is_leader) {
+      if (seen.is_fence || ranges_.clock.now() - seen.since < kFollowerNs) return done();
+      MR_COVERAGE("follower examines an old transaction");
+    }
+    sweep(id, std::move(seen), is_leader, std::move(done));
   };
   ranges_.service.group_info(name.first, if_alive(lifetime_, std::move(act)));
 }
 
-void Sweeper::sweep(const kv::TxnId& id, Seen seen, Task done) {
+void Sweeper::sweep(const kv::TxnId& id, Seen seen, bool is_leader, Task done) {
   // Lifting the fence of a backup that is only slow is safe: its own kUncut then fails, and it
   // starts another round.
   if (seen.is_fence) {
     return deliver_step(ranges_, {.kind = kv::Step::Kind::kUncut, .id = id},
                         [done = std::move(done)](const RangeReply&) mutable { done(); });
   }
-  auto end = [this, id, node = seen.coordinator.node, locks = std::move(seen.locks),
+  auto end = [this, id, is_leader, node = seen.coordinator.node, locks = std::move(seen.locks),
               done = std::move(done)](bool is_running) mutable {
     if (is_running) return done();
     MR_COVERAGE("sweeper ends a transaction");
     ++ranges_.options.transactions->swept;
-    if (node != ranges_.service.node()) {
+    // A follower may be behind, and see locks that a healthy coordinator has released long ago.
+    if (is_leader && node != ranges_.service.node()) {
       ranges_.options.transactions->note_failure(node, ranges_.clock.now());
     }
     // The coordinator may be alive and only unreachable. That is safe, because the log of the home

@@ -14,14 +14,18 @@
 
 namespace multiraft::keyspace {
 
-/// One per node, on the thread of one router. It acts for the ranges that this node leads. It never
-/// decides a transaction itself, but asks the home range to abort it. Suspecting a coordinator that
-/// is alive is therefore safe, and only costs that coordinator an attempt.
+/// One per node, on the thread of one router. It acts for the ranges that this node leads, and
+/// later for those that it follows. It never decides a transaction itself, but asks the home range
+/// to abort it. Suspecting a coordinator that is alive is therefore safe, and only costs that
+/// coordinator an attempt.
 class Sweeper {
  public:
   static constexpr int64_t kLookNs = 250 * env::kMillisecond;
   /// From this age on it asks the coordinator whether it still works on the transaction.
   static constexpr int64_t kSuspectNs = 500 * env::kMillisecond;
+  /// From this age on followers act too. If the leaders of two ranges lose their link, both keep
+  /// their majorities, and only a follower may still reach both.
+  static constexpr int64_t kFollowerNs = 2 * env::kSecond;
   /// From this age on it does not ask.
   static constexpr int64_t kOverdueNs = 60 * env::kSecond;
   static constexpr int64_t kFenceNs = 2 * env::kSecond;
@@ -50,7 +54,7 @@ class Sweeper {
   void note_rows(GroupId range, const kv::TxnRows& rows);
   void examine_due();
   void examine(const Name& name, const Seen& seen);
-  void sweep(const kv::TxnId& id, Seen seen, Task done);
+  void sweep(const kv::TxnId& id, Seen seen, bool is_leader, Task done);
 
   RangeCaller& ranges_;
   Task on_look_;

@@ -105,6 +105,7 @@ constexpr const char* kRequiredPoints[] = {
     "transaction commits across ranges",
     "transaction meets a lock and starts again in order",
     "sweeper ends a transaction",
+    "follower examines an old transaction",
     "transaction commits with a decide step",
     "decide step gets no response",
     "decide step has a void ticket",
