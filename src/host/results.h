@@ -60,6 +60,7 @@ struct ReadPermit {
 struct ReplicaGlance {
   ReplicaId replica;
   Term term;
+  ReplicaId leader;  ///< 0 if it knows none.
   bool leads = false;
   // -- Only for a leader.
   bool has_committed_in_term = false;

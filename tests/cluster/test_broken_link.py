@@ -2,16 +2,21 @@
 
 import concurrent.futures
 
+import pytest
 from contents import read_ranges
+from events import Events
+from following import Location
 from harness import eventually
 from history import split
 
 LOCKS = "multiraft_transaction_locks"
 
 
-def test_Locks_WhoseLeaderCannotReachTheirHome_AreReleased(separate_cluster):
+@pytest.fixture
+def two_leaders(separate_cluster):
+    """Node 1 leads the range of "a", and node 2 that of "z"."""
     cluster, network = separate_cluster(3, ["-election_ms=2000"])
-    one, two, three = cluster
+    one, two, _ = cluster
     assert one.ask("PUT", "/v1/placement", {"paused": True}).status == 200
     split(one, "m")
     eventually(lambda: len(read_ranges(two)) == 2, "the coordinator knows the ranges")
@@ -19,7 +24,11 @@ def test_Locks_WhoseLeaderCannotReachTheirHome_AreReleased(separate_cluster):
         transfer = ("POST", f"/v1/groups/{shard.id}/leader", {"id": leader.id})
         eventually(lambda: any(n.ask(*transfer).status == 200 for n in cluster), "the transfer")
         assert two.ask("PUT", f"/v1/kv/{key}", b"old").status == 204
+    return cluster, network
 
+
+def test_Locks_WhoseLeaderCannotReachTheirHome_AreReleased(two_leaders):
+    (_, two, three), network = two_leaders
     # Node 2 locks "z", and then can neither commit nor abort at the home, which node 1 leads.
     network.part([1], [2])
     body = {"then": [{"put": {"key": key, "value": "new"}} for key in "az"]}
@@ -31,3 +40,18 @@ def test_Locks_WhoseLeaderCannotReachTheirHome_AreReleased(separate_cluster):
         sent.result()
     assert three.ask("POST", "/v1/txn", body, {"Idempotency-Key": "k"}).status == 200
     assert [three.ask("GET", f"/v1/kv/{key}").body for key in "az"] == [b"new", b"new"]
+
+
+def test_Feed_AtANodeThatCannotReachALeader_MovesToAnotherNode(two_leaders, tmp_path):
+    (one, two, three), network = two_leaders
+    with (Location(tmp_path / "backup", tmp_path) as location,
+          Events(two, "?checkpoint=100ms", group=None) as events):
+        location.follow([one, two, three])
+        location.next_point(three)
+        network.part([1], [2])
+        assert three.ask("PUT", "/v1/kv/z", b"new").status == 204
+        eventually(lambda: events.take()[0].kind == "lagging", "node 2 ends the stream")
+        with Events(two, "?checkpoint=100ms", group=None) as refused:
+            assert refused.status == 503
+            assert b"node 2 cannot reach node 1" in refused.response.read()
+        location.next_point(three)

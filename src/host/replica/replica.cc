@@ -52,6 +52,7 @@ std::optional<ReplicaGlance> Replica::glance() const {
   ReplicaGlance glance;
   glance.replica = replica();
   glance.term = core_->term();
+  glance.leader = core_->leader();
   glance.leads = core_->role() == raft::Role::kLeader;
   if (!glance.leads) return glance;
   glance.has_committed_in_term = core_->committed_in_term();

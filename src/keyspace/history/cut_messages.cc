@@ -26,7 +26,7 @@ void fields(Io& io, T& request) {
 template <class Io, MaybeConst<RangeReport> T>
 void fields(Io& io, T& report) {
   io(report.range, report.replica, report.term, report.state);
-  if (report.state == RangeReport::State::kFollows) return;
+  if (report.state == RangeReport::State::kFollows) return io(report.leader);
   io(report.version, report.start, report.end, report.revision, report.voters,
      report.outgoing_voters, report.pinned_at, report.may_release);
   io.require(report.end.empty() || report.start < report.end);

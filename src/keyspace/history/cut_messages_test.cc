@@ -40,8 +40,10 @@ TEST(CutMessages, RequestAndReports_HaveTheDocumentedBytes) {
                 u64s({4}) + "\1" + u64s({5, 6}));
   RangeReport leader = leader_of("a", "", 4, 3);
   leader.voters = {ReplicaId(2)};
-  const std::string bytes(encode_cut_reports({{GroupId(1), ReplicaId(7), Term(3)}, leader}).view());
-  EXPECT_EQ(bytes, "\2\0\0\0"s + u64s({1, 7, 3}) + '\0' + u64s({1, 2, 3}) + "\2" + u64s({4}) +
+  RangeReport follower{GroupId(1), ReplicaId(7), Term(3)};
+  follower.leader = NodeId(9);
+  const std::string bytes(encode_cut_reports({follower, leader}).view());
+  EXPECT_EQ(bytes, "\2\0\0\0"s + u64s({1, 7, 3}) + '\0' + u64s({9, 1, 2, 3}) + "\2" + u64s({4}) +
                        "\1\0\0\0a\0\0\0\0"s + u64s({0}) + "\1\0\0\0"s + u64s({2}) + "\0\0\0\0"s +
                        u64s({0}) + '\0');
   EXPECT_EQ(decode_cut_reports(bytes).value_or(RangeReports(2)).at(1).voters, leader.voters);

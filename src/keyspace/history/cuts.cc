@@ -29,6 +29,20 @@ int64_t hold_limit_ns(const Cuts& cuts, const CutPlan& plan) {
                                         << std::min(plan.failures, kHoldDoublingsMax));
 }
 
+std::optional<service::Error> unreachable_leader_error(const RangeCaller& ranges,
+                                                       const RangeReports& reports) {
+  const NodeId here = ranges.service.node();
+  for (const service::RangeReport& report : reports) {
+    if (!report.leader || report.leader == here || !ranges.peers.is_silent(report.leader)) continue;
+    return service::Error{StatusCode::kUnavailable,
+                          "node " + to_string(here) + " cannot reach node " +
+                              to_string(report.leader) + ", which leads range " +
+                              to_string(report.range) +
+                              ": use another node, and check the network between these two"};
+  }
+  return std::nullopt;
+}
+
 /// One attempt:
 ///
 ///   survey --> hold --> check        Idle ranges are not held.
@@ -82,6 +96,10 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
   void surveyed(const RangeReports& reports) {
     const std::vector<const service::RangeReport*> leaders = leaders_among(reports);
     if (const std::optional<std::string> gap = first_gap(leaders, plan_->start, plan_->end)) {
+      if (std::optional<service::Error> error = unreachable_leader_error(ranges_, reports)) {
+        plan_->needs_other_node = true;
+        return fail(std::move(*error));
+      }
       const service::KeyRange range =
           ranges_.service.ranges().find(*gap).value_or(service::KeyRange());
       return fail(range.id, "has no leader that responds, or is being split or merged");
@@ -287,6 +305,26 @@ void Cuts::attempt(const Caller& caller, std::shared_ptr<CutPlan> plan, Router::
   start_waiting(tenant);
 }
 
+void Cuts::check_reach(const CutPlan& plan, Callback<void(std::optional<service::Error>)> done) {
+  RangesByNode replicas = replicas_of_span(ranges.service, plan.start, plan.end);
+  const auto is_silent = [this](const auto& each) {
+    return each.first != ranges.service.node() && ranges.peers.is_silent(each.first);
+  };
+  if (std::ranges::none_of(replicas, is_silent)) return done(std::nullopt);
+  service::CutRequest survey;
+  survey.stage = Stage::kSurvey;
+  survey.start = plan.start;
+  survey.end = plan.end;
+  const auto has_all_leaders = [start = plan.start, end = plan.end](const RangeReports& reports) {
+    return !first_gap(leaders_among(reports), start, end);
+  };
+  run_cut_round(
+      ranges, survey, std::move(replicas), has_all_leaders,
+      [this, has_all_leaders, done = std::move(done)](const RangeReports& reports) mutable {
+        done(has_all_leaders(reports) ? std::nullopt : unreachable_leader_error(ranges, reports));
+      });
+}
+
 void Cuts::start_waiting(const std::string& tenant) {
   Queue& queue = queues_.at(tenant);
   if (queue.running >= kAttemptsPerTenantMax || queue.waiting.empty()) return;
@@ -304,9 +342,10 @@ void Cuts::start_waiting(const std::string& tenant) {
       if (each.plan->on_last_round) each.plan->on_last_round();
     }
   };
-  auto share = [this, tenant, kind = std::move(kind), all](const Routed<Cut>& reply) {
+  auto share = [this, tenant, kind = std::move(kind), all, plan](const Routed<Cut>& reply) {
     for (Waiter& each : *all) {
       each.plan->failures = reply.is_ok() ? 0 : each.plan->failures + 1;
+      each.plan->needs_other_node = plan->needs_other_node;
       each.done(reply);
     }
     finish(tenant, kind);

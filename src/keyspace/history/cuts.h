@@ -5,6 +5,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -33,6 +34,8 @@ struct CutPlan {
   /// Called just before the last round of an attempt. The position will include everything that
   /// any replica has applied until then. May be null.
   Task on_last_round = nullptr;
+  /// The last attempt has failed because a range has a leader that this node cannot reach.
+  bool needs_other_node = false;
 };
 
 class Cuts {
@@ -46,6 +49,10 @@ class Cuts {
   /// A tenant has only a few attempts in progress. Its other calls wait, and those for the same
   /// span share an attempt.
   void attempt(const Caller& caller, std::shared_ptr<CutPlan> plan, Router::Done<Cut> done);
+  /// Reports an error if a range of the span has a leader that this node cannot reach, so that only
+  /// other nodes can make cuts. A range without any leader is no error. While all replicas are
+  /// reachable, it sends nothing and calls `done` at once.
+  void check_reach(const CutPlan& plan, Callback<void(std::optional<service::Error>)> done);
 
   RangeCaller& ranges;
   Counter successes;

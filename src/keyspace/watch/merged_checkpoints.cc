@@ -18,6 +18,8 @@ constexpr int64_t kFirstNudgeNs = 2 * env::kMillisecond;
 constexpr int64_t kNudgeNsMax = 250 * env::kMillisecond;
 /// Closed parts do not wait longer than this for a part that delivers nothing.
 constexpr int64_t kTargetPatienceNs = 3 * env::kSecond;
+/// This node may notice the failure of a leader a little earlier than its followers do.
+constexpr int64_t kOutOfReachNs = env::kSecond;
 
 }  // namespace
 
@@ -28,6 +30,13 @@ void MergedWatch::make_checkpoints(int64_t interval_ns, std::string start, std::
   // The position of the cut covers what was read until now, but perhaps not what is read later.
   checkpoints_->plan->on_last_round =
       if_alive(lifetime_, [this] { checkpoints_->is_frozen = true; });
+  // Clients resume a stream at the same node, and go to another one only after a refusal.
+  hub_->cuts->check_reach(*checkpoints_->plan,
+                          if_alive(lifetime_, [this](std::optional<service::Error> error) {
+                            checkpoints_->is_checking_reach = false;
+                            if (hub_->is_stopped) return;
+                            error ? fail(std::move(*error)) : wake_soon();
+                          }));
 }
 
 void MergedWatch::wake_at(env::MonotonicTime time) {
@@ -66,24 +75,35 @@ void MergedWatch::advance_checkpoint(ChangeBatch& batch) {
 void MergedWatch::begin_cut() {
   checkpoints_->is_cutting = true;
   const env::MonotonicTime began = hub_->clock.now();
-  hub_->cuts->attempt(
-      caller_, checkpoints_->plan, if_alive(lifetime_, [this, began](Routed<Cut> reply) {
-        if (hub_->is_stopped) return;
-        Checkpoints& state = *checkpoints_;
-        const env::MonotonicTime now = hub_->clock.now();
-        state.is_cutting = state.is_frozen = false;
-        if (reply.is_ok()) {
-          state.target = std::get<Cut>(std::move(reply.result));
-          state.reached_until = state.plan->start;
-          state.cut_at = began + state.interval_ns;
-          state.advanced_at = state.nudge_at = now;
-          state.nudge_ns = kFirstNudgeNs;
-        } else {
-          state.cut_at =
-              now + (kFirstCutRetryNs << std::min(state.plan->failures - 1, kCutRetryDoublingsMax));
-        }
-        wake_soon();
-      }));
+  hub_->cuts->attempt(caller_, checkpoints_->plan,
+                      if_alive(lifetime_, [this, began](Routed<Cut> reply) {
+                        if (hub_->is_stopped) return;
+                        Checkpoints& state = *checkpoints_;
+                        const env::MonotonicTime now = hub_->clock.now();
+                        state.is_cutting = state.is_frozen = false;
+                        if (!state.plan->needs_other_node) state.out_of_reach_since.reset();
+                        if (reply.is_ok()) {
+                          state.target = std::get<Cut>(std::move(reply.result));
+                          state.reached_until = state.plan->start;
+                          state.cut_at = began + state.interval_ns;
+                          state.advanced_at = state.nudge_at = now;
+                          state.nudge_ns = kFirstNudgeNs;
+                        } else {
+                          cut_failed(reply.error());
+                        }
+                        wake_soon();
+                      }));
+}
+
+void MergedWatch::cut_failed(const service::Error& error) {
+  Checkpoints& state = *checkpoints_;
+  const env::MonotonicTime now = hub_->clock.now();
+  state.cut_at =
+      now + (kFirstCutRetryNs << std::min(state.plan->failures - 1, kCutRetryDoublingsMax));
+  if (!state.plan->needs_other_node) return;
+  // Followers keep delivering the changes, so nothing else would end a stream without checkpoints.
+  if (!state.out_of_reach_since) state.out_of_reach_since = now;
+  if (now - *state.out_of_reach_since >= kOutOfReachNs) fail(error);
 }
 
 std::optional<RevisionRange> MergedWatch::target_of(PartAt at) const {

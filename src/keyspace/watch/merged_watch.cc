@@ -87,6 +87,7 @@ void MergedWatch::answer_if_open() {
   // The caller gets the stream only when every part has a position. A write that it makes
   // afterwards has a later revision, and so cannot be missed.
   if (!error_ && never_open_ > 0) return;
+  if (!error_ && checkpoints_ && checkpoints_->is_checking_reach) return;
   auto opening = hub_->opening.extract(number_);
   MR_ASSERT(!opening.empty());
   std::unique_ptr<ChangeStream> self = std::move(opening.mapped());

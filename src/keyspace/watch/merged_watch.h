@@ -85,6 +85,9 @@ class MergedWatch final : public ChangeStream {
   struct Checkpoints {
     int64_t interval_ns = 0;
     std::shared_ptr<CutPlan> plan;
+    bool is_checking_reach = true;  ///< The watch does not open meanwhile.
+    /// Since when every cut has failed with CutPlan::needs_other_node.
+    std::optional<env::MonotonicTime> out_of_reach_since;
     bool is_wanted = true;  ///< There was none yet, or changes have followed the last one.
     env::MonotonicTime cut_at{INT64_MIN};
     std::optional<env::MonotonicTime> alarm;
@@ -132,6 +135,7 @@ class MergedWatch final : public ChangeStream {
   void make_checkpoints(int64_t interval_ns, std::string start, std::string end);
   void advance_checkpoint(ChangeBatch& batch);
   void begin_cut();
+  void cut_failed(const service::Error& error);
   void wake_at(env::MonotonicTime time);
   /// nullopt unless the parts are being delivered up to a cut.
   std::optional<RevisionRange> target_of(PartAt at) const;

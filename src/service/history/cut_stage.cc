@@ -113,6 +113,7 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
     const std::optional<host::ReplicaGlance> replica = context_.host->glance(id);
     if (!replica) return true;
     RangeReport report{id, replica->replica, replica->term};
+    if (!replica->leads) report.leader = replica->leader.node();
     const bool is_asked = request_->stage != CutStage::kCheck || open.asked.leads;
     if (replica->leads && is_asked && !context_.has_wrong_state(id)) {
       const std::shared_ptr<const kv::KvReader> reader = kv::reader_of(*replica->state_machine);

@@ -47,7 +47,7 @@ struct RangeReport {
   static constexpr size_t kEncodedBytesMin = 25;
   /// The numbers are sent between nodes.
   enum class State : uint8_t {
-    kFollows,  ///< The replica does not lead. The report ends after this field.
+    kFollows,  ///< The replica does not lead.
     kIdle,     ///< It hibernates without locks, so it needs no hold.
     kReady,
     kLocked,    ///< Transactions are changing keys of the span.
@@ -71,6 +71,8 @@ struct RangeReport {
   // -- For CutRequest::feed.
   kv::Revision pinned_at{};  ///< The lowest revision of its parts; 0: the feed is lost.
   bool may_release = false;  ///< An acknowledgement could free saved rows, or join parts.
+  // -- Only with kFollows.
+  NodeId leader{};  ///< 0 if the replica knows none.
 };
 
 struct ChangesAnswer {
