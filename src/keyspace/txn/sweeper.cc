@@ -95,7 +95,13 @@ void Sweeper::examine(const Name& name, const Seen& seen) {
     const bool is_leader = group.value().leader == ranges_.service.node();
     if (!is_leader) {
       if (seen.is_fence || ranges_.clock.now() - seen.since < kFollowerNs) return done();
+      if (as_follower_ >= kAtOnce / 2) return done();
       MR_COVERAGE("follower examines an old transaction");
+      ++as_follower_;
+      done = if_alive(lifetime_, [this, then = std::move(done)]() mutable {
+        --as_follower_;
+        then();
+      });
     }
     sweep(id, std::move(seen), is_leader, std::move(done));
   };

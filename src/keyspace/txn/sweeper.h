@@ -60,6 +60,9 @@ class Sweeper {
   Task on_look_;
   std::map<Name, Seen> seen_;
   std::set<Name> under_way_;
+  /// Those that it sweeps as a follower. They get at most half of kAtOnce, so that a home without a
+  /// majority does not delay the ranges that this node leads.
+  size_t as_follower_ = 0;
   /// The last one that examine_due() has passed. Continuing after it gives each transaction its
   /// turn, however many others are waiting.
   std::optional<Name> cursor_;
