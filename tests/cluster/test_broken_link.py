@@ -3,13 +3,18 @@
 import concurrent.futures
 
 import pytest
-from contents import read_ranges
+from contents import get_json, read_ranges
 from events import Events
 from following import Location
 from harness import eventually
 from history import split
 
 LOCKS = "multiraft_transaction_locks"
+
+
+def make_leader(cluster, group, leader):
+    transfer = ("POST", f"/v1/groups/{group}/leader", {"id": leader.id})
+    eventually(lambda: any(node.ask(*transfer).status == 200 for node in cluster), "the transfer")
 
 
 @pytest.fixture
@@ -21,8 +26,7 @@ def two_leaders(separate_cluster):
     split(one, "m")
     eventually(lambda: len(read_ranges(two)) == 2, "the coordinator knows the ranges")
     for shard, key, leader in zip(read_ranges(two), "az", (one, two)):
-        transfer = ("POST", f"/v1/groups/{shard.id}/leader", {"id": leader.id})
-        eventually(lambda: any(n.ask(*transfer).status == 200 for n in cluster), "the transfer")
+        make_leader(cluster, shard.id, leader)
         assert two.ask("PUT", f"/v1/kv/{key}", b"old").status == 204
     return cluster, network
 
@@ -55,3 +59,23 @@ def test_Feed_AtANodeThatCannotReachALeader_MovesToAnotherNode(two_leaders, tmp_
             assert refused.status == 503
             assert b"node 2 cannot reach node 1" in refused.response.read()
         location.next_point(three)
+
+
+def test_Merge_WhoseLeaderCannotReachTheRegistry_IsEndedByAnotherMember(two_leaders):
+    cluster, network = two_leaders
+    registry = cluster[get_json(cluster[1], "/v1/groups/0")["leader"]]
+    left, right = cluster.others(registry)
+    shards = read_ranges(registry)
+    for shard, leader in zip(shards, (left, right)):
+        make_leader(cluster, shard.id, leader)
+
+    # The merge begins, but the right range freezes only once its leader reaches all members.
+    network.part([left.id], [right.id])
+    begun = registry.ask("POST", f"/v1/ranges/{shards[0].id}/merge?wait=1s")
+    assert begun.status == 202, begun
+    get_json(left, "/v1/backups")  # This read waits until its copy of the registry is current.
+    network.heal()
+    network.part([left.id], [registry.id])
+    operation = begun.headers["Location"]
+    eventually(lambda: get_json(right, operation)["state"] != "running", "the merge ends", 45)
+    assert right.ask("GET", "/v1/kv/z").body == b"old"

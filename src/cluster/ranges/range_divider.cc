@@ -251,7 +251,7 @@ void RangeDivider::settle(GroupId range, const Facts& facts) {
   if (facts.descriptor.version == 0) return look_again(range);
   if (is_superseded(*view, range, facts.leader, facts.members)) return look_again(range);
   if (const std::optional<MergeDuty> duty = merge_duty(*view, range, facts.descriptor)) {
-    return merger_.step(*duty, facts,
+    return merger_.step(range, *duty, facts,
                         [this, range](int64_t after_ns) { look_again(range, after_ns); });
   }
   if (is_index_wrong(*view, range, facts.descriptor)) return correct(range, facts);

@@ -1,6 +1,7 @@
 #include "cluster/ranges/range_merger.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 #include <vector>
 
@@ -25,11 +26,12 @@ std::string pair_text(const kv::MergeStep& step) {
 
 }  // namespace
 
-void RangeMerger::step(const MergeDuty& duty, const RangeFacts& facts, Again again) {
+void RangeMerger::step(GroupId range, const MergeDuty& duty, const RangeFacts& facts, Again again) {
   const kv::MergeStep& merge = duty.step;
   if (facts.descriptor.frozen) {  // Perhaps by an earlier leader.
     meter_.begin_pause(*context_.view(), merge.right, merge.right_version, context_.now());
   }
+  if (!context_.registry_state.leader) look_for_successor(range, facts);
   switch (duty.kind) {
     case MergeDuty::Kind::kWait:
       return again(context_.timing.heartbeat_ns);
@@ -60,6 +62,30 @@ void RangeMerger::step(const MergeDuty& duty, const RangeFacts& facts, Again aga
                              });
     case MergeDuty::Kind::kReportCancelled:
       return report_decision(merge, /*absorbed=*/false, std::move(again));
+  }
+}
+
+/// A merge ends only through the registry, and its keys stay frozen until then. If this node has
+/// lost its link to the registry's leader, a member that still has one continues the merge.
+void RangeMerger::look_for_successor(GroupId range, const RangeFacts& facts) {
+  env::MonotonicTime& next =
+      next_successor_search_.try_emplace(range, context_.now()).first->second;
+  if (context_.now() < next) return;
+  next = context_.now() + 2 * context_.timing.election_ns;
+  const auto is_found = std::make_shared<bool>(false);
+  for (const ReplicaId voter : facts.members.voters) {
+    if (voter.node() == context_.self) continue;
+    ask_if_led(context_, {voter.node()}, registry::kRegistryGroup,
+               [this, range, voter, is_found](bool is_led) {
+                 if (!is_led || context_.registry_state.leader || std::exchange(*is_found, true))
+                   return;
+                 MR_COVERAGE("cluster: a merge moves to a member that reaches the registry");
+                 context_.log(raft::LogLevel::kWarn,
+                              "this node cannot reach the registry's leader, so node " +
+                                  to_string(voter.node()) + " takes over range " +
+                                  to_string(range) + " and its merge");
+                 context_.host.transfer_leadership(range, voter);
+               });
   }
 }
 

@@ -35,9 +35,12 @@ class RangeMerger {
       : context_(context), flush_hints_(flush_hints), replicas_(replicas) {}
 
   /// Does one step for a range that this node leads.
-  void step(const MergeDuty& duty, const RangeFacts& facts, Again again);
+  void step(GroupId range, const MergeDuty& duty, const RangeFacts& facts, Again again);
   /// The range is not led here any more, or takes no part in a merge.
-  void forget(GroupId range) { attempts_.erase(range); }
+  void forget(GroupId range) {
+    attempts_.erase(range);
+    next_successor_search_.erase(range);
+  }
   /// Ok once the frozen state is durable here. It then stays until the left range has used it.
   void get_ready(const MergeReadyQuery& query, Callback<void(Status)> done);
   void on_registry() { meter_.end_pauses(*context_.view(), context_.now()); }
@@ -52,6 +55,7 @@ class RangeMerger {
     std::string obstacle;  ///< The last reason why a member was not ready.
   };
 
+  void look_for_successor(GroupId range, const RangeFacts& facts);
   void freeze(const kv::MergeStep& step, const RangeFacts& facts, Again again);
   void decide(const kv::MergeStep& step, const RangeFacts& facts, Again again);
   void ask_members(const kv::MergeStep& step, const RangeFacts& facts, Callback<void(Status)> done);
@@ -67,6 +71,7 @@ class RangeMerger {
   FlushHints& flush_hints_;
   const ReplicaReconciler& replicas_;
   absl::flat_hash_map<GroupId, Attempt> attempts_;
+  absl::flat_hash_map<GroupId, env::MonotonicTime> next_successor_search_;
   MergeMeter meter_;
 };
 
