@@ -113,7 +113,10 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
     const std::optional<host::ReplicaGlance> replica = context_.host->glance(id);
     if (!replica) return true;
     RangeReport report{id, replica->replica, replica->term};
-    if (!replica->leads) report.leader = replica->leader.node();
+    // A follower keeps a leader that has failed until its grace period is over.
+    const NodeId leader = replica->leads ? NodeId() : replica->leader.node();
+    if (leader && !context_.host->is_silent(context_.host->worker_of(id), leader))
+      report.leader = leader;
     const bool is_asked = request_->stage != CutStage::kCheck || open.asked.leads;
     if (replica->leads && is_asked && !context_.has_wrong_state(id)) {
       const std::shared_ptr<const kv::KvReader> reader = kv::reader_of(*replica->state_machine);

@@ -72,7 +72,7 @@ struct RangeReport {
   kv::Revision pinned_at{};  ///< The lowest revision of its parts; 0: the feed is lost.
   bool may_release = false;  ///< An acknowledgement could free saved rows, or join parts.
   // -- Only with kFollows.
-  NodeId leader{};  ///< 0 if the replica knows none.
+  NodeId leader{};  ///< 0 if the replica hears from none.
 };
 
 struct ChangesAnswer {
