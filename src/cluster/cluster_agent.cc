@@ -139,6 +139,7 @@ void Controller::ClusterAgent::start() {
   trust_link_.start();
   departure_.start();
   divider_.start();
+  merger_.watch_registry_link();
   sealer_.start();
   registry_changed();
 }

@@ -61,7 +61,8 @@ def test_Feed_AtANodeThatCannotReachALeader_MovesToAnotherNode(two_leaders, tmp_
         location.next_point(three)
 
 
-def test_Merge_WhoseLeaderCannotReachTheRegistry_IsEndedByAnotherMember(two_leaders):
+@pytest.mark.parametrize("is_known", [True, False])
+def test_Merge_WhoseLeaderCannotReachTheRegistry_IsEndedByAnotherMember(two_leaders, is_known):
     cluster, network = two_leaders
     registry = cluster[get_json(cluster[1], "/v1/groups/0")["leader"]]
     left, right = cluster.others(registry)
@@ -70,12 +71,14 @@ def test_Merge_WhoseLeaderCannotReachTheRegistry_IsEndedByAnotherMember(two_lead
         make_leader(cluster, shard.id, leader)
 
     # The merge begins, but the right range freezes only once its leader reaches all members.
-    network.part([left.id], [right.id])
+    network.part([left.id], [right.id if is_known else registry.id])
     begun = registry.ask("POST", f"/v1/ranges/{shards[0].id}/merge?wait=1s")
     assert begun.status == 202, begun
-    get_json(left, "/v1/backups")  # This read waits until its copy of the registry is current.
-    network.heal()
-    network.part([left.id], [registry.id])
+    if is_known:
+        get_json(left, "/v1/backups")  # This read waits until its copy of the registry is current.
+        network.part([left.id], [registry.id])
+        for source, target in ((left, right), (right, left)):
+            network.point(source.id, target.id, network.hardware(target.id))
     operation = begun.headers["Location"]
     eventually(lambda: get_json(right, operation)["state"] != "running", "the merge ends", 45)
     assert right.ask("GET", "/v1/kv/z").body == b"old"

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/coverage.h"
+#include "base/range_groups.h"
 #include "cluster/common/ask.h"
 #include "cluster/common/local_range.h"
 #include "cluster/common/roll_call.h"
@@ -19,6 +20,8 @@ namespace {
 constexpr int64_t kMergeLookNs = 5 * env::kMillisecond;
 /// In election timeouts: how long a leader waits for all members.
 constexpr int64_t kPatience = 5;
+/// In election timeouts: how often a node checks that it can still finish its merges.
+constexpr int64_t kLinkCheckInterval = 2;
 
 std::string pair_text(const kv::MergeStep& step) {
   return "ranges " + to_string(step.left) + " and " + to_string(step.right);
@@ -31,7 +34,7 @@ void RangeMerger::step(GroupId range, const MergeDuty& duty, const RangeFacts& f
   if (facts.descriptor.frozen) {  // Perhaps by an earlier leader.
     meter_.begin_pause(*context_.view(), merge.right, merge.right_version, context_.now());
   }
-  if (!context_.registry_state.leader) look_for_successor(range, facts);
+  merging_.insert(range);
   switch (duty.kind) {
     case MergeDuty::Kind::kWait:
       return again(context_.timing.heartbeat_ns);
@@ -67,13 +70,38 @@ void RangeMerger::step(GroupId range, const MergeDuty& duty, const RangeFacts& f
 
 /// A merge ends only through the registry, and its keys stay frozen until then. If this node has
 /// lost its link to the registry's leader, a member that still has one continues the merge.
-void RangeMerger::look_for_successor(GroupId range, const RangeFacts& facts) {
-  env::MonotonicTime& next =
-      next_successor_search_.try_emplace(range, context_.now()).first->second;
-  if (context_.now() < next) return;
-  next = context_.now() + 2 * context_.timing.election_ns;
+void RangeMerger::watch_registry_link() {
+  context_.after(kLinkCheckInterval * context_.timing.election_ns, [this] {
+    watch_registry_link();
+    if (context_.registry_state.leader) return;
+    context_.list_replicas([this](const std::vector<host::ReplicaStatus>& all) {
+      for (const host::ReplicaStatus& each : all) {
+        if (is_range_group(each.group)) hand_over_merge_of(each.group);
+      }
+    });
+  });
+}
+
+void RangeMerger::hand_over_merge_of(GroupId range) {
+  if (merging_.contains(range)) hand_over(range);
+  // A merge that began after the link was lost shows here only in the log of its right range.
+  read_local_range(context_, range, [this](const Result<LocalRange>& local) {
+    if (!local) return;
+    const auto& frozen = local->descriptor.frozen;
+    if (frozen && !merging_.contains(frozen->into)) hand_over(frozen->into);
+  });
+}
+
+void RangeMerger::hand_over(GroupId range) {
+  context_.replica_status(range, [this, range](const Result<host::ReplicaStatus>& status) {
+    if (!status || status->raft.soft_state.role != raft::Role::kLeader) return;
+    look_for_successor(range, status->raft.conf_state.voters);
+  });
+}
+
+void RangeMerger::look_for_successor(GroupId range, const std::vector<ReplicaId>& voters) {
   const auto is_found = std::make_shared<bool>(false);
-  for (const ReplicaId voter : facts.members.voters) {
+  for (const ReplicaId voter : voters) {
     if (voter.node() == context_.self) continue;
     ask_if_led(context_, {voter.node()}, registry::kRegistryGroup,
                [this, range, voter, is_found](bool is_led) {

@@ -12,8 +12,10 @@
 // goes on from what it finds there.
 
 #include <absl/container/flat_hash_map.h>
+#include <absl/container/flat_hash_set.h>
 
 #include <string>
+#include <vector>
 
 #include "cluster/common/merge_meter.h"
 #include "cluster/common/merge_rules.h"
@@ -34,12 +36,14 @@ class RangeMerger {
   RangeMerger(NodeContext& context, FlushHints& flush_hints, const ReplicaReconciler& replicas)
       : context_(context), flush_hints_(flush_hints), replicas_(replicas) {}
 
+  /// Call it once. From then on, merges move to other nodes if only those reach the registry.
+  void watch_registry_link();
   /// Does one step for a range that this node leads.
   void step(GroupId range, const MergeDuty& duty, const RangeFacts& facts, Again again);
   /// The range is not led here any more, or takes no part in a merge.
   void forget(GroupId range) {
     attempts_.erase(range);
-    next_successor_search_.erase(range);
+    merging_.erase(range);
   }
   /// Ok once the frozen state is durable here. It then stays until the left range has used it.
   void get_ready(const MergeReadyQuery& query, Callback<void(Status)> done);
@@ -55,7 +59,10 @@ class RangeMerger {
     std::string obstacle;  ///< The last reason why a member was not ready.
   };
 
-  void look_for_successor(GroupId range, const RangeFacts& facts);
+  void hand_over_merge_of(GroupId range);
+  /// Does nothing unless this node leads the range.
+  void hand_over(GroupId range);
+  void look_for_successor(GroupId range, const std::vector<ReplicaId>& voters);
   void freeze(const kv::MergeStep& step, const RangeFacts& facts, Again again);
   void decide(const kv::MergeStep& step, const RangeFacts& facts, Again again);
   void ask_members(const kv::MergeStep& step, const RangeFacts& facts, Callback<void(Status)> done);
@@ -71,7 +78,7 @@ class RangeMerger {
   FlushHints& flush_hints_;
   const ReplicaReconciler& replicas_;
   absl::flat_hash_map<GroupId, Attempt> attempts_;
-  absl::flat_hash_map<GroupId, env::MonotonicTime> next_successor_search_;
+  absl::flat_hash_set<GroupId> merging_;  ///< The ranges between step() and forget().
   MergeMeter meter_;
 };
 
