@@ -8,6 +8,7 @@
 #include "base/range_groups.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
+#include "registry/targets.h"
 
 namespace multiraft::registry {
 namespace {
@@ -106,7 +107,7 @@ NewGroupOutcome Registry::create(const NewGroup& wanted) {
     if (!is_forgotten_store(*group, wanted)) return {RegistryCode::kOk, false, wanted.group, {}};
     if (!serials_left(1)) return refused(serials_used_up());
     GroupRecord found = *group;
-    found.is_automatic = false;
+    end_automatic_members(found);
     found.store = new_store(take_serial(voters.front()));
     edit().put_group(std::move(found));
     return {RegistryCode::kOk, true, wanted.group, {}};

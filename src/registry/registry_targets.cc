@@ -39,14 +39,14 @@ bool Registry::update_targets(const RegistryCommand& command, const RegistryView
   const GroupRecord* group = named ? view_->group(*named) : nullptr;
   if (!group || (group->voters_to_regain == 0 && !group->is_automatic)) return false;
   GroupRecord updated = *group;
-  if (chooses_members(command) || is_any_of<AddMember>(command)) updated.is_automatic = false;
+  if (chooses_members(command) || is_any_of<AddMember>(command)) end_automatic_members(updated);
 
   const auto* change = std::get_if<ChangeMembers>(&command);
   const bool is_chosen =
       (change && change->whole) ||
       (chooses_members(command) && listed_voters(*group) < listed_voters(*before->group(*named)));
   // A voter that is still being added does not count, because its addition may be cancelled.
-  const bool is_regained = voters_without(*group, {}) >= group->voters_to_regain;
+  const bool is_regained = voters_without(*group, {}) >= updated.voters_to_regain;
   if (is_chosen || is_regained) updated.voters_to_regain = 0;
   if (updated == *group) return false;
   edit().put_group(std::move(updated));

@@ -161,6 +161,25 @@ TEST_F(RegistryZones, GroupOne_LacksNoVoterForTheLearnersThatTheZonesRequire) {
   EXPECT_EQ(target_voters(apply_.view(), apply_.group(1)), 3);
 }
 
+TEST_F(RegistryZones, GroupOne_ThatAnOperatorTakesOver_StillLacksNoVoter) {
+  const std::vector<RegistryCommand> commands = {
+      AddMember{kDefaultGroup, NodeId(3), true},
+      ChangeMembers{kDefaultGroup, false, true, {{NodeId(3), Place::kVoter}}},
+      ChangeMembers{kDefaultGroup, false, true, {{NodeId(4), Place::kLearner}}}};
+  for (const RegistryCommand& command : commands) {
+    apply_ = {};
+    start("abcab");
+    apply_(RemoveNode{NodeId(5), {}});
+    apply_.confirm_all();
+    apply_(
+        PlaceReplicas{kDefaultGroup, places_of(apply_.group(1)), {{NodeId(4), Place::kLearner}}});
+    apply_.settle_all();
+    ASSERT_TRUE(apply_(command).is_ok());
+    EXPECT_FALSE(apply_.group(1).is_automatic);
+    EXPECT_EQ(target_voters(apply_.view(), apply_.group(1)), 3);
+  }
+}
+
 TEST_F(RegistryZones, Upgrade_AdoptsGroupOneOnlyIfEveryNodeVotes) {
   for (const bool is_changed : {false, true}) {
     apply_ = {};

@@ -18,6 +18,11 @@ uint32_t staying_nodes(const RegistryView& view, uint32_t limit) {
   return count;
 }
 
+bool is_limited_by_zones(const GroupRecord& group) {
+  const auto learns = [](const MemberRecord& member) { return !member.voter && !member.leaving; };
+  return group.is_automatic && std::ranges::any_of(group.members, learns);
+}
+
 }  // namespace
 
 uint32_t listed_voters(const GroupRecord& group) {
@@ -39,10 +44,15 @@ uint32_t target_voters(const RegistryView& view, const GroupRecord& group) {
     return std::max(listed, has_nodes ? kTolerantVoters : 1);
   }
   const uint32_t former = group.voters_to_regain;
-  const auto learns = [](const MemberRecord& member) { return !member.voter && !member.leaving; };
-  const bool is_limited_by_zones = group.is_automatic && std::ranges::any_of(group.members, learns);
   return std::max({listed, std::min(former, kTolerantVoters),
-                   is_limited_by_zones ? 0 : staying_nodes(view, former)});
+                   is_limited_by_zones(group) ? 0 : staying_nodes(view, former)});
+}
+
+void end_automatic_members(GroupRecord& group) {
+  if (is_limited_by_zones(group)) {
+    group.voters_to_regain = std::min(group.voters_to_regain, kTolerantVoters);
+  }
+  group.is_automatic = false;
 }
 
 }  // namespace multiraft::registry

@@ -21,4 +21,7 @@ uint32_t listed_voters(const GroupRecord& group);
 /// - Group 0 should have at least three in a cluster of three or more nodes.
 uint32_t target_voters(const RegistryView& view, const GroupRecord& group);
 
+/// Records that the operator chooses the members from now on. The group's target does not rise.
+void end_automatic_members(GroupRecord& group);
+
 }  // namespace multiraft::registry
