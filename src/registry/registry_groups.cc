@@ -107,7 +107,7 @@ NewGroupOutcome Registry::create(const NewGroup& wanted) {
     if (!is_forgotten_store(*group, wanted)) return {RegistryCode::kOk, false, wanted.group, {}};
     if (!serials_left(1)) return refused(serials_used_up());
     GroupRecord found = *group;
-    end_automatic_members(found);
+    end_automatic_members(found, *group);
     found.store = new_store(take_serial(voters.front()));
     edit().put_group(std::move(found));
     return {RegistryCode::kOk, true, wanted.group, {}};

@@ -39,7 +39,8 @@ bool Registry::update_targets(const RegistryCommand& command, const RegistryView
   const GroupRecord* group = named ? view_->group(*named) : nullptr;
   if (!group || (group->voters_to_regain == 0 && !group->is_automatic)) return false;
   GroupRecord updated = *group;
-  if (chooses_members(command) || is_any_of<AddMember>(command)) end_automatic_members(updated);
+  if (chooses_members(command)) end_automatic_members(updated, *before->group(*named));
+  if (is_any_of<AddMember>(command)) end_automatic_members(updated, *group);  // It keeps all roles.
 
   const auto* change = std::get_if<ChangeMembers>(&command);
   const bool is_chosen =

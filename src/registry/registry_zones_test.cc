@@ -165,6 +165,7 @@ TEST_F(RegistryZones, GroupOne_ThatAnOperatorTakesOver_StillLacksNoVoter) {
   const std::vector<RegistryCommand> commands = {
       AddMember{kDefaultGroup, NodeId(3), true},
       ChangeMembers{kDefaultGroup, false, true, {{NodeId(3), Place::kVoter}}},
+      ChangeMembers{kDefaultGroup, false, true, {{NodeId(4), Place::kNone}}},
       ChangeMembers{kDefaultGroup, false, true, {{NodeId(4), Place::kLearner}}}};
   for (const RegistryCommand& command : commands) {
     apply_ = {};

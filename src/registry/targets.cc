@@ -48,8 +48,8 @@ uint32_t target_voters(const RegistryView& view, const GroupRecord& group) {
                    is_limited_by_zones(group) ? 0 : staying_nodes(view, former)});
 }
 
-void end_automatic_members(GroupRecord& group) {
-  if (is_limited_by_zones(group)) {
+void end_automatic_members(GroupRecord& group, const GroupRecord& former) {
+  if (is_limited_by_zones(former)) {
     group.voters_to_regain = std::min(group.voters_to_regain, kTolerantVoters);
   }
   group.is_automatic = false;

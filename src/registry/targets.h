@@ -22,6 +22,7 @@ uint32_t listed_voters(const GroupRecord& group);
 uint32_t target_voters(const RegistryView& view, const GroupRecord& group);
 
 /// Records that the operator chooses the members from now on. The group's target does not rise.
-void end_automatic_members(GroupRecord& group);
+/// `former` is its record from before the operator's command.
+void end_automatic_members(GroupRecord& group, const GroupRecord& former);
 
 }  // namespace multiraft::registry
