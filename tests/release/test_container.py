@@ -44,17 +44,22 @@ def test_Compose_FormsOneSecureCluster_AlsoTheSecondTime(image, tool, folder):
                 mounts=mounts_of(service, image, folder) | {"/etc/hosts:ro": folder / "hosts"},
                 network=network.namespace(number))
 
+        def healthy_nodes():
+            probes = [inside(number, service["healthcheck"]["test"][1:])
+                      for number, service in enumerate(nodes.values(), 1)]
+            return sum(subprocess.run(probe).returncode == 0 for probe in probes)
+
         for verb in (["put", "colour", "blue"], ["get", "colour"]):
             run(*image.command(first["command"], mounts=mounts_of(first, image, folder)))
             with contextlib.ExitStack() as stack:
                 for number in (1, 2, 3):
                     stack.callback(stack.enter_context(subprocess.Popen(inside(number))).kill)
-                for number, service in enumerate(nodes.values(), 1):
-                    probe = inside(number, service["healthcheck"]["test"][1:])
-                    eventually(lambda: subprocess.run(probe).returncode == 0, "healthy", 120)
+                eventually(lambda: healthy_nodes() == len(nodes), "healthy", 120)
                 run(*inside(1, ["multiraftctl", *verb]))
                 assert run(*inside(3, ["multiraftctl", "get", "colour"])).strip() == "blue"
                 without_token = run(*inside(2, [
                     "curl", "--silent", "--cacert", "/etc/multiraft/security/ca.crt",
                     "https://localhost:9090/v1/kv/colour"]))
                 assert json.loads(without_token)["status"] == 401
+            # A node that survived would serve the second round in the place of a restarted one.
+            eventually(lambda: healthy_nodes() == 0, "all nodes have ended")
