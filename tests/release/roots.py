@@ -94,10 +94,11 @@ class Root:
             namespaces = ["ip", "netns", "exec", sandbox.network, *namespaces]
         variables = [f"{name}={value}"
                      for name, value in {**ENVIRONMENT, **sandbox.environment}.items()]
-        # A change of the user clears the signal of --kill-child, so setpriv sets it again.
+        if sandbox.user != Sandbox.user:
+            # A change of the user clears the signal of --kill-child.
+            words = ["setpriv", "--pdeathsig", "KILL", "--", *words]
         return [*namespaces, "sh", "-ec", "; ".join([*steps, 'exec "$@"']), "sh", "env", "-i",
-                *variables, "chroot", f"--userspec={sandbox.user}", str(self.path),
-                "setpriv", "--pdeathsig", "KILL", "--", *words]
+                *variables, "chroot", f"--userspec={sandbox.user}", str(self.path), *words]
 
     def shell(self, script: str, sandbox: Sandbox | None = None) -> str:
         words = ["bash", "-euo", "pipefail", "-c", script]
