@@ -100,8 +100,8 @@ class Planner {
   }
 
   /// The new set of voters that `leader` may propose, sorted. Equals the current one if no change
-  /// is allowed.
-  std::vector<ReplicaId> target(ReplicaId leader) const {
+  /// is allowed. The learner `postponed` is not promoted.
+  std::vector<ReplicaId> target(ReplicaId leader, ReplicaId postponed = raft::kNoReplica) const {
     std::vector<ReplicaId> next;
     std::vector<ReplicaId> may_stay;  // Live voters to remove; first those to demote.
     std::vector<ReplicaId> leavers;
@@ -115,7 +115,7 @@ class Planner {
       }
     }
     for (ReplicaId id : conf_.learners) {
-      if (!wanted_voter(id) || !caught_up(id)) continue;
+      if (!wanted_voter(id) || !caught_up(id) || id == postponed) continue;
       next.push_back(id);
       // It takes the place of a dead voter, which would otherwise raise the quorum.
       const auto dead = std::ranges::find_if(may_stay, [&](ReplicaId old) { return !live(old); });
@@ -142,6 +142,26 @@ class Planner {
     const bool worse = next.size() == conf_.voters.size() + 1 && next.size() % 2 == 0;
     if (worse && more_to_come && wanted_voter(leader)) return conf_.voters;
     return next;
+  }
+
+  /// True if `id` could lead once it votes, and could then take the vote from this leader.
+  bool could_take_over(ReplicaId id) const {
+    return id != facts_.leader && wanted_voter(id) && caught_up(id) &&
+           !contains(target(id), facts_.leader);
+  }
+
+  /// The learner that must not vote beside this leader, which has to leave: their zone would have
+  /// one vote too many until the next leader acts. None if no other member could take over.
+  ReplicaId postponed_learner() const {
+    if (wanted_voter(facts_.leader)) return raft::kNoReplica;
+    for (const ReplicaId id : conf_.learners) {
+      if (!contains(facts_.in_zone_of_leader, id) || !could_take_over(id)) continue;
+      const auto is_alternative = [&](const registry::MemberRecord& m) {
+        return m.replica != id && could_take_over(m.replica);
+      };
+      if (std::ranges::any_of(wanted_, is_alternative)) return id;
+    }
+    return raft::kNoReplica;
   }
 
   /// The new voter of a range's move that was cancelled after its joint change. It stays: its
@@ -191,7 +211,7 @@ class Planner {
     if (const ReplicaId next = successor(); next != raft::kNoReplica) {
       return {StepKind::kTransfer, next, {}};
     }
-    const std::vector<ReplicaId> next = target(facts_.leader);
+    const std::vector<ReplicaId> next = target(facts_.leader, postponed_learner());
     Step step;
     for (ReplicaId id : next) {
       if (!contains(conf_.voters, id)) {
@@ -216,8 +236,7 @@ class Planner {
     if (wanted_voter(facts_.leader)) return raft::kNoReplica;
     const raft::MemberProgress* best = nullptr;
     for (ReplicaId id : conf_.voters) {
-      if (id == facts_.leader || !wanted_voter(id) || !caught_up(id)) continue;
-      if (contains(target(id), facts_.leader)) continue;
+      if (!could_take_over(id)) continue;
       const raft::MemberProgress* progress = progress_of(id);
       if (best && is_drained(id) != is_drained(best->id)) {
         if (!is_drained(id)) best = progress;

@@ -58,6 +58,8 @@ struct GroupFacts {
   std::vector<ReplicaId> may_stay;
   /// The members that should lead only if no other one can, sorted.
   std::vector<ReplicaId> drained = {};
+  /// The members in the leader's zone, sorted. Empty if the leader's node has no zone.
+  std::vector<ReplicaId> in_zone_of_leader = {};
 };
 
 /// A learner counts as caught up if it lacks no more entries than this.
@@ -72,7 +74,8 @@ inline constexpr uint64_t kCaughtUpEntries = 1000;
 /// change or are dead, and if two voters remain where two are wanted. A voter is demoted only while
 /// all new voters are alive, or if it is dead and a learner takes its place. An odd number of
 /// voters does not become even while more are on their way. A leader that must leave first
-/// transfers leadership.
+/// transfers leadership. If no voter can take over yet, it promotes its successors, except the one
+/// in its own zone, which the next leader swaps for it.
 Step next_step(std::span<const registry::MemberRecord> wanted, const GroupFacts& facts);
 
 /// True if the step changes the set of voters.

@@ -49,6 +49,10 @@ class View {
     facts_.may_stay.push_back(r(n));
     return *this;
   }
+  View& zone_of_leader(std::initializer_list<uint32_t> members) {
+    facts_.in_zone_of_leader = rs(members);
+    return *this;
+  }
   View& dead(uint32_t n) {
     of(n).recent_active = false;
     return *this;
@@ -327,6 +331,41 @@ TEST(Plan, OneOfTwoVotersLeaves_TheOtherTakesOver) {  // trap 26
   EXPECT_EQ(View(2, {1, 2}).next(wanted), (Step{StepKind::kRemove, r(1), {}}));
 }
 
+// Seed 194 of multiraft_sim --schedule zones. Of the voters {3,4,5,6}, one zone would have half.
+TEST(Plan, NoVoterStays_TheSuccessorInTheZoneOfTheLeaderVotesLast) {
+  EXPECT_EQ(View(3, {1, 2, 3}, {4, 5, 6})
+                .together()
+                .zone_of_leader({3, 6})
+                .next({leaving(1), leaving(2), leaving(3), newcomer(4), newcomer(5), newcomer(6)}),
+            change({promoted(4), promoted(5), removed(1), removed(2)}));
+  const std::vector<registry::MemberRecord> rest{leaving(3), voter(4), voter(5), newcomer(6)};
+  EXPECT_EQ(View(3, {3, 4, 5}, {6}).together().zone_of_leader({3, 6}).next(rest).kind,
+            StepKind::kTransfer);
+  EXPECT_EQ(View(4, {3, 4, 5}, {6}).together().zone_of_leader({4}).next(rest),
+            change({promoted(6), removed(3)}));
+}
+
+TEST(Plan, SuccessorInTheZoneOfTheLeader_VotesAtOnce_IfNoOtherOneCanTakeOver) {
+  EXPECT_EQ(View(1, {1}, {2}).zone_of_leader({1, 2}).next({leaving(1), newcomer(2)}),
+            (Step{StepKind::kPromote, r(2), {}}));
+  EXPECT_EQ(View(1, {1, 2, 3}, {4})
+                .behind(2)
+                .behind(3)
+                .zone_of_leader({1, 4})
+                .next({leaving(1), voter(2), voter(3), newcomer(4)}),
+            (Step{StepKind::kPromote, r(4), {}}));
+}
+
+TEST(Plan, MoveOfAllVoters_CancelledBetweenItsTwoChanges_KeepsOneVoterInEachZone) {
+  const auto cancelled = [](uint32_t n) { return registry::MemberRecord{r(n), true, true, false}; };
+  View view(3, {3, 4, 5}, {6});
+  view.range().zone_of_leader({3, 6}).may_stay(5).may_stay(6);
+  EXPECT_EQ(view.next({voter(1), voter(2), voter(3), voter(4), cancelled(5), cancelled(6)}),
+            (Step{StepKind::kSettle, r(5), {}}));
+  EXPECT_EQ(view.next({voter(3), voter(4), voter(5), cancelled(6)}),
+            (Step{StepKind::kRemove, r(6), {}}));
+}
+
 TEST(Plan, OnlyVoterThatIsToGo_WaitsForASuccessor) {
   EXPECT_EQ(View(1, {1}, {2}).behind(2).next({leaving(1), voter(2)}).kind, StepKind::kWait);
 }
@@ -354,7 +393,10 @@ struct World {
   std::vector<registry::MemberRecord> wanted;
   std::set<ReplicaId> dead;
   std::set<ReplicaId> behind;
+  bool together = false;
 };
+
+uint32_t zone_of(ReplicaId id) { return id.serial() % 3; }
 
 size_t live_voters(const World& w, const raft::ConfState& conf) {
   return static_cast<size_t>(std::count_if(conf.voters.begin(), conf.voters.end(),
@@ -376,8 +418,11 @@ Step step_of(const World& w) {
       progress.push_back(p);
     }
   }
-  return next_step(w.wanted,
-                   GroupFacts{GroupId(1), w.leader, w.conf, kLast, progress, {}, false, {}});
+  GroupFacts facts{GroupId(1), w.leader, w.conf, kLast, progress, {}, w.together, {}};
+  for (const registry::MemberRecord& m : w.wanted) {
+    if (zone_of(m.replica) == zone_of(w.leader)) facts.in_zone_of_leader.push_back(m.replica);
+  }
+  return next_step(w.wanted, facts);
 }
 
 World random_world(Prng& random) {
@@ -503,6 +548,46 @@ RC_GTEST_PROP(Plan, AnyWorld_StepsAreSafeAndEnd, (uint64_t seed)) {
   } else {
     RC_ASSERT(!w.conf.voters.empty());
   }
+}
+
+bool tolerates_loss_of_a_zone(const std::vector<ReplicaId>& voters) {
+  std::map<uint32_t, size_t> in_zone;
+  for (const ReplicaId id : voters) ++in_zone[zone_of(id)];
+  return std::ranges::all_of(
+      in_zone, [&](const auto& zone) { return voters.size() - zone.second > voters.size() / 2; });
+}
+
+/// Three or five voters on the nodes 1 to 12, sorted.
+std::vector<ReplicaId> random_tolerant_voters(Prng& random) {
+  const size_t count = random.chance(0.5) ? 3 : 5;
+  for (;;) {
+    std::set<ReplicaId> chosen;
+    while (chosen.size() < count) chosen.insert(r(1 + static_cast<uint32_t>(random.below(12))));
+    std::vector<ReplicaId> voters(chosen.begin(), chosen.end());
+    if (tolerates_loss_of_a_zone(voters)) return voters;
+  }
+}
+
+RC_GTEST_PROP(Plan, MoveBetweenSetsThatTolerateTheLossOfAZone_SoDoesEachStep, (uint64_t seed)) {
+  Prng random(seed);
+  World w;
+  w.together = true;
+  w.conf.voters = random_tolerant_voters(random);
+  w.leader = w.conf.voters[random.below(w.conf.voters.size())];
+  const std::vector<ReplicaId> goal = random_tolerant_voters(random);
+  for (uint32_t n = 1; n <= 12; ++n) {
+    const bool votes = std::ranges::count(w.conf.voters, r(n)) > 0;
+    if (std::ranges::count(goal, r(n)) > 0) {
+      w.wanted.push_back(votes ? voter(n) : newcomer(n));
+    } else if (votes) {
+      w.wanted.push_back(random.chance(0.8) ? leaving(n) : learner(n));
+    }
+  }
+  for (int steps = 0; take_step(w);) {
+    RC_ASSERT(++steps < 100);
+    RC_ASSERT(tolerates_loss_of_a_zone(w.conf.voters));
+  }
+  RC_ASSERT(reached(w));
 }
 
 }  // namespace
