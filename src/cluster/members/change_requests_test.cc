@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 #include <malloc.h>
 
+#include "base/cluster_version.h"
 #include "cluster/testing/fake_cluster.h"
 
 namespace multiraft::cluster {
@@ -135,6 +136,28 @@ TEST_F(ChangeRequestsTest, WholeSet_TakesOverInOneJointChange) {
   cluster_.run_for(5 * env::kSecond);
   EXPECT_FALSE(cluster_.hosts(1, 7));
   EXPECT_EQ(cluster_.view(1).nodes().size(), 6u);
+}
+
+TEST_F(ChangeRequestsTest, SetWithoutAnyOldVoter_NeverGivesAZoneTwoVotes) {
+  for (uint64_t id = 1; id <= 6; ++id) {
+    cluster_.node(id).versions = {1, kNewestClusterVersion};
+    cluster_.node(id).zone = std::to_string(id % 3);
+    ASSERT_TRUE(cluster_.start(id, StartOptions{id == 1 ? 0U : 1U}));
+    cluster_.run_for(5 * env::kSecond);
+  }
+  ASSERT_TRUE(cluster_.create_group(1, 7, {1, 2, 3}));
+  cluster_.run_for(env::kSecond);
+  cluster_.elect(7, 2);
+  std::vector<std::vector<uint64_t>> sets;
+  cluster_.after_change = [&](GroupId group, const raft::ConfState&) {
+    if (group != GroupId(7)) return;
+    std::vector<uint64_t> now = cluster_.voters(7);
+    if (sets.empty() || sets.back() != now) sets.push_back(std::move(now));
+  };
+  const ChangeResult result = cluster_.change(5, set(7, {4, 5, 6}), kPatient);
+  ASSERT_TRUE(result.status) << result.status.to_string();
+  EXPECT_EQ(result.state, OperationState::kDone);
+  EXPECT_THAT(sets, ElementsAre(ElementsAre(1, 2, 3), ElementsAre(2, 4, 6), ElementsAre(4, 5, 6)));
 }
 
 TEST_F(ChangeRequestsTest, ChangeThatWouldLoseTheQuorum_IsRefusedUnlessForced) {

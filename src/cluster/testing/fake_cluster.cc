@@ -97,8 +97,8 @@ Status FakeCluster::start(uint64_t id, std::optional<StartOptions> given) {
   options.force_new_registry = std::exchange(node.forces_registry, false);
   options.initial_group = GroupId(start.group);
   options.has_keyspace = start.has_keyspace;
-  options.placement.describe = [id](NodeLoad& load) {
-    load.labels = "name=" + std::to_string(id);
+  options.placement.describe = [id, zone = node.zone](NodeLoad& load) {
+    load.labels = "name=" + std::to_string(id) + (zone.empty() ? "" : ",zone=" + zone);
     load.disk_total_bytes = load.disk_free_bytes = uint64_t{1} << 40;
   };
   options.registry_voter_patience_ns = kVoterPatienceNs;

@@ -38,6 +38,7 @@ struct FakeNode {
   std::unique_ptr<FakeHost> host;
   std::string raft_address;
   std::string api_address;
+  std::string zone;         ///< For the next start. Empty: the node has none.
   uint64_t boot_count = 0;  ///< Number of starts.
   bool up = false;
   bool replaces_lost_disk = false;  ///< See ControllerOptions; wipe() sets it.
