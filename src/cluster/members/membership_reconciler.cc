@@ -1,6 +1,8 @@
 #include "cluster/members/membership_reconciler.h"
 
 #include <algorithm>
+#include <map>
+#include <string_view>
 #include <utility>
 
 #include "base/coverage.h"
@@ -30,18 +32,16 @@ bool may_be_refilling(const registry::GroupRecord& record, const raft::RaftStatu
          raft.conf_state.voters == record.founders && raft.conf_state.learners.empty();
 }
 
-/// Empty if the replica's node has no zone.
-std::string_view zone_of(const registry::RegistryView& view, ReplicaId replica) {
-  const registry::NodeRecord* node = view.node(replica.node());
-  return node ? node->labels.value(placement::kZoneLabel) : std::string_view();
-}
-
-/// Placement moves the votes of such a group away from healthy nodes, which must keep them until
-/// their successors are ready.
-bool has_zones(const registry::RegistryView& view, const registry::GroupRecord& record) {
-  return std::ranges::any_of(record.members, [&](const registry::MemberRecord& member) {
-    return !zone_of(view, member.replica).empty();
-  });
+std::map<NodeId, std::string_view> zones_of(const registry::RegistryView& view,
+                                            const registry::GroupRecord& record) {
+  std::map<NodeId, std::string_view> zones;
+  for (const registry::MemberRecord& member : record.members) {
+    const registry::NodeRecord* node = view.node(member.replica.node());
+    if (!node) continue;
+    const std::string_view zone = node->labels.value(placement::kZoneLabel);
+    if (!zone.empty()) zones.emplace(node->id, zone);
+  }
+  return zones;
 }
 
 /// The next step for this registry record and this status of the replica.
@@ -50,11 +50,11 @@ Step step_for(const registry::RegistryView& view, const registry::GroupRecord& r
               std::optional<std::vector<NodeId>> answered) {
   GroupFacts facts;
   facts.group = record.id;
-  facts.together = view.operations().brings_voters_together(record.id, has_zones(view, record));
-  const std::string_view zone = zone_of(view, raft.id);
+  facts.zones = zones_of(view, record);
+  // Placement moves the votes of a group with zones away from healthy nodes, which must keep them
+  // until their successors are ready.
+  facts.together = view.operations().brings_voters_together(record.id, !facts.zones.empty());
   for (const registry::MemberRecord& member : record.members) {
-    if (!zone.empty() && zone_of(view, member.replica) == zone)
-      facts.in_zone_of_leader.push_back(member.replica);
     if (registry::may_stay_after_cancellation(view, record, member))
       facts.may_stay.push_back(member.replica);
     if (is_drained(view, member.replica.node())) facts.drained.push_back(member.replica);

@@ -78,11 +78,31 @@ class Planner {
         std::count_if(ids.begin(), ids.end(), [&](ReplicaId id) { return live(id); }));
   }
 
+  bool share_a_zone(ReplicaId a, ReplicaId b) const {
+    const auto of_a = facts_.zones.find(a.node());
+    const auto of_b = facts_.zones.find(b.node());
+    return of_a != facts_.zones.end() && of_b != facts_.zones.end() && of_a->second == of_b->second;
+  }
+  /// True if the loss of one zone would leave no majority of these voters alive.
+  bool depend_on_a_zone(const std::vector<ReplicaId>& voters) const {
+    return std::ranges::any_of(voters, [&](ReplicaId lost) {
+      const auto remains = [&](ReplicaId id) { return live(id) && !share_a_zone(id, lost); };
+      return static_cast<size_t>(std::ranges::count_if(voters, remains)) <= voters.size() / 2;
+    });
+  }
+
   /// A node has one replica of a group at a time, so this one cannot start before a voter has left.
   bool waits_for_predecessor(ReplicaId replica) const {
     return std::any_of(conf_.voters.begin(), conf_.voters.end(), [&](ReplicaId id) {
       return !wanted_voter(id) && id.node() == replica.node();
     });
+  }
+
+  /// True if this learner is to vote, and waiting for it helps. It is enough that its node
+  /// responds, because a replica that was just added takes a moment to start.
+  bool is_on_its_way(ReplicaId id) const {
+    if (!wanted_voter(id) || contains(conf_.voters, id) || waits_for_predecessor(id)) return false;
+    return live(id) || (facts_.answered && contains(*facts_.answered, id.node()));
   }
 
   /// How many voters must remain if a live one leaves: all wanted ones that vote or are on their
@@ -94,7 +114,7 @@ class Planner {
       if (!wanted_voter(m.replica)) continue;
       if (waits_for_predecessor(m.replica)) continue;
       ++wanted;
-      if (contains(conf_.voters, m.replica) || live(m.replica)) ++coming;
+      if (contains(conf_.voters, m.replica) || is_on_its_way(m.replica)) ++coming;
     }
     return std::max(coming, std::min<size_t>(wanted, 2));
   }
@@ -155,7 +175,7 @@ class Planner {
   ReplicaId postponed_learner() const {
     if (wanted_voter(facts_.leader)) return raft::kNoReplica;
     for (const ReplicaId id : conf_.learners) {
-      if (!contains(facts_.in_zone_of_leader, id) || !could_take_over(id)) continue;
+      if (!share_a_zone(id, facts_.leader) || !could_take_over(id)) continue;
       const auto is_alternative = [&](const registry::MemberRecord& m) {
         return m.replica != id && could_take_over(m.replica);
       };
@@ -206,12 +226,21 @@ class Planner {
     });
   }
 
+  /// True if `next` would make the group depend on one zone, while a learner is catching up that
+  /// may avoid it.
+  bool is_premature(const std::vector<ReplicaId>& next) const {
+    const bool is_incomplete = std::ranges::any_of(
+        conf_.learners, [&](ReplicaId id) { return is_on_its_way(id) && !caught_up(id); });
+    return is_incomplete && depend_on_a_zone(next) && !depend_on_a_zone(conf_.voters);
+  }
+
   Step change_voters() {
     if (facts_.together && awaits_voters()) return nothing();
     if (const ReplicaId next = successor(); next != raft::kNoReplica) {
       return {StepKind::kTransfer, next, {}};
     }
     const std::vector<ReplicaId> next = target(facts_.leader, postponed_learner());
+    if (is_premature(next)) return nothing();
     Step step;
     for (ReplicaId id : next) {
       if (!contains(conf_.voters, id)) {

@@ -8,6 +8,7 @@
 // configuration {1,2,3}&{1} only needs a majority of the old set, whichever of 2 and 3 fails.
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <span>
 #include <string_view>
@@ -58,8 +59,8 @@ struct GroupFacts {
   std::vector<ReplicaId> may_stay;
   /// The members that should lead only if no other one can, sorted.
   std::vector<ReplicaId> drained = {};
-  /// The members in the leader's zone, sorted. Empty if the leader's node has no zone.
-  std::vector<ReplicaId> in_zone_of_leader = {};
+  /// The zones of the members' nodes. A node without a zone has no entry.
+  std::map<NodeId, std::string_view> zones = {};
 };
 
 /// A learner counts as caught up if it lacks no more entries than this.
@@ -71,11 +72,12 @@ inline constexpr uint64_t kCaughtUpEntries = 1000;
 /// The new set of voters contains the voters that stay, learners that have caught up, and voters
 /// that cannot leave yet. Rules: a voter may leave only if a majority of the new voters is alive,
 /// so the last one never leaves. A live voter may leave only if its successors vote with the same
-/// change or are dead, and if two voters remain where two are wanted. A voter is demoted only while
-/// all new voters are alive, or if it is dead and a learner takes its place. An odd number of
-/// voters does not become even while more are on their way. A leader that must leave first
-/// transfers leadership. If no voter can take over yet, it promotes its successors, except the one
-/// in its own zone, which the next leader swaps for it.
+/// change or their nodes are dead, and if two voters remain where two are wanted. A voter is
+/// demoted only while all new voters are alive, or if it is dead and a learner takes its place. An
+/// odd number of voters does not become even while more are on their way, and the voters do not
+/// come to depend on one zone meanwhile. A leader that must leave first transfers leadership. If no
+/// voter can take over yet, it promotes its successors, except the one in its own zone, which the
+/// next leader swaps for it.
 Step next_step(std::span<const registry::MemberRecord> wanted, const GroupFacts& facts);
 
 /// True if the step changes the set of voters.

@@ -29,6 +29,13 @@ registry::MemberRecord newcomer(uint32_t n) { return {r(n), true, false, false};
 registry::MemberRecord learner(uint32_t n) { return {r(n), false, false, true}; }
 registry::MemberRecord leaving(uint32_t n) { return {r(n), true, true, true}; }
 
+/// The nodes 1 to 12. Nodes 1, 4 and 7 share a zone, and so on.
+std::map<NodeId, std::string_view> three_zones() {
+  std::map<NodeId, std::string_view> zones;
+  for (uint32_t n = 1; n <= 12; ++n) zones[NodeId(n)] = std::string_view("abc").substr(n % 3, 1);
+  return zones;
+}
+
 /// A group as its leader sees it. All members are live and up to date, unless a test changes that.
 class View {
  public:
@@ -49,8 +56,8 @@ class View {
     facts_.may_stay.push_back(r(n));
     return *this;
   }
-  View& zone_of_leader(std::initializer_list<uint32_t> members) {
-    facts_.in_zone_of_leader = rs(members);
+  View& zones() {
+    facts_.zones = three_zones();
     return *this;
   }
   View& dead(uint32_t n) {
@@ -335,23 +342,22 @@ TEST(Plan, OneOfTwoVotersLeaves_TheOtherTakesOver) {  // trap 26
 TEST(Plan, NoVoterStays_TheSuccessorInTheZoneOfTheLeaderVotesLast) {
   EXPECT_EQ(View(3, {1, 2, 3}, {4, 5, 6})
                 .together()
-                .zone_of_leader({3, 6})
+                .zones()
                 .next({leaving(1), leaving(2), leaving(3), newcomer(4), newcomer(5), newcomer(6)}),
             change({promoted(4), promoted(5), removed(1), removed(2)}));
   const std::vector<registry::MemberRecord> rest{leaving(3), voter(4), voter(5), newcomer(6)};
-  EXPECT_EQ(View(3, {3, 4, 5}, {6}).together().zone_of_leader({3, 6}).next(rest).kind,
-            StepKind::kTransfer);
-  EXPECT_EQ(View(4, {3, 4, 5}, {6}).together().zone_of_leader({4}).next(rest),
+  EXPECT_EQ(View(3, {3, 4, 5}, {6}).together().zones().next(rest).kind, StepKind::kTransfer);
+  EXPECT_EQ(View(4, {3, 4, 5}, {6}).together().zones().next(rest),
             change({promoted(6), removed(3)}));
 }
 
 TEST(Plan, SuccessorInTheZoneOfTheLeader_VotesAtOnce_IfNoOtherOneCanTakeOver) {
-  EXPECT_EQ(View(1, {1}, {2}).zone_of_leader({1, 2}).next({leaving(1), newcomer(2)}),
-            (Step{StepKind::kPromote, r(2), {}}));
+  EXPECT_EQ(View(1, {1}, {4}).zones().next({leaving(1), newcomer(4)}),
+            (Step{StepKind::kPromote, r(4), {}}));
   EXPECT_EQ(View(1, {1, 2, 3}, {4})
                 .behind(2)
                 .behind(3)
-                .zone_of_leader({1, 4})
+                .zones()
                 .next({leaving(1), voter(2), voter(3), newcomer(4)}),
             (Step{StepKind::kPromote, r(4), {}}));
 }
@@ -359,11 +365,30 @@ TEST(Plan, SuccessorInTheZoneOfTheLeader_VotesAtOnce_IfNoOtherOneCanTakeOver) {
 TEST(Plan, MoveOfAllVoters_CancelledBetweenItsTwoChanges_KeepsOneVoterInEachZone) {
   const auto cancelled = [](uint32_t n) { return registry::MemberRecord{r(n), true, true, false}; };
   View view(3, {3, 4, 5}, {6});
-  view.range().zone_of_leader({3, 6}).may_stay(5).may_stay(6);
+  view.range().zones().may_stay(5).may_stay(6);
   EXPECT_EQ(view.next({voter(1), voter(2), voter(3), voter(4), cancelled(5), cancelled(6)}),
             (Step{StepKind::kSettle, r(5), {}}));
   EXPECT_EQ(view.next({voter(3), voter(4), voter(5), cancelled(6)}),
             (Step{StepKind::kRemove, r(6), {}}));
+}
+
+// A move from {1,2,3} was cancelled after its first change, so no operation is running.
+TEST(Plan, Rollback_WaitsForAReplicaThatHasNotStarted_WhileItsNodeResponds) {
+  const std::vector<registry::MemberRecord> wanted{newcomer(1), voter(2), newcomer(3), leaving(4),
+                                                   leaving(6)};
+  View view(2, {2, 4, 6}, {1, 3});
+  view.dead(1).dead(3);
+  EXPECT_EQ(view.answered({1, 2, 3, 4, 6}).next(wanted).kind, StepKind::kWait);
+  EXPECT_EQ(view.answered({2, 4, 6}).next(wanted).kind, StepKind::kRemove);
+}
+
+TEST(Plan, Rollback_DoesNotGiveAZoneTwoVotes_WhileAReplicaCatchesUp) {
+  const std::vector<registry::MemberRecord> wanted{newcomer(1), voter(2), newcomer(3), leaving(4),
+                                                   leaving(6)};
+  EXPECT_EQ(View(2, {2, 4, 6}, {1, 3}).zones().behind(3).next(wanted).kind, StepKind::kWait);
+  EXPECT_EQ(View(2, {2, 4, 6}, {1, 3}).zones().behind(3).dead(6).next(wanted),
+            change({promoted(1), removed(6)}))
+      << "a dead voter is still replaced at once";
 }
 
 TEST(Plan, OnlyVoterThatIsToGo_WaitsForASuccessor) {
@@ -393,10 +418,10 @@ struct World {
   std::vector<registry::MemberRecord> wanted;
   std::set<ReplicaId> dead;
   std::set<ReplicaId> behind;
+  std::set<ReplicaId> starting;  ///< The node responds, but the replica does not yet.
   bool together = false;
+  bool has_zones = false;
 };
-
-uint32_t zone_of(ReplicaId id) { return id.serial() % 3; }
 
 size_t live_voters(const World& w, const raft::ConfState& conf) {
   return static_cast<size_t>(std::count_if(conf.voters.begin(), conf.voters.end(),
@@ -412,16 +437,19 @@ Step step_of(const World& w) {
     for (ReplicaId id : *ids) {
       raft::MemberProgress p;
       p.id = id;
-      p.recent_active = !w.dead.contains(id);
+      p.recent_active = !w.dead.contains(id) && !w.starting.contains(id);
       p.state = raft::ProgressState::kReplicate;
       p.match_index = w.behind.contains(id) ? LogIndex(1) : kLast;
       progress.push_back(p);
     }
   }
   GroupFacts facts{GroupId(1), w.leader, w.conf, kLast, progress, {}, w.together, {}};
-  for (const registry::MemberRecord& m : w.wanted) {
-    if (zone_of(m.replica) == zone_of(w.leader)) facts.in_zone_of_leader.push_back(m.replica);
+  if (w.has_zones) facts.zones = three_zones();
+  facts.answered.emplace();
+  for (const raft::MemberProgress& p : progress) {
+    if (!w.dead.contains(p.id)) facts.answered->push_back(p.id.node());
   }
+  std::ranges::sort(*facts.answered);
   return next_step(w.wanted, facts);
 }
 
@@ -449,6 +477,7 @@ World random_world(Prng& random) {
   w.leader = w.conf.voters[random.below(w.conf.voters.size())];
   w.dead.erase(w.leader);
   w.behind.erase(w.leader);
+  w.has_zones = random.chance(0.5);
   return w;
 }
 
@@ -551,8 +580,9 @@ RC_GTEST_PROP(Plan, AnyWorld_StepsAreSafeAndEnd, (uint64_t seed)) {
 }
 
 bool tolerates_loss_of_a_zone(const std::vector<ReplicaId>& voters) {
-  std::map<uint32_t, size_t> in_zone;
-  for (const ReplicaId id : voters) ++in_zone[zone_of(id)];
+  static const std::map<NodeId, std::string_view> kZones = three_zones();
+  std::map<std::string_view, size_t> in_zone;
+  for (const ReplicaId id : voters) ++in_zone[kZones.at(id.node())];
   return std::ranges::all_of(
       in_zone, [&](const auto& zone) { return voters.size() - zone.second > voters.size() / 2; });
 }
@@ -571,7 +601,8 @@ std::vector<ReplicaId> random_tolerant_voters(Prng& random) {
 RC_GTEST_PROP(Plan, MoveBetweenSetsThatTolerateTheLossOfAZone_SoDoesEachStep, (uint64_t seed)) {
   Prng random(seed);
   World w;
-  w.together = true;
+  w.together = random.chance(0.5);
+  w.has_zones = true;
   w.conf.voters = random_tolerant_voters(random);
   w.leader = w.conf.voters[random.below(w.conf.voters.size())];
   const std::vector<ReplicaId> goal = random_tolerant_voters(random);
@@ -579,13 +610,22 @@ RC_GTEST_PROP(Plan, MoveBetweenSetsThatTolerateTheLossOfAZone_SoDoesEachStep, (u
     const bool votes = std::ranges::count(w.conf.voters, r(n)) > 0;
     if (std::ranges::count(goal, r(n)) > 0) {
       w.wanted.push_back(votes ? voter(n) : newcomer(n));
+      if (!votes) w.starting.insert(r(n));
     } else if (votes) {
       w.wanted.push_back(random.chance(0.8) ? leaving(n) : learner(n));
     }
   }
-  for (int steps = 0; take_step(w);) {
-    RC_ASSERT(++steps < 100);
-    RC_ASSERT(tolerates_loss_of_a_zone(w.conf.voters));
+  w.behind = w.starting;
+  // The new replicas start and catch up in a random order.
+  for (int steps = 0;;) {
+    while (take_step(w)) {
+      RC_ASSERT(++steps < 100);
+      RC_ASSERT(tolerates_loss_of_a_zone(w.conf.voters));
+    }
+    if (w.behind.empty()) break;
+    const auto at = static_cast<std::ptrdiff_t>(random.below(w.behind.size()));
+    const ReplicaId id = *std::next(w.behind.begin(), at);
+    if (w.starting.erase(id) == 0) w.behind.erase(id);
   }
   RC_ASSERT(reached(w));
 }
