@@ -26,9 +26,12 @@ void add_local_problems(const HealthFacts& facts, std::vector<Problem>& problems
          "multiraftctl node list", true});
   }
   for (const std::string& problem : facts.placement_problems) {
-    problems.push_back({"rules_unmet", problem,
-                        "Add suitable nodes, or change the rule. For details",
-                        "multiraftctl placement status"});
+    const bool is_paused = facts.view->placement_paused();
+    problems.push_back(
+        {"rules_unmet", problem,
+         is_paused ? "Placement is paused, so resume it"
+                   : "Add suitable nodes, or change the rule. For details",
+         is_paused ? "multiraftctl placement resume" : "multiraftctl placement status"});
   }
   for (const std::string& problem : facts.security_problems) {
     problems.push_back(

@@ -234,6 +234,18 @@ TEST_F(ZonesTest, SmallGroup_IsANotice_AndStopsOnlyWithConsent) {
   EXPECT_THAT(stop({NodeId(), true, "a"}).reasons, IsEmpty());
 }
 
+TEST_F(ZonesTest, UnmetRule_WhilePlacementIsPaused_AdviceIsToResumeIt) {
+  start("abc");
+  const auto command = [&] {
+    HealthFacts known = facts();
+    known.placement_problems = {"a range has 4 voters instead of 3"};
+    return monitor_.assess(known).problems.at(0).command;
+  };
+  EXPECT_EQ(command(), "multiraftctl placement status");
+  apply_(registry::PausePlacement{});
+  EXPECT_EQ(command(), "multiraftctl placement resume");
+}
+
 TEST_F(ZonesTest, RangeInOneZone_AdviceFollowsItsRuleAndPlacement) {
   start("abca");
   placement::Rule rule = placement::default_rule();
