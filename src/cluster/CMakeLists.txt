@@ -55,5 +55,5 @@ mr_test(cluster_test
           lifecycle/rollback_guard_test.cc lifecycle/trust_test.cc members/change_requests_test.cc
           members/former_leader_test.cc members/leader_hints_test.cc placer/placement_test.cc
           ranges/range_divider_test.cc ranges/range_keeper_test.cc recovery/force_registry_test.cc
-          recovery/registry_restore_test.cc
+          recovery/registry_restore_test.cc common/node_files_test.cc
   DEPS mr_cluster_testing)

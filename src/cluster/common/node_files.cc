@@ -1,5 +1,6 @@
 #include "cluster/common/node_files.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace multiraft::cluster {
@@ -35,6 +36,7 @@ NodeFiles::NodeFiles(NodeContext& context, state_dir::NodeIdentity& identity,
       serial_floor_(serial_floor),
       addresses_path_(identity.state_dir() + "/peers"),
       facts_(identity.facts()),
+      durable_floor_(facts_.serial_floor),
       thread_(context.env.start_blocking_executor("node-files")) {
   auto addresses = read_known_nodes(context_.env.file_system(), identity_.state_dir());
   if (addresses) {
@@ -53,13 +55,41 @@ void NodeFiles::close() { thread_->stop(); }
 void NodeFiles::change(const std::function<void(state_dir::SavedIdentity&)>& change, Task durable) {
   change(facts_);
   serial_floor_.store(facts_.serial_floor);
-  auto done = context_.guard_posted<Status>(
-      [this, durable = std::move(durable)](const Status& status) mutable {
-        if (!status) return context_.listener.on_fatal(status);
-        durable();
+  write_facts(std::move(durable));
+}
+
+void NodeFiles::write_facts(Task durable) {
+  auto done =
+      context_.guard_posted<Status>([this, floor = facts_.serial_floor,
+                                     durable = std::move(durable)](const Status& status) mutable {
+        if (!status) facts_not_written(status);
+        if (durable) unwritten_.push_back(std::move(durable));
+        if (!status) return;
+        durable_floor_ = floor;
+        // These facts include all earlier changes.
+        for (Task& task : std::exchange(unwritten_, {})) task();
       });
   thread_->post(
       [this, facts = facts_, done = std::move(done)]() mutable { done(identity_.save(facts)); });
+}
+
+void NodeFiles::facts_not_written(const Status& status) {
+  const bool lacks_space = status.code() == StatusCode::kNoSpace;
+  const bool may_pass = lacks_space || status.code() == StatusCode::kOverloaded;
+  // A node that is no member must not keep serving its old data while it waits.
+  if (!may_pass || facts_.phase != state_dir::NodePhase::kMember) {
+    return context_.listener.on_fatal(status);
+  }
+  if (unwritten_.empty()) {
+    context_.log(raft::LogLevel::kWarn,
+                 "the node file cannot be written, and the node keeps trying: " + status.message() +
+                     (lacks_space ? ". Free some disk space" : ""));
+  }
+  if (std::exchange(will_retry_, true)) return;
+  context_.after(context_.timing.election_ns, [this] {
+    will_retry_ = false;
+    if (!unwritten_.empty()) write_facts(nullptr);
+  });
 }
 
 void NodeFiles::set_phase(state_dir::NodePhase phase, Task durable) {
@@ -67,9 +97,12 @@ void NodeFiles::set_phase(state_dir::NodePhase phase, Task durable) {
 }
 
 void NodeFiles::raise_floor(uint32_t floor, Task raised) {
-  if (floor <= facts_.serial_floor) return raised();
-  change([floor](state_dir::SavedIdentity& facts) { facts.serial_floor = floor; },
-         std::move(raised));
+  if (floor <= durable_floor_) return raised();
+  change(
+      [floor](state_dir::SavedIdentity& facts) {
+        facts.serial_floor = std::max(facts.serial_floor, floor);
+      },
+      std::move(raised));
 }
 
 void NodeFiles::save_addresses(state_dir::KnownNodes addresses, Task tried) {

@@ -5,6 +5,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "cluster/common/node_context.h"
 #include "state_dir/known_nodes.h"
@@ -20,7 +21,8 @@ Result<bool> is_sealed(env::FileSystem& fs, const std::string& state_dir, Replic
 /// On the controller's executor. `identity` belongs to this object until close().
 class NodeFiles {
  public:
-  /// `serial_floor` is a copy for other threads. It is fatal if the identity cannot be written.
+  /// `serial_floor` is a copy for other threads. It is fatal if the identity cannot be written,
+  /// except that a member waits for disk space and file descriptors.
   NodeFiles(NodeContext& context, state_dir::NodeIdentity& identity,
             std::atomic<uint32_t>& serial_floor);
   ~NodeFiles();
@@ -29,7 +31,7 @@ class NodeFiles {
   /// Changes the facts at once, and calls `durable` when they would survive a crash. In order.
   void change(const std::function<void(state_dir::SavedIdentity&)>& change, Task durable);
   void set_phase(state_dir::NodePhase phase, Task durable);
-  /// Calls `raised` at once if the serial floor is that high already, as after a restart.
+  /// Calls `raised` at once if the durable serial floor is that high already, as after a restart.
   void raise_floor(uint32_t floor, Task raised);
 
   /// Known addresses of other nodes, as loaded at start or passed to save_addresses().
@@ -49,6 +51,8 @@ class NodeFiles {
   void close();
 
  private:
+  void write_facts(Task durable);
+  void facts_not_written(const Status& status);
   void write_addresses(Task tried);
 
   NodeContext& context_;
@@ -56,6 +60,9 @@ class NodeFiles {
   std::atomic<uint32_t>& serial_floor_;
   const std::string addresses_path_;
   state_dir::SavedIdentity facts_;
+  uint32_t durable_floor_;
+  std::vector<Task> unwritten_;  ///< The callbacks of changes whose write has failed, in order.
+  bool will_retry_ = false;
   state_dir::KnownNodes addresses_;
   std::unique_ptr<env::Executor> thread_;
 };
