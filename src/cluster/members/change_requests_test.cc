@@ -51,6 +51,16 @@ class ChangeRequestsTest : public ::testing::Test {
     cluster_.run_for(env::kSecond);
   }
 
+  /// From now on, adds each new set of the group's voters to `voter_sets_`.
+  void record_voters_of(uint64_t group) {
+    cluster_.after_change = [this, group](GroupId changed, const raft::ConfState&) {
+      if (changed != GroupId(group)) return;
+      std::vector<uint64_t> now = cluster_.voters(group);
+      if (voter_sets_.empty() || voter_sets_.back() != now) voter_sets_.push_back(std::move(now));
+    };
+  }
+
+  std::vector<std::vector<uint64_t>> voter_sets_;
   FakeCluster cluster_;
 };
 
@@ -122,17 +132,12 @@ TEST_F(ChangeRequestsTest, DeletedGroupWithADeadMember_IsReportedAndTheMemberCle
 TEST_F(ChangeRequestsTest, WholeSet_TakesOverInOneJointChange) {
   cluster_of(6);
   cluster_.elect(7, 3);
-  std::vector<std::vector<uint64_t>> sets;
-  cluster_.after_change = [&](GroupId group, const raft::ConfState&) {
-    if (group != GroupId(7)) return;
-    std::vector<uint64_t> now = cluster_.voters(7);
-    if (sets.empty() || sets.back() != now) sets.push_back(std::move(now));
-  };
+  record_voters_of(7);
   const ChangeResult result = cluster_.change(5, set(7, {3, 4, 5, 6}), kPatient);
   ASSERT_TRUE(result.status) << result.status.to_string();
   EXPECT_EQ(result.state, OperationState::kDone);
   // First learners are added, then all voters change at once.
-  EXPECT_THAT(sets, ElementsAre(ElementsAre(1, 2, 3), ElementsAre(3, 4, 5, 6)));
+  EXPECT_THAT(voter_sets_, ElementsAre(ElementsAre(1, 2, 3), ElementsAre(3, 4, 5, 6)));
   cluster_.run_for(5 * env::kSecond);
   EXPECT_FALSE(cluster_.hosts(1, 7));
   EXPECT_EQ(cluster_.view(1).nodes().size(), 6u);
@@ -148,16 +153,12 @@ TEST_F(ChangeRequestsTest, SetWithoutAnyOldVoter_NeverGivesAZoneTwoVotes) {
   ASSERT_TRUE(cluster_.create_group(1, 7, {1, 2, 3}));
   cluster_.run_for(env::kSecond);
   cluster_.elect(7, 2);
-  std::vector<std::vector<uint64_t>> sets;
-  cluster_.after_change = [&](GroupId group, const raft::ConfState&) {
-    if (group != GroupId(7)) return;
-    std::vector<uint64_t> now = cluster_.voters(7);
-    if (sets.empty() || sets.back() != now) sets.push_back(std::move(now));
-  };
+  record_voters_of(7);
   const ChangeResult result = cluster_.change(5, set(7, {4, 5, 6}), kPatient);
   ASSERT_TRUE(result.status) << result.status.to_string();
   EXPECT_EQ(result.state, OperationState::kDone);
-  EXPECT_THAT(sets, ElementsAre(ElementsAre(1, 2, 3), ElementsAre(2, 4, 6), ElementsAre(4, 5, 6)));
+  EXPECT_THAT(voter_sets_,
+              ElementsAre(ElementsAre(1, 2, 3), ElementsAre(2, 4, 6), ElementsAre(4, 5, 6)));
 }
 
 TEST_F(ChangeRequestsTest, ChangeThatWouldLoseTheQuorum_IsRefusedUnlessForced) {
