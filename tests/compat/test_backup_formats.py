@@ -3,7 +3,7 @@
 import subprocess
 
 from harness import BIN, eventually
-from old_release import OLD, needs_old_release
+from old_release import OLD, needs_old_release, old_version
 
 pytestmark = needs_old_release
 
@@ -31,10 +31,14 @@ def test_OldRelease_RestoresABackupOfItsCluster_ThatTheNewCommandHasSaved(cluste
         assert node.ask("GET", "/v1/kv/k").body == b"v"
 
 
-def test_OldRelease_ReadsAnUncompressedBackup_AndExplainsAnother(cluster, tmp_path):
+def test_OldRelease_ReadsAnUncompressedBackup_AndReadsOrExplainsAnother(cluster, tmp_path):
     node = cluster.add(1).start().wait_ready()
     eventually(lambda: node.request("PUT", "/v1/kv/k", b"v").status == 204, "the keyspace")
     for name, flags in (("plain", ["--uncompressed"]), ("compressed", [])):
         assert run(BIN, node, "backup", "save", tmp_path / name, *flags).returncode == 0
-    assert "a newer version" in run(OLD, node, "backup", "inspect", tmp_path / "compressed").stderr
+    compressed = tmp_path / "compressed"
+    if old_version() < (0, 4, 0):
+        assert "a newer version" in run(OLD, node, "backup", "inspect", compressed).stderr
+    else:
+        assert run(OLD, node, "backup", "verify", compressed).returncode == 0
     assert run(OLD, node, "backup", "verify", tmp_path / "plain").returncode == 0
