@@ -35,7 +35,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: multiraft-backup}
       containers:
         - name: follower
-          image: multiraft:0.4.0
+          image: multiraft:0.5.0-dev
           command: [multiraftctl, backup, follow]
           # For storage other than Amazon's, add --s3-endpoint=URL.
           args:

@@ -60,7 +60,7 @@ spec:
       initContainers:
         # This is a separate container so that the server has no token for Kubernetes.
         - name: find-zone
-          image: multiraft:0.4.0
+          image: multiraft:0.5.0-dev
           command:
             - /usr/share/multiraft/container/find-zone
             - /etc/multiraft/zone/name
@@ -89,7 +89,7 @@ spec:
       # END ZONES
       containers:
         - name: multiraft
-          image: multiraft:0.4.0
+          image: multiraft:0.5.0-dev
           command: [/usr/share/multiraft/container/start-node]
           env:
             - name: CLUSTER_SIZE
@@ -229,7 +229,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: create-secret
-          image: multiraft:0.4.0
+          image: multiraft:0.5.0-dev
           command:
             - /usr/share/multiraft/container/create-secret
             - multiraft-security
