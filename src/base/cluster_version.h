@@ -28,7 +28,7 @@ struct ClusterVersion {
 
 /// To add a version, add a row here and in docs/versions.md.
 inline constexpr ClusterVersion kClusterVersions[] = {
-    {1, "0.1.0 preview"}, {2, "0.1.0"}, {3, "0.2.0"}, {4, "0.3.0"}, {5, "0.4.0"},
+    {1, "0.1.0 preview"}, {2, "0.1.0"}, {3, "0.2.0"}, {4, "0.3.0"}, {5, "0.4.0"}, {6, "0.5.0"},
 };
 
 inline constexpr uint32_t kFirstClusterVersion = kClusterVersions[0].number;
@@ -80,6 +80,10 @@ enum class Feature : uint32_t {
   kSingleTakeovers = 5,   ///< A recovery does not replace the takeover of a concurrent one.
   kSeals = 5,             ///< The removal of a node recovers an empty group 1.
   kRecoveryCleanup = 5,   ///< A recovery drops all merged ranges, and lets leaving nodes finish.
+
+  kSavingLimits = 6,    ///< An entry that would save too many old values drops the pins instead.
+  kIdleForgetting = 6,  ///< A group without keyed writes forgets its remembered requests.
+  kKeptVoters = 6,      ///< A live voter leaves only in the change that promotes its successor.
 };
 
 constexpr uint32_t version_of(Feature feature) { return static_cast<uint32_t>(feature); }

@@ -51,6 +51,9 @@ struct RangeDescriptor {
   /// No saved row is above this revision. 0: the range has none. It changes often too; see
   /// KvReader::saved_through().
   Revision saved_through{};
+  /// An entry that would save more than this drops the pins that need it (pins/README.md). 0: the
+  /// range has no limit yet, because replicas of 0.4.0 know none.
+  uint32_t saving_limit_bytes = 0;
 
   /// The descriptor of a new group.
   static RangeDescriptor initial(GroupId group) {
@@ -86,9 +89,15 @@ inline constexpr uint8_t kRestoreMarkTag = 0x80;
 inline constexpr uint8_t kTicketFloorTag = 0x81;
 /// Begins `saved_through` and the pins, which precede all of these unless both are empty.
 inline constexpr uint8_t kPinsTag = 0x82;
+/// Begins the saving limit, which comes first unless it is 0.
+inline constexpr uint8_t kSavingLimitTag = 0x83;
 
 inline void encode_descriptor(const RangeDescriptor& descriptor, std::string& bytes) {
   ByteWriter out(bytes);
+  if (descriptor.saving_limit_bytes != 0) {
+    out.u8(kSavingLimitTag);
+    out.u32(descriptor.saving_limit_bytes);
+  }
   if (!descriptor.pins.empty() || descriptor.saved_through) {
     out.u8(kPinsTag);
     out.u64(descriptor.saved_through.value);
@@ -124,6 +133,12 @@ inline void encode_descriptor(const RangeDescriptor& descriptor, std::string& by
 /// Returns false if malformed.
 inline bool decode_descriptor(ByteReader& in, RangeDescriptor& out) {
   uint8_t tag = in.u8();
+  out.saving_limit_bytes = 0;
+  if (tag == kSavingLimitTag) {
+    out.saving_limit_bytes = in.u32();
+    if (out.saving_limit_bytes == 0) return false;
+    tag = in.u8();
+  }
   out.pins = {};
   out.saved_through = {};
   if (tag == kPinsTag) {

@@ -35,6 +35,8 @@ struct PinCommand {
   Action action = Action::kAdd;
   Pin pin{};                        ///< For kTrim, its span is that of the range, and its id is 1.
   std::vector<std::string> rows{};  ///< At most kTrimRowsMax.
+  /// If not 0, it becomes RangeDescriptor::saving_limit_bytes. It needs Feature::kSavingLimits.
+  uint32_t saving_limit_bytes = 0;
   friend bool operator==(const PinCommand&, const PinCommand&) = default;
 };
 
