@@ -83,6 +83,14 @@ class Faults:
         self.servers.start(self.servers.nodes)
         return True
 
+    def power_failure(self) -> bool:
+        """The end of a process syncs nothing, so the disks lose what was unsynced at the kill."""
+        assert self.servers.powered_disks
+        self.servers.kill(self.servers.nodes)
+        self.servers.powered_disks.lose_power()
+        self.servers.start(self.servers.nodes)
+        return True
+
     def freeze(self) -> bool:
         node = self.node()
         node.signal(signal.SIGSTOP)
@@ -158,6 +166,7 @@ FAULTS: dict[str, Callable[[Faults], bool]] = {
     "restart": Faults.restart,
     "kill": Faults.kill,
     "kill-all": Faults.kill_all,
+    "power-failure": Faults.power_failure,
     "freeze": Faults.freeze,
     "partition": Faults.partition,
     "split": Faults.split,

@@ -12,6 +12,7 @@ from contents import assert_no_reported_difference
 from harness import Cluster, Node
 from model import require
 from networks import Network
+from power import PoweredDisks
 
 # How long anything may take. It only decides when a run that is stuck says so.
 PATIENCE_S = 180
@@ -66,10 +67,18 @@ class Servers:
             self.nodes.append(node)
             if disk_mb:
                 self.disks.enter_context(scratch.small_disk(node.state_dir, disk_mb))
+        self.powered_disks: PoweredDisks | None = None
         self.peak_memory_mb = 0
         self.peak_files = 0
         self.peak_table_bytes = 0
         self.counts = dict.fromkeys(COUNTERS, 0)
+
+    def use_powered_disks(self) -> None:
+        """Before the first start."""
+        self.powered_disks = PoweredDisks(self.cluster.folder, len(self.nodes))
+        self.disks.callback(self.powered_disks.close)
+        for node, path in zip(self.nodes, self.powered_disks.paths, strict=True):
+            node.state_dir = path / "state"
 
     def start(self, nodes: list[Node]) -> None:
         for node in nodes:

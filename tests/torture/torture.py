@@ -10,6 +10,7 @@ import time
 import traceback
 
 import pytest
+import scratch
 import verdict
 from aging import AGED
 from bank import Bank
@@ -18,6 +19,7 @@ from faults import FAULTS, Faults
 from harness import BIN
 from model import Violation, require
 from networks import Network
+from power import NoPowerFailures, PoweredDisks, isolate_mounts
 from servers import NODES, Servers, can_age
 from tally import Tally
 
@@ -55,24 +57,46 @@ def parse_arguments() -> argparse.Namespace:
     arguments = parser.parse_args()
     if not (arguments.bin / "multiraft").is_file():
         parser.error(f"there is no {arguments.bin / 'multiraft'}: build it, or give --bin")
+    arguments.faults_were_named = arguments.faults is not None
+    if not arguments.faults_were_named:
+        arguments.faults = list(FAULTS)
     return arguments
 
 
+def leave_out(arguments: argparse.Namespace, fault: str, reason: object) -> None:
+    """A run goes on without a fault that this machine cannot make, unless --faults names it."""
+    if arguments.faults_were_named:
+        sys.exit(f"scripts/torture: the fault {fault} is not possible: {reason}")
+    print(f"SKIPPED: this run lacks the fault {fault}: {reason}", flush=True)
+    arguments.faults.remove(fault)
+
+
+def prepare_power_failures(arguments: argparse.Namespace) -> None:
+    """Tries one on an empty disk, so that a run does not find out in the middle."""
+    if "power-failure" not in arguments.faults:
+        return
+    if arguments.disk_mb:
+        leave_out(arguments, "power-failure", "the tmpfs of --disk-mb cannot lose unsynced data")
+        return
+    folder = scratch.create()
+    try:
+        isolate_mounts()
+        with contextlib.closing(PoweredDisks(folder, NODES)) as disks:
+            disks.lose_power()
+    except (NoPowerFailures, OSError) as reason:
+        leave_out(arguments, "power-failure", reason)
+    finally:
+        scratch.remove(folder)
+
+
 def network_for(arguments: argparse.Namespace, stack: contextlib.ExitStack) -> Network | None:
-    """Also chooses the faults if none were named: all that this machine can make."""
-    were_named = arguments.faults is not None
-    if not were_named:
-        arguments.faults = list(FAULTS)
     if "partition" not in arguments.faults:
         return None
     try:
         network: Network = stack.enter_context(Network(NODES))
         return network
     except pytest.skip.Exception as reason:
-        if were_named:
-            sys.exit(f"scripts/torture: no partitions: {reason}")
-        print(f"no partitions: {reason}")
-        arguments.faults.remove("partition")
+        leave_out(arguments, "partition", reason)
         return None
 
 
@@ -125,6 +149,8 @@ class Run:
     def run(self) -> None:
         if not self.aged:
             self.say("this program has no flags for small table files")
+        if "power-failure" in self.fault_names:
+            self.servers.use_powered_disks()
         self.servers.start_cluster()
         self.faults.prepare()
         has_bank = self.servers.have_transactions_across_ranges()
@@ -156,6 +182,7 @@ def main() -> int:
     arguments = parse_arguments()
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     print(f"seed {arguments.seed}, {arguments.seconds} s", flush=True)
+    prepare_power_failures(arguments)
     network = contextlib.ExitStack()
     run = Run(arguments, network_for(arguments, network))
     failure = "interrupted"
