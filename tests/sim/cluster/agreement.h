@@ -50,6 +50,7 @@ class Agreement {
 
   /// The ranges, which have no models of their own.
   const KeySpace& key_space() const { return key_space_; }
+  void observe_ranges(KeySpace::Observer observer) { key_space_.observe(std::move(observer)); }
 
   uint64_t commands() const { return commands_; }
   /// Hash over everything that was applied and led so far. Equal runs give equal hashes.

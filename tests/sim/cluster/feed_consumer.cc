@@ -42,6 +42,7 @@ void FeedConsumer::create() {
           if (!reply.is_ok() || record == nullptr) continue;
           number_ = record->number;
           pinned_at_ = called;
+          scene_.pin_judge().promise({/*is_feed=*/true, number_});
           machines.say(0, "feed " + feed_.name + " has the number " + std::to_string(number_));
           return scene_.random().chance(0.5) ? start_at_snapshot() : restart();
         }
@@ -76,7 +77,13 @@ void FeedConsumer::start_at_snapshot() {
                        }));
 }
 
+void FeedConsumer::end() {
+  disconnect();
+  scene_.pin_judge().release({/*is_feed=*/true, number_});
+}
+
 void FeedConsumer::remove() {
+  scene_.pin_judge().release({/*is_feed=*/true, number_});
   scene_.calls().call<service::Done>(
       [name = feed_.name](keyspace::Router& router, auto done) {
         router.feeds().remove(router.local_caller(), name, std::move(done));
@@ -132,7 +139,6 @@ void FeedConsumer::judge_loss(uint64_t number, uint64_t since, const std::string
   if (scene_.truth().pins().feed_dropped_at(number) <= since) {
     return violate("GONE: a feed is lost, although it has all its pins: " + detail);
   }
-  if (!scene_.may_drop_pins()) return violate("EARLY: a feed has lost a pin without a reason");
   MR_COVERAGE("sim: consumer learns that its feed is lost");
 }
 

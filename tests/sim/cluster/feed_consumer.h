@@ -29,7 +29,7 @@ class FeedConsumer {
   /// Watches once more from the snapshot at which it has started, and then resumes.
   void rewind();
   /// Stops the consumer permanently without deleting its feed.
-  void end() { disconnect(); }
+  void end();
   /// The process is gone, and with it its streams.
   void process_ended(uint64_t node);
   const std::string& feed() const { return feed_.name; }

@@ -20,7 +20,8 @@ HistoryScene::HistoryScene(Machines& machines, RangeClients& writers)
       writers_(writers),
       random_(machines.settings().seed ^ 0x415707),
       calls_(machines, random_),
-      judge_(truth()) {}
+      judge_(truth()),
+      pin_judge_(machines) {}
 
 void HistoryScene::pause(double elections_max, std::function<void()> what) {
   machines_.later(draw_elections(random_, machines_.settings(), elections_max), std::move(what));
@@ -64,9 +65,13 @@ std::string HistoryScene::unusual_key(uint64_t number) {
 
 void HistoryScene::write_much(const std::string& key) {
   if (!provokes_writes_) return;
-  std::string value = "u" + std::to_string(++writes_);
   // A large value would fill a range that has a small limit.
-  if (machines_.settings().range_bytes_max == 0) value.resize(500, '.');
+  write_sized(key, machines_.settings().range_bytes_max == 0 ? 500 : 0);
+}
+
+void HistoryScene::write_sized(const std::string& key, uint64_t bytes) {
+  std::string value = "u" + std::to_string(++writes_);
+  if (bytes > value.size()) value.resize(bytes, '.');
   kv::Transaction transaction;
   transaction.then = {{kv::Operation::Kind::kPut, key, value, /*ttl_seconds=*/1}};
   send(transaction);
@@ -146,6 +151,7 @@ void HistoryScene::take_snapshot_at(uint64_t node, const Span& span, uint32_t tt
                              position_text(snapshot.position));
         if (snapshot.position.size() > 1) MR_COVERAGE("sim: snapshot of several ranges");
         check_expiry(snapshot, ttl_seconds);
+        pin_judge_.promise({/*is_feed=*/false, snapshot.id.number});
         machines_.violate(
             judge_.add({"a snapshot", span.start, span.end, snapshot.position, called}));
         done(reply);
@@ -161,10 +167,6 @@ void HistoryScene::check_expiry(const keyspace::Snapshot& snapshot, uint32_t ttl
       machines_.violate("WRONG: a snapshot lives longer than its client has asked for");
     }
   }
-}
-
-bool HistoryScene::may_drop_pins() const {
-  return machines_.settings().history_bytes_max != 0 || machines_.has_filled_a_disk();
 }
 
 }  // namespace multiraft::sim

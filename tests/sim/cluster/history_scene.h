@@ -1,6 +1,6 @@
 #pragma once
-// What the clients of snapshots and feeds share: their judge, their calls, and the writes that they
-// provoke.
+// What the clients of snapshots and feeds share: their judges, their calls, and the writes that
+// they provoke.
 
 #include <cstdint>
 #include <functional>
@@ -11,6 +11,7 @@
 #include "instant_judge.h"
 #include "keyspace/history/snapshots.h"
 #include "machines.h"
+#include "pin_judge.h"
 #include "range_clients.h"
 #include "router_calls.h"
 
@@ -30,6 +31,7 @@ class HistoryScene {
   Prng& random() { return random_; }
   const KeySpace& truth() const { return machines_.agreement().key_space(); }
   InstantJudge& judge() { return judge_; }
+  PinJudge& pin_judge() { return pin_judge_; }
   RouterCalls& calls() { return calls_; }
 
   /// Runs `what` after up to this many election timeouts.
@@ -55,6 +57,8 @@ class HistoryScene {
   void transact_with(const std::string& first);
   /// Writes a value to this unusual key that fills a block of the history in memory.
   void write_much(const std::string& key);
+  /// Writes a value of this size to this unusual key, also after end_writes().
+  void write_sized(const std::string& key, uint64_t bytes);
   /// Writes these unusual keys in one transaction through this node, also after end_writes().
   void write_at(uint64_t node, const std::vector<std::string>& keys);
   void end_writes() { provokes_writes_ = false; }
@@ -65,8 +69,6 @@ class HistoryScene {
   void take_snapshot(const Span& span, uint32_t ttl_seconds, SnapshotDone done);
   /// The same at once, through this node (0: any), and without writes.
   void take_snapshot_at(uint64_t node, const Span& span, uint32_t ttl_seconds, SnapshotDone done);
-  /// True if a limit may have made a leader drop a pin.
-  bool may_drop_pins() const;
 
  private:
   /// The other clients neither let keys expire, nor write a key twice in one entry.
@@ -79,6 +81,7 @@ class HistoryScene {
   Prng random_;
   RouterCalls calls_;
   InstantJudge judge_;
+  PinJudge pin_judge_;
   bool provokes_writes_ = true;
   uint64_t deposed_leader_ = 0;
   uint64_t writes_ = 0;

@@ -9,7 +9,6 @@
 #include "kv/command.h"
 #include "kv/range_merge.h"
 #include "kv/txn/txn_table.h"
-#include "split_rows.h"
 
 namespace multiraft::sim {
 namespace {
@@ -31,6 +30,7 @@ kv::RangeDescriptor only_borders(kv::RangeDescriptor range) {
   range.ticket_floor = 0;
   range.pins = {};
   range.saved_through = {};
+  range.saving_limit_bytes = 0;
   return range;
 }
 
@@ -75,6 +75,7 @@ std::string KeySpace::note_borders(GroupId id, Range& range, LogIndex since) {
   if (range.absorbed) return "TWO OWNERS: range " + to_string(id) + " thaws after it was absorbed";
   if (!range.borders.empty() && range.borders.back().descriptor.frozen)
     MR_COVERAGE("sim: frozen range thaws");
+  if (now.frozen) effects_.freezes_for = now.frozen->into;
   range.borders.push_back({since, now});
   if (now.version == 0) return "";
   owners_[now.start] = id;
@@ -83,8 +84,12 @@ std::string KeySpace::note_borders(GroupId id, Range& range, LogIndex since) {
 
 std::string KeySpace::apply(GroupId id, const Command& command) {
   moment_of_changes_ = ++moment_;
-  const std::string wrong = execute(id, command);
-  return wrong.empty() ? note_pins(command) : wrong;
+  effects_ = {id, command};
+  if (ranges_.contains(id)) effects_.pins_before = pins_of(id);
+  std::string wrong = execute(id, command);
+  if (wrong.empty()) wrong = note_pins(command);
+  if (wrong.empty() && observer_) observer_(effects_);
+  return wrong;
 }
 
 std::string KeySpace::note_pins(const Command& command) {
@@ -99,7 +104,8 @@ std::string KeySpace::note_pins(const Command& command) {
       parts.push_back(part);
     }
   }
-  return pins_.update(std::move(parts), command.data, moment_);
+  const PinLedger::Cause cause{command.data, !effects_.changed_keys.empty(), moment_};
+  return pins_.update(std::move(parts), cause, effects_.lost_pins);
 }
 
 std::string KeySpace::execute(GroupId id, const Command& command) {
@@ -138,6 +144,7 @@ std::string KeySpace::execute(GroupId id, const Command& command) {
   MR_COVERAGE("sim: range divides");
   if (std::string wrong = judge_split(command, before, id); !wrong.empty()) return wrong;
   const GroupId child = borders(id)->last_child;
+  effects_.child = child;
   return judge_split_rows(rows, borders(child)->start, rows_of(*range.machine),
                           rows_of(*ranges_.at(child).machine));
 }
@@ -183,6 +190,7 @@ std::string KeySpace::absorb(const Command& command, const kv::MergeStep& step) 
       left.machine->apply({&command, 1}, command.index, command.term, {&result, 1});
   MR_ASSERT(applied.is_ok() && engine_->commit(0).is_ok());
   right.absorbed = true;
+  effects_.absorbed = step.right;
   have_pins_changed_ = true;
   if (!right.pins.empty()) MR_COVERAGE("sim: range with pins is absorbed");
   owners_.erase(upper.start);
@@ -213,6 +221,13 @@ std::string KeySpace::judge_cover() const {
   return "";
 }
 
+std::vector<GroupId> KeySpace::ranges() const {
+  std::vector<GroupId> ids;
+  ids.reserve(owners_.size());
+  for (const auto& [start, id] : owners_) ids.push_back(id);
+  return ids;
+}
+
 const kv::RangeDescriptor* KeySpace::borders(GroupId range) const {
   const auto found = ranges_.find(range);
   return found == ranges_.end() ? nullptr : &found->second.borders.back().descriptor;
@@ -233,7 +248,9 @@ void KeySpace::committed(GroupId group, kv::Revision, kv::Revision,
     }
     Versions& versions = keys_[std::string(change.key)];
     std::optional<std::string> overwritten;
-    if (!changed.insert(change.key).second) {
+    if (changed.insert(change.key).second) {
+      effects_.changed_keys.emplace_back(change.key);
+    } else {
       overwritten = std::move(versions.back().value);
       versions.pop_back();
     }

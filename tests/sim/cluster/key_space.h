@@ -7,6 +7,7 @@
 // writes, wherever its range is by then (numbers of invariants: docs/internals/invariants.md).
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -14,6 +15,7 @@
 #include <string>
 #include <string_view>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "kv/change_feed.h"
@@ -23,6 +25,7 @@
 #include "multiraft/types.h"
 #include "pin_ledger.h"
 #include "registry/range_map.h"
+#include "split_rows.h"
 
 namespace multiraft::sim {
 
@@ -41,6 +44,22 @@ class KeySpace final : kv::ChangeFeed {
 
   /// In the order of the range's log.
   std::string apply(GroupId range, const Command& command);
+
+  /// What one command has done.
+  struct Effects {
+    GroupId range;
+    Command command;
+    std::vector<std::string> changed_keys{};
+    kv::Pins pins_before{};
+    std::vector<kv::Pin> lost_pins{};  ///< The parts that some key no longer has.
+    GroupId child{};                   ///< It has split the range.
+    GroupId freezes_for{};             ///< It has frozen the range for this left neighbour.
+    GroupId absorbed{};
+  };
+  using Observer = std::function<void(const Effects&)>;
+  /// `observer` is called after each command that breaks no rule of this class.
+  void observe(Observer observer) { observer_ = std::move(observer); }
+
   /// A replica that has applied everything up to `index` owns this.
   std::string owned(GroupId range, LogIndex index, const kv::RangeDescriptor& descriptor) const;
   /// What a node's copy of the registry says of all ranges: every key is in one of them, and each
@@ -92,12 +111,16 @@ class KeySpace final : kv::ChangeFeed {
   /// commit and before any client sees it, so moments order the changes of different ranges.
   uint64_t moment() const { return moment_; }
   const PinLedger& pins() const { return pins_; }
+  const kv::Pins& pins_of(GroupId range) const { return ranges_.at(range).pins; }
+  Rows rows(GroupId range) const { return rows_of(*ranges_.at(range).machine); }
   /// True if no range has a saved row, and those without pins know that. Otherwise `missing` says
   /// which one is left.
   bool has_no_saved_rows(std::string& missing) const;
   size_t saved_rows() const;
 
   size_t count() const { return owners_.size(); }
+  /// Those that own keys now.
+  std::vector<GroupId> ranges() const;
   size_t merges() const { return merges_; }
   /// The current borders of the range and their version.
   const kv::RangeDescriptor* borders(GroupId range) const;
@@ -148,6 +171,8 @@ class KeySpace final : kv::ChangeFeed {
   std::map<kv::TxnId, uint64_t> commits_;  ///< Their moments.
   PinLedger pins_;
   bool have_pins_changed_ = false;
+  Effects effects_{};  ///< Of the command that is being applied.
+  Observer observer_;
   std::string wrong_;  ///< Found by committed().
 };
 

@@ -64,7 +64,7 @@ NodeSettings Machines::node_settings(uint64_t id) const {
   node.workers = settings_.workers_of(id);
   node.worker_buffer_bytes = settings_.worker_buffer_bytes;
   node.range_bytes_max = settings_.range_bytes_max;
-  node.history_bytes_max = settings_.history_bytes_max;
+  node.history_bytes_max = settings_.saved_limits.range_bytes;
   node.merges = settings_.merges;
   node.merges_all = settings_.merges_all;
   node.compares = settings_.compares;
@@ -290,9 +290,17 @@ void Machines::fill_disk(uint64_t id, uint64_t free_bytes, int64_t ns) {
   env::SimFileSystem& disk = node(id).disk();
   say(id, "has a disk that is nearly full");
   expect_disk_errors(id);
-  has_filled_a_disk_ = true;
+  machines_.at(id).full_disks.push_back({disk.used_bytes() + free_bytes, now() + ns});
   disk.set_space_limit(disk.used_bytes() + free_bytes);
   later(ns, [this, id] { node(id).disk().set_space_limit(std::nullopt); });
+}
+
+std::optional<uint64_t> Machines::size_of_full_disk(uint64_t id, env::MonotonicTime since) const {
+  std::optional<uint64_t> least;
+  for (const FullDisk& disk : machines_.at(id).full_disks) {
+    if (disk.until >= since) least = std::min(least.value_or(UINT64_MAX), disk.size_bytes);
+  }
+  return least;
 }
 
 void Machines::stall_engine(uint64_t id, int64_t ns) {

@@ -68,7 +68,9 @@ class Machines {
   void hang_disk(uint64_t id, int64_t ns);
   /// Leaves only `free_bytes` of the disk for a while.
   void fill_disk(uint64_t id, uint64_t free_bytes, int64_t ns);
-  bool has_filled_a_disk() const { return has_filled_a_disk_; }
+  /// The least size that fill_disk() has left the disk with since that time; nullopt if it has not
+  /// been filled.
+  std::optional<uint64_t> size_of_full_disk(uint64_t id, env::MonotonicTime since) const;
   /// Its engine takes no batch.
   void stall_engine(uint64_t id, int64_t ns);
   void set_clock_rate(uint64_t id, int64_t permille);
@@ -121,12 +123,17 @@ class Machines {
   uint64_t trace_hash() const { return agreement_.digest() ^ scheduler_.trace_hash(); }
 
  private:
+  struct FullDisk {
+    uint64_t size_bytes = 0;
+    env::MonotonicTime until;
+  };
   struct Machine {
     std::unique_ptr<SimNode> node;
     env::MonotonicTime disturbed_at;
     uint64_t starts = 0;
     bool frozen = false;
     bool disk_errors = false;
+    std::vector<FullDisk> full_disks;
     std::optional<uint64_t> operations_after_birth;
     bool old_disk = false;
     bool left = false;
@@ -160,7 +167,6 @@ class Machines {
   uint64_t favourite_ = 0;
   uint64_t damaged_ = 0;
   uint64_t moved_ = 0;
-  bool has_filled_a_disk_ = false;
   bool attention_ = false;  ///< Some process may have to end.
   std::string violation_;
   uint64_t violation_step_ = 0;

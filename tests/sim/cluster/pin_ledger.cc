@@ -33,30 +33,33 @@ std::string name_of(const kv::Pin& pin, const std::string& key) {
 
 }  // namespace
 
-std::string PinLedger::update(std::vector<kv::Pin> parts, std::string_view command,
-                              uint64_t moment) {
-  const std::optional<kv::PinCommand> cause = kv::decode_pin_command(command);
+std::string PinLedger::update(std::vector<kv::Pin> parts, const Cause& cause,
+                              std::vector<kv::Pin>& lost) {
+  const std::optional<kv::PinCommand> command = kv::decode_pin_command(cause.command);
   const std::vector<kv::Pin> before = std::exchange(parts_, std::move(parts));
   for (const kv::Pin& old : before) {
     const auto is_caused_by = [&](PinAction action) {
-      return cause && cause->action == action && cause->pin.id == old.id;
+      return command && command->action == action && command->pin.id == old.id;
     };
     for (const std::string& key : boundaries_in(old, parts_)) {
       const auto now = std::ranges::find_if(parts_, [&](const kv::Pin& part) {
         return part.belongs_with(old) && part.contains(key);
       });
       if (now == parts_.end()) {
-        if (!is_caused_by(PinAction::kDrop)) return "LOST: nobody has dropped " + name_of(old, key);
-        drops_[{old.is_feed(), old.id}] = moment;
+        if (!is_caused_by(PinAction::kDrop) && !cause.has_changed_keys) {
+          return "LOST: nobody has dropped " + name_of(old, key);
+        }
+        drops_[{old.is_feed(), old.id}] = cause.moment;
+        if (lost.empty() || lost.back() != old) lost.push_back(old);
       } else if (now->revision != old.revision &&
-                 !(is_caused_by(PinAction::kAdvance) && now->revision == cause->pin.revision &&
+                 !(is_caused_by(PinAction::kAdvance) && now->revision == command->pin.revision &&
                    may_advance(old, *now))) {
         return "WRONG: " + name_of(old, key) + " moves from revision " + to_string(old.revision) +
                " to " + to_string(now->revision);
       }
     }
   }
-  if (!cause && parts_.size() > before.size()) MR_COVERAGE("sim: split divides a pin");
+  if (!command && parts_.size() > before.size()) MR_COVERAGE("sim: split divides a pin");
   return "";
 }
 

@@ -1,6 +1,7 @@
 #pragma once
-// Follows the pins of all ranges through their logs. Only a pin command may move or drop a pin, so
-// splits and merges must leave every key with the pins that it had.
+// Follows the pins of all ranges through their logs. Only a pin command may move a pin, and only
+// such a command or a write may drop one. So splits and merges must leave every key with the pins
+// that it had. PinJudge decides whether a drop had a reason.
 
 #include <cstdint>
 #include <map>
@@ -15,9 +16,14 @@ namespace multiraft::sim {
 
 class PinLedger {
  public:
-  /// `parts` are those of all ranges after `command`, which was applied at `moment` (see
-  /// KeySpace::moment()). Returns what is wrong, or an empty string.
-  std::string update(std::vector<kv::Pin> parts, std::string_view command, uint64_t moment);
+  struct Cause {
+    std::string_view command;
+    bool has_changed_keys = false;
+    uint64_t moment = 0;  ///< See KeySpace::moment().
+  };
+  /// `parts` are those of all ranges after the command. Adds the parts that are gone to `lost`.
+  /// Returns what is wrong, or an empty string.
+  std::string update(std::vector<kv::Pin> parts, const Cause& cause, std::vector<kv::Pin>& lost);
 
   const std::vector<kv::Pin>& parts() const { return parts_; }
   /// The last moment at which a key has lost this pin. 0: none has.

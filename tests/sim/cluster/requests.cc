@@ -32,8 +32,13 @@ Kind Requests::draw_kind() {
 }
 
 std::string Requests::value_of(char mark, uint64_t number) const {
+  constexpr double kLargeValues = 0.15;
   std::string value = mark + std::to_string(number);
-  if (settings_.value_bytes > value.size()) value.resize(settings_.value_bytes, '.');
+  uint64_t bytes = settings_.value_bytes;
+  if (settings_.large_value_bytes > bytes && random_.chance(kLargeValues)) {
+    bytes = random_.between(bytes, settings_.large_value_bytes);
+  }
+  if (bytes > value.size()) value.resize(bytes, '.');
   return value;
 }
 

@@ -153,11 +153,12 @@ void divide(Prng& prng, Settings& s) {
   s.weight(Fault::kSplit) = 1 + static_cast<uint32_t>(prng.below(4));
 }
 
-/// Whatever the schedule, some seeds have labels, rules, merges and comparisons.
+/// Whatever the schedule, some seeds have labels, rules and comparisons. Most have merges, because
+/// they are on by default.
 void draw_upkeep(Prng& prng, Settings& s) {
   s.labels = prng.chance(0.4);
   s.weight(Fault::kChangeRules) = prng.chance(s.labels ? 0.5 : 0.1) ? 2 : 0;
-  s.merges = prng.chance(0.2) || s.merges;
+  s.merges = prng.chance(0.75) || s.merges;
   s.merges_all = s.merges && s.range_bytes_max == 0 && prng.chance(0.5);
   s.compares = prng.chance(0.2);
 }
@@ -355,6 +356,27 @@ void bias_to_zones(Prng& prng, Settings& s) {
   only(s, {{Fault::kSplit, 1}});
 }
 
+/// One such value exceeds the size of a range, so that the range is split around it.
+void draw_large_values(Prng& prng, Settings& s) {
+  if (s.range_bytes_max == 0 || s.schedule == Schedule::kFullRange || !prng.chance(0.4)) return;
+  s.large_value_bytes = std::min(10 * s.range_bytes_max, kLargeValueBytes);
+}
+
+/// The limits have room for a few values, and a large value may exceed them alone.
+void draw_saved_limits(Prng& prng, Settings& s) {
+  const uint64_t row_bytes = s.value_bytes + 50;
+  SavedLimits& saved = s.saved_limits;
+  if (prng.chance(0.4)) {
+    saved.range_bytes = prng.between(2, 20) * row_bytes;
+    if (prng.chance(0.3)) saved.node_bytes = prng.between(1, 3) * saved.range_bytes;
+  }
+  if (prng.chance(0.4)) saved.entry_bytes = prng.between(row_bytes, 3 * row_bytes);
+  const uint64_t smallest = std::min(saved.entry_bytes, saved.range_bytes);
+  if (smallest < SavedLimits().entry_bytes && prng.chance(0.5)) {
+    s.large_value_bytes = std::min(smallest + smallest / 4, kLargeValueBytes);
+  }
+}
+
 /// The explicit groups get few requests, because they would only cost time.
 Settings with_history(uint64_t seed, bool merges) {
   Prng prng(seed ^ 0x415701);
@@ -371,7 +393,7 @@ Settings with_history(uint64_t seed, bool merges) {
   // The history in memory is dropped in blocks, which small values would not fill.
   if (s.range_bytes_max == 0 && prng.chance(0.5))
     s.value_bytes = std::max<uint64_t>(s.value_bytes, 300);
-  if (prng.chance(0.15)) s.history_bytes_max = prng.between(2, 10) * (s.value_bytes + 50);
+  draw_saved_limits(prng, s);
   return s;
 }
 
@@ -421,6 +443,7 @@ Settings Settings::of(uint64_t seed, Schedule schedule, bool merges) {
   if (schedule == Schedule::kSwarm && s.labels && prng.chance(0.5))
     s.weight(Fault::kZoneOutage) = 1;
   if (schedule == Schedule::kZones) bias_to_zones(prng, s);
+  draw_large_values(prng, s);
   return s;
 }
 

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string_view>
 
+#include "base/limits.h"
 #include "env/clock.h"
 #include "host/options.h"
 #include "sim_machine.h"
@@ -120,6 +121,16 @@ inline constexpr bool is_about_merges(Schedule schedule) {
 /// `merges`, half of both take those about merges instead.
 Schedule schedule_of_seed(uint64_t seed, bool merges);
 
+/// The limits of docs/limits.md for saved values. The seed chooses them, so that PinJudge knows
+/// them without asking a node.
+struct SavedLimits {
+  uint64_t entry_bytes = 64 * limits::kMiB;
+  uint64_t range_bytes = 1'024 * limits::kMiB;
+  uint64_t node_bytes = UINT64_MAX;  ///< In place of a tenth of its disk.
+
+  bool is_range_small() const { return range_bytes < SavedLimits().range_bytes; }
+};
+
 struct Settings {
   uint64_t seed = 0;
   Schedule schedule = Schedule::kSwarm;
@@ -146,6 +157,7 @@ struct Settings {
   uint64_t operations = 0;  ///< Total of all clients, roughly.
   uint64_t keys = 1;        ///< Per group.
   uint64_t value_bytes = 0;
+  uint64_t large_value_bytes = 0;  ///< Unless it is 0, some values have up to this size instead.
   double reads = 0.5;
   double deletes = 0.1;
   double conditions = 0;  ///< Share of conditional writes and transactions.
@@ -163,8 +175,8 @@ struct Settings {
 
   bool store = false;  ///< There is a store, with clients of the etcd API.
 
-  bool history = false;            ///< Clients take snapshots and consume feeds.
-  uint64_t history_bytes_max = 0;  ///< A limit for the saved rows of a range. 0: the default.
+  bool history = false;  ///< Clients take snapshots and consume feeds.
+  SavedLimits saved_limits;
 
   // -- The faults.
   uint64_t chaos_elections = 30;  ///< Duration of the faults, in election timeouts.

@@ -20,7 +20,6 @@ constexpr std::string_view kLimitsOfHistory[] = {"history bytes",
                                                  "bytes per page of changes",
                                                  "rows per trim",
                                                  "nanoseconds of a first hold",
-                                                 "history bytes per node",
                                                  "seconds of an open snapshot"};
 
 /// A group forgets an idempotency key only if both of these limits are small.
@@ -34,8 +33,6 @@ ShrunkLimits::ShrunkLimits(const Settings& settings)
     : settings_(settings), limits_(std::bind_front(&ShrunkLimits::choose, this)) {}
 
 bool ShrunkLimits::shrinks(std::string_view family, Prng& random) const {
-  // Only the seeds that have a small limit for saved rows expect that pins are dropped.
-  if (family.starts_with("history bytes per") && settings_.history_bytes_max == 0) return false;
   if (settings_.history && std::ranges::count(kLimitsOfHistory, family) > 0) {
     return random.chance(kShareOfHistoryLimits);
   }
@@ -44,6 +41,10 @@ bool ShrunkLimits::shrinks(std::string_view family, Prng& random) const {
 }
 
 size_t ShrunkLimits::choose(std::string_view name, size_t usual, size_t least) {
+  const SavedLimits& saved = settings_.saved_limits;
+  if (name == "saved bytes per entry") return std::min<size_t>(usual, saved.entry_bytes);
+  if (name == "history bytes per range") return usual;  // It is an option of the nodes.
+  if (name == "history bytes per node") return std::min<size_t>(usual, saved.node_bytes);
   auto found = chosen_.find(name);
   if (found == chosen_.end()) {
     const std::string_view family = family_of(name);
@@ -55,9 +56,15 @@ size_t ShrunkLimits::choose(std::string_view name, size_t usual, size_t least) {
 
 std::string ShrunkLimits::describe() const {
   std::string text;
-  for (const auto& [name, limit] : chosen_) {
-    if (limit != 0) text += (text.empty() ? "" : ", ") + name + " " + std::to_string(limit);
-  }
+  const auto add = [&text](const std::string& name, uint64_t limit, uint64_t usual) {
+    if (limit != usual) text += (text.empty() ? "" : ", ") + name + " " + std::to_string(limit);
+  };
+  for (const auto& [name, limit] : chosen_) add(name, limit, 0);
+  const SavedLimits& saved = settings_.saved_limits;
+  const SavedLimits usual;
+  add("saved bytes per entry", saved.entry_bytes, usual.entry_bytes);
+  add("history bytes per range", saved.range_bytes, usual.range_bytes);
+  add("history bytes per node", saved.node_bytes, usual.node_bytes);
   return text;
 }
 

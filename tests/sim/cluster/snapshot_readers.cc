@@ -127,6 +127,7 @@ void SnapshotReaders::renew(Reader& reader) {
 
 void SnapshotReaders::release(Reader& reader) {
   reader.lives_until = scene_.machines().now();
+  scene_.pin_judge().release({/*is_feed=*/false, reader.snapshot.id.number});
   scene_.calls().call<service::Done>(
       [id = reader.snapshot.id](keyspace::Router& router, auto done) {
         router.snapshots().release(router.local_caller(), id, std::move(done));
@@ -155,8 +156,9 @@ void SnapshotReaders::refused(Reader& reader, const service::Error& error) {
     if (scene_.truth().pins().snapshot_dropped_at(reader.snapshot.id.number) == 0) {
       return machines.violate("GONE: " + name + " has expired, although it has all its pins");
     }
-    if (is_early && !scene_.may_drop_pins()) {
-      return machines.violate("EARLY: " + name + " has lost a pin without a reason");
+    if (is_early &&
+        !scene_.pin_judge().has_met_a_limit({/*is_feed=*/false, reader.snapshot.id.number})) {
+      return machines.violate("EARLY: " + name + " has expired before its time");
     }
     if (is_early) MR_COVERAGE("sim: a limit ends a snapshot");
     MR_COVERAGE("sim: reader learns that its snapshot is gone");

@@ -9,6 +9,7 @@
 #include "cut_drill.h"
 #include "history_clients.h"
 #include "key_watchers.h"
+#include "merge_drill.h"
 #include "node_judge.h"
 #include "operators.h"
 #include "placement/types.h"
@@ -86,6 +87,7 @@ class World {
       recover();
       if (settings_.history) {
         cut_drill_.emplace(history_clients_.scene(), operators_, wiretap_).run(recovery_ns());
+        run_merge_drill(history_clients_.scene(), operators_, recovery_ns());
       } else {
         drill();
         last_drill();
