@@ -63,6 +63,17 @@ class Repair {
     });
   }
 
+  /// True if only learners are on nodes that stay in the cluster.
+  bool lacks_a_staying_voter() const {
+    bool has_learner = false;
+    for (const Replica& replica : range_.replicas) {
+      if (node_of(replica).facts.leaving) continue;
+      if (is_voter(replica)) return false;
+      has_learner = true;
+    }
+    return has_learner;
+  }
+
   bool is_essential() const {
     return range_.replicas.size() < wanted_.all() ||
            std::any_of(range_.replicas.begin(), range_.replicas.end(),
@@ -140,7 +151,8 @@ class Repair {
       if (is_voter(learner) || is_silent(learner) || !is_well(learner)) continue;
       if (!node_of(learner).sites[range_.rule].admitted) continue;
       for (const Replica& voter : range_.replicas) {
-        if (!is_voter(voter)) continue;
+        // The registry gives a leaving node no other role.
+        if (!is_voter(voter) || node_of(voter).facts.leaving) continue;
         const Fit swapped = fit_with_other_role(learner, &voter);
         const std::tuple rank(swapped, node_of(voter).sites[range_.rule].may_lead,
                               voter.member.node == range_.leader);
@@ -200,8 +212,10 @@ class Repair {
       if (step.obstacle != Obstacle::kNoNode) return step;
     }
     // The learners of an explicit group were chosen not to vote.
-    if (is_range_group(range_.id) && voters() < wanted_.voters && voters() < range_.replicas.size())
-      return change_role(/*promotes=*/true);
+    if (!is_range_group(range_.id) || voters() == range_.replicas.size())
+      return {{}, Obstacle::kNoNode};
+    // The registry removes the replicas of leaving nodes only once a node that stays has a voter.
+    if (voters() < wanted_.voters || lacks_a_staying_voter()) return change_role(/*promotes=*/true);
     return {{}, Obstacle::kNoNode};
   }
 

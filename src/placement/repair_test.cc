@@ -212,6 +212,20 @@ TEST(Repair, LeavingNode_IsEmptied) {
   EXPECT_EQ(cluster.replicas_on(1), 0);
 }
 
+TEST(Repair, AllVotersLeave_TheLearnerOfTheRuleIsPromoted) {
+  SmallCluster cluster = four_nodes();
+  Rule rule = default_rule();
+  rule.learners = 1;
+  cluster.planner().set_rules({rule});
+  cluster.change_range(range_id(0), [](Range& range, Load&) {
+    range.members.push_back({NodeId(4), Role::kLearner});
+  });
+  for (uint64_t id = 1; id <= 3; ++id) {
+    cluster.change_node(id, [](Node& node) { node.leaving = true; });
+  }
+  EXPECT_THAT(briefly(cluster.plan()), Contains("change_role 0>4 role"));
+}
+
 TEST(Repair, NoNodeForALeavingOnesReplica_IsSaid) {
   SmallCluster cluster;
   for (uint64_t node = 1; node <= 3; ++node) cluster.add_node(node);
