@@ -16,7 +16,7 @@ constexpr size_t kInspectedBytesMax = 16 * limits::kMiB;
 /// The garbage of a page becomes one command.
 constexpr size_t kGarbageBytesMax = 256 * limits::kKiB;
 
-/// `before` is the revision of the key's previous saved row; 0 if that is unknown.
+/// `before` is the revision of the key's previous saved row; 0 if it has none.
 bool needs_row(const Pin& pin, Revision before, Revision replaced_at) {
   if (replaced_at <= pin.revision) return false;
   return pin.kind != Pin::Kind::kSnapshot || before <= pin.revision;
@@ -41,6 +41,17 @@ Result<HistoryPage> inspect_saved_rows(HistoryView& view, GroupId group, std::st
   size_t garbage_bytes = 0;
   std::string key;
   Revision before;
+  if (!from.empty()) {
+    // A snapshot needs only the first row of a key after its revision, which may be on an earlier
+    // page. Otherwise each page would count a row of garbage against the limits of the pins.
+    SavedCursor previous(view, range.start, range.end, /*reverse=*/true);
+    previous.seek(from);
+    MR_RETURN_IF_ERROR(previous.status());
+    if (previous.valid()) {
+      key = previous.key();
+      before = previous.replaced_at();
+    }
+  }
   for (saved.seek(from); saved.valid(); saved.step()) {
     const std::string_view row = saved.rows().row();
     if (rows++ == kInspectedRowsMax || bytes >= kInspectedBytesMax ||

@@ -182,6 +182,19 @@ TEST_P(PinsTest, HotKeyUnderSnapshots_SavesOneRowForEach) {
   EXPECT_EQ(page->kept_bytes, 2 * (saved_row("k", Revision()).size() + sizeof(Revision)) + 3);
 }
 
+TEST_P(PinsTest, RowsOfOneKeyOnSeveralPages_OnlyTheFirstCountsForASnapshot) {
+  const SmallLimits one_row([](std::string_view name, size_t usual, size_t) {
+    return name == "rows per trim" ? 1 : usual;
+  });
+  put("k", "0");
+  take_snapshot(7);
+  run_everywhere(PinAction::kAdd, {Pin::Kind::kFeed, kFeedId});
+  for (int i = 1; i <= 9; ++i) put("k", std::to_string(i));
+  run_everywhere(PinAction::kDrop, {Pin::Kind::kFeed, kFeedId});
+  EXPECT_EQ(trim(), saved_row("k", Revision()).size() + sizeof(Revision) + 1);
+  EXPECT_EQ(value_at(7, "k"), "0");
+}
+
 TEST_P(PinsTest, KeysOutsideOfThePin_AreNeitherSavedNorReadable) {
   const Pin pin{Pin::Kind::kOpenSnapshot, 7, 0, Revision(2), {}, "b", "c"};
   ASSERT_EQ(run(PinAction::kAdd, pin), ResultCode::kApplied);
