@@ -21,7 +21,7 @@ HistoryScene::HistoryScene(Machines& machines, RangeClients& writers)
       random_(machines.settings().seed ^ 0x415707),
       calls_(machines, random_),
       judge_(truth()),
-      pin_judge_(machines) {}
+      pin_judge_(machines, writers) {}
 
 void HistoryScene::pause(double elections_max, std::function<void()> what) {
   machines_.later(draw_elections(random_, machines_.settings(), elections_max), std::move(what));

@@ -24,8 +24,9 @@ std::string name_of(const kv::Pin& pin) {
 
 }  // namespace
 
-PinJudge::PinJudge(Machines& machines)
+PinJudge::PinJudge(Machines& machines, const RangeClients& writers)
     : machines_(machines),
+      writers_(writers),
       settings_(machines.settings()),
       saved_(truth(), settings_.saved_limits.range_bytes) {
   if (!settings_.history) return;
@@ -42,7 +43,7 @@ void PinJudge::applied(const KeySpace::Effects& effects) {
   judge_saved_rows(effects);
   for (const kv::Pin& pin : effects.lost_pins) {
     if (kv::is_pin_command(effects.command.data)) {
-      judge_drop(effects.range, pin);
+      judge_drop(effects, pin);
     } else {
       judge_loss_in_write(effects, pin);
     }
@@ -138,26 +139,53 @@ void PinJudge::judge_loss_in_write(const KeySpace::Effects& effects, const kv::P
 
 // -- The limits of ranges and nodes.
 
-void PinJudge::judge_drop(GroupId id, const kv::Pin& pin) {
+void PinJudge::judge_drop(const KeySpace::Effects& effects, const kv::Pin& pin) {
+  const GroupId id = effects.range;
   const int64_t now_ms = machines_.scheduler().clock().wall_ns() / env::kMillisecond;
   if (!pin.is_feed() && std::cmp_less_equal(pin.expires_at.value, now_ms + 1)) return;
   const std::deque<env::MonotonicTime>& active_at = ranges_[id].active_at;
   const env::MonotonicTime since = active_at.empty() ? machines_.now() : active_at.front();
   const uint64_t bytes = saved_.of_range(id, id_of(pin), since);
-  if (bytes > settings_.saved_limits.range_bytes || (bytes > 0 && has_full_member(id, since))) {
+  const bool takes_space = bytes > 0 || needs_deleted_values(effects.pins_before, pin, since);
+  if (bytes > settings_.saved_limits.range_bytes || (takes_space && has_full_member(id, since))) {
     limited_.insert(id_of(pin));
     return;
   }
   // This is also how a creation fails, or how a client releases its snapshot.
-  const std::string wrong = "INVARIANT 32: range " + to_string(id) + " drops " + name_of(pin) +
-                            ", although the writes of clients have needed only " +
-                            std::to_string(bytes) + " of its " +
-                            std::to_string(settings_.saved_limits.range_bytes) +
-                            " bytes for saved values, and no member is at its limit";
+  std::string wrong = "INVARIANT 32: range " + to_string(id) + " drops " + name_of(pin) +
+                      ", although clients have made it save only " + std::to_string(bytes) +
+                      " of " + std::to_string(settings_.saved_limits.range_bytes) +
+                      " bytes, and no member is at its limit";
+  if (const uint64_t merged = saved_.merged_into(id)) {
+    wrong += "; a merge has added " + std::to_string(merged) + " bytes";
+  }
   unexplained_.try_emplace(id_of(pin), wrong);
   if (promised_.contains(id_of(pin))) machines_.violate(wrong);
 }
 
+/// A node with little space drops pins before a deletion, whose copies would otherwise fill its
+/// disk.
+uint64_t PinJudge::deletion_bytes(const std::string& key, env::MonotonicTime since) const {
+  const KeySpace::Versions& versions = truth().versions(key);
+  const bool expires = std::ranges::any_of(versions, [](const KeySpace::Version& version) {
+    return static_cast<bool>(version.expires_at);
+  });
+  return expires || writers_.has_asked_to_delete(key, since) ? saved_.of_deletion(key, since) : 0;
+}
+
+bool PinJudge::needs_deleted_values(const kv::Pins& pins, const kv::Pin& pin,
+                                    env::MonotonicTime since) const {
+  for (const kv::Pin& part : pins.parts()) {
+    if (!part.belongs_with(pin)) continue;
+    for (const std::string& key : truth().keys(part.start, part.end)) {
+      if (deletion_bytes(key, since) > 0) return true;
+    }
+  }
+  return false;
+}
+
+/// A node adds up reports of different ages, so the peaks of the keys need not be simultaneous.
+///
 /// A disk counts as nearly full only if a fault has filled it. If a node's own logs have taken the
 /// space, it must give those up first.
 bool PinJudge::has_full_member(GroupId id, env::MonotonicTime since) {
@@ -170,7 +198,11 @@ bool PinJudge::has_full_member(GroupId id, env::MonotonicTime since) {
     if (!is_member(id)) continue;
     uint64_t bytes = 0;
     for (const GroupId range : ranges) {
-      if (is_member(range)) bytes += saved_.of_keys(range, since);
+      if (!is_member(range)) continue;
+      const kv::RangeDescriptor& borders = *truth().borders(range);
+      for (const std::string& key : truth().keys(borders.start, borders.end)) {
+        bytes += saved_.of_key(key, since) + deletion_bytes(key, since);
+      }
     }
     if (bytes > settings_.saved_limits.node_bytes) return true;
     const auto disk_bytes = machines_.size_of_full_disk(node, since);

@@ -11,14 +11,15 @@
 
 #include "machines.h"
 #include "peaks.h"
+#include "range_clients.h"
 #include "saved_bytes.h"
 
 namespace multiraft::sim {
 
 class PinJudge {
  public:
-  /// `machines` must outlive this object, and apply no command after it has been destroyed.
-  explicit PinJudge(Machines& machines);
+  /// Both must outlive this object. No command may be applied after it has been destroyed.
+  PinJudge(Machines& machines, const RangeClients& writers);
 
   /// A client was told that this snapshot or feed exists. Earlier losses are judged too.
   void promise(PinId pin);
@@ -41,10 +42,15 @@ class PinJudge {
 
   void judge_saved_rows(const KeySpace::Effects& effects);
   void judge_loss_in_write(const KeySpace::Effects& effects, const kv::Pin& pin);
-  void judge_drop(GroupId id, const kv::Pin& pin);
+  void judge_drop(const KeySpace::Effects& effects, const kv::Pin& pin);
+  /// What the pins would need if a deletion of the key that a client has asked for were applied.
+  uint64_t deletion_bytes(const std::string& key, env::MonotonicTime since) const;
+  bool needs_deleted_values(const kv::Pins& pins, const kv::Pin& pin,
+                            env::MonotonicTime since) const;
   bool has_full_member(GroupId id, env::MonotonicTime since);
 
   Machines& machines_;
+  const RangeClients& writers_;
   const Settings& settings_;
   SavedBytes saved_;
   std::map<GroupId, Range> ranges_;

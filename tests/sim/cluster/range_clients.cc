@@ -102,6 +102,19 @@ RangeClients::Walk& RangeClients::add_walk(uint64_t client, Request request) {
   for (Operation& operation : walk.request.operations) {
     operation.process = client;
     operation.call_ns = machines_.now().ns;
+    if (operation.kind == OpKind::kWrite && !operation.value) {
+      walk.deleted_keys.emplace_back(key_of(operation));
+    }
+  }
+  if (walk.request.kind == Request::Kind::kDeleteRange) {
+    // The span also has the keys of other clients.
+    const service::ScanQuery& span = walk.request.span;
+    const std::vector<std::string> all =
+        machines_.agreement().key_space().keys(span.start, span.end);
+    walk.deleted_keys.insert(walk.deleted_keys.end(), all.begin(), all.end());
+  }
+  for (const std::string& key : walk.deleted_keys) {
+    deletions_[key].set(deletions_[key].current() + 1, machines_.now());
   }
   return walk;
 }
@@ -483,6 +496,9 @@ void RangeClients::add_event(const Walk& walk) {
 void RangeClients::finish(Walk& walk) {
   add_event(walk);
   ++answered_;
+  for (const std::string& key : walk.deleted_keys) {
+    deletions_[key].set(deletions_[key].current() - 1, machines_.now());
+  }
   const auto is_ok = [](const Operation& operation) { return operation.outcome == Outcome::kOk; };
   if (walk.probe && std::ranges::all_of(walk.request.operations, is_ok)) probes_.erase(*walk.probe);
   for (Operation& operation : walk.request.operations) {

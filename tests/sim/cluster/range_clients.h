@@ -15,6 +15,7 @@
 #include "histories.h"
 #include "keyspace/router.h"
 #include "machines.h"
+#include "peaks.h"
 #include "requests.h"
 #include "serial_judge.h"
 
@@ -35,6 +36,10 @@ class RangeClients {
   void process_ended(uint64_t node);
   /// Every request to a process that nothing held up has been answered in time.
   void check_deadlines();
+  /// True if a request that deletes the key has been in progress since then.
+  bool has_asked_to_delete(const std::string& key, env::MonotonicTime since) const {
+    return deletions_.contains(key) && deletions_.at(key).highest_since(since) > 0;
+  }
   bool idle() const { return walks_.empty(); }
 
   /// Clients accept every refusal, so a router that only refuses would pass. Once the cluster has
@@ -68,6 +73,7 @@ class RangeClients {
     Acknowledged before;
     env::MonotonicTime called;
     std::map<std::string, std::string> scanned;
+    std::vector<std::string> deleted_keys;
   };
 
   void next(uint64_t client, int64_t after_ns);
@@ -125,6 +131,7 @@ class RangeClients {
   /// it.
   std::map<Number, Walk> walks_;
   Acknowledged acknowledged_;
+  std::map<std::string, Peaks> deletions_;  ///< By key: how many are in progress.
   /// By client: a key of its last transfer. It reads that at once, while it may still be locked.
   std::map<uint64_t, std::string> read_backs_;
   std::set<Probe> probes_;  ///< Those that have not succeeded yet.

@@ -28,6 +28,16 @@ uint64_t needed_bytes(const std::string& key, const KeySpace::Versions& versions
   return bytes;
 }
 
+uint64_t unsaved_bytes(const std::string& key, const KeySpace::Versions& versions,
+                       const kv::Pins& pins) {
+  const auto needs_value = [&](const kv::Pin& pin) {
+    return pin.contains(key) &&
+           (pin.kind != kv::Pin::Kind::kSnapshot || versions.back().etag <= pin.revision);
+  };
+  if (!versions.back().value || std::ranges::none_of(pins.parts(), needs_value)) return 0;
+  return saved_row_bytes(key, versions, versions.size());
+}
+
 }  // namespace
 
 uint64_t saved_row_bytes(const std::string& key, const KeySpace::Versions& versions, size_t index) {
@@ -55,7 +65,9 @@ void SavedBytes::follow(const KeySpace::Effects& effects, env::MonotonicTime now
     ranges_[effects.child].merged_bytes = range.merged_bytes;
     measure(effects.child, now);
   }
-  if (!effects.pins_before.empty() || effects.absorbed) measure(effects.range, now);
+  if (!effects.pins_before.empty() || !truth_.pins_of(effects.range).empty()) {
+    measure(effects.range, now);
+  }
 }
 
 void SavedBytes::measure(GroupId id, env::MonotonicTime now) {
@@ -65,7 +77,8 @@ void SavedBytes::measure(GroupId id, env::MonotonicTime now) {
   range.bytes = 0;
   for (const std::string& key : truth_.keys(borders.start, borders.end)) {
     const uint64_t bytes = needed_bytes(key, truth_.versions(key), truth_.pins_of(id), holders);
-    keys_[key].set(bytes, now);
+    keys_[key].saved.set(bytes, now);
+    keys_[key].unsaved.set(unsaved_bytes(key, truth_.versions(key), truth_.pins_of(id)), now);
     range.bytes += bytes;
   }
   if (range.bytes <= range_bytes_max_) range.merged_bytes = 0;
@@ -78,15 +91,6 @@ uint64_t SavedBytes::of_range(GroupId range, PinId pin, env::MonotonicTime since
   const auto found = ranges_.find(range);
   if (found == ranges_.end() || !found->second.by_pin.contains(pin)) return 0;
   return found->second.by_pin.at(pin).highest_since(since);
-}
-
-uint64_t SavedBytes::of_keys(GroupId range, env::MonotonicTime since) const {
-  const kv::RangeDescriptor& borders = *truth_.borders(range);
-  uint64_t bytes = 0;
-  for (const auto& [key, peaks] : keys_) {
-    if (borders.contains(key)) bytes += peaks.highest_since(since);
-  }
-  return bytes;
 }
 
 }  // namespace multiraft::sim

@@ -16,7 +16,8 @@ namespace multiraft::sim {
 using PinId = std::pair<bool, uint64_t>;
 inline PinId id_of(const kv::Pin& pin) { return {pin.is_feed(), pin.id}; }
 
-/// The size of the row that the change `versions[index]` saves, if a pin needs it.
+/// The size of the row that the change `versions[index]` saves, if a pin needs it. The index after
+/// the last one stands for the next change.
 uint64_t saved_row_bytes(const std::string& key, const KeySpace::Versions& versions, size_t index);
 
 class SavedBytes {
@@ -32,9 +33,18 @@ class SavedBytes {
   /// this pin needed a part of it. If a merge has taken the range over its limit, the smaller of
   /// its two sides does not count, because no client has caused that excess.
   uint64_t of_range(GroupId range, PinId pin, env::MonotonicTime since) const;
-  /// The sum of the most that each key of the range has needed since then. A node adds up reports
-  /// of different ages, so these peaks need not have been simultaneous.
-  uint64_t of_keys(GroupId range, env::MonotonicTime since) const;
+  /// What of_range() leaves out at present.
+  uint64_t merged_into(GroupId range) const {
+    return ranges_.contains(range) ? ranges_.at(range).merged_bytes : 0;
+  }
+  /// The most that the pins have needed for this key since then.
+  uint64_t of_key(const std::string& key, env::MonotonicTime since) const {
+    return keys_.contains(key) ? keys_.at(key).saved.highest_since(since) : 0;
+  }
+  /// The most that a deletion of this key would have added to that.
+  uint64_t of_deletion(const std::string& key, env::MonotonicTime since) const {
+    return keys_.contains(key) ? keys_.at(key).unsaved.highest_since(since) : 0;
+  }
 
  private:
   struct Range {
@@ -45,12 +55,17 @@ class SavedBytes {
     std::map<PinId, Peaks> by_pin;
   };
 
+  struct Key {
+    Peaks saved;
+    Peaks unsaved;  ///< Its current value, if a pin needs it.
+  };
+
   void measure(GroupId id, env::MonotonicTime now);
 
   const KeySpace& truth_;
   const uint64_t range_bytes_max_;
   std::map<GroupId, Range> ranges_;
-  std::map<std::string, Peaks> keys_;
+  std::map<std::string, Key> keys_;
 };
 
 }  // namespace multiraft::sim
