@@ -168,6 +168,7 @@ object key_value_command(std::string_view data) {
       static constexpr std::string_view kActions[] = {"add", "advance", "renew", "drop", "trim"};
       const kv::PinCommand pin = *kv::decode_pin_command(command.value);
       out["pin"] = kActions[static_cast<size_t>(pin.action) - 1];
+      if (pin.saving_limit_bytes != 0) out["saving_limit_bytes"] = pin.saving_limit_bytes;
       if (pin.action == kv::PinCommand::Action::kTrim) {
         out["rows"] = pin.rows.size();
       } else {

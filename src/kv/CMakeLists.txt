@@ -5,7 +5,7 @@ mr_module(kv
          counter.h refill.h restore_mark.h
          reader_of.h revision_floor.h store.h txn/backup_reader.h txn/step.h txn/txn_table.h
          stored_value.h store/effect_budget.h store/long_commands.h store/spill_retries.h
-         pins/history_reads.h pins/pin.h pins/pin_command.h txn/scan_backup.h
+         pins/history_reads.h pins/pin.h pins/pin_command.h pins/pin_sink.h txn/scan_backup.h
   SOURCES applier.cc command.cc command_decode.cc idempotency.cc kv_engine.cc outcome.cc
           range_merge.cc snapshot_format.cc snapshot_stream.cc memory/cow_map.cc
           memory/memory_engine.cc memory/memory_state.cc rocks/passing_errors.cc
@@ -26,6 +26,7 @@ mr_module(kv
           pins/change_reads.cc pins/history_inspection.cc pins/pin.cc pins/pin_command.cc
           pins/pin_runner.cc pins/saving_rows.cc pins/snapshot_reads.cc memory/memory_history.cc
           rocks/rocks_history.cc rocks/inline_responses.cc txn/scan_backup.cc
+          rocks/deferred_copies.cc
           store/changed_rows.cc store/store_runner.cc memory/memory_store.cc rocks/rocks_store.cc
   DEPS mr_base absl::function_ref absl::btree absl::flat_hash_map absl::flat_hash_set
   PRIVATE_DEPS mr_admission mr_env PkgConfig::ISAL multiraft::rocksdb)
@@ -62,4 +63,6 @@ mr_test(kv_levels_test SOURCES rocks/level0_compactor_test.cc DEPS mr_kv_testing
 mr_test(kv_txn_test SOURCES txn/formats_test.cc txn/steps_test.cc apply_cost_test.cc
   counter_test.cc txn/scan_backup_test.cc DEPS mr_kv_testing)
 
-mr_test(kv_pins_test SOURCES pins/pins_test.cc DEPS mr_kv_testing)
+mr_test(kv_pins_test
+  SOURCES pins/pins_test.cc pins/saving_limit_test.cc rocks/deferred_copies_test.cc
+  DEPS mr_kv_testing)

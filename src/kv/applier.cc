@@ -15,6 +15,7 @@
 #include "base/small_limits.h"
 #include "kv/counter.h"
 #include "kv/pins/pin_runner.h"
+#include "kv/pins/pin_sink.h"
 #include "kv/pins/saving_rows.h"
 #include "kv/range_merge.h"
 #include "kv/refill.h"
@@ -141,7 +142,7 @@ class Runner {
   void put(std::string_view key, std::string_view value, uint32_t ttl_seconds,
            const Present* present);
   void put_until(std::string_view key, std::string_view value, WallTime expires_at);
-  void erase(std::string_view key, const StoredValue& present);
+  void erase(std::string_view key, const StoredValue& present, size_t value_bytes);
   void drop_expiry(std::string_view key, const StoredValue& present);
 
   Status run_write(Outcome& outcome);
@@ -175,9 +176,9 @@ void Runner::put_until(std::string_view key, std::string_view value, WallTime ex
   rows_.put(Space::kExpiry, expiry_row(expires_at, key), ValueHead(revision_), {});
 }
 
-void Runner::erase(std::string_view key, const StoredValue& present) {
+void Runner::erase(std::string_view key, const StoredValue& present, size_t value_bytes) {
   drop_expiry(key, present);
-  rows_.count_erased(present.value.size());
+  rows_.count_erased(value_bytes);
   rows_.erase(Space::kData, key, revision_);
 }
 
@@ -230,7 +231,7 @@ Status Runner::run_write(Outcome& outcome) {
   } else if (put) {
     this->put(command_.key, command_.value, options.ttl_seconds, &*present);
   } else if (*present) {
-    erase(command_.key, **present);
+    erase(command_.key, **present, (*present)->value.size());
   } else {
     outcome.code = ResultCode::kNotFound;
   }
@@ -248,9 +249,9 @@ Status count_reads(const std::vector<Operation>& operations, TransactionReads& r
     if (const auto it = written.find(operation.key); it != written.end()) {
       bytes = it->second;
     } else if (!operation.is_blind()) {
-      const Result<Present> present = reads.look(operation.key);
+      const Result<Present> present = reads.look_for(operation);
       if (!present) return present.status();
-      if (*present) bytes = (*present)->value.size();
+      bytes = reads.value_bytes(operation.key);
     }
     if (is_get) reads.count_answered(bytes);
     if (!is_get) written.insert_or_assign(operation.key, operation.value.size());
@@ -271,7 +272,7 @@ Status compute_adds(const std::vector<Operation>& operations, TransactionReads& 
     if (operation.kind != Operation::Kind::kAdd) continue;
     const auto [counter, is_first_write] = written.try_emplace(operation.key, kMissingCounter);
     if (is_first_write) {
-      const Result<Present> present = reads.look(operation.key);
+      const Result<Present> present = reads.look_for(operation);
       if (!present) return present.status();
       if (*present) counter->second = (*present)->value;
     }
@@ -311,7 +312,7 @@ Status Runner::run_operation(const Operation& operation, TransactionReads& reads
     result.revision = revision_;
     return Status::ok();
   }
-  const Result<Present> present = reads.look(operation.key);
+  const Result<Present> present = reads.look_for(operation);
   if (!present) return present.status();
   switch (operation.kind) {
     case Operation::Kind::kPut:
@@ -326,7 +327,7 @@ Status Runner::run_operation(const Operation& operation, TransactionReads& reads
     case Operation::Kind::kDelete:
       result.found = present->has_value();
       if (!result.found) break;
-      erase(operation.key, **present);
+      erase(operation.key, **present, reads.value_bytes(operation.key));
       reads.forget(operation.key);
       break;
     case Operation::Kind::kAdd:
@@ -359,22 +360,30 @@ Status Runner::run_piece_of_deletion(Outcome& outcome) {
       rows_.walk(command_.key, command_.end.empty() ? keyspace_end() : command_.end, take));
   admission::Meter::count(keys.size() * admission::kRowCost + bytes);
   for (const std::string& key : keys) {
+    if (rows_.is_piece_full()) {
+      outcome.results = {{.value = SharedBytes::copy_of(key)}};
+      break;
+    }
     const Result<Present> present = find(key);
     if (!present) return present.status();
-    if (*present) erase(key, **present);
+    if (*present) erase(key, **present, (*present)->value.size());
   }
   return Status::ok();
 }
 
 Status Runner::run_expire() {
   for (const ExpiringKey& expiring : command_.expiring) {
+    if (rows_.is_piece_full()) {
+      MR_COVERAGE("kv: pinned keys expire in pieces");
+      break;  // The sweeper finds the other keys again.
+    }
     const Result<Present> present = find(expiring.key);
     if (!present) return present.status();
     const bool expires = *present && (*present)->expires_at == expiring.at;
     // Not expired yet, by the clock of the leader that proposed this command.
     if (expires && expiring.at > command_.time) continue;
     if (expires) {
-      erase(expiring.key, **present);
+      erase(expiring.key, **present, (*present)->value.size());
     } else {
       MR_COVERAGE("kv: expiry of a key that has been written since");
       rows_.erase(Space::kExpiry, expiry_row(expiring.at, expiring.key), revision_);
@@ -623,11 +632,18 @@ Status Applier::apply(std::span<const Command> commands, RangeDescriptor& descri
       continue;
     }
     if (!saving && !descriptor.pins.empty()) saving.emplace(rows, descriptor);
-    if (saving) saving->begin_entry(command.index);
+    if (saving) {
+      saving->begin_entry(command.index, view.kind == CommandKind::kDeleteRange ||
+                                             view.kind == CommandKind::kExpire);
+    }
     Result<ApplyResult> result = apply_one(command, view, descriptor, saving ? *saving : rows);
     if (!result) return result.status();
-    if (saving) MR_RETURN_IF_ERROR(saving->status());
     results[i] = std::move(*result);
+    if (!saving) continue;
+    MR_RETURN_IF_ERROR(saving->status());
+    for (const Pin& pin : saving->dropped()) {
+      if (pins_ != nullptr) pins_->on_dropped(group_, pin);
+    }
   }
   return Status::ok();
 }

@@ -22,6 +22,7 @@
 
 namespace multiraft::kv {
 
+class PinSink;
 class TxnTable;
 
 /// A deletion copies each pinned row, so one command deletes at most this much of such a span.
@@ -45,6 +46,16 @@ class RowStore {
   virtual void erase(Space space, std::string_view key, Revision at) = 0;
   /// A value of this size is being erased.
   virtual void count_erased(size_t /*value_bytes*/) {}
+  /// Instead of a put() in Space::kHistory with the contents of the key's row, which has this size
+  /// and is about to change. Returns false if the caller must put it. Otherwise the engine copies
+  /// it without keeping it in memory, and the saved row may appear before its entry is committed.
+  virtual bool save_at_commit(std::string_view /*key*/, std::string_view /*saved_row*/,
+                              size_t /*stored_bytes*/) {
+    return false;
+  }
+  /// True if a deletion or an expiry has saved so much that it must leave the rest to another
+  /// entry.
+  virtual bool is_piece_full() const { return false; }
   /// In Space::kData. Counts its work with admission::Meter.
   virtual Status erase_range(std::string_view start, std::string_view end, Revision at) = 0;
   /// Watchers cannot be told what the command at this revision has changed: for them history
@@ -69,7 +80,8 @@ class RowStore {
 /// Applies the commands of one group.
 class Applier {
  public:
-  explicit Applier(StoreMachine* stores = nullptr, GroupId group = {}) : store_(stores, group) {}
+  explicit Applier(StoreMachine* stores = nullptr, GroupId group = {}, PinSink* pins = nullptr)
+      : group_(group), pins_(pins), store_(stores, group) {}
 
   /// `descriptor` says which keys the group owns. Commands may change it.
   Status apply(std::span<const Command> commands, RangeDescriptor& descriptor, RowStore& rows,
@@ -100,6 +112,8 @@ class Applier {
   Result<ApplyResult> apply_step(const CommandView& command, RangeDescriptor& descriptor,
                                  LogIndex index, RowStore& rows);
 
+  const GroupId group_;
+  PinSink* const pins_;
   IdempotencyKeeper idempotency_;
   LogIndex checkpoint_;
   StoreRunner store_;

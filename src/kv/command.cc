@@ -12,6 +12,7 @@
 #include "base/cluster_version.h"
 #include "base/range_groups.h"
 #include "kv/command_format.h"
+#include "kv/pins/pin_command.h"
 #include "kv/range_descriptor.h"
 #include "kv/txn/step.h"
 
@@ -452,6 +453,7 @@ uint32_t version_needed(std::string_view payload) {
   if (has_add(payload)) return version_of(Feature::kCounters);
   const CommandKind kind = encoded_kind(payload);
   if (kind == kKeepingAbsorb) return version_of(Feature::kKeepingAbsorb);
+  if (sets_saving_limit(payload)) return version_of(Feature::kSavingLimits);
   if (kind == CommandKind::kPin) return version_of(Feature::kPins);
   if (kind == CommandKind::kStore) return version_of(Feature::kStores);
   if (kind > kLastRangeKind) return version_of(Feature::kTransactionSteps);

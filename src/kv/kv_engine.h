@@ -31,6 +31,7 @@ class Env;
 
 namespace multiraft::kv {
 
+class PinSink;
 class StoreMachine;
 class StoreRows;
 class TxnTable;
@@ -215,6 +216,7 @@ struct KvListeners {
   CheckpointSink* checkpoints = nullptr;
   TxnTables* transactions = nullptr;
   StoreMachine* stores = nullptr;  ///< If null, replicas stop before commands of stores.
+  PinSink* pins = nullptr;
 };
 
 struct RocksOptions {

@@ -25,6 +25,7 @@ inline RangeDescriptor offspring_descriptor(const RangeDescriptor& parent, const
   child.ticket_floor = parent.ticket_floor;
   child.pins = parent.pins.within(child.start, child.end);
   child.saved_through = parent.saved_through;
+  child.saving_limit_bytes = parent.saving_limit_bytes;
   return child;
 }
 

@@ -32,15 +32,23 @@ TransactionReads::TransactionReads(RowStore& rows)
                          return rows.walk(start, end, visit);
                        }) {}
 
-Result<std::optional<StoredValue>> TransactionReads::look(std::string_view key) {
-  auto it = looked_.find(key);
-  if (it == looked_.end()) {
-    const Result<std::string_view> stored = find_(key);
-    if (!stored) return stored.status();
-    looked_bytes_ += stored->size();
-    it = looked_.emplace(key, *stored).first;
+Result<std::optional<StoredValue>> TransactionReads::look(std::string_view key,
+                                                          size_t wanted_bytes) {
+  constexpr size_t kValueBytesAlwaysKept = 64;
+  const auto known = looked_.find(key);
+  const bool is_new = known == looked_.end();
+  if (!is_new && (!known->second.lacks_value || known->second.value_bytes > wanted_bytes)) {
+    return present_of(std::string_view(known->second.stored));
   }
-  return present_of(std::string_view(it->second));
+  const Result<std::string_view> stored = find_(key);
+  const Result<std::optional<StoredValue>> present = present_of(stored);
+  if (!present) return present.status();
+  if (is_new) looked_bytes_ += stored->size();
+  Row& row = looked_[key];
+  row.value_bytes = *present ? (*present)->value.size() : 0;
+  row.lacks_value = row.value_bytes > std::max(wanted_bytes, kValueBytesAlwaysKept);
+  row.stored = stored->substr(0, stored->size() - (row.lacks_value ? row.value_bytes : 0));
+  return present_of(std::string_view(row.stored));
 }
 
 Result<uint32_t> TransactionReads::count(const Compare& compare, std::string* surplus) {
@@ -61,7 +69,7 @@ Result<bool> TransactionReads::holds(const Compare& compare) {
     if (!keys) return keys.status();
     return *keys == compare.count;
   }
-  const Result<std::optional<StoredValue>> found = look(compare.key);
+  const Result<std::optional<StoredValue>> found = look(compare.key, compare.value.size());
   if (!found) return found.status();
   const std::optional<StoredValue>& present = *found;
   switch (compare.kind) {
@@ -72,7 +80,8 @@ Result<bool> TransactionReads::holds(const Compare& compare) {
     case Compare::Kind::kRevision:
       return present && present->revision == compare.revision;
     case Compare::Kind::kValue:
-      return present && present->value == compare.value;
+      return present && value_bytes(compare.key) == compare.value.size() &&
+             present->value == compare.value;
     case Compare::Kind::kCount:
       break;
   }
@@ -106,7 +115,7 @@ Result<Outcome> run_reads(const Transaction& transaction, Revision revision,
   Outcome outcome{.revision = revision, .succeeded = *succeeded};
   for (const Operation& get : *succeeded ? transaction.then : transaction.otherwise) {
     if (reads.is_too_large()) break;
-    const Result<std::optional<StoredValue>> present = reads.look(get.key);
+    const Result<std::optional<StoredValue>> present = reads.look_for(get);
     if (!present) return present.status();
     reads.count_answered(outcome.results.emplace_back(result_of_get(*present)).value.size());
   }

@@ -35,14 +35,22 @@ using VisitRow = absl::FunctionRef<bool(std::string_view key, size_t stored_byte
 using WalkSpan = std::function<Status(std::string_view start, std::string_view end, VisitRow)>;
 
 /// Looks up the keys of one transaction, and limits how much it reads. A transaction may use a key
-/// a thousand times, so each row is read only once.
+/// a thousand times, so each row is remembered. A large value is kept only if it is returned or
+/// compared, so the memory depends on the sizes of the request and the response.
 class TransactionReads {
  public:
   TransactionReads(FindKey find, WalkSpan walk) : find_(std::move(find)), walk_(std::move(walk)) {}
   explicit TransactionReads(RowStore& rows);
 
-  /// The value is valid until the key is forgotten. The bytes of `key` must outlive this object.
-  Result<std::optional<StoredValue>> look(std::string_view key);
+  /// The value is valid until the key is forgotten. It may be left empty if it is longer than both
+  /// `wanted_bytes` and any counter. The bytes of `key` must outlive this object.
+  Result<std::optional<StoredValue>> look(std::string_view key, size_t wanted_bytes);
+  /// Only a get wants a large value.
+  Result<std::optional<StoredValue>> look_for(const Operation& operation) {
+    return look(operation.key, operation.kind == Operation::Kind::kGet ? SIZE_MAX : 0);
+  }
+  /// The true size of the value of a key that was looked up; 0 if there is none.
+  size_t value_bytes(std::string_view key) const { return looked_.at(key).value_bytes; }
   /// Call this when the key was written.
   void forget(std::string_view key) { looked_.erase(key); }
   // The results of the next three have no meaning if is_too_large() afterwards.
@@ -56,10 +64,16 @@ class TransactionReads {
   bool is_too_large() const;
 
  private:
+  struct Row {
+    std::string stored;
+    size_t value_bytes = 0;
+    bool lacks_value = false;
+  };
+
   const FindKey find_;
   const WalkSpan walk_;
   /// A node map, because views into its elements are handed out.
-  absl::node_hash_map<std::string_view, std::string> looked_;
+  absl::node_hash_map<std::string_view, Row> looked_;
   size_t looked_bytes_ = 0;
   size_t counted_bytes_ = 0;  ///< Apart, because a scan both compares and counts each of its keys.
   size_t answered_bytes_ = 0;

@@ -115,7 +115,7 @@ class KvNode {
   Node& node() { return node_; }
   etcd::Stores& stores() const { return *stores_; }
   kv::KvListeners listeners() {
-    return {&feed_tap_, &comparer_, &transactions_.tables(), &stores_->machine()};
+    return {&feed_tap_, &comparer_, &transactions_.tables(), &stores_->machine(), &pin_keeper_};
   }
   /// Call it after node().open(). `engine` must report to listeners(). Everything in `options` that
   /// concerns the engine is filled in here.

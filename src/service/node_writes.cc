@@ -8,6 +8,7 @@
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "kv/command.h"
+#include "kv/pins/pin_command.h"
 #include "kv/txn/step.h"
 #include "service/admitted_write.h"
 #include "service/authorization.h"
@@ -80,6 +81,12 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
     command = saving_memory(command);
   if (kv::is_load(command.view())) {
     command = stamped_load(*context_.controller->view(), group, std::move(command));
+  }
+  if (kv::adds_pin(command.view()) &&
+      has_feature(context_.controller->view()->cluster_version(), Feature::kSavingLimits)) {
+    if (auto pin = kv::decode_pin_command(command.view())) {
+      command = kv::with_saving_limit(std::move(*pin));
+    }
   }
   if (is_range_group(group) && context_.is_range_full(group) && kv::grows(command.view())) {
     return done({range_too_large(group)});

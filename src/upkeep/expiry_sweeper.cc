@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/limits.h"
 #include "base/small_limits.h"
 #include "kv/command.h"
 #include "kv/reader_of.h"
@@ -15,6 +16,8 @@ namespace {
 
 /// Keys deleted by one log entry.
 constexpr size_t kKeysAtOnce = 1'000;
+/// Every replica reads the values of these keys, and saves those that are pinned.
+constexpr size_t kValueBytesAtOnce = limits::kApplyBytesPerCommit;
 /// Groups processed at the same time.
 constexpr size_t kGroupsAtOnce = 16;
 
@@ -43,6 +46,19 @@ ExpirySweeper::Due read_due(const kv::KvReader& reader, kv::WallTime now) {
   }
 }
 
+/// Leaves the keys after the first kValueBytesAtOnce to the next entry.
+ExpirySweeper::Due cut_to_one_entry(const kv::KvReader& reader, ExpirySweeper::Due due) {
+  due.has_more = due.free.size() == kKeysAtOnce;
+  size_t keys = 0;
+  for (size_t bytes = 0; keys < due.free.size() && bytes < kValueBytesAtOnce; ++keys) {
+    const Result<std::optional<kv::KvValue>> found = reader.get(due.free[keys].key);
+    if (found && *found) bytes += (*found)->value.size();
+  }
+  due.has_more |= keys < due.free.size();
+  due.free.resize(keys);
+  return due;
+}
+
 /// On the thread of the group's worker, perhaps after the sweeper is gone. `found` gets the keys
 /// that `node` has to remove, on any thread.
 void find_expired(host::NodeHost& host, const env::Clock& clock, NodeId node,
@@ -53,7 +69,7 @@ void find_expired(host::NodeHost& host, const env::Clock& clock, NodeId node,
   // has deleted the first. For that they need only one key.
   auto read = [&clock, leads, reader = kv::reader_of(*permit.state_machine),
                found = std::move(found)]() mutable {
-    if (leads) return found(read_due(*reader, wall_time(clock)));
+    if (leads) return found(cut_to_one_entry(*reader, read_due(*reader, wall_time(clock))));
     (void)reader->expired(wall_time(clock), 1);
     found({});
   };
@@ -99,7 +115,7 @@ void ExpirySweeper::sweep_next() {
     under_way_.insert(group);
     Found found = env::posted_to(executor_, if_alive(*lifetime_, [this, group](const Due& due) {
                                    queue(group, due.locked);
-                                   remove(group, due.free);
+                                   remove(group, due.free, due.has_more);
                                  }));
     host_.read(group, host::ReadMode::kLocal,
                [&host = host_, &clock = clock_, node = node_,
@@ -109,12 +125,11 @@ void ExpirySweeper::sweep_next() {
   }
 }
 
-void ExpirySweeper::remove(GroupId group, const std::vector<kv::ExpiredKey>& keys) {
+void ExpirySweeper::remove(GroupId group, const std::vector<kv::ExpiredKey>& keys, bool more) {
   if (keys.empty()) return done(group);
   std::vector<kv::ExpiringKey> expiring;
   expiring.reserve(keys.size());
   for (const kv::ExpiredKey& key : keys) expiring.push_back({key.at, key.key});
-  const bool more = keys.size() == kKeysAtOnce;
   // The keys were read without a lock, and this node may no longer lead. That is safe, because the
   // state machine deletes a key only if it still has this expiry time, and that time has passed
   // according to the log entry.

@@ -38,6 +38,7 @@ class ExpirySweeper {
   struct Due {
     std::vector<kv::ExpiredKey> free;
     std::vector<kv::ExpiredKey> locked;
+    bool has_more = false;  ///< `free` has only as many keys as one entry deletes.
   };
 
   /// All must outlive this object. Starts to work at once.
@@ -51,7 +52,7 @@ class ExpirySweeper {
  private:
   void look();
   void sweep_next();
-  void remove(GroupId group, const std::vector<kv::ExpiredKey>& keys);
+  void remove(GroupId group, const std::vector<kv::ExpiredKey>& keys, bool more);
   void queue(GroupId group, const std::vector<kv::ExpiredKey>& locked);
   void done(GroupId group);
 

@@ -72,6 +72,22 @@ TEST_F(SweeperTest, ManyKeys_AtOnce_AllGo) {
   EXPECT_TRUE(there(2, "stays"));
 }
 
+TEST_F(SweeperTest, LargeValues_GoInSeveralEntries_WithoutAPause) {
+  const std::string value(limits::kMiB, 'v');
+  for (size_t i = 0; i < SimHosts::kNodes; ++i) stop(i);
+  for (int i = 10; i < 22; ++i) {
+    const SimHosts::Write write =
+        hosts_.start_write(0, kv::encode_put(std::to_string(i), value, {{}, 1, {}}));
+    ASSERT_TRUE(hosts_.until([&] { return write->has_value(); }));
+  }
+  hosts_.pass(2 * env::kSecond);
+  const LogIndex last = hosts_.status(0).last_index;
+  start(0);
+  hosts_.pass(ExpirySweeper::kIntervalNs / 2);
+  EXPECT_EQ(hosts_.get(0, "21"), "(none)");
+  EXPECT_EQ(hosts_.status(0).last_index, last + 3);
+}
+
 TEST_F(SweeperTest, LeaderGone_TheNextOneRemoves) {
   ASSERT_TRUE(put(0, "k", 10));
   stop(0);

@@ -286,7 +286,7 @@ class MemoryStateMachine final : public KvStateMachine {
 
   MemoryEngine& engine_;
   std::shared_ptr<MemoryState> state_;
-  Applier applier_{engine_.listeners().stores, state_->group};
+  Applier applier_{engine_.listeners().stores, state_->group, engine_.listeners().pins};
   std::optional<IdempotencyTable> executed_;  ///< Built for the first idempotency key.
   uint64_t restores_ = 0;                 ///< The state's count when the applier was last loaded.
   std::optional<FrozenRange> neighbour_;  ///< For the next apply().

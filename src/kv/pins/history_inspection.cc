@@ -48,6 +48,8 @@ Result<HistoryPage> inspect_saved_rows(HistoryView& view, GroupId group, std::st
       page.next = row;
       return page;
     }
+    // The entry of this row is not committed yet (RowStore::save_at_commit()).
+    if (saved.replaced_at() > view.revision()) continue;
     const size_t row_bytes = row.size() + saved.rows().stored().size();
     bytes += row_bytes;
     if (!allowance.take(row_bytes)) return allowance.status();

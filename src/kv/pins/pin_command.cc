@@ -1,10 +1,15 @@
 #include "kv/pins/pin_command.h"
 
 #include "base/assert.h"
+#include "base/small_limits.h"
 #include "kv/pins/saved_rows.h"
 
 namespace multiraft::kv {
 namespace {
+
+constexpr uint8_t kSavingLimitFlag = 2;  ///< In every command, 1 asks for the leader's time.
+constexpr size_t kFlagsAt = 2;
+constexpr size_t kActionAt = 4;
 
 bool is_possible(const PinCommand& command) {
   using Action = PinCommand::Action;
@@ -26,7 +31,8 @@ SharedBytes encode_pin_command(const PinCommand& command) {
   ByteWriter out(bytes);
   out.u8(kCommandVersion);
   out.u8(static_cast<uint8_t>(CommandKind::kPin));
-  out.u16(0);  // No flags, and no idempotency key.
+  out.u8(command.saving_limit_bytes != 0 ? kSavingLimitFlag : 0);
+  out.u8(0);  // No idempotency key.
   out.u8(static_cast<uint8_t>(command.action));
   encode_pin(command.pin, out);
   out.u16(static_cast<uint16_t>(command.rows.size()));
@@ -34,20 +40,42 @@ SharedBytes encode_pin_command(const PinCommand& command) {
     out.u16(static_cast<uint16_t>(row.size()));
     out.bytes(row);
   }
+  if (command.saving_limit_bytes != 0) out.u32(command.saving_limit_bytes);
   return SharedBytes::copy_of(bytes);
 }
 
 std::optional<PinCommand> decode_pin_command(std::string_view payload) {
   if (!is_pin_command(payload)) return std::nullopt;
   ByteReader in(payload.substr(2));
-  if (in.u16() != 0) return std::nullopt;
+  const uint8_t flags = in.u8();
+  if ((flags != 0 && flags != kSavingLimitFlag) || in.u8() != 0) return std::nullopt;
   PinCommand command{static_cast<PinCommand::Action>(in.u8())};
   if (!decode_pin(in, command.pin)) return std::nullopt;
   const size_t rows = in.u16();
   if (rows > kTrimRowsMax) return std::nullopt;
   for (size_t i = 0; i < rows && !in.failed(); ++i) command.rows.emplace_back(in.bytes(in.u16()));
+  if (flags == kSavingLimitFlag) {
+    command.saving_limit_bytes = in.u32();
+    if (command.saving_limit_bytes == 0) return std::nullopt;
+  }
   if (!in.complete() || !is_possible(command)) return std::nullopt;
   return command;
+}
+
+SharedBytes with_saving_limit(PinCommand command) {
+  command.saving_limit_bytes =
+      static_cast<uint32_t>(limit_of("saved bytes per entry", kSavingLimitBytes, limits::kKiB));
+  return encode_pin_command(command);
+}
+
+bool adds_pin(std::string_view payload) {
+  return is_pin_command(payload) && payload.size() > kActionAt &&
+         payload[kActionAt] == static_cast<char>(PinCommand::Action::kAdd);
+}
+
+bool sets_saving_limit(std::string_view payload) {
+  return is_pin_command(payload) && payload.size() > kFlagsAt &&
+         payload[kFlagsAt] == static_cast<char>(kSavingLimitFlag);
 }
 
 }  // namespace multiraft::kv

@@ -7,12 +7,15 @@
 #include <string_view>
 #include <vector>
 
+#include "base/limits.h"
 #include "kv/command.h"
 #include "kv/pins/pin.h"
 
 namespace multiraft::kv {
 
 inline constexpr size_t kTrimRowsMax = 1'000;
+/// What new commands choose as RangeDescriptor::saving_limit_bytes.
+inline constexpr size_t kSavingLimitBytes = 64 * limits::kMiB;
 
 /// The result is kNotInRange unless the range owns the span of `pin`, or the keys of `rows`.
 struct PinCommand {
@@ -43,6 +46,12 @@ struct PinCommand {
 SharedBytes encode_pin_command(const PinCommand& command);
 /// nullopt if the payload is another command, or malformed.
 std::optional<PinCommand> decode_pin_command(std::string_view payload);
+
+/// The same command, which also sets the range's saving limit.
+SharedBytes with_saving_limit(PinCommand command);
+/// True for PinCommand::Action::kAdd. Like the next function, it reads only the command's head.
+bool adds_pin(std::string_view payload);
+bool sets_saving_limit(std::string_view payload);
 
 inline bool is_pin_command(std::string_view payload) {
   return payload.size() > 1 && payload[0] == kCommandVersion &&

@@ -148,6 +148,7 @@ ResultCode run_pin_command(const PinCommand& command, Revision revision,
   const Pin& pin = command.pin;
   if (descriptor.kind != RangeDescriptor::Kind::kRange) return ResultCode::kBadCommand;
   if (!descriptor.owns(pin.start, pin.end)) return ResultCode::kNotInRange;
+  if (command.saving_limit_bytes != 0) descriptor.saving_limit_bytes = command.saving_limit_bytes;
   if (command.action == PinCommand::Action::kTrim) {
     trim(command, revision, descriptor, rows);
     return ResultCode::kApplied;

@@ -1,6 +1,7 @@
 #pragma once
 // Saves the row of a pinned key before an entry first changes it. Every command of a range with
-// pins writes through this class, so no kind of change can be forgotten.
+// pins writes through this class, so no kind of change can be forgotten. It also counts
+// these rows, and enforces RangeDescriptor::saving_limit_bytes.
 
 #include <absl/container/flat_hash_set.h>
 
@@ -8,6 +9,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "kv/applier.h"
 
@@ -18,8 +20,11 @@ class SavingRows final : public RowStore {
   /// Both must outlive this object.
   SavingRows(RowStore& rows, RangeDescriptor& descriptor) : rows_(rows), descriptor_(descriptor) {}
 
-  /// The following writes belong to this entry.
-  void begin_entry(LogIndex index);
+  /// The following writes belong to this entry. A command that works in pieces asks
+  /// is_piece_full() before each key, and never drops a pin.
+  void begin_entry(LogIndex index, bool works_in_pieces);
+  /// One part of each pin that the entry has dropped.
+  const std::vector<Pin>& dropped() const { return dropped_; }
   /// An error if a row could not be read. The effects are then incomplete.
   const Status& status() const { return status_; }
 
@@ -34,6 +39,8 @@ class SavingRows final : public RowStore {
   }
   /// The span must not overlap a pin, because its rows would not be saved.
   Status erase_range(std::string_view start, std::string_view end, Revision at) override;
+
+  bool is_piece_full() const override;
 
   Result<std::string_view> find(Space space, std::string_view key) override {
     return rows_.find(space, key);
@@ -55,10 +62,14 @@ class SavingRows final : public RowStore {
   void save(std::string_view key);
   /// False if this entry has changed the key before.
   bool is_first_change(std::string_view key);
+  void drop_pins_of(std::string_view key);
 
   RowStore& rows_;
   RangeDescriptor& descriptor_;
   LogIndex index_;
+  bool works_in_pieces_ = false;
+  size_t entry_bytes_ = 0;  ///< The pinned rows that the entry has changed, as saved rows.
+  std::vector<Pin> dropped_;
   Status status_;
   std::string first_key_;  ///< Apart, because most entries change only one.
   absl::flat_hash_set<std::string> other_keys_;

@@ -67,7 +67,7 @@ Status list_counted(const RocksState& state, LogIndex at, ReadTier tier,
   size_t all_bytes = 0;
   for (const CountedSpan& counted : counts) {
     size_t keys = 0;
-    const auto wants_more = [&] { return keys <= counted.count && all_bytes <= kLookedBytesMax; };
+    const auto wants_more = [&] { return keys <= counted.count && all_bytes <= counted.bytes_max; };
     for (size_t i = 0; i < extents.size() && wants_more(); ++i) {
       ListedSpan list{data_span(extents[i], counted.start, counted.end)};
       if (list.span.begin >= list.span.end) continue;

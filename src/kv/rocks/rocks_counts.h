@@ -17,6 +17,7 @@ struct CountedSpan {
   std::string start;
   std::string end;
   size_t count = 0;
+  size_t bytes_max = kLookedBytesMax;  ///< The listing ends when all spans together exceed it.
 };
 
 /// A WalkSpan for an open view.

@@ -302,6 +302,13 @@ Status RocksEngine::commit(uint32_t) { return write(batch_of_thread(), /*no_slow
 Status RocksEngine::write(RocksBatch& batch, bool no_slowdown) {
   MR_RETURN_IF_ERROR(batch.failure);
   if (batch.dirty.empty()) return Status::ok();
+  if (!batch.copies.empty()) {
+    size_t bytes = 0;
+    const Status copied = batch.copies.write(*db_, unlogged(no_slowdown), bytes);
+    listener_->pace().count_write(bytes);
+    if (copied.code() == StatusCode::kOverloaded) listener_->pace().note_progress();
+    MR_RETURN_IF_ERROR(copied);
+  }
   // Positions are written last, once per turn, in the same batch as the effects (trap 41).
   rocksdb::WriteBatch& writes = batch.rows.batch();
   writes.SetSavePoint();

@@ -26,6 +26,7 @@
 #include "kv/kv_engine.h"
 #include "kv/record.h"
 #include "kv/rocks/compaction_room.h"
+#include "kv/rocks/deferred_copies.h"
 #include "kv/rocks/expiry_index.h"
 #include "kv/rocks/garbage_collector.h"
 #include "kv/rocks/idempotency_budget.h"
@@ -134,6 +135,8 @@ class RocksState final : public KvReader {
   std::atomic<uint64_t> moves = 0;
   /// So many of the next scans are refused with ReadTier::kCached, because an earlier one was slow.
   mutable std::atomic<int> scans_for_the_pool = 0;
+  /// The largest row that prefetch() has last read from the disk, as a guess for the next ones.
+  std::atomic<size_t> cold_row_bytes = 0;
   std::atomic<TabletId> tablet;  ///< Of the first extent.
   std::atomic<size_t> extent_count = 1;
   /// The group is a range or a store, so it does not own all keys.
@@ -219,6 +222,7 @@ inline constexpr uint64_t kExpiryDoubtsMax = 1'024;
 /// What one worker's thread has applied but not committed.
 struct RocksBatch {
   PendingRows rows;
+  DeferredCopies copies;
   std::vector<std::shared_ptr<RocksState>> dirty;
   /// Rows of watched groups, in log order.
   struct Segment {

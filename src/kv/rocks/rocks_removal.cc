@@ -16,7 +16,11 @@ std::vector<KeySpan> erasable_spans(const StatePosition& extent, bool shared) {
     std::vector<KeySpan> spans{span_of(extent, Space::kTransactions), span_of(extent, Space::kData),
                                span_of(extent, Space::kIdempotency)};
     // Each range tombstone slows down reads, and most ranges have no saved rows.
-    if (extent.position.descriptor.saved_through) spans.push_back(span_of(extent, Space::kHistory));
+    // A range with pins may have some before it knows of them (deferred_copies.h).
+    const RangeDescriptor& range = extent.position.descriptor;
+    if (range.saved_through || !range.pins.empty()) {
+      spans.push_back(span_of(extent, Space::kHistory));
+    }
     return spans;
   }
   // Includes rows that other ranges have left there.

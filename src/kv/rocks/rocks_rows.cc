@@ -109,6 +109,21 @@ void RocksRows::erase(Space space, std::string_view key, Revision at) {
   if (space == Space::kData && !prefetched_.empty()) prefetched_.erase(key);
 }
 
+bool RocksRows::save_at_commit(std::string_view key, std::string_view saved_row,
+                               size_t stored_bytes) {
+  constexpr size_t kStoredBytesMin = 4 * limits::kKiB;
+  if (stored_bytes < kStoredBytesMin ||
+      batch_.rows.bytes() + stored_bytes <= limits::kApplyBytesPerCommit) {
+    return false;
+  }
+  const TabletPrefix prefix = prefix_of(Space::kData, key);
+  // The batch has this value already, so its copy at most doubles the batch.
+  if (batch_.rows.find(prefix.view(), key)) return false;
+  batch_.copies.add(prefix.with(key), prefix_of(Space::kHistory, saved_row).with(saved_row),
+                    stored_bytes);
+  return true;
+}
+
 Result<ListedSpan> RocksRows::keys_in(const KeySpan& span, size_t keys_max, size_t key_bytes_max) {
   const TabletPrefix prefix(tablet_of(span.begin), Space::kData);
   ListedSpan listed{span};
@@ -224,7 +239,7 @@ Result<IdempotencyIndex*> RocksRows::idempotency_index() {
   return &idempotency_;
 }
 
-void read_rows(const RocksState& state, std::vector<std::string> keys,
+void read_rows(const RocksState& state, std::vector<std::string> keys, size_t bytes_max,
                const std::function<void(std::string_view key, std::string_view stored)>& take) {
   std::ranges::sort(keys);
   std::unique_ptr<rocksdb::Iterator> it;
@@ -235,7 +250,13 @@ void read_rows(const RocksState& state, std::vector<std::string> keys,
   }
   int misses = 0;
   rocksdb::PinnableSlice found;
+  size_t bytes = 0;
+  const auto pass_on = [&](std::string_view key, std::string_view stored) {
+    bytes += stored.size();
+    take(key, stored);
+  };
   for (const std::string& key : keys) {
+    if (bytes >= bytes_max) return;
     Progress::note();
     if (it != nullptr) {
       const auto is_there = [&] { return it->Valid() && to_view(it->key()) == key; };
@@ -249,13 +270,13 @@ void read_rows(const RocksState& state, std::vector<std::string> keys,
         return;
       }
       const bool taken = is_there() && !it->value().empty();
-      if (taken) take(key, to_view(it->value()));
+      if (taken) pass_on(key, to_view(it->value()));
       if (misses > kMissesMax) it.reset();
       if (taken) continue;
     }
     const Result<std::string_view> stored =
         find_committed(state, key, {}, rocksdb::ReadOptions(), found);
-    if (stored) take(key, *stored);
+    if (stored) pass_on(key, *stored);
   }
 }
 

@@ -26,6 +26,8 @@ class RocksRows final : public RowStore {
   void put(Space space, std::string_view key, const ValueHead& head,
            std::string_view value) override;
   void erase(Space space, std::string_view key, Revision at) override;
+  bool save_at_commit(std::string_view key, std::string_view saved_row,
+                      size_t stored_bytes) override;
   void report_at(Revision at) override { batch_.rows.report_at(at); }
   TxnTable* transactions() override { return state_.locks.get(); }
   void count_erased(size_t value_bytes) override { batch_.deleted_bytes += value_bytes; }
@@ -73,8 +75,9 @@ Result<std::string_view> find_committed(const RocksState& state, std::string_vie
                                         rocksdb::PinnableSlice& found);
 
 /// Passes the committed contents of many rows to `take`, by their keys in the database; empty if
-/// there is none. Leaves out those that cannot be read. Reads the disk.
-void read_rows(const RocksState& state, std::vector<std::string> keys,
+/// there is none. Leaves out those that cannot be read. Reads the disk, and stops when it has read
+/// `bytes_max`.
+void read_rows(const RocksState& state, std::vector<std::string> keys, size_t bytes_max,
                const std::function<void(std::string_view key, std::string_view stored)>& take);
 
 /// Lists the first keys of [start, end) for each extent, so that the worker that deletes them need

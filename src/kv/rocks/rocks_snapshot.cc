@@ -12,6 +12,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "kv/pins/saved_rows.h"
 #include "kv/rocks/inline_responses.h"
 #include "kv/rocks/rocks_engine.h"
 #include "kv/rocks/staged_tables.h"
@@ -52,6 +53,7 @@ class RocksCursor final : public RecordCursor {
       }
       out = rows_->row();
       MR_RETURN_IF_ERROR(check_->saw(out));
+      if (space_ == Space::kHistory && is_ahead(out.key)) continue;
       if (decode_stored(out.stored)) return true;
       return Status(StatusCode::kCorruption, "a value of a group's state does not decode");
     }
@@ -59,6 +61,12 @@ class RocksCursor final : public RecordCursor {
   }
 
  private:
+  /// True for the saved row of an entry that is not committed yet (deferred_copies.h).
+  bool is_ahead(std::string_view row) const {
+    std::string key;
+    return decode_saved_row(row, key).value_or(Revision()) > state_.position.revision();
+  }
+
   void resume() {
     rocksdb::ReadOptions options;
     options.snapshot = snapshot_.snapshot();

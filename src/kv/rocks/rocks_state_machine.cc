@@ -9,6 +9,7 @@
 #include "base/coverage.h"
 #include "base/task.h"
 #include "kv/command.h"
+#include "kv/pins/pin_command.h"
 #include "kv/range_merge.h"
 #include "kv/range_split.h"
 #include "kv/rocks/expiry_cursor.h"
@@ -104,7 +105,7 @@ class RocksStateMachine final : public KvStateMachine {
 
   std::shared_ptr<RocksState> state_;
   RocksEngine& engine_;
-  Applier applier_{engine_.listeners().stores, state_->group};
+  Applier applier_{engine_.listeners().stores, state_->group, engine_.listeners().pins};
   StatePosition layout_;  ///< Descriptor and extents, with uncommitted effects.
   RangeDescriptor& descriptor_ = layout_.position.descriptor;
   RocksIdempotency idempotency_;
@@ -166,7 +167,7 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
   idempotency_.begin_apply(batch.rows, pending, index.get());
 
   const size_t first_row = batch.rows.size();
-  const size_t bytes_before = batch.rows.bytes();
+  const size_t bytes_before = batch.rows.bytes() + batch.copies.added_bytes();
   const Revision after = descriptor_.revision_at(before);
   if (commands.empty()) drop_pins_if_recovered(before, last_index, descriptor_);
   if (!commands.empty()) (void)find_neighbour(commands.front());
@@ -175,7 +176,8 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
   rows.set_listed(std::move(listed));
   batch.failure = without_retry(applier_.apply(commands, descriptor_, rows, results));
   MR_RETURN_IF_ERROR(batch.failure);
-  admission::ApplyCost::count_buffered(batch.rows.bytes() - bytes_before);
+  admission::ApplyCost::count_buffered(batch.rows.bytes() + batch.copies.added_bytes() -
+                                       bytes_before);
   // The tablet of a frozen range may be its neighbour's by now, so nothing may be written to it.
   // A store can advance its position without a batch, which the index could not follow.
   if (descriptor_.frozen || descriptor_.kind == RangeDescriptor::Kind::kStore) {
@@ -209,7 +211,8 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
   const bool reshaped = descriptor_.version != before_it.version ||
                         descriptor_.base != before_it.base || descriptor_.kind != before_it.kind ||
                         descriptor_.restore != before_it.restore ||
-                        descriptor_.pins != before_it.pins;
+                        descriptor_.pins != before_it.pins ||
+                        descriptor_.saving_limit_bytes != before_it.saving_limit_bytes;
   // These two change too often to give readers a new descriptor each time.
   const bool has_new_floor = descriptor_.ticket_floor != before_it.ticket_floor ||
                              descriptor_.saved_through != before_it.saved_through;
@@ -312,18 +315,20 @@ Status RocksStateMachine::drop_offspring(const StatePosition& child, RocksBatch&
 size_t RocksStateMachine::want(std::string_view key, Wanted& wanted) const {
   rocksdb::PinnableSlice found;
   const TabletPrefix prefix(tablet_of_row(layout_, Space::kData, key), Space::kData);
-  // After so many misses the other keys of the command are probably not in memory either.
-  if (wanted.cold.size() >= kColdKeysAtOnce) {
-    wanted.cold.push_back(prefix.with(key));
-    return limits::kValueBytesMax;
+  // After so many misses the other keys of the command are probably not in memory either. The same
+  // holds for so many bytes, which the worker must not copy out of the memtables either.
+  if (wanted.cold.size() < kColdKeysAtOnce && wanted.row_bytes <= kLookedBytesMax) {
+    const Result<std::string_view> stored =
+        find_committed(*state_, prefix.view(), key, read_options(ReadTier::kCached), found);
+    if (stored) {
+      keep(key, *stored, wanted.known);
+      wanted.row_bytes += stored->size();
+      return stored->size();
+    }
+    if (stored.status().code() != StatusCode::kUnavailable) return limits::kValueBytesMax;
   }
-  const Result<std::string_view> stored =
-      find_committed(*state_, prefix.view(), key, read_options(ReadTier::kCached), found);
-  if (stored) {
-    keep(key, *stored, wanted.known);
-    return stored->size();
-  }
-  if (stored.status().code() == StatusCode::kUnavailable) wanted.cold.push_back(prefix.with(key));
+  wanted.cold.push_back(prefix.with(key));
+  wanted.row_bytes += state_->cold_row_bytes;
   return limits::kValueBytesMax;
 }
 
@@ -390,11 +395,18 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     }
     wanted.answers.add(view, [&](std::string_view key) { return sizes[key]; });
     if (view.kind == CommandKind::kStep) {
-      wanted.answers.add_effects(effect_bytes(*state_->locks, commands[covered - 1].data));
+      const std::string_view step = commands[covered - 1].data;
+      wanted.answers.add_effects(effect_bytes(*state_->locks, step));
+      if (!descriptor_.pins.empty()) {
+        for (const std::string& key : finished_keys(*state_->locks, step)) {
+          if (descriptor_.pins.contains(key) && !sizes.contains(key)) (void)want(key, wanted);
+        }
+      }
     }
     if (view.kind == CommandKind::kDeleteRange && descriptor_.pins.overlaps(view.key, view.end)) {
       const std::string_view end = view.end.empty() ? keyspace_end() : view.end;
-      wanted.counts.push_back({std::string(view.key), std::string(end), kErasedPieceKeysMax});
+      wanted.counts.push_back(
+          {std::string(view.key), std::string(end), kErasedPieceKeysMax, kErasedPieceBytesMax});
       break;
     }
     if (view.kind == CommandKind::kDeleteRange) wanted.range.emplace(view.key, view.end);
@@ -402,6 +414,8 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     if (view.kind == CommandKind::kCheckpoint) break;
     // Later commands are for half of the state and need the committed split.
     if (view.kind == CommandKind::kSplit) break;
+    // Later commands save rows that have not been counted here.
+    if (adds_pin(commands[covered - 1].data)) break;
   }
   if (wanted.index.commands > 0) {
     idempotency_.want_oldest(commands[covered - 1].index, wanted.index);
@@ -420,15 +434,21 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     state_->prefetched = {at, std::move(wanted.known), {}, std::move(wanted.listed)};
     return {nullptr, covered};
   }
-  Task reads = [state = state_, at, is_next = covered == 1, wanted = std::move(wanted)]() mutable {
+  Task reads = [state = state_, at, covered, wanted = std::move(wanted)]() mutable {
     // Errors are ignored here: apply() meets and reports them again.
     wanted.known.reserve(wanted.known.size() + wanted.cold.size());
-    read_rows(*state, std::move(wanted.cold), [&](std::string_view key, std::string_view stored) {
-      keep(key.substr(kTabletPrefixBytes), stored, wanted.known);
-    });
+    std::optional<size_t> largest;
+    // Beyond this size, a transaction is refused or drops its pins, and reads nothing more.
+    const size_t bytes_max = covered * (kLookedBytesMax + kSavingLimitBytes);
+    read_rows(*state, std::move(wanted.cold), bytes_max,
+              [&](std::string_view key, std::string_view stored) {
+                keep(key.substr(kTabletPrefixBytes), stored, wanted.known);
+                largest = std::max(largest.value_or(0), stored.size());
+              });
+    if (largest) state->cold_row_bytes = *largest;
     std::vector<ListedSpan> spans;
     if (wanted.range) {
-      spans = list_keys(*state, at, is_next, wanted.range->first, wanted.range->second);
+      spans = list_keys(*state, at, covered == 1, wanted.range->first, wanted.range->second);
     }
     std::ranges::move(wanted.listed, std::back_inserter(spans));
     if (!wanted.counts.empty())

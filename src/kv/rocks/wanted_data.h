@@ -30,13 +30,16 @@ struct Wanted {
   std::optional<std::pair<std::string, std::string>> range;  ///< To be deleted.
   std::vector<CountedSpan> counts;
   std::vector<ListedSpan> listed;
+  /// The size of the rows in `known` and `cold`; a guess for the latter. The worker reads these
+  /// rows, and saves those that are pinned, however small the commands are.
+  size_t row_bytes = 0;
   AnswerBudget answers;
   IndexReads index;  ///< For idempotency keys.
 
   bool enough() const {
     return cold.size() >= kColdKeysAtOnce || known.size() >= kKeysAtOnce || range ||
-           answers.used_up() || index.hashes.size() >= kColdKeysAtOnce ||
-           index.commands >= kKeysAtOnce;
+           row_bytes >= limits::kApplyBytesPerCommit || answers.used_up() ||
+           index.hashes.size() >= kColdKeysAtOnce || index.commands >= kKeysAtOnce;
   }
   bool needs_disk() const { return !cold.empty() || range || !counts.empty() || !index.empty(); }
 };

@@ -60,6 +60,7 @@ RangeDescriptor descriptor_for_backup(RangeDescriptor descriptor) {
   descriptor.ticket_floor = 0;
   descriptor.pins = {};
   descriptor.saved_through = {};
+  descriptor.saving_limit_bytes = 0;
   return descriptor;
 }
 

@@ -63,7 +63,11 @@ Status DryRun::run_operation(const Operation& operation, size_t branch) {
   Effect& effect = effects_[operation.key][branch];
   const bool is_put = operation.kind == Operation::Kind::kPut;
   Result<std::optional<StoredValue>> before = std::optional<StoredValue>();
-  if (!is_put || operation.keeps_ttl) before = reads_.look(operation.key);
+  if (!is_put || operation.keeps_ttl) {
+    // After a write of the same branch, a get does not return the stored value.
+    before = effect.kind == Effect::Kind::kNone ? reads_.look_for(operation)
+                                                : reads_.look(operation.key, 0);
+  }
   if (!before) return before.status();
   std::optional<StoredValue> now = *before;
   if (effect.kind == Effect::Kind::kDelete) now.reset();

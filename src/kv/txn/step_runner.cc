@@ -80,6 +80,18 @@ size_t effect_bytes(const TxnTable& table, std::string_view command) {
   return bytes;
 }
 
+std::vector<std::string> finished_keys(const TxnTable& table, std::string_view command) {
+  std::vector<std::string> keys;
+  const std::optional<Step> step = decode_step(command);
+  if (!step) return keys;
+  for (const TxnPart& part : step->decision.parts) {
+    for (auto& held : table.locks_of(step->id, part.start, part.end)) {
+      if (table.lock_of(held.first).value_or(Lock()).changes) keys.push_back(std::move(held.first));
+    }
+  }
+  return keys;
+}
+
 Result<Outcome> StepRunner::run() {
   MR_ASSERT(descriptor_.kind == RangeDescriptor::Kind::kRange);
   switch (step_.kind) {

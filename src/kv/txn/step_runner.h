@@ -18,6 +18,8 @@ void divide_span_lock(std::string_view key, RowStore& rows);
 bool meets_lock(const TxnTable& table, CommandView& command);
 /// An upper limit for what the step writes beyond the size of its command, given these locks.
 size_t effect_bytes(const TxnTable& table, std::string_view step);
+/// The locked keys whose effects the step may write.
+std::vector<std::string> finished_keys(const TxnTable& table, std::string_view step);
 
 /// Executes one step that the range owns, as the entry of this revision. The Applier handles the
 /// idempotency key.

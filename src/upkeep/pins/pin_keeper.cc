@@ -10,11 +10,13 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "base/mutex.h"
 #include "base/range_groups.h"
 #include "base/small_limits.h"
 #include "kv/command.h"
+#include "kv/pins/pin_command.h"
 #include "kv/reader_of.h"
 #include "upkeep/pins/history_passes.h"
 #include "upkeep/pins/history_survey.h"
@@ -84,6 +86,12 @@ class PinKeeper::Work {
     visit_next();
   }
 
+  /// The next round reports it, if this node leads the range.
+  void on_dropped(GroupId group, const kv::Pin& pin) {
+    const MutexLock lock(mutex_);
+    dropped_by_entries_.emplace_back(group, PinName::of(pin));
+  }
+
   nodes::HistoryReport report() const {
     const MutexLock lock(mutex_);
     return report_;
@@ -143,6 +151,7 @@ class PinKeeper::Work {
   void run_round() {
     const auto view = options_.registry();
     follow_feeds(*view);
+    record_drops_by_entries();
     survey(*view);
     for (size_t left = kGlancesPerRoundMax; left > 0 && !glances_.empty(); --left) {
       if (const auto found = ranges_.find(glances_.front()); found != ranges_.end()) {
@@ -168,6 +177,19 @@ class PinKeeper::Work {
     host_->executor(0).run_at(options_.clock->now() + kPinRoundNs, [this] {
       if (!is_stopped_) run_round();
     });
+  }
+
+  void record_drops_by_entries() {
+    std::vector<std::pair<GroupId, PinName>> dropped;
+    {
+      const MutexLock lock(mutex_);
+      dropped.swap(dropped_by_entries_);
+    }
+    for (const auto& [id, pin] : dropped) {
+      const auto range = ranges_.find(id);
+      if (range == ranges_.end() || !range->second->leads) continue;
+      record_drop(id, {pin, PinDrop::Reason::kEntryLimit});
+    }
   }
 
   bool has_work(const Range& range, kv::WallTime now) const {
@@ -265,6 +287,7 @@ class PinKeeper::Work {
     if (const auto drop = range->next_drop(feeds_, wall_time(), options_.range_bytes_max)) {
       return drop_pin(id, range, *drop);
     }
+    if (lacks_saving_limit(range->descriptor)) return set_saving_limit(id, range);
     if (range->is_in_pass || !range->use.is_outdated(range->descriptor))
       return end_visit(id, range);
     const kv::Pins& pins = range->descriptor.pins;
@@ -278,6 +301,23 @@ class PinKeeper::Work {
       return check_growth(id, range, std::move(reader));
     }
     end_visit(id, range);
+  }
+
+  /// The command that adds a pin sets the limit, unless the cluster version was too low for that.
+  bool lacks_saving_limit(const kv::RangeDescriptor& range) const {
+    return range.saving_limit_bytes == 0 && !range.pins.empty() &&
+           has_feature(options_.registry()->cluster_version(), Feature::kSavingLimits);
+  }
+
+  /// It uses a trim without rows, which has no other effect.
+  void set_saving_limit(GroupId id, const RangePtr& range) {
+    const kv::Pin whole{.id = 1, .start = range->descriptor.start, .end = range->descriptor.end};
+    host_->write(id, kv::with_saving_limit({kv::PinCommand::Action::kTrim, whole}),
+                 host_->executor(0), [this, id, range](const host::WriteResult&) {
+                   if (is_stopped_) return;
+                   range->has_news = true;
+                   end_visit(id, range);
+                 });
   }
 
   void check_growth(GroupId id, const RangePtr& range, Reader reader) {
@@ -345,12 +385,13 @@ class PinKeeper::Work {
       const auto feed =
           std::ranges::find(*feeds_.records, drop.pin.id, &registry::FeedRecord::number);
       const bool is_named = drop.pin.is_feed && feed != feeds_.records->end();
-      options_.log->warn(
-          "history dropped",
-          {{"range", to_string(id)},
-           {drop.pin.is_feed ? "feed" : "snapshot",
-            is_named ? feed->name : std::to_string(drop.pin.id)},
-           {"limit", drop.reason == Reason::kRangeLimit ? "history_max_mb" : "disk"}});
+      options_.log->warn("history dropped",
+                         {{"range", to_string(id)},
+                          {drop.pin.is_feed ? "feed" : "snapshot",
+                           is_named ? feed->name : std::to_string(drop.pin.id)},
+                          {"limit", drop.reason == Reason::kRangeLimit   ? "history_max_mb"
+                                    : drop.reason == Reason::kEntryLimit ? "one write"
+                                                                         : "disk"}});
     }
     const MutexLock lock(mutex_);
     ++(is_for_space                      ? metrics_.dropped_for_space
@@ -387,6 +428,7 @@ class PinKeeper::Work {
   mutable Mutex mutex_;
   nodes::HistoryReport report_ MR_GUARDED_BY(mutex_);
   PinMetrics metrics_ MR_GUARDED_BY(mutex_);
+  std::vector<std::pair<GroupId, PinName>> dropped_by_entries_ MR_GUARDED_BY(mutex_);
 };
 
 PinKeeper::PinKeeper() : work_(std::make_unique<Work>()) {}
@@ -397,6 +439,7 @@ void PinKeeper::start(PinKeeperOptions options, host::NodeHost& host) {
 }
 void PinKeeper::stop() { work_->stop(); }
 void PinKeeper::on_progress(const host::ProgressChanges& changes) { work_->on_progress(changes); }
+void PinKeeper::on_dropped(GroupId group, const kv::Pin& pin) { work_->on_dropped(group, pin); }
 nodes::HistoryReport PinKeeper::report() const { return work_->report(); }
 PinMetrics PinKeeper::metrics() const { return work_->metrics(); }
 

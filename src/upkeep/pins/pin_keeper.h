@@ -9,6 +9,7 @@
 
 #include "env/env.h"
 #include "host/node_host.h"
+#include "kv/pins/pin_sink.h"
 #include "nodes/report_table.h"
 #include "registry/view.h"
 
@@ -33,10 +34,10 @@ struct PinMetrics {
 };
 
 /// One per node. Works on the first worker, and reads on the pool. Must outlive the host.
-class PinKeeper {
+class PinKeeper final : public kv::PinSink {
  public:
   PinKeeper();
-  ~PinKeeper();
+  ~PinKeeper() override;
 
   /// What `options` refers to must exist until the host has stopped.
   void start(PinKeeperOptions options, host::NodeHost& host);
@@ -46,6 +47,7 @@ class PinKeeper {
   void on_progress(const host::ProgressChanges& changes);
 
   // -- Any thread.
+  void on_dropped(GroupId group, const kv::Pin& pin) override;
   nodes::HistoryReport report() const;
   PinMetrics metrics() const;
 

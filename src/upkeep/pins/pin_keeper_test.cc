@@ -138,6 +138,23 @@ class PinKeeperTest : public ::testing::Test {
   std::optional<SimHosts> hosts_;
 };
 
+TEST_F(PinKeeperTest, PinFromAnOlderClusterVersion_GetsTheSavingLimit) {
+  const kv::Pin feed = create_feed('a');
+  ASSERT_EQ(state().saving_limit_bytes, 0U);
+  pass_seconds(3);
+  EXPECT_EQ(state().saving_limit_bytes, kv::kSavingLimitBytes);
+  EXPECT_TRUE(has(feed));
+}
+
+TEST_F(PinKeeperTest, DropByAnEntry_IsCountedByTheLeaderAlone) {
+  const kv::Pin feed = create_feed('a');
+  pass_seconds(2);
+  for (PinKeeper& keeper : keepers_) keeper.on_dropped(range_, feed);
+  pass_seconds(2);
+  EXPECT_EQ(keepers_[0].metrics().dropped_for_space, 1U);
+  EXPECT_EQ(keepers_[1].metrics().dropped_for_space, 0U);
+}
+
 TEST_F(PinKeeperTest, Snapshot_StaysWhileItIsRenewed_ThenGoesWithItsRows) {
   overwrite("k", 1);
   kv::Pin snapshot = create_snapshot(10);

@@ -30,7 +30,7 @@ struct KnownFeeds {
 };
 
 struct PinDrop {
-  enum class Reason : uint8_t { kExpired, kDeleted, kRangeLimit, kNodeLimit };
+  enum class Reason : uint8_t { kExpired, kDeleted, kRangeLimit, kNodeLimit, kEntryLimit };
   PinName pin;
   Reason reason = Reason::kExpired;
 };

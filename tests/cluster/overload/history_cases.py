@@ -11,7 +11,8 @@ from .key_cases import write_to_each_range
 from .shape import Case, Client, Fixed, Mode, Shape
 from .testbed import LOCKED_KEY, SPLIT_PREFIX, Testbed
 
-PINNED_PREFIX = "q/"
+PINNED_PREFIX, OLD_PREFIX = "q/", "qq/"
+OLD_KEYS = [f"{OLD_PREFIX}{n}" for n in range(50)]
 DAY_S, FEEDS, FORGOTTEN_SNAPSHOTS, POSITION_BYTES = 86_400, 200, 8, 4 * MIB
 WIDE_FEED = "/v1/feeds/wide"
 CHECKPOINTS = f"/v1/watch?prefix={SPLIT_PREFIX}&checkpoint=100ms"
@@ -29,6 +30,30 @@ def abandon_readers(bed: Testbed) -> None:
 def pinned_keys_to_delete(bed: Testbed) -> None:
     KEYSPACE.fill(bed, (long_key(f"{PINNED_PREFIX}{n:06}") for n in range(3000 * bed.form.scale)))
     abandon_readers(bed)
+
+
+def store_large_old_values(bed: Testbed) -> None:
+    for key in OLD_KEYS:
+        bed.ask("PUT", f"/v1/kv/{key}", b"v" * 8 * MIB)
+
+
+def old_values_under_a_feed(bed: Testbed) -> None:
+    store_large_old_values(bed)
+    bed.ask("PUT", "/v1/feeds/old", {"prefix": OLD_PREFIX})
+
+
+def old_values_under_a_snapshot(bed: Testbed) -> None:
+    store_large_old_values(bed)
+    bed.ask("POST", "/v1/snapshots", {"prefix": OLD_PREFIX, "ttl": 30})
+
+
+def on_large_old_values(request: Callable[[Client], Http], clients: int) -> list[Shape]:
+    return [
+        Shape(f"small, on large old values under a {pin}", request, clients, variants=0,
+              before=before)
+        for pin, before in (("feed", old_values_under_a_feed),
+                            ("snapshot", old_values_under_a_snapshot))
+    ]
 
 
 def many_feeds(bed: Testbed) -> None:
@@ -84,10 +109,14 @@ UNDER_PINS: dict[str, list[Shape]] = {
     "PUT /v1/kv/{key}": [
         Shape("largest value, under abandoned pins", overwrite_large_value, 40,
               needs=(abandon_readers,), before=abandon_readers),
+        *on_large_old_values(
+            lambda c: Http("PUT", f"/v1/kv/{OLD_KEYS[c.number % len(OLD_KEYS)]}", b"v"), 50),
     ],
     "POST /v1/txn": [
         Shape("many keys, under abandoned pins", overwrite_many_keys, 100,
               needs=(abandon_readers,), before=abandon_readers),
+        *on_large_old_values(
+            lambda c: Http("POST", "/v1/txn", {"then": [put(key) for key in OLD_KEYS]}), 4),
     ],
     "DELETE /v1/kv": [
         Shape("long keys, under abandoned pins",

@@ -31,6 +31,7 @@ kv::RangeDescriptor only_borders(kv::RangeDescriptor range) {
   range.ticket_floor = 0;
   range.pins = {};
   range.saved_through = {};
+  range.saving_limit_bytes = 0;
   return range;
 }
 
