@@ -565,6 +565,11 @@ void meta_seeds() {
   load.labels = "zone=a";
   load.ranges.resize(1);
   put(kCorpus, "node_load", 9, cluster::encode(load).view());
+  load.has_footprints = true;
+  put(kCorpus, "node_footprints", 9, cluster::encode(load).view());
+  cluster::RangeStats stats;
+  stats.footprint = Footprint{0, 2, 3, 4};
+  put(kCorpus, "range_footprint", 8, cluster::encode(stats).view());
   cluster::PlacementStatus placement;
   placement.nodes.resize(1);
   put(kCorpus, "placement", 10, cluster::encode(placement).view());

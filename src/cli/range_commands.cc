@@ -51,6 +51,7 @@ Exit run_range_list(Session& session, const Arguments& arguments) {
   columns.push_back({"SIZE", "size_bytes"});
   columns.push_back({"WRITES/S", "writes_per_s"});
   columns.push_back({"READS/S", "reads_per_s"});
+  columns.push_back({"FOOTPRINT", "footprint_bytes"});
   session.show_rows(columns, json::object{{"ranges", std::move(ranges)}}, "ranges");
   return Exit::kOk;
 }
@@ -68,6 +69,9 @@ Exit run_range_show(Session& session, const Arguments& arguments) {
                      {"version", "version"},
                      {"leader", "leader"},
                      {"size", "size_bytes"},
+                     {"history", "history_bytes"},
+                     {"requests", "idempotency_bytes"},
+                     {"footprint", "footprint_bytes"},
                      {"writes/s", "writes_per_s"},
                      {"reads/s", "reads_per_s"},
                      {"bytes/s", "bytes_per_s"},

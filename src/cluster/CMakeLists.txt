@@ -21,7 +21,7 @@ mr_module(cluster COLD
           placer/node_survey.cc placer/placement_agent.cc placer/placement_commands.cc
           placer/placement_messages.cc placer/placer.cc placer/removal_check.cc
           replication/progress_tracker.cc replication/replication_view.cc
-          ranges/flush_hints.cc ranges/range_divider.cc ranges/range_keeper.cc
+          ranges/flush_hints.cc ranges/pin_check.cc ranges/range_divider.cc ranges/range_keeper.cc
           ranges/range_merger.cc recovery/group_recovery.cc recovery/rebuild_plan.cc
           recovery/recovery_plan.cc recovery/registry_restore.cc recovery/replica_reports.cc
           lifecycle/return_check.cc recovery/registry_recovery.cc cluster_agent_recovery.cc
@@ -45,6 +45,8 @@ mr_test(cluster_plan_test
   DEPS mr_cluster mr_kv mr_env_sim rapidcheck rapidcheck_gtest)
 
 mr_test(progress_tracker_test SOURCES replication/progress_tracker_test.cc DEPS mr_cluster)
+
+mr_test(pin_check_test SOURCES ranges/pin_check_test.cc DEPS mr_cluster mr_kv mr_host_testing)
 
 mr_test(cluster_access_test
   SOURCES lifecycle/registry_lag_test.cc lifecycle/trust_link_test.cc

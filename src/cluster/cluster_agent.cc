@@ -51,7 +51,7 @@ Controller::ClusterAgent::ClusterAgent(Controller& owner, host::NodeHost& host)
       keeper_(context_, options_.registry_voter_patience_ns),
       ranges_(context_, remnants_, options_.has_keyspace),
       flush_hints_(context_, options_.flush_engine),
-      merger_(context_, flush_hints_, replicas_),
+      merger_(context_, flush_hints_, replicas_, options_.history_bytes_max),
       divider_(context_, flush_hints_, merger_, copy_saver_),
       placement_(context_, options_.placement, range_stats_, owner.placement_board_, divider_),
       deletions_(context_, files_, replicas_),

@@ -5,6 +5,7 @@
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "cluster/cluster_agent.h"
+#include "cluster/common/footprint_codec.h"
 #include "cluster/members/state_search.h"
 
 namespace multiraft::cluster {
@@ -105,8 +106,9 @@ void Controller::ClusterAgent::answer(NodeId from, const AdminRequest& request, 
   } else if (const auto* state = std::get_if<StateQuery>(&request)) {
     confirm_state(context_, state->group, with_status(std::move(respond)));
   } else if (const auto* measured = std::get_if<RangeStatsQuery>(&request)) {
-    const std::optional<RangeStats> stats = range_stats_.find(measured->range);
+    std::optional<RangeStats> stats = range_stats_.find(measured->range);
     if (!stats) return respond(StatusCode::kNotFound, text_bytes("the range is not measured here"));
+    if (!may_send_footprints(context_.view()->cluster_version())) stats->footprint.reset();
     respond(StatusCode::kOk, encode(*stats));
   } else if (std::get_if<FlushHint>(&request)) {
     flush_hints_.flush([respond = std::move(respond)]() mutable { respond(StatusCode::kOk, {}); });

@@ -67,6 +67,7 @@ struct ControllerOptions {
   /// those of src/kv; the same on all nodes.
   bool has_keyspace = true;
   PlacementOptions placement;
+  uint64_t history_bytes_max = UINT64_MAX;  ///< For the saved rows of a range; merges heed it.
   VersionRange versions = kSupportedVersions;
   int64_t heartbeat_ns = 100 * env::kMillisecond;
   int64_t election_ns = 1'000 * env::kMillisecond;

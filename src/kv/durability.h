@@ -8,18 +8,29 @@
 
 namespace multiraft::kv {
 
+/// The size of rows that were put, with their keys.
+struct PutBytes {
+  uint64_t data = 0;
+  uint64_t history = 0;  ///< Saved rows.
+
+  void add(const PutBytes& more) {
+    data += more.data;
+    history += more.history;
+  }
+};
+
 /// Maps each epoch (flush_tracker.h) that is not durable yet to the applied index at its end.
 class Durability {
  public:
   Durability() = default;
   explicit Durability(LogIndex durable) : durable_(durable) {}
 
-  /// Everything up to `index` was written in `epoch` or earlier. It has added `bytes` of keys and
-  /// values since the last call.
-  void written(uint64_t epoch, LogIndex index, uint64_t bytes = 0) {
+  /// Everything up to `index` was written in `epoch` or earlier. It has added `bytes` since the
+  /// last call.
+  void written(uint64_t epoch, LogIndex index, PutBytes bytes = {}) {
     if (!marks_.empty() && marks_.back().epoch == epoch) {
       marks_.back().index = index;
-      marks_.back().bytes += bytes;
+      marks_.back().bytes.add(bytes);
     } else {
       marks_.push_back({epoch, index, bytes});
     }
@@ -35,9 +46,11 @@ class Durability {
   }
   bool complete() const { return marks_.empty(); }
   /// The bytes that were written after this epoch.
-  uint64_t bytes_after(uint64_t epoch) const {
-    uint64_t bytes = 0;
-    for (const Mark& mark : marks_) bytes += mark.epoch > epoch ? mark.bytes : 0;
+  PutBytes bytes_after(uint64_t epoch) const {
+    PutBytes bytes;
+    for (const Mark& mark : marks_) {
+      if (mark.epoch > epoch) bytes.add(mark.bytes);
+    }
     return bytes;
   }
 
@@ -45,7 +58,7 @@ class Durability {
   struct Mark {
     uint64_t epoch;
     LogIndex index;
-    uint64_t bytes;
+    PutBytes bytes;
   };
   LogIndex durable_;
   std::vector<Mark> marks_;

@@ -77,11 +77,6 @@ Execution RememberedRequest::without_results() const {
   return {time, fingerprint, encode_outcome(fact, LogIndex())};
 }
 
-bool is_request_overdue(WallTime time, WallTime now) {
-  constexpr uint64_t kKeptMs = uint64_t{1'000} * limits::kIdempotencySeconds;
-  return time + kKeptMs <= now;
-}
-
 bool is_request_recent(WallTime time, WallTime now) {
   const uint64_t recent_ms =
       limit_of("recent milliseconds", size_t{1'000} * limits::kIdempotencyRecentSeconds, 20);
@@ -116,6 +111,11 @@ uint64_t IdempotencyTotals::surplus_with(uint64_t added) const {
 
 size_t IdempotencyTotals::answer_bytes_bound() const {
   return std::max<size_t>(all.large_answer_bytes, small_answer_bytes_max());
+}
+
+uint64_t IdempotencyTotals::stored_bytes() const {
+  constexpr uint64_t kRowOverheadBytes = 32;
+  return row_bytes + all.count * kRowOverheadBytes + all.answer_bytes;
 }
 
 // -- The rules.
@@ -198,6 +198,10 @@ std::span<const RememberedRequest> IdempotencyLoader::sort() {
     return std::tuple(time, request.revision.value, request.row);
   });
   return requests_;
+}
+
+WallTime IdempotencyLoader::oldest_time() {
+  return requests_.empty() ? WallTime() : sort().front().time;
 }
 
 }  // namespace multiraft::kv

@@ -26,6 +26,7 @@
 
 #include "base/limits.h"
 #include "kv/record.h"
+#include "kv/request_retention.h"
 #include "kv/types.h"
 #include "multiraft/state_machine.h"
 
@@ -68,8 +69,6 @@ struct RememberedRequest {
   uint64_t fingerprint = 0;
 };
 
-/// True if a request with this time is forgotten at `now`, however few there are.
-bool is_request_overdue(WallTime time, WallTime now);
 /// True if a request with this time may be kept beyond limits::kIdempotencyKeysMax.
 bool is_request_recent(WallTime time, WallTime now);
 
@@ -87,6 +86,8 @@ struct IdempotencyTotals {
   uint64_t surplus_with(uint64_t added) const;
   /// No response is larger than this.
   size_t answer_bytes_bound() const;
+  /// What the requests take as rows, before compression.
+  uint64_t stored_bytes() const;
 
   Sums all;
   Sums own;  ///< Without the inherited ones.
@@ -156,6 +157,8 @@ class IdempotencyLoader {
   Status add(const Record& record);
   /// The requests in the order of an index. They are valid as long as this object.
   std::span<const RememberedRequest> sort();
+  /// The time of the first one in that order; 0 if there is none.
+  WallTime oldest_time();
   Revision merged_at() const { return merged_at_; }
 
  private:

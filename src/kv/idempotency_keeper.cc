@@ -165,6 +165,9 @@ Result<Response> IdempotencyKeeper::sweep(const KeyedRequest& request, RowStore&
   const auto has_more = [&] { return index_->overdue(now) || index_->has_inherited_surplus(now); };
   const size_t swept_max = limit_of("swept idempotency keys", 1'000);
   for (size_t i = 0; i < swept_max && has_more(); ++i) {
+    // No writes may follow, so the engine has to free this space on its own.
+    const RememberedRequest oldest = index_->oldest();
+    rows.count_erased(oldest.row.size() + oldest.answer_bytes);
     MR_RETURN_IF_ERROR(drop_oldest(request, rows));
   }
   store_horizon(request.descriptor, request.revision(), rows);

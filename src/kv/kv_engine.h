@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/footprint.h"
 #include "base/limits.h"
 #include "kv/change_feed.h"
 #include "kv/outcome.h"
@@ -117,8 +118,8 @@ class KvReader {
   /// Reads one page from the saved rows. Fails with pin_missing() unless a feed has kept these
   /// changes and the state has reached their revisions. Reads the disk.
   virtual Result<ChangesPage> changes(const ChangesRequest& request) const = 0;
-  /// Walks over a limited number of saved rows, from `from` on; empty: from the first. Reads the
-  /// disk.
+  /// Walks over a limited number of saved rows, from `from` on; empty: from the first. It also
+  /// works in a frozen range. Reads the disk.
   virtual Result<HistoryPage> inspect_history(std::string_view from) const = 0;
   /// Approximate size of the saved rows, including garbage but not those in memtables. Cheap; may
   /// read the disk.
@@ -134,6 +135,12 @@ class KvReader {
   virtual Result<std::vector<ExpiredKey>> expired(WallTime now, size_t keys_max) const = 0;
   /// Approximate size of keys and values, uncompressed. Cheap; may read the disk.
   virtual Result<uint64_t> approximate_bytes() const = 0;
+  /// The same, together with the saved rows and the remembered requests. Footprint::pin_percent is
+  /// left to the caller. Cheap; may read the disk.
+  virtual Result<Footprint> footprint() const = 0;
+  /// The time of the request that the group will forget next; 0 if it remembers none. It may read
+  /// all remembered requests.
+  virtual Result<WallTime> oldest_request() const = 0;
   /// The best key for a split: about half of the bytes are before it, and it is as short as
   /// possible. nullopt if the range has fewer than two keys. Reads the disk.
   virtual Result<std::optional<std::string>> split_key() const = 0;

@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/limits.h"
+#include "base/small_limits.h"
 #include "base/worker_budgets.h"
 #include "cluster/members/leader_fitness.h"
 #include "keyspace/watch/watches.h"
@@ -20,6 +21,7 @@
 #include "service/txn/lock_queue.h"
 #include "upkeep/expiry_sweeper.h"
 #include "upkeep/leader_balancer.h"
+#include "upkeep/request_sweeper.h"
 
 namespace multiraft::node {
 namespace {
@@ -50,6 +52,10 @@ std::vector<NodeId> pacing_members(const registry::RegistryView& view, GroupId g
     nodes.push_back(cluster::is_drained(view, node) ? NodeId() : node);
   }
   return nodes;
+}
+
+uint64_t history_limit(const KvNodeOptions& options) {
+  return limit_of("history bytes per range", options.history_bytes_max, 2 * limits::kKiB);
 }
 
 bool has_wrong_state(const registry::RegistryView& view, GroupId group, NodeId node) {
@@ -86,6 +92,7 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine) 
     report.initial_group = usage_probe_.usage();
     report.history = pin_keeper_.report();
   };
+  options.cluster.history_bytes_max = history_limit(options_);
   options.serve_keys = std::bind_front(&KvNode::serve_keys, this);
   options.serve_pace = [this](NodeId from, std::string_view notice) -> Result<SharedBytes> {
     if (!serves_keys_) return Status(StatusCode::kUnavailable, "it is still starting");
@@ -181,11 +188,15 @@ void KvNode::start_upkeep() {
   }
   upkeep::RangeSizerOptions sizer = options_.sizer;
   sizer.node = options_.id;
+  sizer.history_bytes_max = history_limit(options_);
+  sizer.kept_history = std::bind_front(&upkeep::PinKeeper::kept_history, &pin_keeper_);
   ranges_.start(std::move(sizer), host, node_.controller());
   pin_keeper_.start(
-      {options_.id, options_.history_bytes_max, [this] { return node_.controller().view(); },
+      {options_.id, history_limit(options_), [this] { return node_.controller().view(); },
        &node_.reports(), &node_.cluster_clock(), &env_.event_log()},
       host);
+  request_sweeper_ = std::make_unique<upkeep::RequestSweeper>(
+      host, node_.cluster_clock(), [this] { return node_.controller().view()->cluster_version(); });
   comparer_.start(host, env_.clock());
   usage_probe_.start(host, env_.clock(), watch_feed_);
 }
@@ -201,6 +212,7 @@ void KvNode::start_expiry() {
 
 void KvNode::stop_upkeep() {
   sweeper_.reset();
+  request_sweeper_.reset();
   balancer_.reset();
   ranges_.stop();
   pin_keeper_.stop();

@@ -36,6 +36,7 @@
 namespace multiraft::upkeep {
 class ExpirySweeper;
 class LeaderBalancer;
+class RequestSweeper;
 }  // namespace multiraft::upkeep
 
 namespace multiraft::node {
@@ -175,6 +176,7 @@ class KvNode {
   service::NodeServiceContext context_;
   Node node_;  ///< After the engine, which it uses.
   std::unique_ptr<upkeep::ExpirySweeper> sweeper_;
+  std::unique_ptr<upkeep::RequestSweeper> request_sweeper_;
   std::unique_ptr<upkeep::LeaderBalancer> balancer_;
   std::unique_ptr<admission::Controller> admission_;
   std::unique_ptr<admission::PaceExchange> pace_exchange_;

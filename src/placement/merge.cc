@@ -16,6 +16,9 @@ constexpr size_t kMergeChecksMax = 1'000;
 constexpr uint64_t kColdMs = 600'000;
 /// A tiny range has at most one part in so many of the size at which ranges are split.
 constexpr uint64_t kTinyShare = 16;
+/// It also has at most this many bytes of saved values and remembered requests. That is more than
+/// the requests that a busy queue leaves behind, whatever the size of its ranges.
+constexpr uint64_t kTinyRetainedBytesMax = uint64_t{32} << 20;
 /// Half of the rate at which the leader of a range splits it (upkeep/range_load.h).
 constexpr uint64_t kManyBytesPerS = uint64_t{16} << 20;
 /// The pause after a failed merge doubles with each further failure, up to this many times.
@@ -49,6 +52,10 @@ class Pair {
     if (left_.size_bytes + right_.size_bytes > options_.range_bytes_max / 4) {
       return "together they exceed a quarter of the size at which ranges are split";
     }
+    // The leaders check this exactly during the merge. Here it saves the moves for one that fails.
+    if (left_.pin_percent + right_.pin_percent > 100) {
+      return "together they keep too much for snapshots and feeds";
+    }
     if (right_.sticky) return "the boundary between them was requested and has not expired";
     if (has_rule_border()) return "different rules apply to their keys";
     if (!options_.merge && !right_.has_automatic_start) {
@@ -57,7 +64,9 @@ class Pair {
              "boundary";
     }
     if (!options_.merge && !is_tiny(options_, right_)) {
-      return "the next range exceeds a sixteenth of the size at which ranges are split";
+      return right_.retained_bytes > kTinyRetainedBytesMax
+                 ? "the next range has more than 32 MiB of saved values and remembered requests"
+                 : "the next range exceeds a sixteenth of the size at which ranges are split";
     }
     if (!is_cold(options_, left_.load + right_.load)) return kTooMuchLoad;
     for (const RangeState* range : {&left_, &right_}) {
@@ -247,7 +256,8 @@ bool moves_many_bytes(const Options& options, const Load& load) {
 }
 
 bool is_tiny(const Options& options, const RangeState& range) {
-  return range.is_measured && range.size_bytes <= options.range_bytes_max / kTinyShare;
+  return range.is_measured && range.size_bytes <= options.range_bytes_max / kTinyShare &&
+         range.retained_bytes <= kTinyRetainedBytesMax;
 }
 
 void merge_ranges(Round& round, RangeIndex& cursor) {

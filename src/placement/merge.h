@@ -12,7 +12,7 @@ namespace multiraft::placement {
 bool is_cold(const Options& options, uint64_t load);
 /// True if the range reads and writes half of the bytes per second at which it would be split.
 bool moves_many_bytes(const Options& options, const Load& load);
-/// True if the range is known to have so little data that moving it for a merge costs little.
+/// True if the range is known to have so small a footprint that moving it for a merge costs little.
 bool is_tiny(const Options& options, const RangeState& range);
 
 /// Checks a limited number of ranges, those after `cursor`, and advances it.

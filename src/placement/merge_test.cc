@@ -87,6 +87,27 @@ TEST_F(Merge, Size_IsKnownAndAtMostAQuarterOfTheLimit) {
   EXPECT_THAT(merges(), SizeIs(1));
 }
 
+TEST_F(Merge, Pins_FitIntoOneRange) {
+  start_pair();
+  change(0, [](Range&, Load& load) { load.pin_percent = 60; });
+  change(1, [](Range&, Load& load) { load.pin_percent = 41; });
+  expect_hindered("snapshots and feeds");
+  change(1, [](Range&, Load& load) { load.pin_percent = 40; });
+  EXPECT_THAT(merges(), SizeIs(1));
+}
+
+TEST_F(Merge, EmptyRangeWithManySavedValues_IsNotTinyAndFillsItsNodes) {
+  start_pair({.merge_tiny = true});
+  change(1, [](Range& range, Load& load) {
+    range.has_automatic_start = true;
+    load.retained_bytes = 100 * kMiB;
+  });
+  expect_hindered("saved values");
+  EXPECT_EQ(cluster_.planner().explain(NodeId(4))->data_bytes, 101 * kMiB);
+  change(1, [](Range&, Load& load) { load.retained_bytes = 32 * kMiB; });
+  EXPECT_THAT(merges(2), SizeIs(1));
+}
+
 TEST_F(Merge, Load_IsLowTogetherAndHasBeenForTenMinutes) {
   start_pair();
   change(0, [](Range&, Load& load) { load.ops_per_s = 3'000; });

@@ -449,6 +449,8 @@ RangeIndex Model::put_load(GroupId id, const Load& load) {
   range.is_measured = load.is_measured;
   range.leader = leader;
   range.size_bytes = load.size_bytes;
+  range.retained_bytes = load.retained_bytes;
+  range.pin_percent = load.pin_percent;
   range.load = load_of(load);
   range.lagging = load.lagging;
   attach(index);

@@ -45,6 +45,8 @@ struct RangeState {
   bool is_measured = false;
   NodeId leader;
   uint64_t size_bytes = 0;
+  uint64_t retained_bytes = 0;
+  uint32_t pin_percent = 0;
   uint64_t load = 0;  ///< In operations per second; see load_of().
   std::vector<NodeId> lagging;
 
@@ -61,6 +63,8 @@ struct RangeState {
 
   const Replica* replica_on(NodeId node) const;
   bool is_changing() const;
+  /// What a replica stores, and a move copies.
+  uint64_t footprint_bytes() const { return size_bytes + retained_bytes; }
 };
 
 struct HeldReplica {
@@ -145,7 +149,7 @@ class Model {
   std::vector<const Labels*> lasting_labels() const;
   uint64_t weight(const RangeState& range) const {
     // Thousands of explicit groups of unknown size must not make their nodes seem full.
-    return std::max(range.size_bytes, is_range_group(range.id) ? smallest_weight_ : 0);
+    return std::max(range.footprint_bytes(), is_range_group(range.id) ? smallest_weight_ : 0);
   }
   size_t range_count() const { return range_indexes_.size(); }
   uint64_t data_bytes() const { return data_bytes_; }             ///< One replica per range.

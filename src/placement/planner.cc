@@ -205,7 +205,7 @@ void Planner::State::give_up_stuck_moves(Round& round) {
     }
     const uint64_t since_ms = std::max(range.busy_ms, started_ms_);
     const uint64_t limit_ms =
-        std::max(options_.stuck_after_ms, range.size_bytes / kSlowestBytesPerMs);
+        std::max(options_.stuck_after_ms, range.footprint_bytes() / kSlowestBytesPerMs);
     const bool leaves = model_.nodes()[coming->node].facts.leaving;
     if (!is_dead && !leaves && round.now_ms() - since_ms < limit_ms) continue;
     Action cancel;

@@ -21,7 +21,7 @@ bool Round::may_send(const RangeState& range) const {
 void Round::count_arrival(NodeId node, GroupId range) {
   NodeHistory& history = model_.node(model_.find_node(node)).history;
   if (options_.incoming_bytes_per_s != 0) {
-    const uint64_t bytes = model_.ranges()[model_.find_range(range)].size_bytes;
+    const uint64_t bytes = model_.ranges()[model_.find_range(range)].footprint_bytes();
     history.received_by_ms = std::max(history.received_by_ms, now_ms()) +
                              bytes * kSecondMs / options_.incoming_bytes_per_s;
   }

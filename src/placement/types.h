@@ -74,6 +74,9 @@ struct Load {
   uint64_t bytes_per_s = 0;
   std::vector<NodeId> lagging;  ///< Members that lag too far behind to lead.
   bool is_measured = true;      ///< False: no leader has measured the size and the rates yet.
+  /// The rest of its footprint, besides `size_bytes`: saved values and remembered requests.
+  uint64_t retained_bytes = 0;
+  uint32_t pin_percent = 0;  ///< See Footprint.
   friend bool operator==(const Load&, const Load&) = default;
 };
 

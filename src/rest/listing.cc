@@ -220,6 +220,11 @@ std::string range_text(const service::KeyRange& range, const service::GroupInfo&
   out += ",\"leader\":" + (group.leader ? to_string(group.leader) : std::string("null"));
   if (stats != nullptr) {
     out += ",\"size_bytes\":" + std::to_string(stats->size_bytes);
+    if (const auto& footprint = stats->footprint) {
+      out += ",\"history_bytes\":" + std::to_string(footprint->history_bytes);
+      out += ",\"idempotency_bytes\":" + std::to_string(footprint->request_bytes);
+      out += ",\"footprint_bytes\":" + std::to_string(footprint->total_bytes());
+    }
     out += ",\"writes_per_s\":" + std::to_string(stats->writes_per_s);
     out += ",\"reads_per_s\":" + std::to_string(stats->reads_per_s);
     out += ",\"bytes_per_s\":" + std::to_string(stats->bytes_per_s);

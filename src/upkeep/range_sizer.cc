@@ -9,6 +9,7 @@
 
 #include "base/assert.h"
 #include "kv/kv_engine.h"
+#include "kv/pins/merge_limits.h"
 #include "kv/reader_of.h"
 #include "upkeep/worker_use.h"
 
@@ -32,9 +33,41 @@ struct Reading {
   NodeId leader{};
   std::shared_ptr<const kv::KvReader> reader{};  ///< Null: it was not measured.
   uint64_t version = 0;
-  uint64_t size_bytes = 0;
+  Footprint footprint{};  ///< A follower measures only its data.
+  kv::Revision saved_through{};
   bool lacks_leader = false;
 };
+
+/// On the pool.
+Reading read_replica(std::shared_ptr<const kv::KvReader> reader, NodeId leader, bool leads) {
+  // The version is read first, so that a size from before a split is never attributed to the new
+  // boundaries.
+  const kv::RangeDescriptor range = reader->descriptor();
+  if (!leads) {
+    const Result<uint64_t> bytes = reader->approximate_bytes();
+    return bytes ? Reading{leader, std::move(reader), range.version, {*bytes}} : Reading();
+  }
+  Result<Footprint> footprint = reader->footprint();
+  if (!footprint) return {};
+  footprint->pin_percent = kv::merge_percent_of_pins(range.pins.parts());
+  const kv::Revision saved_through = reader->saved_through();
+  return {leader, std::move(reader), range.version, *footprint, saved_through};
+}
+
+/// The engine's estimate of the saved rows includes garbage, and is compressed. The count of the
+/// last pass has neither fault, but it may be outdated.
+Footprint footprint_with(const KeptHistory& kept, const Reading& reading,
+                         uint64_t history_bytes_max) {
+  Footprint footprint = reading.footprint;
+  if (!reading.saved_through) return footprint;
+  if (kept.counted_through == reading.saved_through) {
+    footprint.history_bytes = std::min(footprint.history_bytes, kept.bytes);
+  }
+  const uint32_t percent = kv::merge_percent_of_history(
+      std::max(footprint.history_bytes, kept.bytes), history_bytes_max);
+  footprint.pin_percent = std::max(footprint.pin_percent, percent);
+  return footprint;
+}
 
 }  // namespace
 
@@ -69,6 +102,7 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
     uint64_t version = 0;
     /// Null unless this node leads the range. Shared with a split in progress.
     std::shared_ptr<SplitPolicy> policy = nullptr;
+    Footprint footprint = {};  ///< If it has a policy.
   };
 
   /// Any thread.
@@ -174,11 +208,7 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
     host_.pool().post(
         env::BlockingPool::Lane::kUrgent, [this, self = shared_from_this(), id, leader,
                                            reader = kv::reader_of(*permit.state_machine)] {
-          // The version is read first, so that a size from before a split is never attributed to
-          // the new boundaries.
-          const uint64_t version = reader->descriptor().version;
-          const Result<uint64_t> bytes = reader->approximate_bytes();
-          post([this, id, reading = bytes ? Reading{leader, reader, version, *bytes} : Reading()] {
+          post([this, id, reading = read_replica(reader, leader, leader == options_.node)] {
             measured(id, reading);
           });
         });
@@ -189,14 +219,16 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
     const int64_t duration_ns = now - std::exchange(range.visited_at, now);
     Traffic traffic = meter_.take(id);
     range.is_quiet = is_light(traffic) && !reading.lacks_leader &&
-                     !options_.limits.is_too_large(reading.size_bytes);
+                     !options_.limits.is_too_large(reading.footprint.data_bytes);
     if (reading.leader != options_.node) return follow(id, reading);
     if (!range.policy || range.version != reading.version) {
       range.policy = std::make_shared<SplitPolicy>(options_.limits);
       range.version = reading.version;
       traffic.keys.clear();  // They may belong to another range now.
     }
-    range.policy->measured(reading.size_bytes, std::move(traffic), duration_ns);
+    range.footprint =
+        footprint_with(options_.kept_history(id), reading, options_.history_bytes_max);
+    range.policy->measured(reading.footprint.data_bytes, std::move(traffic), duration_ns);
     range.policy->wants_middle() ? find_middle(id, reading) : lead(id);
   }
   void find_middle(GroupId id, const Reading& reading) {
@@ -232,7 +264,8 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
     const std::shared_ptr<SplitPolicy> policy = ranges_.at(id).policy;
     std::optional<SplitOrder> order;
     if (may_split && splits_ < kSplitsAtOnce) order = policy->start_split(options_.entity_of);
-    const cluster::RangeStats stats = policy->stats();
+    cluster::RangeStats stats = policy->stats();
+    stats.footprint = ranges_.at(id).footprint;
     if (stats.is_full && !meter_.is_full(id) && options_.on_full) options_.on_full(id, stats);
     stats_.put(id, stats);
     meter_.set_full(id, stats.is_full);
@@ -272,7 +305,7 @@ class RangeSizer::Work : public std::enable_shared_from_this<Work> {
     stats_.erase(id);
     meter_.set_sampling(id, false);
     if (!options_.ask_if_full || !reading.leader ||
-        !options_.limits.is_too_large(reading.size_bytes)) {
+        !options_.limits.is_too_large(reading.footprint.data_bytes)) {
       meter_.set_full(id, false);
       return end_visit();
     }

@@ -10,6 +10,7 @@
 #include "env/clock.h"
 #include "host/node_host.h"
 #include "multiraft/types.h"
+#include "upkeep/pins/pin_keeper.h"
 #include "upkeep/range_meter.h"
 #include "upkeep/split_policy.h"
 
@@ -42,6 +43,8 @@ struct RangeSizerOptions {
   std::function<bool(GroupId range)> has_spare_node;
   /// A range that this node leads has become full. May be null.
   std::function<void(GroupId range, const cluster::RangeStats& stats)> on_full;
+  uint64_t history_bytes_max = UINT64_MAX;  ///< For the saved rows of one range.
+  std::function<KeptHistory(GroupId range)> kept_history = [](GroupId) { return KeptHistory(); };
 };
 
 /// One per node. Visits its ranges a few at a time, and reads sizes and keys on the pool. Keeps

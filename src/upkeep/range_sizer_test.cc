@@ -10,6 +10,7 @@
 
 #include "base/range_groups.h"
 #include "host/testing/sim_hosts.h"
+#include "kv/pins/pin_command.h"
 
 namespace multiraft::upkeep {
 namespace {
@@ -38,6 +39,8 @@ class RangeSizerTest : public ::testing::Test {
     options.ask_if_full = [this](GroupId, NodeId, Callback<void(bool)> done) {
       done(full_at_leader_);
     };
+    options.history_bytes_max = 40'000;
+    options.kept_history = [this](GroupId) { return kept_; };
     options.ranges_per_slowdown = ranges_per_slowdown_;
     options.ranges = [this] { return ranges_; };
     options.split = [this](GroupId range, SplitOrder order, Callback<void(Status)> done) {
@@ -106,6 +109,7 @@ class RangeSizerTest : public ::testing::Test {
   std::set<env::MonotonicTime> split_times_;
   uint64_t ops_per_s_max_ = 0;
   int64_t busy_ns_ = 0;
+  KeptHistory kept_;
   bool has_spare_node_ = false;
   SimHosts hosts_{1, {}, kFirstRangeGroup};
   RangeMeter meter_;
@@ -246,6 +250,25 @@ TEST_F(RangeSizerTest, ManyRanges_WithoutWrites_SplitDoesNotWait) {
   start(0, 20'000);
   visits_while_writing(3, 0);
   EXPECT_THAT(borders_, Not(IsEmpty()));
+}
+
+TEST_F(RangeSizerTest, SavedRows_AreInTheFootprintAndCauseNoSplit) {
+  hosts_.start_write(0, kv::encode_pin_command({kv::PinCommand::Action::kAdd, {.id = 1}}));
+  for (int i = 0; i < 6; ++i) ASSERT_TRUE(hosts_.put(0, "a", std::string(1'000, 'x')));
+  ASSERT_TRUE(hosts_.put(0, "b", "x"));
+  start(0, 2'000);
+  const auto measured = [this] {
+    hosts_.pass(5 * env::kSecond);
+    return stats_.find(kFirstRangeGroup).value().footprint.value();
+  };
+  EXPECT_THAT(measured().history_bytes, AllOf(Gt(5'000U), Le(5'500U)));
+  EXPECT_THAT(measured().pin_percent, AllOf(Gt(50U), Le(55U)));
+  EXPECT_THAT(borders_, IsEmpty());
+
+  kept_ = {20'000};  // The engine has compressed them.
+  EXPECT_EQ(measured().pin_percent, 200U);
+  kept_ = {0, kv::Revision(hosts_.status(0).last_index.value)};  // All are garbage.
+  EXPECT_EQ(measured().history_bytes, 0U);
 }
 
 }  // namespace

@@ -1,6 +1,7 @@
 #include "cluster/common/messages.h"
 
 #include "base/field_codec.h"
+#include "cluster/common/footprint_codec.h"
 #include "registry/key_table.h"
 
 namespace multiraft::cluster {
@@ -119,6 +120,10 @@ void fields(Io& io, M& m) {
 template <class Io, MaybeConst<RangeStats> M>
 void fields(Io& io, M& m) {
   io(m.size_bytes, m.writes_per_s, m.reads_per_s, m.bytes_per_s, m.is_full, m.not_split);
+  if constexpr (Io::kDecodes) {
+    if (io.in.remaining() > 0) m.footprint.emplace();
+  }
+  if (m.footprint) footprint_fields(io, *m.footprint, m.size_bytes);
 }
 
 template <class Io, MaybeConst<ReplicaReport> M>

@@ -243,6 +243,30 @@ TEST(Messages, NodeLoad_HasTheDocumentedBytes) {
   EXPECT_FALSE(decode_node_load(encode(load)));
 }
 
+TEST(Messages, Footprints_FollowTheFieldsOfOlderNodes) {
+  const std::string footprint =
+      "02000000000000000300000000000000"
+      "04000000";
+  RangeStats stats;
+  stats.size_bytes = 1;
+  const std::string older_stats = hex(encode(stats));
+  stats.footprint = Footprint{1, 2, 3, 4};
+  EXPECT_EQ(hex(encode(stats)), older_stats + footprint);
+  EXPECT_EQ(*decode_range_stats(encode(stats)), stats);
+  stats.footprint->history_bytes = UINT64_MAX;
+  EXPECT_FALSE(decode_range_stats(encode(stats)));
+
+  NodeLoad load;
+  load.ranges.assign(2, {GroupId(7), true, 1, 0, 0, {}, {1, 2, 3, 4}});
+  const std::string older_load = hex(encode(load));
+  EXPECT_EQ(decode_node_load(encode(load))->ranges[1].footprint, Footprint());
+  load.has_footprints = true;
+  const SharedBytes bytes = encode(load);
+  EXPECT_EQ(hex(bytes), older_load + footprint + footprint);
+  EXPECT_EQ(decode_node_load(bytes)->ranges[1].footprint, load.ranges[1].footprint);
+  EXPECT_FALSE(decode_node_load(bytes.view().substr(0, bytes.size() - footprint.size() / 2)));
+}
+
 TEST(Messages, PlacementStatus_HasTheDocumentedBytes) {
   PlacementStatus status{true, false, {"w", 2, 0.5, 3, 4, 5, {"u"}, true}, {}, "r", {"f"}, {}, 6};
   EXPECT_EQ(hex(encode(status)),

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/footprint.h"
 #include "base/mutex.h"
 #include "multiraft/types.h"
 
@@ -23,6 +24,8 @@ struct RangeStats {
   /// The range refuses writes that make it grow, because it is filled faster than it can be split.
   bool is_full = false;
   std::vector<std::string> not_split;  ///< Reasons why it is not split now.
+  /// Its data is `size_bytes`. Other nodes report it from cluster version 6 on.
+  std::optional<Footprint> footprint = {};
 
   friend bool operator==(const RangeStats&, const RangeStats&) = default;
 };

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "cluster/common/ask.h"
+#include "cluster/common/footprint_codec.h"
 #include "cluster/members/leader_fitness.h"
 
 namespace multiraft::cluster {
@@ -53,6 +54,7 @@ NodeLoad LoadReporter::describe_node() const {
   load.disk_low = context_.host.disk().low();
   load.stalled = context_.host.disk_stalled_ns() || context_.host.engine_stalled_ns();
   load.sync_us_p99 = sync_us_p99_;
+  load.has_footprints = may_send_footprints(context_.view()->cluster_version());
   if (options_.describe) options_.describe(load);
   return load;
 }
@@ -63,6 +65,7 @@ LedRange LoadReporter::describe_range(const host::ReplicaStatus& status) const {
   if (const std::optional<RangeStats> stats = stats_.find(status.group)) {
     range.is_measured = true;
     range.size_bytes = stats->size_bytes;
+    range.footprint = stats->footprint.value_or(Footprint());
     range.ops_per_s = stats->writes_per_s + stats->reads_per_s;
     range.bytes_per_s = stats->bytes_per_s;
   }

@@ -5,13 +5,12 @@
 #include <cmath>
 
 #include "base/field_codec.h"
+#include "cluster/common/footprint_codec.h"
 
 namespace multiraft::cluster {
 namespace {
 
 constexpr uint8_t kPlacementVersion = 1;
-/// More than any range has, and little enough that sums over all ranges do not overflow.
-constexpr uint64_t kMeasurementMax = uint64_t{1} << 46;
 
 void real(FieldEncoder& io, double number) { io(std::bit_cast<uint64_t>(number)); }
 void real(FieldDecoder& io, double& number) {
@@ -32,6 +31,9 @@ void fields(Io& io, M& m) {
   io(m.uuid, m.labels, m.disk_total_bytes, m.disk_free_bytes, m.store_bytes, m.sync_us_p99,
      m.stalled, m.disk_low, m.stopping, m.ranges, m.next, m.cpu_percent);
   io.require(m.cpu_percent <= 100);
+  if constexpr (Io::kDecodes) m.has_footprints = io.in.remaining() > 0;
+  if (!m.has_footprints) return;
+  for (auto& range : m.ranges) footprint_fields(io, range.footprint, range.size_bytes);
 }
 
 template <class Io, MaybeConst<PlacedNode> M>

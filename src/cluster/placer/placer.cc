@@ -123,6 +123,8 @@ void Placer::put_loads(NodeId leader, const std::vector<LedRange>& ranges) {
     // A new leader has no numbers yet, but the range has not become empty.
     if (range.is_measured) {
       load.size_bytes = range.size_bytes;
+      load.retained_bytes = range.footprint.history_bytes + range.footprint.request_bytes;
+      load.pin_percent = range.footprint.pin_percent;
       load.ops_per_s = range.ops_per_s;
       load.bytes_per_s = range.bytes_per_s;
     }

@@ -117,8 +117,28 @@ void RangeMerger::look_for_successor(GroupId range, const std::vector<ReplicaId>
   }
 }
 
-/// Without all members the merge will be cancelled, so the range keeps serving its keys meanwhile.
+RangeMerger::Attempt& RangeMerger::attempt_of(GroupId range, const kv::MergeStep& step) {
+  Attempt& attempt = attempts_[range];
+  if (attempt.step != step) {
+    attempt = {step, context_.now() + kPatience * context_.timing.election_ns,
+               std::make_shared<PinCheck>(context_, step, history_bytes_max_)};
+  }
+  return attempt;
+}
+
+/// If the pins forbid the merge, the left range will cancel it. This one keeps serving meanwhile.
 void RangeMerger::freeze(const kv::MergeStep& step, const RangeFacts& facts, Again again) {
+  const Attempt& attempt = attempt_of(step.right, step);
+  attempt.pins->run(attempt.deadline,
+                    [this, step, facts, again = std::move(again)](const Status& fit) mutable {
+                      if (!fit) return again(context_.timing.heartbeat_ns);
+                      freeze_if_all_answer(step, facts, std::move(again));
+                    });
+}
+
+/// Without all members the merge will be cancelled too.
+void RangeMerger::freeze_if_all_answer(const kv::MergeStep& step, const RangeFacts& facts,
+                                       Again again) {
   const std::vector<NodeId> nodes = nodes_of(facts.members.voters);
   call_roll(context_, nodes, Patience::kHeartbeats,
             [this, step, facts, nodes,
@@ -135,15 +155,11 @@ void RangeMerger::freeze(const kv::MergeStep& step, const RangeFacts& facts, Aga
 }
 
 void RangeMerger::decide(const kv::MergeStep& step, const RangeFacts& facts, Again again) {
-  Attempt& attempt = attempts_[step.left];
-  if (attempt.version != step.left_version) {
-    attempt = {step.left_version, context_.now() + kPatience * context_.timing.election_ns, {}};
-  }
-  if (context_.now() >= attempt.deadline) {
+  if (context_.now() >= attempt_of(step.left, step).deadline) {
     MR_COVERAGE("cluster: a merge is cancelled");
     return propose(step.left, facts.term, kv::CommandKind::kCancelMerge, step, std::move(again));
   }
-  ask_members(
+  check_merge(
       step, facts, [this, step, facts, again = std::move(again)](const Status& ready) mutable {
         if (ready) {
           kv::MergeStep absorb = step;
@@ -159,6 +175,26 @@ void RangeMerger::decide(const kv::MergeStep& step, const RangeFacts& facts, Aga
             waiting.deadline - context_.now() > (kPatience - 1) * context_.timing.election_ns;
         again(is_fresh ? kMergeLookNs : context_.timing.heartbeat_ns);
       });
+}
+
+/// The first check of the pins ends a hopeless merge at once, and does most of the reading before
+/// the right range freezes. Only the second one sees all rows that the right range has saved.
+void RangeMerger::check_merge(const kv::MergeStep& step, const RangeFacts& facts,
+                              Callback<void(Status)> done) {
+  Attempt& attempt = attempts_.at(step.left);
+  auto check_last = [this, left = step.left, done = std::move(done)](const Status& ready) mutable {
+    if (!ready) return done(ready);
+    const Attempt& same = attempts_.at(left);
+    same.pins->run(same.deadline, std::move(done));
+  };
+  if (std::exchange(attempt.has_begun, true)) {
+    return ask_members(step, facts, std::move(check_last));
+  }
+  attempt.pins->run(attempt.deadline, [this, step, facts, check_last = std::move(check_last)](
+                                          const Status& fit) mutable {
+    if (!fit) return check_last(fit);
+    ask_members(step, facts, std::move(check_last));
+  });
 }
 
 /// Every member, not a majority: each applies the kAbsorb with the rows on its own node.
@@ -239,7 +275,7 @@ void RangeMerger::propose(GroupId range, Term term, kv::CommandKind kind, const 
           }));
 }
 
-// Otherwise only writes make a range forget idempotency keys, and the range that absorbs the empty
+// Only writes displace idempotency keys before their time, and the range that absorbs the empty
 // ranges of a queue gets none. If a sweep fails, the one after the next merge does its work.
 void RangeMerger::sweep(GroupId range, const SharedBytes& command) {
   if (kv::version_needed(command) > context_.view()->cluster_version()) return;

@@ -7,13 +7,14 @@
 //   kAbsorb         -> the left range's log: each node takes over the rows that it has
 //   MergeDecided    -> group 0: the right range is gone
 //
-// If a node is not ready in time: kCancelMerge in the left log, MergeDecided, kThaw in the right
-// log, RangeThawed. Each leader writes only to its own log and to the registry, and a new leader
-// goes on from what it finds there.
+// If a node is not ready in time, or the merged range could lose a pin: kCancelMerge in the left
+// log, MergeDecided, kThaw in the right log, RangeThawed. Each leader writes only to its own log
+// and to the registry, and a new leader goes on from what it finds there.
 
 #include <absl/container/flat_hash_map.h>
 #include <absl/container/flat_hash_set.h>
 
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -24,6 +25,7 @@
 #include "cluster/common/range_facts.h"
 #include "cluster/members/replica_reconciler.h"
 #include "cluster/ranges/flush_hints.h"
+#include "cluster/ranges/pin_check.h"
 
 namespace multiraft::cluster {
 
@@ -33,8 +35,12 @@ class RangeMerger {
   /// Asks for another look at the range after so many ns.
   using Again = Callback<void(int64_t)>;
 
-  RangeMerger(NodeContext& context, FlushHints& flush_hints, const ReplicaReconciler& replicas)
-      : context_(context), flush_hints_(flush_hints), replicas_(replicas) {}
+  RangeMerger(NodeContext& context, FlushHints& flush_hints, const ReplicaReconciler& replicas,
+              uint64_t history_bytes_max)
+      : context_(context),
+        flush_hints_(flush_hints),
+        replicas_(replicas),
+        history_bytes_max_(history_bytes_max) {}
 
   /// Call it once. From then on, merges move to other nodes if only those reach the registry.
   void watch_registry_link();
@@ -52,19 +58,24 @@ class RangeMerger {
   MergeStats stats() const { return meter_.read(); }
 
  private:
-  /// A merge that this node, as the leader of its left range, tries to decide.
+  /// A merge in which this node leads one of the ranges.
   struct Attempt {
-    uint64_t version = 0;
+    kv::MergeStep step;
     env::MonotonicTime deadline;
-    std::string obstacle;  ///< The last reason why a member was not ready.
+    std::shared_ptr<PinCheck> pins;
+    bool has_begun = false;
+    std::string obstacle = {};  ///< The last reason why the ranges could not be merged.
   };
 
+  Attempt& attempt_of(GroupId range, const kv::MergeStep& step);
   void hand_over_merge_of(GroupId range);
   /// Does nothing unless this node leads the range.
   void hand_over(GroupId range);
   void look_for_successor(GroupId range, const std::vector<ReplicaId>& voters);
   void freeze(const kv::MergeStep& step, const RangeFacts& facts, Again again);
+  void freeze_if_all_answer(const kv::MergeStep& step, const RangeFacts& facts, Again again);
   void decide(const kv::MergeStep& step, const RangeFacts& facts, Again again);
+  void check_merge(const kv::MergeStep& step, const RangeFacts& facts, Callback<void(Status)> done);
   void ask_members(const kv::MergeStep& step, const RangeFacts& facts, Callback<void(Status)> done);
   void judge_states(const MergeReadyQuery& query, Callback<void(Status)> done);
   void propose(GroupId range, Term term, kv::CommandKind kind, const kv::MergeStep& step,
@@ -77,6 +88,7 @@ class RangeMerger {
   NodeContext& context_;
   FlushHints& flush_hints_;
   const ReplicaReconciler& replicas_;
+  const uint64_t history_bytes_max_;
   absl::flat_hash_map<GroupId, Attempt> attempts_;
   absl::flat_hash_set<GroupId> merging_;  ///< The ranges between step() and forget().
   MergeMeter meter_;

@@ -199,6 +199,28 @@ Result<uint64_t> MemoryState::approximate_bytes() const {
   return rows.of(Space::kData).approximate_bytes();
 }
 
+Result<Footprint> MemoryState::footprint() const {
+  const MutexLock lock(mutex);
+  if (closed) return closed_status();
+  return Footprint{rows.of(Space::kData).approximate_bytes(),
+                   rows.of(Space::kHistory).approximate_bytes(),
+                   rows.of(Space::kIdempotency).approximate_bytes()};
+}
+
+Result<WallTime> MemoryState::oldest_request() const {
+  CowMap requests;
+  {
+    const MutexLock lock(mutex);
+    if (closed) return closed_status();
+    requests = rows.of(Space::kIdempotency).freeze();
+  }
+  IdempotencyLoader loader;
+  for (auto at = requests.begin(); !at.at_end(); at.advance()) {
+    MR_RETURN_IF_ERROR(loader.add({Space::kIdempotency, at->key.view(), at->value.view()}));
+  }
+  return loader.oldest_time();
+}
+
 Result<std::optional<std::string>> MemoryState::split_key() const {
   const MutexLock lock(mutex);
   if (closed) return closed_status();

@@ -26,7 +26,7 @@ bool needs_row(const Pin& pin, Revision before, Revision replaced_at) {
 
 Result<HistoryPage> inspect_saved_rows(HistoryView& view, GroupId group, std::string_view from) {
   const RangeDescriptor& range = view.descriptor();
-  if (!range.owns(range.start, range.end)) return not_owned_status(group);
+  if (!range.frozen && !range.owns(range.start, range.end)) return not_owned_status(group);
   const std::span<const Pin> pins = range.pins.parts();
   HistoryPage page;
   page.pins = range.pins;

@@ -300,6 +300,31 @@ Result<BuiltIndex> build_index(const RocksState& state, IndexKeys& keys, PutInde
   return BuiltIndex{std::move(head), {TokenHashes(), std::move(table->filter)}};
 }
 
+Result<WallTime> RocksState::oldest_request() const {
+  RocksView view(*this);
+  MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
+  if (view.at().absorbed) return WallTime();
+  const rocksdb::Snapshot* const snapshot = view.options(ReadTier::kAny).snapshot;
+  const Result<std::optional<IndexHead>> stored =
+      read_index_head(engine.db(), group, view.at(), snapshot);
+  if (!stored) return stored.status();
+  if (!*stored) {
+    IdempotencyLoader loader;
+    MR_RETURN_IF_ERROR(for_each_row(*this, Space::kIdempotency,
+                                    [&](const Record& record) { return loader.add(record); }));
+    return loader.oldest_time();
+  }
+  const IndexHead& head = **stored;
+  if (head.totals.all.count == 0) return WallTime();
+  IndexKeys keys(view.at().tablet, group);
+  PageReader pages(engine.db(), group, keys, head, snapshot);
+  const Result<std::string_view> page = pages.read(page_of(head.begin));
+  if (!page) return page.status();
+  const std::optional<IndexEntry> entry = decode_index_entry(*page, offset_of(head.begin), nullptr);
+  if (!entry) return damaged_index(group);
+  return entry->request.time;
+}
+
 size_t read_ahead_bytes(const RocksState& state, const IndexHead& head) {
   const uint64_t buffered = state.engine.idempotency_budget().buffered_max(head.totals.all.count);
   return std::clamp<size_t>(4 * buffered, 3 * limits::kKiB, 64 * limits::kKiB);

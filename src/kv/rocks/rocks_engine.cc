@@ -332,7 +332,7 @@ void RocksEngine::committed(RocksBatch& batch) {
   for (const auto& state : batch.dirty) {
     const MutexLock lock(state->mutex);
     state->durability.written(epoch, state->applied.position.index,
-                              std::exchange(state->pending_bytes, 0));
+                              std::exchange(state->pending_bytes, {}));
     state->locks->settle();
     state->pending = false;
     if (state->closed) continue;

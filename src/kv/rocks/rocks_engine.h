@@ -85,6 +85,8 @@ class RocksState final : public KvReader {
   Result<Outcome> read(const Transaction& transaction, ReadTier tier) const override;
   Result<std::vector<ExpiredKey>> expired(WallTime now, size_t keys_max) const override;
   Result<uint64_t> approximate_bytes() const override;
+  Result<Footprint> footprint() const override;
+  Result<WallTime> oldest_request() const override;
   Result<std::optional<std::string>> split_key() const override;
   size_t extents() const override { return extent_count; }
   TxnTable* transactions() const override { return locks.get(); }
@@ -92,8 +94,8 @@ class RocksState final : public KvReader {
 
   /// True if some writes of the group are not durable yet.
   bool has_unflushed();
-  /// The size of the keys and values that were put and are not in table files yet.
-  uint64_t unflushed_bytes() const;
+  /// The size of the rows that were put and are not in table files yet.
+  PutBytes unflushed_bytes() const;
   /// The group has committed up to this position.
   void set_applied(const StatePosition& position) MR_REQUIRES(mutex);
   /// The descriptor in `applied` has changed. Readers get the new one with the commit, between
@@ -167,7 +169,7 @@ class RocksState final : public KvReader {
   bool reshaped = false;  ///< The descriptor has changed.
   bool watched = false;
   size_t first_pending_row = 0;
-  uint64_t pending_bytes = 0;  ///< Of keys and values that are put.
+  PutBytes pending_bytes;
   WallTime expires_first;      ///< Earliest new expiry time; 0: none.
   LogIndex checkpoint;         ///< Set if the last entry is a checkpoint.
   uint64_t expiry_doubts = 0;  ///< Puts that may have outdated a row of the expiry index.

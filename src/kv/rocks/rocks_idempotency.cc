@@ -22,9 +22,7 @@ size_t inline_bytes_max(GroupId group) {
 
 /// What the small responses would take as rows.
 uint64_t spilled_bytes(const IdempotencyTotals& totals) {
-  constexpr uint64_t kRowOverheadBytes = 32;
-  return totals.row_bytes + totals.all.count * kRowOverheadBytes + totals.all.answer_bytes -
-         totals.all.large_answer_bytes;
+  return totals.stored_bytes() - totals.all.large_answer_bytes;
 }
 
 }  // namespace

@@ -90,11 +90,14 @@ void RocksRows::put(Space space, std::string_view key, const ValueHead& head,
                     std::string_view value) {
   batch_.rows.put(prefix_of(space, key).view(), key, head.view(), value);
   if (space == Space::kData) {
-    state_.pending_bytes += key.size() + head.view().size() + value.size();
+    state_.pending_bytes.data += key.size() + head.view().size() + value.size();
     if (!prefetched_.empty()) prefetched_.erase(key);
     // It may have replaced, without reading it, a value that expires.
     if (head.view().size() == sizeof(Revision)) ++state_.expiry_doubts;
     return;
+  }
+  if (space == Space::kHistory) {
+    state_.pending_bytes.history += key.size() + head.view().size() + value.size();
   }
   if (space != Space::kExpiry) return;
   batch_.has_expiry_rows = true;
@@ -104,7 +107,7 @@ void RocksRows::put(Space space, std::string_view key, const ValueHead& head,
 
 void RocksRows::erase(Space space, std::string_view key, Revision at) {
   batch_.rows.erase(prefix_of(space, key).view(), key, at);
-  // Idempotency keys are only deleted by new writes, whose flushes and compactions free the space.
+  // New writes free the space of the idempotency keys that they displace. A sweep counts its own.
   if (space != Space::kIdempotency) batch_.deleted_bytes += key.size() + kTombstoneBytes;
   if (space == Space::kData && !prefetched_.empty()) prefetched_.erase(key);
 }

@@ -1,4 +1,4 @@
-// Estimates the size of a range, and finds its middle.
+// Estimates the footprint of a range, and finds its middle.
 
 #include <rocksdb/iterator.h>
 
@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "kv/range_split.h"
+#include "kv/rocks/idempotency_disk.h"
 #include "kv/rocks/rocks_engine.h"
 
 namespace multiraft::kv {
@@ -39,6 +40,17 @@ Result<std::vector<uint64_t>> sizes_of(rocksdb::DB& db, const std::vector<StateP
     sizes.push_back(*bytes);
   }
   return sizes;
+}
+
+Result<uint64_t> bytes_of_space(rocksdb::DB& db, const StatePosition& state, Space space) {
+  uint64_t sum = 0;
+  for (const StatePosition& extent : extents_of(state)) {
+    const KeySpan span = span_of(extent, space);
+    const Result<uint64_t> bytes = bytes_between(db, span.begin, span.end);
+    if (!bytes) return bytes.status();
+    sum += *bytes;
+  }
+  return sum;
 }
 
 /// The eight bytes of the key after the first `common` bytes, as a number.
@@ -98,12 +110,37 @@ Result<std::string> bisect(rocksdb::DB& db, rocksdb::Iterator& it, const KeySpan
 Result<uint64_t> RocksState::approximate_bytes() const {
   RocksView view(*this);
   MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
-  const Result<std::vector<uint64_t>> sizes = sizes_of(engine.db(), extents_of(view.at()));
-  if (!sizes) return sizes.status();
-  return std::accumulate(sizes->begin(), sizes->end(), unflushed_bytes());
+  const Result<uint64_t> stored = bytes_of_space(engine.db(), view.at(), Space::kData);
+  if (!stored) return stored.status();
+  return *stored + unflushed_bytes().data;
 }
 
-uint64_t RocksState::unflushed_bytes() const {
+Result<Footprint> RocksState::footprint() const {
+  RocksView view(*this);
+  MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
+  const StatePosition& at = view.at();
+  if (at.absorbed) return Footprint();
+  const Result<uint64_t> data = bytes_of_space(engine.db(), at, Space::kData);
+  if (!data) return data.status();
+  const PutBytes unflushed = unflushed_bytes();
+  Footprint found{*data + unflushed.data};
+  if (at.position.descriptor.saved_through) {
+    const Result<uint64_t> history = bytes_of_space(engine.db(), at, Space::kHistory);
+    if (!history) return history.status();
+    found.history_bytes = *history + unflushed.history;
+  }
+  const Result<std::optional<IndexHead>> head =
+      read_index_head(engine.db(), group, at, view.options(ReadTier::kAny).snapshot);
+  if (!head) return head.status();
+  // Without an index, as after a split or a merge, every request has its row.
+  const Result<uint64_t> requests = *head ? Result<uint64_t>((*head)->totals.stored_bytes())
+                                          : bytes_of_space(engine.db(), at, Space::kIdempotency);
+  if (!requests) return requests.status();
+  found.request_bytes = *requests;
+  return found;
+}
+
+PutBytes RocksState::unflushed_bytes() const {
   const MutexLock lock(mutex);
   return durability.bytes_after(engine.tracker().durable_epoch());
 }
@@ -113,7 +150,7 @@ Result<std::optional<std::string>> RocksState::split_key() const {
   // split is searched again and again.
   const Result<uint64_t> bytes = approximate_bytes();
   if (!bytes) return bytes.status();
-  if (unflushed_bytes() > *bytes / kUnflushedShare) MR_RETURN_IF_ERROR(engine.flush());
+  if (unflushed_bytes().data > *bytes / kUnflushedShare) MR_RETURN_IF_ERROR(engine.flush());
   RocksView view(*this);
   MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
   const std::vector<StatePosition> extents = extents_of(view.at());

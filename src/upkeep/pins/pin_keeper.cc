@@ -13,7 +13,6 @@
 #include "base/coverage.h"
 #include "base/mutex.h"
 #include "base/range_groups.h"
-#include "base/small_limits.h"
 #include "kv/command.h"
 #include "kv/reader_of.h"
 #include "upkeep/pins/history_passes.h"
@@ -54,8 +53,6 @@ class PinKeeper::Work {
     executor_->post([this, &host, options = std::move(options)]() mutable {
       if (is_stopped_) return;
       options_ = std::move(options);
-      options_.range_bytes_max =
-          limit_of("history bytes per range", options_.range_bytes_max, 2 * limits::kKiB);
       host_ = &host;
       passes_.emplace(host, *options_.clock);
       run_round();
@@ -82,6 +79,14 @@ class PinKeeper::Work {
       if (is_range_group(replica.group) && replica.has_state) follow(replica);
     }
     visit_next();
+  }
+
+  KeptHistory kept_history(GroupId id) const {
+    const auto found = ranges_.find(id);
+    if (found == ranges_.end()) return {};
+    const Range& range = *found->second;
+    if (range.use.is_outdated(range.descriptor)) return {range.use.bytes()};
+    return {range.use.bytes(), range.descriptor.saved_through};
   }
 
   nodes::HistoryReport report() const {
@@ -397,6 +402,7 @@ void PinKeeper::start(PinKeeperOptions options, host::NodeHost& host) {
 }
 void PinKeeper::stop() { work_->stop(); }
 void PinKeeper::on_progress(const host::ProgressChanges& changes) { work_->on_progress(changes); }
+KeptHistory PinKeeper::kept_history(GroupId range) const { return work_->kept_history(range); }
 nodes::HistoryReport PinKeeper::report() const { return work_->report(); }
 PinMetrics PinKeeper::metrics() const { return work_->metrics(); }
 

@@ -9,6 +9,7 @@
 
 #include "env/env.h"
 #include "host/node_host.h"
+#include "kv/types.h"
 #include "nodes/report_table.h"
 #include "registry/view.h"
 
@@ -32,6 +33,13 @@ struct PinMetrics {
   uint64_t dropped_for_space = 0;
 };
 
+/// The saved rows that the pins of a range need, before compression.
+struct KeptHistory {
+  uint64_t bytes = 0;  ///< A lower bound.
+  /// If this is the range's RangeDescriptor::saved_through, no further row is needed.
+  kv::Revision counted_through = {};
+};
+
 /// One per node. Works on the first worker, and reads on the pool. Must outlive the host.
 class PinKeeper {
  public:
@@ -44,6 +52,8 @@ class PinKeeper {
   void stop();
   /// On the first worker, also before start(). The keeper visits only replicas that have changed.
   void on_progress(const host::ProgressChanges& changes);
+  /// On the first worker. It knows only the ranges that this node leads.
+  KeptHistory kept_history(GroupId range) const;
 
   // -- Any thread.
   nodes::HistoryReport report() const;

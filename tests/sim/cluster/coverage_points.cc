@@ -105,6 +105,7 @@ constexpr const char* kRequiredPoints[] = {
     "transaction commits across ranges",
     "transaction meets a lock and starts again in order",
     "sweeper ends a transaction",
+    "upkeep: an idle group forgets its requests",
     "follower examines an old transaction",
     "transaction commits with a decide step",
     "decide step gets no response",

@@ -23,9 +23,10 @@ constexpr std::string_view kLimitsOfHistory[] = {"history bytes",
                                                  "history bytes per node",
                                                  "seconds of an open snapshot"};
 
-/// A group forgets an idempotency key only if both of these limits are small.
+/// A group forgets an idempotency key only if these limits are small, which shrink together.
 std::string_view family_of(std::string_view name) {
-  return name == "recent milliseconds" ? "idempotency keys" : name;
+  const bool is_time = name == "recent milliseconds" || name == "retention milliseconds";
+  return is_time ? "idempotency keys" : name;
 }
 
 }  // namespace

@@ -1,0 +1,107 @@
+#include "upkeep/request_sweeper.h"
+
+#include <utility>
+
+#include "base/cluster_version.h"
+#include "base/coverage.h"
+#include "kv/command.h"
+#include "kv/reader_of.h"
+#include "kv/request_retention.h"
+#include "registry/types.h"
+
+namespace multiraft::upkeep {
+namespace {
+
+constexpr uint64_t kRoundsPerRetention = 4;
+constexpr size_t kSweptGroupsAtOnce = 4;
+
+kv::WallTime time_of_day(const env::Clock& clock) {
+  return kv::WallTime(static_cast<uint64_t>(clock.wall_ns() / env::kMillisecond));
+}
+
+/// Rounds follow the time of day, so that restarts and changes of leaders do not postpone them.
+uint64_t period_at(kv::WallTime time) {
+  return time.value / (kv::request_retention_ms() / kRoundsPerRetention);
+}
+
+/// The command that the group needs, or nothing. On the pool.
+SharedBytes needed_sweep(const kv::KvReader& reader, kv::WallTime now) {
+  const kv::RangeDescriptor group = reader.descriptor();
+  if (group.kind == kv::RangeDescriptor::Kind::kStore || !group.owns(group.start, group.end)) {
+    return {};
+  }
+  const Result<kv::WallTime> oldest = reader.oldest_request();
+  if (!oldest || !*oldest || !kv::is_request_overdue(*oldest, now)) return {};
+  return kv::encode_sweep(group.start);
+}
+
+}  // namespace
+
+RequestSweeper::RequestSweeper(host::NodeHost& host, const env::Clock& clock,
+                               std::function<uint64_t()> cluster_version)
+    : host_(host),
+      clock_(clock),
+      executor_(host.executor(0)),
+      cluster_version_(std::move(cluster_version)) {
+  executor_.post(if_alive(*lifetime_, [this] { tick(); }));
+}
+
+RequestSweeper::~RequestSweeper() {
+  executor_.run_and_wait([this] { lifetime_.reset(); });
+}
+
+void RequestSweeper::tick() {
+  executor_.run_at(clock_.now() + env::kSecond, if_alive(*lifetime_, [this] { tick(); }));
+  if (visits_ > 0 || !has_feature(cluster_version_(), Feature::kIdleForgetting)) return;
+  const uint64_t period = period_at(time_of_day(clock_));
+  if (std::exchange(period_, period) == period) return;
+  ++visits_;  // The listing counts as one, so that no second round begins meanwhile.
+  host_.list(executor_, if_alive(*lifetime_, [this](const std::vector<host::ReplicaStatus>& all) {
+               begin_round(all);
+             }));
+}
+
+void RequestSweeper::begin_round(const std::vector<host::ReplicaStatus>& replicas) {
+  for (const host::ReplicaStatus& replica : replicas) {
+    const bool leads = replica.raft.soft_state.role == raft::Role::kLeader;
+    if (leads && replica.group != registry::kRegistryGroup) waiting_.push_back(replica.group);
+  }
+  end_visit();
+}
+
+void RequestSweeper::visit_next() {
+  const GroupId group = waiting_.back();
+  waiting_.pop_back();
+  ++visits_;
+  Callback<void(SharedBytes)> found =
+      env::posted_to(executor_, if_alive(*lifetime_, [this, group](const SharedBytes& command) {
+                       command.empty() ? end_visit() : sweep(group, command);
+                     }));
+  host_.inspect(group, [&host = host_, now = time_of_day(clock_),
+                        found = std::move(found)](const host::ReadPermit& permit) mutable {
+    if (!permit.status) return found({});
+    host.pool().post(env::BlockingPool::Lane::kBulk,
+                     [reader = kv::reader_of(*permit.state_machine), now,
+                      found = std::move(found)]() mutable { found(needed_sweep(*reader, now)); });
+  });
+}
+
+// This node may no longer lead. That is safe, because the group forgets only what is overdue at the
+// time in the entry. After a failure, the next round finds the remaining requests.
+void RequestSweeper::sweep(GroupId group, const SharedBytes& command) {
+  MR_COVERAGE("upkeep: an idle group forgets its requests");
+  host_.write(group, command, executor_,
+              if_alive(*lifetime_, [this, group, command](const host::WriteResult& written) {
+                const bool has_more =
+                    written.status &&
+                    written.result.code == static_cast<uint64_t>(kv::ResultCode::kApplied);
+                has_more ? sweep(group, command) : end_visit();
+              }));
+}
+
+void RequestSweeper::end_visit() {
+  --visits_;
+  while (!waiting_.empty() && visits_ < kSweptGroupsAtOnce) visit_next();
+}
+
+}  // namespace multiraft::upkeep
