@@ -10,6 +10,7 @@
 #include "env/env.h"
 #include "host/node_host.h"
 #include "kv/pins/pin_sink.h"
+#include "kv/types.h"
 #include "nodes/report_table.h"
 #include "registry/view.h"
 
@@ -33,6 +34,13 @@ struct PinMetrics {
   uint64_t dropped_for_space = 0;
 };
 
+/// The saved rows that the pins of a range need, before compression.
+struct KeptHistory {
+  uint64_t bytes = 0;  ///< A lower bound.
+  /// If this is the range's RangeDescriptor::saved_through, no further row is needed.
+  kv::Revision counted_through = {};
+};
+
 /// One per node. Works on the first worker, and reads on the pool. Must outlive the host.
 class PinKeeper final : public kv::PinSink {
  public:
@@ -45,6 +53,8 @@ class PinKeeper final : public kv::PinSink {
   void stop();
   /// On the first worker, also before start(). The keeper visits only replicas that have changed.
   void on_progress(const host::ProgressChanges& changes);
+  /// On the first worker. It knows only the ranges that this node leads.
+  KeptHistory kept_history(GroupId range) const;
 
   // -- Any thread.
   void on_dropped(GroupId group, const kv::Pin& pin) override;
