@@ -13,6 +13,11 @@ namespace {
 constexpr uint64_t kBytesBesideAnotherJob = 16 * limits::kKiB;
 constexpr size_t kSpareBatchesMax = kWritesUnderWayMax + 2;
 
+bool is_only_a_mark(const WriteJob::Item& item) {
+  const Batch& batch = *item.batch;
+  return batch.kind == BatchKind::kRecords && batch.records() == 0 && !batch.must_sync;
+}
+
 }  // namespace
 
 WritePipeline::WritePipeline(env::Clock& clock, SegmentTable& segments,
@@ -27,6 +32,7 @@ WritePipeline::WritePipeline(env::Clock& clock, SegmentTable& segments,
       written_end_{segments.active_id(), static_cast<uint32_t>(offset)},
       durable_sequence_(last),
       marked_sequence_(last),
+      mark_wanted_(last),
       durable_needed_(segments.needed_id()) {}
 
 Batch& WritePipeline::begin_batch() {
@@ -110,6 +116,9 @@ void WritePipeline::settle(WriteJob& job, Written& written) {
   if (job.sync) {
     durable_sequence_ = last.sequence();
     durable_needed_ = last.needed_segment;
+    // A writer that syncs every batch also syncs the marks. If they wanted marks in turn, an idle
+    // log would never stop writing.
+    if (!std::ranges::all_of(job.items, is_only_a_mark)) mark_wanted_ = durable_sequence_;
     writer_->set_synced(durable_sequence_);
     ++stats_.syncs;
     stats_.sync_latency.record(job.write_ns);

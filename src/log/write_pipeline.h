@@ -74,8 +74,8 @@ class WritePipeline {
   uint64_t durable_sequence() const { return durable_sequence_; }
   /// The oldest segment that is needed according to durable batches.
   uint64_t durable_needed() const { return durable_needed_; }
-  /// True if the disk does not yet record that the last synced batch is durable.
-  bool mark_is_behind() const { return marked_sequence_ < durable_sequence_; }
+  /// True if the disk does not yet record that the last synced batch with contents is durable.
+  bool mark_is_behind() const { return marked_sequence_ < mark_wanted_; }
   /// True if some batches, written or waiting, are not covered by such a record.
   bool has_unmarked() const { return marked_sequence_ + 1 < next_sequence_; }
   bool idle() const { return under_way_.empty(); }
@@ -111,6 +111,7 @@ class WritePipeline {
   Location written_end_;
   uint64_t durable_sequence_;
   uint64_t marked_sequence_;  ///< Value of the newest `synced` on disk.
+  uint64_t mark_wanted_;
   uint64_t durable_needed_ = 0;
   WriteStats stats_;
   Lifetime lifetime_;
