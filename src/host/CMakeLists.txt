@@ -1,6 +1,7 @@
 mr_module(host
   PUBLIC compaction.h listener.h log_retention.h node_host.h options.h patience.h results.h stats.h
-         succession.h disk/disk_guard.h snapshot/snapshot_file.h worker/worker_count.h write_gate.h
+         succession.h disk/disk_budgets.h disk/disk_guard.h snapshot/snapshot_file.h
+         worker/worker_count.h write_gate.h
   SOURCES compaction.cc log_retention.cc node_host.cc stats.cc disk/disk_guard.cc
           disk/disk_stall_detector.cc disk/log_disk.cc replica/admission.cc
           replica/append_tracker.cc replica/apply_queue.cc replica/conf_history.cc

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/range_groups.h"
+#include "base/small_limits.h"
 #include "host/log_retention.h"
 #include "host/testing/sim_hosts.h"
 #include "host/worker/backlog_limit.h"
@@ -157,6 +158,54 @@ TEST_F(BacklogOfASmallWorker, TailsAreReleasedFirst_AndTheBacklogIsDroppedWhenIt
   EXPECT_EQ(snapshots_installed(), 1U);
 }
 
+/// No group reaches its own limits, as when many ranges share the writes.
+class BacklogOfLongTails : public ::testing::Test {
+ protected:
+  static HostOptions options() {
+    HostOptions options;
+    options.compaction.bytes = options.compaction.tail_bytes = UINT64_MAX;
+    options.compaction.backlog_bytes_min = options.compaction.backlog_bytes_max = UINT64_MAX;
+    return options;
+  }
+  void overwrite_mib(int count) {
+    while (count-- > 0) {
+      ASSERT_TRUE(hosts_.put(0, "key", std::string(limits::kMiB, 'v')).is_ok());
+      hosts_.pass(SimHosts::kHeartbeatNs);
+    }
+    hosts_.pass(2 * env::kSecond);
+  }
+
+  SimHosts hosts_{1, options()};
+};
+
+TEST_F(BacklogOfLongTails, EntriesOfAnIdleGroup_CountAsBacklog) {
+  hosts_.crash(2);
+  overwrite_mib(3);
+  for (const size_t node : {size_t{0}, size_t{1}}) {
+    NodeHost& host = hosts_.host(node);
+    host.persist(SimHosts::kGroup, env::kSecond, host.executor(0), [](const Status&) {});
+  }
+  hosts_.pass(3 * LogRetentionLimits().idle_ns);
+  EXPECT_GE(hosts_.stats(0).log_backlog_bytes, 3 * limits::kMiB);
+  EXPECT_GE(hosts_.stats(1).log_backlog_bytes, 3 * limits::kMiB);
+}
+
+TEST_F(BacklogOfLongTails, FilesKeepToTheirShare_AndTheMemberGetsASnapshot) {
+  const SmallLimits small([](std::string_view name, size_t usual, size_t least) {
+    return name == "segments per log" ? least : usual;
+  });
+  hosts_.crash(2);
+  overwrite_mib(70);
+  for (const size_t node : {size_t{0}, size_t{1}}) {
+    EXPECT_LE(hosts_.stats(node).log.segments, kLogSegmentsMin);
+    EXPECT_GE(hosts_.stats(node).log_backlogs_dropped, 1U);
+  }
+  hosts_.start(2);
+  hosts_.pass(5 * env::kSecond);
+  EXPECT_EQ(hosts_.get(2, "key").size(), limits::kMiB);
+  EXPECT_EQ(hosts_.stats(2).snapshots_installed, 1U);
+}
+
 TEST(BacklogLimit, GrowingLog_CausesReadsInProportionToItself) {
   for (const uint64_t state_bytes : {uint64_t{500'000}, uint64_t{1} << 40}) {
     BacklogLimit limit;
@@ -188,9 +237,8 @@ class BacklogRoomTest : public ::testing::Test {
   LogRoom room_{.disk_bytes = 100'000 * limits::kMiB,
                 .cache_bytes = 64 * limits::kMiB,
                 .segment_bytes = 64 * limits::kMiB,
-                .segments = 12,
-                .entry_bytes = 700 * limits::kMiB,
-                .has_grown = true};
+                .usual_segments = 7,
+                .segments = 12};
 };
 
 TEST_F(BacklogRoomTest, SmallDisk_DropsTheLargest) {
@@ -204,19 +252,31 @@ TEST_F(BacklogRoomTest, LittleMemory_LimitsTheIndex) {
   EXPECT_THAT(dropped(), ::testing::ElementsAre(GroupId(2)));
 }
 
-TEST_F(BacklogRoomTest, DiskThatFills_DropsMoreThanHalfAtEachCall) {
-  room_.is_disk_short = true;
+TEST_F(BacklogRoomTest, DiskThatFills_LeavesWhatFitsIntoThePresentFiles_AndThenNothing) {
+  room_.pressure = DiskPressure::kShort;
   EXPECT_THAT(dropped(), ::testing::ElementsAre(GroupId(2), GroupId(3)));
+  room_.pressure = DiskPressure::kLow;
+  EXPECT_THAT(dropped(), ::testing::SizeIs(3));
 }
 
-TEST_F(BacklogRoomTest, TooManySegments_CountOnlyWhileBacklogsMakeThemGrow) {
-  limits_.segments = 10;
-  EXPECT_THAT(dropped(), ::testing::ElementsAre(GroupId(2), GroupId(3)));
-  room_.has_grown = false;
-  EXPECT_THAT(dropped(), ::testing::IsEmpty());
-  room_.has_grown = true;
-  room_.entry_bytes = 4'000 * limits::kMiB;
-  EXPECT_THAT(dropped(), ::testing::IsEmpty());
+TEST_F(BacklogRoomTest, FewDescriptors_LimitTheBytesToo) {
+  limits_.segments = 16;
+  EXPECT_THAT(dropped(), ::testing::ElementsAre(GroupId(2)));
+}
+
+TEST_F(BacklogRoomTest, LogFiles_GetAQuarterOfTheDisk_AndShrinkToTheUsualWhileSpaceIsShort) {
+  EXPECT_EQ(log_allowance(room_).segments_max, 25'000U / 64);
+  EXPECT_EQ(overflowing_segments(12, log_allowance(room_).segments_max), 0U);
+  room_.pressure = DiskPressure::kShort;
+  EXPECT_EQ(log_allowance(room_).spare_segments, 5U);
+  while (const uint64_t freed =
+             overflowing_segments(room_.segments, log_allowance(room_).segments_max)) {
+    room_.segments -= freed;
+  }
+  EXPECT_EQ(room_.segments, room_.usual_segments - 1);
+  EXPECT_EQ(log_allowance(room_).spare_segments, 0U);
+  room_.disk_bytes = 48 * limits::kMiB;
+  EXPECT_EQ(log_allowance(room_).segments_max, kLogSegmentsMin);
 }
 
 }  // namespace

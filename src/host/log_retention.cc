@@ -3,18 +3,16 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/small_limits.h"
+
 namespace multiraft::host {
 namespace {
 
-/// The files of all logs may take a quarter of the disk.
-constexpr uint64_t kLogDiskDivisor = 4;
 /// The log compacts its segments once they are this many times as large as their needed entries.
 constexpr uint64_t kFileBytesPerEntryByte = 3;
 /// The index needs 8 bytes per entry, in vectors that grow by doubling. It may take half of the
 /// cache.
 constexpr uint64_t kCacheBytesPerBacklogEntry = 32;
-/// A log has this many segments even without backlogs.
-constexpr uint64_t kUsualLogSegments = 5;
 
 }  // namespace
 
@@ -51,25 +49,35 @@ std::vector<GroupId> groups_to_cut(const LogRetentionLimits& limits, std::vector
   return groups;
 }
 
+LogAllowance log_allowance(const LogRoom& room) {
+  const auto fitting = [&](DiskPressure pressure) {
+    return disk_budget(DiskUse::kLogs, room.disk_bytes, pressure) / room.segment_bytes;
+  };
+  const uint64_t most = std::max<uint64_t>(
+      limit_of("segments per log", fitting(DiskPressure::kNone), kLogSegmentsMin), kLogSegmentsMin);
+  const uint64_t usual = std::clamp(room.usual_segments, kLogSegmentsMin, most);
+  return {.segments_max = std::clamp(std::max(fitting(room.pressure), room.segments), usual, most),
+          .spare_segments = room.segments - std::min(room.segments, usual)};
+}
+
+uint64_t overflowing_segments(uint64_t segments, uint64_t segments_max) {
+  segments_max = std::max(segments_max, kLogSegmentsMin);
+  const uint64_t goal = segments_max - std::max<uint64_t>(segments_max / 4, 1);
+  return segments - std::min(segments, goal);
+}
+
 std::vector<GroupId> backlogs_to_drop(const LogRetentionLimits& limits, const LogRoom& room,
                                       std::vector<LogTail> backlogs) {
+  // Choosing the largest backlogs early saves the others, which an overflow would hit too.
+  const uint64_t share_bytes = log_allowance(room).segments_max * room.segment_bytes;
+  const uint64_t files_bytes =
+      std::clamp(limits.segments, kLogSegmentsMin, UINT64_MAX / room.segment_bytes) *
+      room.segment_bytes;
   LogRetentionLimits fitting = limits;
   fitting.entries = std::min(limits.entries, room.cache_bytes / kCacheBytesPerBacklogEntry);
   fitting.bytes =
-      std::min(limits.bytes, room.disk_bytes / kLogDiskDivisor / kFileBytesPerEntryByte);
-  uint64_t bytes = 0;
-  for (const LogTail& backlog : backlogs) bytes += backlog.bytes;
-  // Segments can be much larger than their entries, because each write is padded to a block. They
-  // are freed only some time after a cut, so their number counts only when it has just risen. If
-  // the log consists mostly of tails, dropping backlogs would free next to nothing.
-  const uint64_t segments_max = std::max(
-      kUsualLogSegments,
-      std::min(limits.segments, fitting.bytes * kFileBytesPerEntryByte / room.segment_bytes));
-  const bool has_too_many_segments =
-      room.has_grown && room.segments > segments_max && bytes >= room.entry_bytes / 4;
-  if (room.is_disk_short || has_too_many_segments) {
-    fitting.bytes = std::min(fitting.bytes, bytes / 2);
-  }
+      std::min({limits.bytes, disk_budget(DiskUse::kBacklogs, room.disk_bytes, room.pressure),
+                share_bytes / kFileBytesPerEntryByte, files_bytes / 2});
   return groups_to_cut(fitting, std::move(backlogs));
 }
 

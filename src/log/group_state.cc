@@ -240,6 +240,18 @@ std::optional<std::pair<LogIndex, LogIndex>> GroupState::entries_in(uint64_t seg
   return std::nullopt;
 }
 
+LogIndex GroupState::last_index_in_oldest(uint64_t segments) const {
+  const SegmentTable& table = context_.segments;
+  const auto& runs = segments_.runs();
+  // Copies put old entries into new segments, so the runs are not sorted by segment.
+  for (size_t i = runs.size(); i-- > 0;) {
+    const uint64_t segment = runs[i].value;
+    if (segment - table.first_id() >= segments || segment + 1 >= table.active_id()) continue;
+    return LogIndex((i + 1 < runs.size() ? runs[i + 1].first : end()) - 1);
+  }
+  return {};
+}
+
 Location GroupState::location(LogIndex index) const {
   return {segments_.at(index.value), ref(index.value).offset};
 }

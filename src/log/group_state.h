@@ -87,6 +87,7 @@ class GroupState final : public GroupLog {
   std::shared_ptr<const raft::Snapshot> announced_install() const override { return announced_; }
   uint64_t bytes() const override { return bytes_; }
   uint64_t data_bytes(LogIndex low, LogIndex high) const override;
+  LogIndex last_index_in_oldest(uint64_t segments) const override;
   raft::InitialState initial_state() const override;
   Result<std::vector<raft::Entry>> entries(LogIndex low, LogIndex high, size_t bytes_max) override;
   Result<std::vector<raft::Entry>> entries_now(LogIndex low, LogIndex high,

@@ -92,6 +92,9 @@ class GroupLog : public raft::Storage {
                                                        size_t bytes_max) = 0;
   /// Size in bytes of the entries' data in [low, high). Takes time linear in their number.
   virtual uint64_t data_bytes(LogIndex low, LogIndex high) const = 0;
+  /// The last entry that lies in one of the oldest `segments` of the log; 0 if none does. The
+  /// segment that is being written and the one before it never count.
+  virtual LogIndex last_index_in_oldest(uint64_t segments) const = 0;
 };
 
 struct WriteStats {
@@ -170,6 +173,10 @@ class Log {
   /// the configuration at that index, which must be in the log. Durable before a segment is
   /// deleted.
   virtual void compact(GroupId group, const raft::Snapshot& log_start) = 0;
+
+  /// As the log approaches this size, it copies more in order to free its oldest segments. It never
+  /// refuses a write for that, so the owner must compact() the entries that do not fit.
+  virtual void set_segments_max(uint64_t segments) = 0;
 
   /// `ready` is called on the owner's thread when entries are in memory for which
   /// GroupLog::entries() has answered kUnavailable. Ask for them at once: they are not kept for

@@ -83,6 +83,12 @@ void LogImpl::drop_segments() {
   }
 }
 
+void LogImpl::set_segments_max(uint64_t segments) {
+  const bool has_shrunk = segments < context_.segments.size_max();
+  context_.segments.set_size_max(segments);
+  if (has_shrunk) collector_->collect();
+}
+
 void LogImpl::evict() {
   // The index grows while entries are kept for an absent member, and takes that memory from here.
   const uint64_t budget =

@@ -47,6 +47,7 @@ class LogImpl final : public Log {
                         Callback<void()> durable) override;
   void flush() override;
   void compact(GroupId group, const raft::Snapshot& log_start) override;
+  void set_segments_max(uint64_t segments) override;
   void notify_when_read(std::function<void(GroupId)> ready) override {
     on_read_ = std::move(ready);
   }

@@ -76,12 +76,19 @@ void SegmentCollector::collect() {
 
 bool SegmentCollector::worth_emptying(uint64_t id) const {
   const uint64_t count = segments_.active_id() - id + 1;
-  if (count <= segments_kept_) return false;
+  const bool is_crowded = count > std::max<uint64_t>(segments_.size_max() / 2, 2);
+  if (count <= segments_kept_ && !is_crowded) return false;
   const Segment& segment = segments_.at(id);
   // Copies fill segments as well. Copying at most as much as is newly written limits their cost,
   // and keeps the log from copying copies if each segment has space for only a little.
   const uint64_t credit = records_.new_bytes() - bytes_copied_;
   if (credit < segment.live_bytes + segment.pins * kStateBytes) return false;
+  // Entries that are still in the oldest segment when the log is full will be deleted, even if a
+  // member lacks them. Copying is cheaper than that, as long as it frees as much as it writes.
+  if (is_crowded && (segment.live_bytes < segment_bytes_ / 2 ||
+                     (count - 1) * segment_bytes_ > 2 * segments_.live_bytes())) {
+    return true;
+  }
   // Worthwhile if this segment contains little, or if most of all segments is not needed.
   return segment.live_bytes < segment_bytes_ / 4 ||
          count * segment_bytes_ > 3 * (segments_.live_bytes() + segment_bytes_);

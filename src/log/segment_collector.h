@@ -36,7 +36,7 @@ class SegmentCollector {
     std::function<void(const Status&)> failed;  ///< Called if data to be copied cannot be read.
   };
 
-  /// Copies nothing until the log has more than `segments_kept` segments.
+  /// Copies nothing until the log has more than `segments_kept` segments, or half of its limit.
   SegmentCollector(uint32_t segments_kept, uint64_t segment_bytes, env::Executor& owner,
                    env::BlockingPool& readers, const GroupMap& groups, SegmentTable& segments,
                    RecordWriter& records, WritePipeline& pipeline, Copies& copies,

@@ -94,10 +94,10 @@ Result<std::string> SegmentMaker::zeroed_file(uint64_t id, Need need) {
   return made;
 }
 
-Status SegmentMaker::retire(uint64_t id, bool wanted) {
+Status SegmentMaker::retire(uint64_t id, bool wanted, uint64_t room) {
   env::FileSystem& files = env_.file_system();
   const std::string name = segment_file_name(id);
-  if (spares_.size() >= std::max<size_t>(spares_max_, wanted ? 1 : 0)) {
+  if (spares_.size() >= std::max<uint64_t>(std::min<uint64_t>(spares_max_, room), wanted ? 1 : 0)) {
     MR_RETURN_IF_ERROR(files.remove(path(name)));
     return files.sync_directory(directory_);
   }

@@ -45,7 +45,8 @@ class SegmentMaker {
   Result<std::shared_ptr<SegmentFile>> prepare(uint64_t id, Need need = Need::kNow);
   /// The segment is no longer needed. Keeps its file for reuse, or deletes it if there are enough.
   /// `wanted`: the next segment lacks a file, so one is kept whatever the limit says.
-  Status retire(uint64_t id, bool wanted = false);
+  /// `room`: how many spares fit into the log's share of the disk.
+  Status retire(uint64_t id, bool wanted = false, uint64_t room = UINT64_MAX);
   /// Opens a segment that prepare() has made, perhaps in an earlier process.
   static Result<std::shared_ptr<SegmentFile>> open(env::FileSystem& files, const std::string& path);
   /// Extends a file that has lost its unused end. Otherwise the log could grow up to the end of the

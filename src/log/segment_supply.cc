@@ -1,5 +1,6 @@
 #include "log/segment_supply.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/coverage.h"
@@ -29,7 +30,9 @@ SegmentSupply::SegmentSupply(env::Environment& env, env::Executor& owner,
       callbacks_(std::move(callbacks)) {}
 
 void SegmentSupply::request() {
-  while (segments_.last_id() < segments_.active_id() + ahead_) {
+  // A second segment in advance only saves time, so it must leave the log room to grow.
+  const uint64_t ahead = segments_.size() + kAheadMax < segments_.size_max() ? ahead_ : 1;
+  while (segments_.last_id() < segments_.active_id() + ahead) {
     segments_.push_back(segments_.last_id() + 1);
   }
   prepare_next();
@@ -93,9 +96,11 @@ void SegmentSupply::try_again() {
 void SegmentSupply::retire(uint64_t id) {
   const uint64_t next = segments_.active_id() + 1;
   const bool wanted = !segments_.contains(next) || !segments_.at(next).file;
+  const uint64_t room =
+      segments_.size_max() - std::min<uint64_t>(segments_.size_max(), segments_.size());
   thread_->post(
-      [this, maker = maker_.get(), id, wanted, owner = &owner_, watch = lifetime_.watch()] {
-        const Status retired = maker->retire(id, wanted);
+      [this, maker = maker_.get(), id, wanted, room, owner = &owner_, watch = lifetime_.watch()] {
+        const Status retired = maker->retire(id, wanted, room);
         owner->post(if_alive(
             watch, [this, id, retired] { retired ? try_again() : on_not_retired(id, retired); }));
       });

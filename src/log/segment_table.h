@@ -40,6 +40,9 @@ class SegmentTable {
  public:
   bool empty() const { return segments_.empty(); }
   size_t size() const { return segments_.size(); }
+  /// A goal, which nothing in this class enforces: see Log::set_segments_max().
+  uint64_t size_max() const { return size_max_; }
+  void set_size_max(uint64_t size) { size_max_ = size; }
   uint64_t first_id() const { return first_id_; }
   uint64_t last_id() const { return first_id_ + segments_.size() - 1; }
   bool contains(uint64_t id) const { return id >= first_id_ && id - first_id_ < segments_.size(); }
@@ -107,6 +110,7 @@ class SegmentTable {
 
  private:
   std::deque<Segment> segments_;
+  uint64_t size_max_ = UINT64_MAX;
   uint64_t first_id_ = 0;
   uint64_t active_id_ = 0;
   uint64_t needed_id_ = 0;

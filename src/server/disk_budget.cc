@@ -3,16 +3,16 @@
 #include <algorithm>
 
 #include "base/limits.h"
+#include "host/disk/disk_budgets.h"
+#include "host/log_retention.h"
 
 namespace multiraft::server {
 namespace {
 
+using host::kActiveLogSegments;
 using limits::kMiB;
 
-constexpr uint64_t kLogDivisor = 4;
 constexpr uint64_t kSmallDiskBytes = 1024 * kMiB;
-/// Besides those that it keeps, a log has the segment that it writes and the next one.
-constexpr uint64_t kActiveSegments = 2;
 constexpr uint64_t kSegmentsKeptMax = 3;
 constexpr uint64_t kUsualSpares = 2;
 /// Memtables above 16 MiB need a large disk, because level 0 and the next level hold eight of them
@@ -28,8 +28,9 @@ uint64_t share(uint64_t total, uint64_t part, uint64_t least, uint64_t most) {
 
 uint32_t workers_max_for_disk(uint64_t total) {
   if (total < kSmallDiskBytes) return total < 256 * kMiB ? 1 : 2;
-  const uint64_t smallest_log = (kActiveSegments + 2) * limits::kLogSegmentBytesMin;
-  return static_cast<uint32_t>(std::min<uint64_t>(total / kLogDivisor / smallest_log, 64));
+  const uint64_t smallest_log = host::kLogSegmentsMin * limits::kLogSegmentBytesMin;
+  return static_cast<uint32_t>(
+      std::min<uint64_t>(host::disk_budget(host::DiskUse::kLogs, total) / smallest_log, 64));
 }
 
 DiskBudget disk_budget_for(uint64_t total, uint32_t workers, uint64_t memtable_bytes) {
@@ -37,12 +38,12 @@ DiskBudget disk_budget_for(uint64_t total, uint32_t workers, uint64_t memtable_b
   plan.write_buffer_bytes =
       std::min(memtable_bytes, std::max(share(total, 48, 1 * kMiB, 16 * kMiB),
                                         share(total, kLargeMemtableDivisor, 0, UINT64_MAX)));
-  const uint64_t log_bytes = total / kLogDivisor / workers;
-  plan.segment_bytes =
-      share(std::min(total / 64, log_bytes / (kActiveSegments + kSegmentsKeptMax + kUsualSpares)),
-            1, limits::kLogSegmentBytesMin, limits::kLogSegmentBytes);
+  const uint64_t log_bytes = host::disk_budget(host::DiskUse::kLogs, total) / workers;
+  plan.segment_bytes = share(
+      std::min(total / 64, log_bytes / (kActiveLogSegments + kSegmentsKeptMax + kUsualSpares)), 1,
+      limits::kLogSegmentBytesMin, limits::kLogSegmentBytes);
   const uint64_t segments = total < kSmallDiskBytes ? 0 : log_bytes / plan.segment_bytes;
-  const uint64_t inactive = std::max(segments, kActiveSegments + 1) - kActiveSegments;
+  const uint64_t inactive = std::max(segments, kActiveLogSegments + 1) - kActiveLogSegments;
   plan.segments_kept = static_cast<uint32_t>(std::min(inactive, kSegmentsKeptMax));
   // After a flush, many logs are cut at once. Segments that are deleted then would soon have to be
   // created again, and filled with zeros.

@@ -1,5 +1,6 @@
 #pragma once
-// How much disk space each part may use, so that a node also works on a small disk.
+// Sizes of files and buffers that fit the budgets of host/disk/disk_budgets.h, so that a node also
+// works on a small disk.
 
 #include <cstdint>
 

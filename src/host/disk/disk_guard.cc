@@ -38,7 +38,7 @@ std::string_view disk_state_name(DiskState state) {
 DiskThresholds DiskThresholds::of(uint64_t total_bytes, uint64_t segment_bytes,
                                   uint64_t total_files) {
   DiskThresholds t;
-  t.reserve_bytes = std::min<uint64_t>(total_bytes / 16, limits::kDiskReserveBytesMax);
+  t.reserve_bytes = disk_budget(DiskUse::kReserve, total_bytes);
   t.critical_bytes = t.reserve_bytes + t.reserve_bytes / 4;
   t.low_bytes = std::max(3 * t.reserve_bytes, std::min(segment_bytes / 3 * 4, total_bytes / 4));
   t.ok_bytes = t.low_bytes + t.reserve_bytes;
@@ -105,7 +105,7 @@ void DiskGuard::poll() {
   keep_reserve();
   ask_to_reclaim();
   // Once space is low, growing writes are refused, so it shrinks slowly.
-  const bool near = state_ == DiskState::kOk && nearly_low_;
+  const bool near = state_ == DiskState::kOk && missing_bytes_ > 0;
   thread_->run_at(env_.clock().now() + (near ? kPollNearNs : kPollNs), [this] { poll(); });
 }
 
@@ -126,7 +126,8 @@ void DiskGuard::read() {
   if (!space) return;
   free_bytes_ = space->free_bytes;
   if (space->total_bytes != 0) total_bytes_ = space->total_bytes;
-  nearly_low_ = space->free_bytes < 2 * thresholds_.ok_bytes;
+  const uint64_t ample_bytes = 2 * thresholds_.ok_bytes;
+  missing_bytes_ = static_cast<int64_t>(ample_bytes - std::min(ample_bytes, space->free_bytes));
   const DiskState before = state_;
   const uint64_t files = space->total_files == 0 ? kNoLimit : space->free_files;
   free_files_ = files;
@@ -169,6 +170,16 @@ void DiskGuard::ask_to_reclaim() {
     if (!stopped_) hooks_.reclaim(low(), reclaim_cancelled_);
     reclaiming_ = false;
   });
+}
+
+DiskPressure DiskGuard::pressure() const {
+  const DiskState now = state();
+  if (now == DiskState::kCritical) return DiskPressure::kCritical;
+  if (now == DiskState::kLow) return DiskPressure::kLow;
+  const int64_t missing_bytes = missing_bytes_.load(std::memory_order_relaxed);
+  if (missing_bytes == 0) return DiskPressure::kNone;
+  return missing_bytes <= spare_log_bytes_.load(std::memory_order_relaxed) ? DiskPressure::kShort
+                                                                           : DiskPressure::kTight;
 }
 
 std::optional<uint64_t> DiskGuard::free_files() const {

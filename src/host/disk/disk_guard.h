@@ -16,6 +16,7 @@
 #include <string>
 
 #include "env/env.h"
+#include "host/disk/disk_budgets.h"
 #include "multiraft/status.h"
 #include "multiraft/types.h"
 
@@ -84,8 +85,11 @@ class DiskGuard {
   uint64_t free_bytes() const { return free_bytes_.load(std::memory_order_relaxed); }
   /// The largest number if the size is unknown.
   uint64_t total_bytes() const { return total_bytes_.load(std::memory_order_relaxed); }
-  /// True if the disk is low or not far from it, so that optional data should make room.
-  bool nearly_low() const { return low() || nearly_low_.load(std::memory_order_relaxed); }
+  DiskPressure pressure() const;
+  /// What the table of budgets allows at the present pressure.
+  uint64_t budget(DiskUse use) const { return disk_budget(use, total_bytes(), pressure()); }
+  /// A worker reports a change of the space that its log would free under DiskPressure::kShort.
+  void add_spare_log_bytes(int64_t bytes) { spare_log_bytes_ += bytes; }
   /// How many files can still be created; nullopt if the file system has no such limit.
   std::optional<uint64_t> free_files() const;
   /// kNoSpace if only logs and compactions may still use space. Looks at the disk right now, since
@@ -113,7 +117,8 @@ class DiskGuard {
   std::atomic<DiskState> state_{DiskState::kOk};
   std::atomic<uint64_t> free_bytes_{0};
   std::atomic<uint64_t> total_bytes_{UINT64_MAX};
-  std::atomic<bool> nearly_low_{false};
+  std::atomic<int64_t> missing_bytes_{0};  ///< Until space is no longer short.
+  std::atomic<int64_t> spare_log_bytes_{0};
   std::atomic<uint64_t> free_files_{UINT64_MAX};
   std::atomic<bool> files_low_{false};
   std::atomic<bool> reclaiming_{false};

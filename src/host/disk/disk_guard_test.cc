@@ -92,6 +92,29 @@ class DiskGuardTest : public ::testing::Test {
   std::unique_ptr<DiskGuard> guard_;
 };
 
+TEST_F(DiskGuardTest, DiskThatFills_TakesFromLogs_ThenFromHistory_ThenRefusesWrites) {
+  const DiskThresholds t = DiskThresholds::of(kTotal, kSegment);
+  const auto leave_free = [&](uint64_t bytes) {
+    (void)fs().remove("filler");
+    fill(kTotal - t.reserve_bytes - bytes);
+    run();
+  };
+  EXPECT_EQ(guard_->pressure(), DiskPressure::kNone);
+  EXPECT_EQ(guard_->budget(DiskUse::kLogs), kTotal / 4);
+  guard_->add_spare_log_bytes(2 * limits::kMiB);
+  leave_free(2 * t.ok_bytes - limits::kMiB);
+  EXPECT_EQ(guard_->pressure(), DiskPressure::kShort);
+  EXPECT_EQ(guard_->budget(DiskUse::kLogs), 0U);
+  EXPECT_EQ(guard_->budget(DiskUse::kHistory), kTotal / 10);
+  leave_free(2 * t.ok_bytes - 3 * limits::kMiB);
+  EXPECT_EQ(guard_->pressure(), DiskPressure::kTight);
+  EXPECT_EQ(guard_->budget(DiskUse::kHistory), kTotal / 1'000);
+  EXPECT_FALSE(guard_->low());
+  leave_free(t.low_bytes - limits::kMiB);
+  EXPECT_EQ(guard_->pressure(), DiskPressure::kLow);
+  EXPECT_EQ(disk_budget(DiskUse::kHistory, UINT64_MAX, DiskPressure::kLow), 64 * limits::kMiB);
+}
+
 TEST_F(DiskGuardTest, Disk_FillsAndEmpties_RefusesAndHealsByItself) {
   EXPECT_TRUE(has_reserve());
   EXPECT_FALSE(guard_->low());

@@ -110,11 +110,13 @@ class Replica {
   bool unfilled() const { return core_->conf_state().empty(); }
   LogTail log_tail() const { return log_cutter_.tail(); }
   LogTail log_backlog() const { return log_cutter_.backlog(); }
+  uint64_t log_bytes_after_snapshots() const { return log_cutter_.bytes_after_snapshots(); }
   /// These call the LogCutter if the log may be cut now.
   void cut_log();
   void release_log_tail();
   bool drop_log_backlog();  ///< Returns false if the log may not be cut now.
   void cut_for_space();     ///< Releases the tail and drops the backlog.
+  bool vacate_log_segments(uint64_t segments, Vacating what);
   void trim_if_idle();
   void age_log_entries() { log_cutter_.age_entries(); }
   bool trim_old_entries();

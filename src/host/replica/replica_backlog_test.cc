@@ -84,6 +84,7 @@ TEST_F(ReplicaBacklogTest, OldEntries_AreDeleted_AsFarAsEveryMemberHasThem) {
   group_->age_log_entries();
   EXPECT_TRUE(group_->trim_old_entries());
   EXPECT_EQ(log().first_index(), LogIndex(31));
+  EXPECT_EQ(group_->log_backlog().entries, old.value - 30);
   acknowledge(4, 70);
   EXPECT_TRUE(group_->trim_old_entries());
   EXPECT_EQ(log().first_index(), old + 1);

@@ -142,6 +142,10 @@ void Replica::cut_for_space() {
   drop_log_backlog();
 }
 
+bool Replica::vacate_log_segments(uint64_t segments, Vacating what) {
+  return may_cut() && log_cutter_.vacate(*core_, segments, what);
+}
+
 std::unique_ptr<SnapshotReader> Replica::snapshot_to_measure() {
   if (!wants_snapshot_measured() || !may_cut()) return nullptr;
   auto reader = state_machine_->snapshot();

@@ -7,7 +7,10 @@ namespace {
 
 class GroupTrimTest : public ReplicaTest {
  protected:
-  GroupTrimTest() { options_.compaction.entries = 1'000'000; }  // No log is shortened here.
+  GroupTrimTest() {
+    options_.compaction.entries = 1'000'000;  // No log is shortened here.
+    options_.compaction.backlog_bytes_max = UINT64_MAX;
+  }
 
   void elect(const std::vector<uint64_t>& voters) {
     create(voters);
@@ -76,6 +79,7 @@ TEST_F(GroupTrimTest, IdleLeader_KeepsWhatAMemberLacks) {
   acknowledge(3, LogIndex(10));
   idle();
   EXPECT_EQ(first(), LogIndex(11));
+  EXPECT_EQ(group_->log_backlog().bytes, log().bytes());
   acknowledge(3, last());
   idle();
   EXPECT_EQ(first(), last() + 1);

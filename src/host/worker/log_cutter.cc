@@ -51,6 +51,7 @@ void LogCutter::cut(const raft::Raft& core) {
                         [&](LogIndex index) { return log_.data_bytes(index, index + 1); });
   if (decision.verdict == LogCutVerdict::kMakeDurable) make_state_durable(held.applied);
   if (decision.verdict == LogCutVerdict::kCut) release_through(decision.through);
+  if (held.wanted < std::min(held.applied, held.durable)) services_.note_log_backlog();
   shorten_backlog(core);
 }
 
@@ -59,6 +60,18 @@ LogIndex LogCutter::released_index() const { return std::max(released_, log_.log
 LogTail LogCutter::backlog() const {
   const uint64_t entries = released_index() - log_.log_start().index;
   return {log_.group(), entries, entries == 0 ? 0 : backlog_bytes_};
+}
+
+uint64_t LogCutter::bytes_after_snapshots() const {
+  const LogIndex last = log_.last_index();
+  const LogIndex floor = std::max(outgoing_.floor(last), released_index());
+  if (floor >= last) return 0;
+  const LogIndex unneeded = std::min({state_machine_.applied_index(), durable_index(), last});
+  return floor < unneeded ? counted_bytes(floor, unneeded) : 0;
+}
+
+uint64_t LogCutter::counted_bytes(LogIndex after, LogIndex through) const {
+  return log_.data_bytes(after + 1, through + 1) + (through - after) * raft::entry_bytes({});
 }
 
 LogTail LogCutter::tail() const {
@@ -82,8 +95,7 @@ void LogCutter::release_through(LogIndex index) {
   const LogTail former = backlog();
   // What was measured for an earlier backlog says nothing about today's state.
   if (former.entries == 0) backlog_limit_ = {};
-  backlog_bytes_ = former.bytes + log_.data_bytes(before + 1, index + 1) +
-                   (index - before) * raft::entry_bytes({});
+  backlog_bytes_ = former.bytes + counted_bytes(before, index);
   released_ = index;
 }
 
@@ -110,16 +122,40 @@ bool LogCutter::is_backlog_worth_keeping() {
 
 void LogCutter::drop_backlog() { cut_through(released_); }
 
+bool LogCutter::vacate(const raft::Raft& core, uint64_t segments, Vacating what) {
+  const LogIndex last = log_.last_index_in_oldest(segments);
+  if (last < log_.first_index()) return false;
+  LogIndex through = std::min(last, released_index());
+  if (what == Vacating::kEverything) {
+    const LogIndex applied = state_machine_.applied_index();
+    const LogIndex durable = durable_index();
+    through = std::min({last, applied, durable});
+    if (durable < std::min(last, applied)) make_state_durable(applied);
+  }
+  if (through < log_.first_index()) return false;
+  const bool is_missed = std::min(common_index(core), snapshot_floor(core)) < through;
+  if (is_missed) MR_COVERAGE("entries that a member lacks overflow the log");
+  cut_through(through);
+  shorten_backlog(core);
+  return is_missed;
+}
+
+void LogCutter::release_early(const raft::Raft& core, LogIndex index) {
+  cut_through(std::min(index, common_index(core)));
+  if (index > released_index()) release_through(index);
+  shorten_backlog(core);
+}
+
 void LogCutter::trim_if_idle(const raft::Raft& core) {
   const LogIndex last = core.last_index();
   const bool idle_since = std::exchange(last_when_trimmed_, last) == last;
   if (!idle_since || log_.first_index() > last) return;
   // An idle group causes no flush of its own: it waits until the state is durable anyway.
-  const LogIndex through = std::min(
-      {state_machine_.applied_index(), durable_index(), snapshot_floor(core), common_index(core)});
+  const LogIndex through =
+      std::min({state_machine_.applied_index(), durable_index(), snapshot_floor(core)});
   if (through < log_.first_index()) return;
   MR_COVERAGE("log of an idle group trimmed");
-  cut_through(through);
+  release_early(core, through);
 }
 
 bool LogCutter::trim_old(const raft::Raft& core) {
@@ -127,10 +163,9 @@ bool LogCutter::trim_old(const raft::Raft& core) {
   // A leader of 0.3.0 does not say what the other members have.
   if (core.role() != raft::Role::kLeader && common_ < log_.log_start().index) return true;
   const LogIndex applied = state_machine_.applied_index();
-  const LogIndex unneeded =
-      std::min({old_through_, applied, snapshot_floor(core), common_index(core)});
+  const LogIndex unneeded = std::min({old_through_, applied, snapshot_floor(core)});
   const LogIndex durable = durable_index();
-  cut_through(std::min(unneeded, durable));
+  release_early(core, std::min(unneeded, durable));
   // Saving a whole state would cost more than the copies that it avoids.
   if (durable >= unneeded || state_machine_.in_memory()) return true;
   make_state_durable(applied);

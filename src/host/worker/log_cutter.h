@@ -5,10 +5,11 @@
 //   start                     released                            applied      last
 //     | backlog: a member lacks it | tail, and what is not durable (compaction.h) |...|
 //
-// An entry is released when compaction.h no longer needs it. It is deleted at once, unless a member
-// lacks it. In that case it joins the backlog, which stays until that member has caught up, a
-// snapshot has become smaller than the log, or the worker needs the space (log_trimmer.h). None of
-// this is stored: after a restart, the entries are released again.
+// An entry is released when compaction.h no longer needs it, when it is old, or when its group is
+// idle. It is deleted at once, unless a member lacks it. In that case it joins the backlog, which
+// stays until that member has caught up, a snapshot has become smaller than the log, or the worker
+// needs the space (log_trimmer.h). None of this is stored: after a restart, the entries are
+// released again.
 
 #include <algorithm>
 #include <cstdint>
@@ -25,6 +26,12 @@
 #include "raft/raft.h"
 
 namespace multiraft::host {
+
+/// Which entries must leave the segments that overflow.
+enum class Vacating : uint8_t {
+  kBacklog,
+  kEverything,  ///< Also those after a snapshot in flight, and those that need a flush first.
+};
 
 /// On the worker's thread. Nothing may be cut while the state machine has uncommitted effects or a
 /// snapshot is being installed. `core` is the replica's core.
@@ -44,12 +51,15 @@ class LogCutter {
   void release_tail(const raft::Raft& core);
   /// Deletes the backlog. The members that lack it get snapshots.
   void drop_backlog();
-  /// Call this now and then. If nothing was appended since the last call, deletes entries that no
-  /// member needs any more.
+  /// Deletes the entries in the oldest `segments` of the worker's log, as far as it can now. True
+  /// if a member lacked some of them.
+  bool vacate(const raft::Raft& core, uint64_t segments, Vacating what);
+  /// Call this now and then. If nothing was appended since the last call, releases the entries that
+  /// the state no longer needs.
   void trim_if_idle(const raft::Raft& core);
   /// The entries that existed at the previous call count as old from now on.
   void age_entries() { old_through_ = std::exchange(last_when_aged_, log_.last_index()); }
-  /// Deletes the old entries that no member needs. False if some of them wait for a flush.
+  /// Releases the old entries. False if some of them wait for a flush.
   bool trim_old(const raft::Raft& core);
 
   /// The last entry that all members have, except those that this log can no longer serve. A leader
@@ -69,6 +79,9 @@ class LogCutter {
   /// The entries that are not released.
   LogTail tail() const;
   LogTail backlog() const;
+  /// The part of the tail that is kept only for members that receive a snapshot. Takes time linear
+  /// in the number of these entries.
+  uint64_t bytes_after_snapshots() const;
   bool wants_measurement() const {
     return backlog_limit_.wants_measurement() && backlog().entries > 0;
   }
@@ -82,7 +95,10 @@ class LogCutter {
   /// Entries after this index are needed by members that receive, or just received, a snapshot.
   LogIndex snapshot_floor(const raft::Raft& core);
   LogIndex released_index() const;
+  uint64_t counted_bytes(LogIndex after, LogIndex through) const;
   void release_through(LogIndex index);
+  /// For entries that compaction.h would still keep.
+  void release_early(const raft::Raft& core, LogIndex index);
   /// Deletes the part of the backlog that no member lacks, or that is not worth keeping.
   void shorten_backlog(const raft::Raft& core);
   bool is_backlog_worth_keeping();

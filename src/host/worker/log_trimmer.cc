@@ -29,9 +29,9 @@ void LogTrimmer::trim_idle(const ReplicaTable& replicas) {
 
 // If hundreds of groups share the writes, none reaches its own limits before its entries are many
 // segments old. The log would read those back one by one, and copy them to free their segments.
-void LogTrimmer::trim_old(const ReplicaTable& replicas, const log::Log& log,
+void LogTrimmer::trim_old(const ReplicaTable& replicas, const log::LogStats& stats,
                           env::MonotonicTime now) {
-  const uint64_t written = log.stats().bytes_written / node_.options.log_segment_bytes;
+  const uint64_t written = stats.bytes_written / node_.options.log_segment_bytes;
   if (std::exchange(segments_written_, written) != written) {
     for (Replica* replica : replicas.in_order()) replica->age_log_entries();
     next_old_trim_ = now;
@@ -43,17 +43,59 @@ void LogTrimmer::trim_old(const ReplicaTable& replicas, const log::Log& log,
   }
 }
 
-void LogTrimmer::tick(const ReplicaTable& replicas, const log::Log& log, env::MonotonicTime now) {
+void LogTrimmer::tick(const ReplicaTable& replicas, log::Log& log, env::MonotonicTime now) {
+  const log::LogStats stats = log.stats();
+  const LogRoom room = room_of(stats);
   trim_idle(replicas);
-  trim_old(replicas, log, now);
+  trim_old(replicas, stats, now);
   measure_next(replicas);
   const LogRetentionLimits& limits = node_.options.log_retention;
   const log::LogRetained kept = log.retained();
   const bool is_long = kept.entries > limits.entries || kept.bytes > limits.bytes;
-  if ((!is_long && !has_backlogs_) || now < no_cut_before_) return;
-  no_cut_before_ = now + kCutIntervalNs;
-  if (is_long) limit_tails(replicas);
-  if (has_backlogs_) limit_backlogs(replicas, log);
+  if ((is_long || has_backlogs_) && now >= no_cut_before_) {
+    no_cut_before_ = now + kCutIntervalNs;
+    if (is_long) limit_tails(replicas);
+    if (has_backlogs_) limit_backlogs(replicas, room);
+  }
+  limit_files(replicas, log, room, now);
+}
+
+LogRoom LogTrimmer::room_of(const log::LogStats& stats) const {
+  const HostOptions& options = node_.options;
+  return {.disk_bytes = node_.disk->total_bytes() / options.workers,
+          .pressure = node_.disk->pressure(),
+          .cache_bytes = options.worker_log_cache_bytes(),
+          .segment_bytes = options.log_segment_bytes,
+          .usual_segments = kActiveLogSegments + options.log_segments_kept + options.log_spares_max,
+          .segments = stats.segments};
+}
+
+// The limits on entries cannot bound the files, because a few entries can keep a whole segment, and
+// all segments after it. So this looks at the segments themselves.
+void LogTrimmer::limit_files(const ReplicaTable& replicas, log::Log& log, const LogRoom& room,
+                             env::MonotonicTime now) {
+  const LogAllowance allowance = log_allowance(room);
+  log.set_segments_max(allowance.segments_max);
+  const auto spare_bytes = static_cast<int64_t>(allowance.spare_segments * room.segment_bytes);
+  if (spare_bytes != spare_bytes_) {
+    node_.disk->add_spare_log_bytes(spare_bytes - std::exchange(spare_bytes_, spare_bytes));
+  }
+  const auto vacate = [&](uint64_t segments, Vacating what) {
+    if (segments == 0) return;
+    for (Replica* replica : replicas.in_order()) {
+      if (replica->vacate_log_segments(segments, what)) ++backlogs_dropped_;
+    }
+  };
+  const uint64_t before =
+      std::exchange(overflow_, overflowing_segments(room.segments, allowance.segments_max));
+  is_flush_urgent_ = overflow_ > before || (overflow_ > 0 && now >= next_urgent_flush_);
+  if (is_flush_urgent_) next_urgent_flush_ = now + kCutIntervalNs;
+  vacate(overflow_, Vacating::kEverything);
+  is_flush_urgent_ = false;
+  if (!has_backlogs_) return;
+  // A log without backlogs may have its usual length, however few descriptors there are.
+  const uint64_t files_max = std::max(node_.options.log_retention.segments, room.usual_segments);
+  vacate(room.segments - std::min(room.segments, files_max), Vacating::kBacklog);
 }
 
 void LogTrimmer::measure_next(const ReplicaTable& replicas) {
@@ -74,32 +116,27 @@ void LogTrimmer::limit_tails(const ReplicaTable& replicas) {
   }
 }
 
-void LogTrimmer::limit_backlogs(const ReplicaTable& replicas, const log::Log& log) {
+void LogTrimmer::limit_backlogs(const ReplicaTable& replicas, const LogRoom& room) {
   std::vector<LogTail> backlogs;
   backlog_bytes_ = 0;
   to_measure_.clear();
   for (Replica* replica : replicas.in_order()) {
-    if (replica->log_backlog().entries == 0) continue;
+    // These bytes are only reported. Dropping them would waste the snapshot that is on its way, so
+    // they stay until their segments overflow.
+    const uint64_t awaited_bytes = replica->log_bytes_after_snapshots();
+    if (awaited_bytes == 0 && replica->log_backlog().entries == 0) continue;
     // A group without writes applies nothing, so it would not notice that its member has caught up.
     replica->cut_log();
     const LogTail backlog = replica->log_backlog();
     backlogs.push_back(backlog);
-    backlog_bytes_ += backlog.bytes;
+    backlog_bytes_ += awaited_bytes + backlog.bytes;
     if (replica->wants_snapshot_measured()) to_measure_.push_back(backlog);
   }
   std::ranges::stable_sort(to_measure_, {}, &LogTail::bytes);
   has_backlogs_ = !backlogs.empty();
 
-  const HostOptions& options = node_.options;
-  const uint64_t segments = log.stats().segments;
-  const LogRoom room{.disk_bytes = node_.disk->total_bytes() / options.workers,
-                     .cache_bytes = options.worker_log_cache_bytes(),
-                     .segment_bytes = options.log_segment_bytes,
-                     .segments = segments,
-                     .entry_bytes = log.retained().bytes,
-                     .has_grown = segments > std::exchange(segments_, segments),
-                     .is_disk_short = node_.disk->nearly_low()};
-  for (const GroupId group : backlogs_to_drop(options.log_retention, room, std::move(backlogs))) {
+  const LogRetentionLimits& limits = node_.options.log_retention;
+  for (const GroupId group : backlogs_to_drop(limits, room, std::move(backlogs))) {
     Replica& replica = *replicas.find(group);
     const uint64_t bytes = replica.log_backlog().bytes;
     if (!replica.drop_log_backlog()) continue;

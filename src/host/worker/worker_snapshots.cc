@@ -32,7 +32,8 @@ bool Worker::may_send_snapshot() const {
 }
 
 void Worker::request_flush(StateMachineEngine& engine) {
-  if (node_.flushes.take(engine, now(), disk_low())) engine.request_flush();
+  const bool is_due = node_.flushes.take(engine, now(), disk_low());
+  if (log_trimmer_.take_urgent_flush() || is_due) engine.request_flush();
 }
 
 void Worker::send_snapshot(Replica& group, const raft::Message& message, uint64_t stream,

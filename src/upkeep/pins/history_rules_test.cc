@@ -108,12 +108,6 @@ TEST_F(NodeSpace, AnotherLeaderHasOlderRows_ThisOneWaitsForIt) {
   EXPECT_TRUE(divide().is_tight);
 }
 
-TEST(NodeHistoryLimit, IsATenthOfTheDisk_AndLittleIfThatIsNearlyFull) {
-  EXPECT_EQ(node_history_bytes_max(1'000'000'000, false), 100'000'000U);
-  EXPECT_EQ(node_history_bytes_max(1'000'000'000, true), 1'000'000U);
-  EXPECT_EQ(node_history_bytes_max(UINT64_MAX, true), 64 * limits::kMiB);
-}
-
 TEST(PassPace, LargeHistory_Rests_AndDoesNotDelayASmallOne) {
   using Need = PassPace::Need;
   const PassPace large{{}, 2 * env::kSecond, 500};

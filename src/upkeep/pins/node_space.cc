@@ -35,10 +35,8 @@ void drop_enough(const PinName& pin, const OwnShare& share, uint64_t excess_byte
 
 }  // namespace
 
-uint64_t node_history_bytes_max(uint64_t disk_bytes, bool is_nearly_full) {
-  // A nearly full disk keeps a little room, so that a backup and consumers that keep up still work.
-  const uint64_t bytes =
-      is_nearly_full ? std::min<uint64_t>(disk_bytes / 1'000, 64 * limits::kMiB) : disk_bytes / 10;
+uint64_t node_history_bytes_max(const host::DiskGuard& disk) {
+  const uint64_t bytes = disk.budget(host::DiskUse::kHistory);
   return limit_of("history bytes per node", std::max<uint64_t>(bytes, 1), 8 * limits::kKiB);
 }
 

@@ -9,14 +9,15 @@
 #include <utility>
 #include <vector>
 
+#include "host/disk/disk_guard.h"
 #include "multiraft/types.h"
 #include "nodes/history_report.h"
 #include "upkeep/pins/history_use.h"
 
 namespace multiraft::upkeep {
 
-/// For HistoryReport::node_bytes_max. `disk_bytes` is the largest number if it is unknown.
-uint64_t node_history_bytes_max(uint64_t disk_bytes, bool is_nearly_full);
+/// For HistoryReport::node_bytes_max, in which 0 would mean no limit. Any thread.
+uint64_t node_history_bytes_max(const host::DiskGuard& disk);
 
 /// A range that this node leads.
 struct LedHistory {

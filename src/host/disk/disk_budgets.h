@@ -1,0 +1,65 @@
+#pragma once
+// The one table that divides a node's disk, and the order in which its users give up space
+// (docs/operate/disks.md). The data of the groups has no row, because it gets all that is left.
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+
+#include "base/limits.h"
+
+namespace multiraft::host {
+
+/// How scarce free space is. Each step includes the earlier ones. The order puts first what is
+/// easiest to get back: a Raft snapshot replaces log entries, but nothing replaces saved values.
+enum class DiskPressure : uint8_t {
+  kNone,
+  kShort,     ///< The logs shrink, until the space is back or they have their usual size.
+  kTight,     ///< That is not enough, so snapshots and feeds lose most of their budget.
+  kLow,       ///< Writes that make the state grow are refused.
+  kCritical,  ///< The reserve is released, for the compactions that free space.
+};
+
+enum class DiskUse : uint8_t {
+  kLogs,      ///< The files of the logs of all workers.
+  kBacklogs,  ///< Within these, the entries that are kept only because a member lacks them.
+  kHistory,   ///< The values that snapshots and feeds have saved, in all replicas.
+  kReserve,   ///< The file `reserve`.
+};
+
+struct DiskShare {
+  uint64_t divisor = 1;
+  uint64_t bytes_max = UINT64_MAX;
+
+  constexpr uint64_t of(uint64_t disk_bytes) const {
+    return std::min(disk_bytes / divisor, bytes_max);
+  }
+};
+
+struct DiskBudgetRow {
+  DiskUse use;
+  DiskShare usual;
+  DiskPressure yields_at;
+  DiskShare yielded;  ///< What remains from that pressure on.
+};
+
+/// A nearly full disk keeps this much history at most, so that consumers that keep up still work.
+inline constexpr uint64_t kTightHistoryBytesMax = 64 * limits::kMiB;
+inline constexpr DiskShare kNoDiskShare{.bytes_max = 0};
+
+inline constexpr std::array<DiskBudgetRow, 4> kDiskBudgets = {{
+    {DiskUse::kLogs, {4}, DiskPressure::kShort, kNoDiskShare},
+    // Segments can be three times as large as their entries. Backlogs shrink with the logs.
+    {DiskUse::kBacklogs, {12}, DiskPressure::kLow, kNoDiskShare},
+    {DiskUse::kHistory, {10}, DiskPressure::kTight, {1'000, kTightHistoryBytesMax}},
+    {DiskUse::kReserve, {16, limits::kDiskReserveBytesMax}, DiskPressure::kCritical, kNoDiskShare},
+}};
+
+/// For the whole node. `disk_bytes` is the largest number if the size of the disk is unknown.
+constexpr uint64_t disk_budget(DiskUse use, uint64_t disk_bytes,
+                               DiskPressure pressure = DiskPressure::kNone) {
+  const DiskBudgetRow& row = *std::ranges::find(kDiskBudgets, use, &DiskBudgetRow::use);
+  return (pressure >= row.yields_at ? row.yielded : row.usual).of(disk_bytes);
+}
+
+}  // namespace multiraft::host
