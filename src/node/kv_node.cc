@@ -116,7 +116,7 @@ void KvNode::connect_engine(NodeOptions& options) {
   host.increases_state_size = [](GroupId, std::string_view command) { return kv::grows(command); };
   host.is_vital = &is_vital_command;
   context_.holds = std::make_shared<service::WriteHolds>(env_.clock());
-  host.write_gate = context_.holds.get();
+  host.write_gate = &pin_keeper_.write_gate(context_.holds.get());
   host.is_awaited = [this](GroupId group, StateMachine&) {
     return watch_feed_.is_watched(group) || stores_->service_of(group) != nullptr;
   };

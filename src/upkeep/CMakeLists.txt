@@ -7,6 +7,7 @@ mr_module(upkeep
           range_upkeep.cc revision_raiser.cc
           pins/history_passes.cc pins/history_survey.cc pins/history_use.cc pins/node_space.cc
           pins/pin_keeper.cc pins/pinned_range.cc pins/save_times.cc
+          pins/deletion_copies.cc pins/deletion_gate.cc
   DEPS mr_cluster mr_registry mr_nodes mr_host mr_kv mr_env mr_base)
 
 mr_test(upkeep_test

@@ -16,6 +16,7 @@
 #include "base/small_limits.h"
 #include "kv/command.h"
 #include "kv/reader_of.h"
+#include "upkeep/pins/deletion_gate.h"
 #include "upkeep/pins/history_passes.h"
 #include "upkeep/pins/history_survey.h"
 #include "upkeep/pins/pass_pace.h"
@@ -58,6 +59,7 @@ class PinKeeper::Work {
           limit_of("history bytes per range", options_.range_bytes_max, 2 * limits::kKiB);
       host_ = &host;
       passes_.emplace(host, *options_.clock);
+      gate_.start(options_, host, std::bind_front(&Work::on_dropped_for_deletion, this));
       run_round();
     });
   }
@@ -66,6 +68,7 @@ class PinKeeper::Work {
     if (executor_ == nullptr) return;
     const auto halt = [this] {
       is_stopped_ = true;
+      gate_.stop();
       if (passes_) passes_->stop();
     };
     std::exchange(executor_, nullptr)->run_and_wait(halt);
@@ -84,6 +87,7 @@ class PinKeeper::Work {
     visit_next();
   }
 
+  DeletionGate& gate() { return gate_; }
   nodes::HistoryReport report() const {
     const MutexLock lock(mutex_);
     return report_;
@@ -144,6 +148,7 @@ class PinKeeper::Work {
     const auto view = options_.registry();
     follow_feeds(*view);
     survey(*view);
+    gate_.run_round(*view);
     for (size_t left = kGlancesPerRoundMax; left > 0 && !glances_.empty(); --left) {
       if (const auto found = ranges_.find(glances_.front()); found != ranges_.end()) {
         found->second->awaits_glance = false;
@@ -227,6 +232,7 @@ class PinKeeper::Work {
       if (!found.reader || !is_current(id, range)) return end_visit(id, range);
       const GroupId last_child = range->descriptor.last_child;
       range->update(std::move(found.descriptor), wall_time());
+      gate_.follow(id, range->descriptor.pins);
       if (const auto child = ranges_.find(range->descriptor.last_child);
           child != ranges_.end() && child->first != last_child) {
         child->second->times.inherit(range->times);
@@ -333,6 +339,14 @@ class PinKeeper::Work {
                  });
   }
 
+  void on_dropped_for_deletion(GroupId id, const PinName& pin) {
+    if (const auto found = ranges_.find(id); found != ranges_.end()) {
+      found->second->use.remove(pin);
+      if (found->second->condemned == pin) found->second->condemned.reset();
+    }
+    record_drop(id, {pin, PinDrop::Reason::kNodeLimit});
+  }
+
   void record_drop(GroupId id, const PinDrop& drop) {
     using Reason = PinDrop::Reason;
     const bool is_for_space = drop.reason >= Reason::kRangeLimit;
@@ -373,6 +387,7 @@ class PinKeeper::Work {
   host::NodeHost* host_ = nullptr;  ///< Null until it has started.
   bool is_stopped_ = false;
   std::optional<HistoryPasses> passes_;
+  DeletionGate gate_;
   KnownFeeds feeds_;
   std::map<GroupId, RangePtr> ranges_;
   /// A round looks only at these. They are led here, or were until they lost their leader.
@@ -391,6 +406,10 @@ class PinKeeper::Work {
 PinKeeper::PinKeeper() : work_(std::make_unique<Work>()) {}
 PinKeeper::~PinKeeper() = default;
 
+host::WriteGate& PinKeeper::write_gate(host::WriteGate* first) {
+  work_->gate().put_behind(first);
+  return work_->gate();
+}
 void PinKeeper::start(PinKeeperOptions options, host::NodeHost& host) {
   work_->start(std::move(options), host);
 }

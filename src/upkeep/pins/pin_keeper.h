@@ -9,6 +9,7 @@
 
 #include "env/env.h"
 #include "host/node_host.h"
+#include "host/write_gate.h"
 #include "nodes/report_table.h"
 #include "registry/view.h"
 
@@ -38,6 +39,9 @@ class PinKeeper {
   PinKeeper();
   ~PinKeeper();
 
+  /// For HostOptions::write_gate. It delays deletions whose copies may not fit (deletion_gate.h).
+  /// `first`, which may be null, judges each write before that.
+  host::WriteGate& write_gate(host::WriteGate* first);
   /// What `options` refers to must exist until the host has stopped.
   void start(PinKeeperOptions options, host::NodeHost& host);
   /// Before the host stops, and not on one of its threads. Idempotent.
