@@ -19,7 +19,7 @@ REPLACE_ALL = {"ops": [{"put": {"key": key, "value": "archived"}} for key in KEY
 
 def store_documents(node, query=""):
     for key in KEYS:
-        assert node.ask("PUT", f"/v1/kv/{key}{query}", DOCUMENT, again=(429, 503)).status == 204
+        assert node.ask("PUT", f"/v1/kv/{key}{query}", DOCUMENT).status == 204
 
 
 def feed_state(node):
@@ -39,7 +39,7 @@ def test_BatchBeyondTheSavingLimit_IsApplied_AndItsPinsAreLost(node):
     create_feed(node, "all")
     create_feed(node, "others", prefix="others/")
     with Snapshot(node, prefix="documents/") as snapshot:
-        assert node.request("POST", "/v1/batch", REPLACE_ALL, timeout=60).status == 200
+        assert node.ask("POST", "/v1/batch", REPLACE_ALL).status == 200
         assert node.request("GET", f"/v1/kv/{KEYS[0]}?snapshot={snapshot.id}").status == 410
     assert node.request("GET", f"/v1/kv/{KEYS[-1]}").body == b"archived"
     eventually(lambda: feed_state(node) == "lost", "the feed is reported as lost")
@@ -52,8 +52,7 @@ def test_ConcurrentSmallPuts_KeepTheSnapshot(node):
     store_documents(node)
     with Snapshot(node, prefix="documents/") as snapshot:
         with concurrent.futures.ThreadPoolExecutor(len(KEYS)) as pool:
-            responses = pool.map(
-                lambda key: node.ask("PUT", f"/v1/kv/{key}", b"", again=(429, 503), timeout=60), KEYS)
+            responses = pool.map(lambda key: node.ask("PUT", f"/v1/kv/{key}", b""), KEYS)
             assert {response.status for response in responses} == {204}
         for key in KEYS[::7]:
             assert node.ask("GET", f"/v1/kv/{key}?snapshot={snapshot.id}").body == DOCUMENT
