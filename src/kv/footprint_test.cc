@@ -2,9 +2,11 @@
 
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <string>
 #include <vector>
 
+#include "base/prng.h"
 #include "kv/pins/merge_limits.h"
 #include "kv/pins/pin_command.h"
 #include "kv/request_retention.h"
@@ -89,6 +91,27 @@ TEST_P(FootprintTest, OldestRequest_IsFoundWithoutAnIndex) {
 INSTANTIATE_TEST_SUITE_P(Engines, FootprintTest,
                          ::testing::Values(testing::EngineKind::kMemory,
                                            testing::EngineKind::kRocks));
+
+TEST(SweptResponses, WithoutFurtherWrites_LeaveTheDisk) {
+  testing::KeyspaceRanges ranges(testing::EngineKind::kRocks);
+  Prng random(1);
+  std::string value(200'000, 'v');
+  for (char& byte : value) byte = static_cast<char>(random.between(0, 255));
+  ranges.run("k", encode_put("k", value));
+  for (int i = 0; i < 20; ++i) {
+    const std::string token = std::to_string(i);
+    ranges.run("k", encode_transaction({{}, {{Operation::Kind::kGet, "k"}}, {}, token}),
+               kFirstWrite);
+  }
+  ASSERT_TRUE(ranges.engine->flush().is_ok());
+  ASSERT_GT(ranges.engine->stats().disk_bytes, 20 * value.size());
+
+  ranges.run("", encode_sweep(""), kFirstWrite + request_retention_ms());
+  // The collector leaves forgotten requests alone for ten minutes, which are 300 calls.
+  std::atomic<bool> cancelled = false;
+  for (int call = 0; call < 330; ++call) ranges.engine->reclaim(/*urgent=*/false, cancelled);
+  EXPECT_LT(ranges.engine->stats().disk_bytes, 2 * value.size());
+}
 
 TEST(MergeLimits, SavedRows_MayBeAQuarterOfTheLimit) {
   EXPECT_EQ(merge_percent_of_history(0, 1), 0U);
