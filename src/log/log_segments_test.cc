@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <string_view>
 
 #include "base/coverage.h"
@@ -38,6 +39,67 @@ TEST(Log_Collect, CompactedSegments_AreUsedAgain) {
   EXPECT_GT(CoverageMark::hits_of("log.segment_recycled"), 0u);
   ASSERT_TRUE(h.crash_and_open(env::CrashMode::kKeepNone));
   EXPECT_EQ(h.check(), "");
+}
+
+TEST(Log_Collect, LogNearItsLimit_CopiesSoonerAndKeepsNoSpares) {
+  const auto most_files = [](uint64_t segments_max) {
+    LogHarness h;
+    EXPECT_TRUE(h.open());
+    h.log().set_segments_max(segments_max);
+    h.create(1);
+    h.create(2);
+    size_t most = 0;
+    // Group 2 keeps a good third of the first segments.
+    for (uint64_t round = 0; round < 300; ++round) {
+      if (round < 4 * h.options.segment_bytes / 8'192) h.append(2, round + 1, 1, 1, 3'000);
+      churn(h, 1);
+      const auto is_segment = [](const std::string& name) {
+        return name.find(".seg") != std::string::npos;
+      };
+      const auto names = h.env().disk().list(h.options.directory);
+      most = std::max(most, static_cast<size_t>(std::ranges::count_if(*names, is_segment)));
+    }
+    EXPECT_EQ(h.check(), "");
+    return most;
+  };
+  EXPECT_GT(most_files(UINT64_MAX), 7U);
+  EXPECT_LE(most_files(7), 7U);
+}
+
+TEST(Log_Collect, LastIndexInOldest_NamesWhatKeepsThem_ButSparesTheNewestTwo) {
+  LogHarness h;
+  ASSERT_TRUE(h.open());
+  h.create(1);
+  h.create(2);
+  const auto fill_until = [&h](uint64_t segments) {
+    while (h.log().stats().segments < segments) {
+      h.append(1, h.group(1).last_index().value + 1, 10, 1, 350);
+      h.flush_and_run();
+    }
+  };
+  fill_until(3);
+  EXPECT_EQ(h.group(1).last_index_in_oldest(3), LogIndex(0));
+  fill_until(6);
+  EXPECT_EQ(h.group(1).last_index_in_oldest(0), LogIndex(0));
+  EXPECT_EQ(h.group(2).last_index_in_oldest(6), LogIndex(0));
+  const LogIndex last = h.group(1).last_index_in_oldest(2);
+  h.compact(1, last.value - 1);
+  EXPECT_EQ(h.group(1).last_index_in_oldest(2), last);
+  h.compact(1, last.value);
+  EXPECT_EQ(h.group(1).last_index_in_oldest(2), LogIndex(0));
+}
+
+TEST(Log_Idle, AfterItsMark_NothingMoreIsWritten_WithEitherWriter) {
+  for (const WriterKind writer : {WriterKind::kPwrite, WriterKind::kUring}) {
+    LogHarness h;
+    h.options.writer = writer;
+    ASSERT_TRUE(h.open());
+    h.create(1);
+    h.flush_and_run();
+    const uint64_t batches = h.log().stats().batches;
+    h.env().advance(60 * env::kSecond);
+    EXPECT_EQ(h.log().stats().batches, batches + 1);
+  }
 }
 
 TEST(Log_Collect, ColdGroups_AreRewrittenAndDoNotPinSegments) {

@@ -36,7 +36,10 @@ class PinKeeperTest : public ::testing::Test {
     registry_(registry::testing::join(3));
     registry_(registry::EnableRanges{{NodeId(1), NodeId(2), NodeId(3)}});
     range_ = registry_.view().ranges().find_from("")->group;
-    hosts_.emplace(1, host::HostOptions(), range_);
+    host::HostOptions options;
+    // Only the first node leads while a test deletes.
+    options.write_gate = &keepers_[0].write_gate(nullptr);
+    hosts_.emplace(1, options, range_);
     apply(kv::encode_claim("", ""));
     for (size_t i = 0; i < SimHosts::kNodes; ++i) {
       keepers_[i].start(
@@ -259,6 +262,98 @@ TEST_F(PinKeeperTest, FollowerWithoutRoom_MakesTheLeaderDropThePin) {
   pass_seconds(5);
   EXPECT_FALSE(has(feed));
   EXPECT_TRUE(has(idle));
+}
+
+/// A follower has room for 5,000 saved bytes, and eight keys of 1,000 bytes begin with "a".
+class DeletionOnAFullDisk : public PinKeeperTest {
+ protected:
+  DeletionOnAFullDisk() {
+    for (const std::string& key : keys_) {
+      apply(kv::encode_put(key, std::string(1'000, 'v'), {.ttl_seconds = 1}));
+    }
+    third_node_bytes_max_ = 5'000;
+    pass_seconds(3);
+  }
+
+  SharedBytes transaction() const {
+    kv::Transaction deletions;
+    for (const std::string& key : keys_) {
+      deletions.then.push_back({kv::Operation::Kind::kDelete, key});
+    }
+    return kv::encode_transaction(deletions);
+  }
+  void expect_dropped_before_any_copy(const kv::Pin& pin, SharedBytes deletion) {
+    apply(std::move(deletion));
+    EXPECT_FALSE(has(pin));
+    EXPECT_FALSE(reader()->saved_through());
+    EXPECT_FALSE(*reader()->get(keys_.back()));
+    EXPECT_EQ(keepers_[0].metrics().dropped_for_space, 1U);
+  }
+
+  const std::vector<std::string> keys_{"a0", "a1", "a2", "a3", "a4", "a5", "a6", "a7"};
+};
+
+TEST_F(DeletionOnAFullDisk, Prefix_DropsOnlyTheFeedThatCoversIt) {
+  const kv::Pin other = create_feed('b');
+  expect_dropped_before_any_copy(create_feed('a'), kv::encode_delete_range("a", "c"));
+  EXPECT_TRUE(has(other));
+}
+
+TEST_F(DeletionOnAFullDisk, Transaction_DropsTheSnapshot) {
+  expect_dropped_before_any_copy(create_snapshot(3'600), transaction());
+}
+
+TEST_F(DeletionOnAFullDisk, Expiry_DropsTheFeed) {
+  std::vector<kv::ExpiringKey> expired;
+  expired.reserve(keys_.size());
+  for (const std::string& key : keys_) expired.push_back({(*reader()->get(key))->expires_at, key});
+  expect_dropped_before_any_copy(create_feed('a'), kv::encode_expire(expired));
+}
+
+TEST_F(DeletionOnAFullDisk, SingleKeys_KeepTheFeedUntilTheirSumDoesNotFit) {
+  const kv::Pin feed = create_feed('a');
+  for (size_t i = 0; i < 4; ++i) apply(kv::encode_delete(keys_[i]));
+  EXPECT_TRUE(has(feed));
+  apply(kv::encode_delete(keys_[4]));
+  EXPECT_FALSE(has(feed));
+  EXPECT_LE(*reader()->history_bytes(), 5'000U);
+}
+
+TEST_F(DeletionOnAFullDisk, ConsumerThatKeepsUp_KeepsItsFeed) {
+  const kv::Pin feed = create_feed('a');
+  for (const std::string& key : keys_) acknowledge(feed, apply(kv::encode_delete(key)));
+  pass_seconds(5);
+  EXPECT_TRUE(has(feed));
+}
+
+TEST_F(DeletionOnAFullDisk, SnapshotThatNeedsNoneOfTheValues_Stays) {
+  apply(kv::encode_delete_range("a", "b"));
+  const kv::Pin snapshot = create_snapshot(3'600);
+  for (const std::string& key : keys_) overwrite(key, 1);
+  apply(transaction());
+  EXPECT_TRUE(has(snapshot));
+}
+
+TEST_F(DeletionOnAFullDisk, DeletionsWhoseConditionsFail_DropNothing) {
+  const kv::Pin feed = create_feed('a');
+  kv::Transaction failing{{{kv::Compare::Kind::kAbsent, keys_[0]}}, {}, {}};
+  for (const std::string& key : keys_) {
+    failing.then.push_back({kv::Operation::Kind::kDelete, key});
+    hosts_->start_write(
+        0, kv::encode_delete(key, {{kv::Condition::Kind::kRevision, kv::Revision(1)}}));
+  }
+  apply(kv::encode_transaction(failing));
+  pass_seconds(2);
+  EXPECT_TRUE(has(feed));
+  EXPECT_TRUE(*reader()->get(keys_.back()));
+}
+
+TEST_F(DeletionOnAFullDisk, RoomThatHasReturned_EndsTheDrops) {
+  const kv::Pin feed = create_feed('a');
+  third_node_bytes_max_.reset();
+  pass_seconds(3);
+  apply(kv::encode_delete_range("a", "b"));
+  EXPECT_TRUE(has(feed));
 }
 
 TEST_F(PinKeeperTest, FeedWithoutPins_IsLostOnlyIfItsCreationDoesNotEnd) {
