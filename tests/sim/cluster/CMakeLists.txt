@@ -19,7 +19,7 @@ mr_binary(multiraft_sim
           watchers.cc wiretap.cc world.cc write_probe.cc placement_rules.cc
           answer_judge.cc bookings.cc backups.cc shrunk_limits.cc
           store_calls.cc store_clients.cc store_history.cc store_watchers.cc
-          zone_drill.cc zone_judge.cc
+          zone_drill.cc zone_judge.cc log_space_judge.cc
           change_judge.cc feed_consumer.cc history_clients.cc history_scene.cc instant_judge.cc
           cut_drill.cc cut_schedules.cc snapshot_readers.cc
   DEPS mr_sim_nodes mr_etcd_store mr_etcd_api mr_wire mr_linearizability absl::flat_hash_map)

@@ -54,6 +54,7 @@ constexpr const char* kRequiredPoints[] = {
     "write refused: too many bytes wait in the worker",
     "peer queue full",
     "log cut because the worker keeps too much",
+    "sim: logs fill while a node is down",
     "sim: entries read back from the disk",
     // Nodes that come and go.
     "meta: a node says that it has moved",

@@ -4,6 +4,7 @@
 #include <cstdio>
 
 #include "base/coverage.h"
+#include "log_space_judge.h"
 #include "placement_rules.h"
 
 namespace multiraft::sim {
@@ -57,7 +58,9 @@ NodeSettings Machines::node_settings(uint64_t id) const {
   node.compaction.entries = settings_.log_entries;
   node.compaction.tail_entries = settings_.log_entries / 4;
   // The other nodes keep no backlog, like those of earlier releases. Long absences need snapshots.
-  if (id % 2 == 1) {
+  if (id % 2 == 1 && log_segments_max()) {
+    node.compaction.backlog_bytes_max = UINT64_MAX;  // As in the server: the disk is the limit.
+  } else if (id % 2 == 1) {
     node.compaction.backlog_bytes_min = 2 * limits::kKiB;
     node.compaction.backlog_bytes_max = 16 * limits::kKiB;
   }

@@ -9,6 +9,7 @@
 #include "cut_drill.h"
 #include "history_clients.h"
 #include "key_watchers.h"
+#include "log_space_judge.h"
 #include "node_judge.h"
 #include "operators.h"
 #include "placement/types.h"
@@ -88,6 +89,7 @@ class World {
         cut_drill_.emplace(history_clients_.scene(), operators_, wiretap_).run(recovery_ns());
       } else {
         drill();
+        log_space_judge_.run_drill(recovery_ns());
         last_drill();
       }
     }
@@ -140,6 +142,7 @@ class World {
     range_clients_.check_deadlines();
     range_judge_.look();
     node_judge_.look();
+    log_space_judge_.look();
     voter_judge_.look();
     machines_.later(settings_.election_ns(), [this] { watch_deadlines(); });
   }
@@ -266,6 +269,7 @@ class World {
   ZoneDrill zone_drill_;
   Chaos chaos_;
   PlacementDrill drill_;
+  LogSpaceJudge log_space_judge_{machines_, operators_};
 };
 
 World* running_world = nullptr;
