@@ -85,6 +85,8 @@ constexpr const char* kRequiredPoints[] = {
     "placement: a move is cancelled",
     "registry: a cancelled operation gives a place back",
     "sim: change of a range's voters checked",
+    "sim: change of another group's voters checked",
+    "sim: target of a move pauses",
     "sim: seed with a completed move",
     "sim: seed with a completed repair",
     "sim: seed with a completed drain",

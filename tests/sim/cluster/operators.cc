@@ -164,7 +164,7 @@ void Operators::add_member(GroupId group, uint64_t id) {
 void Operators::remove_member(GroupId group, uint64_t id) {
   if (members_fixed_) return;
   if (random_.chance(0.5)) return ask_to_remove(group, id);
-  has_shrunk_a_range_ |= is_range_group(group);
+  shrunk_.insert(group);
   service::ChangeMembers request;
   request.group = group;
   request.members = {{NodeId(id), service::Place::kNone}};
@@ -178,7 +178,7 @@ void Operators::set_members(const service::ChangeMembers& request) {
 
 /// The request after which a node without another explicit group leaves the cluster.
 void Operators::ask_to_remove(GroupId group, uint64_t id) {
-  has_shrunk_a_range_ |= is_range_group(group);
+  shrunk_.insert(group);
   ask("remove node " + std::to_string(id) + " from group " + to_string(group),
       [group, id](service::Service& service, Done done) {
         service.remove_member(admission::testing::new_caller(), group, NodeId(id),
@@ -215,16 +215,20 @@ void Operators::drain_node(uint64_t id) {
   change("drain node " + std::to_string(id), registry::DrainNode{NodeId(id)});
 }
 
-void Operators::move_replica(GroupId range, uint64_t to) {
+void Operators::move_replica(GroupId group, uint64_t to) {
   const auto registry = view();
-  const registry::GroupRecord* const record = registry->group(range);
-  if (members_fixed_ || !record || !record->range || record->member_on(NodeId(to))) return;
+  const registry::GroupRecord* const record = registry->group(group);
+  if (members_fixed_ || !record || record->member_on(NodeId(to))) return;
   const std::vector<registry::MemberPlace> places = registry::places_of(*record);
-  const NodeId from = places[random_.below(places.size())].node;
+  const auto [from, place] = places[random_.below(places.size())];
+  const std::string what = "move group " + to_string(group) + " from node " + to_string(from) +
+                           " to node " + std::to_string(to);
   // By force, because a random move often fits the range's rule worse.
-  change("move range " + to_string(range) + " from node " + to_string(from) + " to node " +
-             std::to_string(to),
-         service::MoveReplica{range, from, NodeId(to)}, /*force=*/true);
+  if (record->range) return change(what, service::MoveReplica{group, from, NodeId(to)}, true);
+  service::ChangeMembers request;
+  request.group = group;
+  request.members = {{from, service::Place::kNone}, {NodeId(to), place}};
+  change(what, std::move(request), /*force=*/true);
 }
 
 void Operators::merge(GroupId left) {

@@ -44,8 +44,8 @@ class Operators {
   void drain_node(uint64_t node);
   /// From now on look() makes drained nodes ordinary ones again.
   void end_drains() { ends_drains_ = true; }
-  /// Moves a random replica of the range to a node that has none.
-  void move_replica(GroupId range, uint64_t to);
+  /// Moves a random replica of the range or explicit group to a node that has none.
+  void move_replica(GroupId group, uint64_t to);
   /// Merges the range with its right neighbour.
   void merge(GroupId left);
   /// Adds, replaces or deletes a placement rule.
@@ -73,8 +73,8 @@ class Operators {
     given_up_ = 0;
   }
 
-  /// True if a replica of some range was to be removed without a successor.
-  bool has_shrunk_a_range() const { return has_shrunk_a_range_; }
+  /// True if a member of the group was to be removed without a successor.
+  bool has_shrunk(GroupId group) const { return shrunk_.contains(group); }
 
   /// The newest registry state that any node has.
   std::shared_ptr<const registry::RegistryView> view();
@@ -125,7 +125,7 @@ class Operators {
   std::map<uint64_t, uint64_t> open_questions_;  ///< Request id -> node that was asked.
   std::set<GroupId> may_be_deleted_;
   bool members_fixed_ = false;
-  bool has_shrunk_a_range_ = false;
+  std::set<GroupId> shrunk_;
   uint64_t given_up_ = 0;
   bool ends_drains_ = false;
   bool ends_rules_ = false;

@@ -19,15 +19,14 @@ ReplicaMoves::ReplicaMoves(Machines& machines, Operators& operators, RangeOrders
 
 int64_t ReplicaMoves::elections(double most) { return draw_elections(random_, settings_, most); }
 
-std::optional<ReplicaMoves::Move> ReplicaMoves::draw_move() {
-  const GroupId range = orders_.any_range();
+std::optional<ReplicaMoves::Move> ReplicaMoves::draw_move(GroupId group) {
   const auto view = operators_.view();
-  const registry::GroupRecord* const record = view->group(range);
-  if (!record || !record->range) return std::nullopt;
+  const registry::GroupRecord* const record = view->group(group);
+  if (!record || group == registry::kRegistryGroup) return std::nullopt;
   std::vector<uint64_t> targets = machines_.serving();
   std::erase_if(targets, [&](uint64_t id) { return record->member_on(NodeId(id)) != nullptr; });
   if (targets.empty()) return std::nullopt;
-  return Move{range, targets[random_.below(targets.size())]};
+  return Move{group, targets[random_.below(targets.size())]};
 }
 
 // -- Beside random faults.
@@ -48,9 +47,9 @@ void ReplicaMoves::soon(double elections_max, void (ReplicaMoves::*what)()) {
 }
 
 void ReplicaMoves::move_a_replica() {
-  const std::optional<Move> move = draw_move();
+  const std::optional<Move> move = draw_move(orders_.any_range());
   if (!move) return soon(1, &ReplicaMoves::move_a_replica);
-  operators_.move_replica(move->range, move->to);
+  operators_.move_replica(move->group, move->to);
 }
 
 /// The node stays down for longer than placement waits for it. The first range begins with one
@@ -84,9 +83,12 @@ void ReplicaMoves::remove_a_node() {
 
 // -- The schedule.
 
-/// A step takes less than a millisecond, so the messages of the range trigger the fault.
+/// A step takes less than a millisecond, so the messages of the group trigger the fault.
 void ReplicaMoves::disturb_a_move() {
-  const std::optional<Move> move = draw_move();
+  std::vector<GroupId> groups = operators_.groups();
+  if (settings_.store) groups.push_back(kStoreGroup);
+  const std::optional<Move> move =
+      draw_move(random_.chance(0.5) ? orders_.any_range() : groups[random_.below(groups.size())]);
   if (!move) return;
   const auto step = static_cast<Step>(random_.below(kSteps));
   const auto strike = [this, move = *move, step] {
@@ -102,13 +104,13 @@ void ReplicaMoves::disturb_a_move() {
         [move = *move, step](const wire::GroupMessage& sent) { return shows(sent, move, step); },
         strike);
   }
-  operators_.move_replica(move->range, move->to);
+  operators_.move_replica(move->group, move->to);
   machines_.pass(settings_.election_ns() + elections(2));
   wiretap_.at_next_message(nullptr, nullptr);
 }
 
 bool ReplicaMoves::shows(const wire::GroupMessage& sent, const Move& move, Step step) {
-  if (sent.group != move.range) return false;
+  if (sent.group != move.group) return false;
   if (step == Step::kCaughtUp) {
     return sent.message.type == raft::MessageType::kAppResp && !sent.message.reject &&
            sent.message.from.node() == NodeId(move.to);
@@ -123,8 +125,12 @@ bool ReplicaMoves::shows(const wire::GroupMessage& sent, const Move& move, Step 
 
 void ReplicaMoves::disturb(const Move& move, Step step) {
   const uint64_t fault = random_.below(6);
-  if (fault <= 1) {
+  if (fault == 0) {
     kill_target(move, step);
+  } else if (fault == 1) {
+    if (random_.chance(0.5)) return kill_target(move, step);
+    MR_COVERAGE("sim: target of a move pauses");
+    machines_.freeze(move.to, elections(3));
   } else if (fault == 2) {
     MR_COVERAGE("sim: target of a move has a full disk");
     machines_.fill_disk(move.to, 0, elections(5));
@@ -132,10 +138,10 @@ void ReplicaMoves::disturb(const Move& move, Step step) {
     stop_registry(move);
   }
   if (fault <= 3 && random_.chance(0.7)) return;
-  if (step >= Step::kCaughtUp && is_moving(move.range)) {
+  if (step >= Step::kCaughtUp && is_moving(move.group)) {
     MR_COVERAGE("sim: cancellation races the joint change");
   }
-  operators_.cancel_change(move.range);
+  operators_.cancel_change(move.group);
 }
 
 /// Some targets stay down until placement gives up on them.
@@ -149,29 +155,29 @@ void ReplicaMoves::kill_target(const Move& move, Step step) {
                   elections(random_.chance(0.5) ? 10 : 2));
 }
 
-/// Cuts off a majority of the voters of group 0. Prefers nodes that the range does not need, so
+/// Cuts off a majority of the voters of group 0. Prefers nodes that the group does not need, so
 /// that it often keeps its own majority.
 void ReplicaMoves::stop_registry(const Move& move) {
   const auto view = operators_.view();
-  const registry::GroupRecord* const range = view->group(move.range);
-  if (!range) return;
+  const registry::GroupRecord* const group = view->group(move.group);
+  if (!group) return;
   std::vector<NodeId> voters;
   for (const registry::MemberRecord& member : view->group(registry::kRegistryGroup)->members) {
     if (member.voter) voters.push_back(member.replica.node());
   }
   std::stable_partition(voters.begin(), voters.end(),
-                        [&](NodeId id) { return !range->member_on(id); });
+                        [&](NodeId id) { return !group->member_on(id); });
   voters.resize(voters.size() / 2 + 1);
   const int64_t ns = 3 * settings_.election_ns() + elections(5);
   for (const NodeId id : voters) machines_.cut_off(id.value, ns);
-  machines_.later(3 * settings_.election_ns(), [this, range = move.range] {
-    if (is_moving(range)) MR_COVERAGE("sim: move waits while group 0 has no quorum");
+  machines_.later(3 * settings_.election_ns(), [this, group = move.group] {
+    if (is_moving(group)) MR_COVERAGE("sim: move waits while group 0 has no quorum");
   });
 }
 
-bool ReplicaMoves::is_moving(GroupId range) {
+bool ReplicaMoves::is_moving(GroupId group) {
   const auto view = operators_.view();
-  return view->operations().of_group(registry::OperationKind::kChangeMembers, range) != nullptr;
+  return view->operations().of_group(registry::OperationKind::kChangeMembers, group) != nullptr;
 }
 
 }  // namespace multiraft::sim

@@ -1,6 +1,7 @@
 #pragma once
 // Makes replicas of ranges move: by request, because their node is dead, and because their node is
-// removed from the cluster. Also plays the schedule `moves`, which disturbs each step of a move.
+// removed from the cluster. Also plays the schedule `moves`, which disturbs each step of a move
+// of a range, an explicit group or a store.
 
 #include <cstdint>
 #include <optional>
@@ -23,15 +24,15 @@ class ReplicaMoves {
 
  private:
   struct Move {
-    GroupId range;
+    GroupId group;
     uint64_t to = 0;
   };
   /// The moments of a move, in their order.
   enum class Step : uint8_t { kRequested, kLearnerAdded, kCaughtUp, kJointEntered, kJointLeft };
   static constexpr uint64_t kSteps = 5;
 
-  /// A range, and a running node without a replica of it; nullopt if there is none.
-  std::optional<Move> draw_move();
+  /// A move to a running node without a replica of the group; nullopt if there is none.
+  std::optional<Move> draw_move(GroupId group);
   void kill_a_node();
   void remove_a_node();
   /// Calls the member function at a random time within so many election timeouts, unless the faults
@@ -43,7 +44,7 @@ class ReplicaMoves {
   void disturb(const Move& move, Step step);
   void kill_target(const Move& move, Step step);
   void stop_registry(const Move& move);
-  bool is_moving(GroupId range);
+  bool is_moving(GroupId group);
 
   int64_t elections(double most);
 

@@ -5,6 +5,7 @@
 
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "registry/targets.h"
 
 namespace multiraft::sim {
 namespace {
@@ -19,9 +20,13 @@ std::vector<ReplicaId> without(const std::vector<ReplicaId>& all,
   return rest;
 }
 
-size_t voters_wanted(const registry::GroupRecord& range) {
-  return static_cast<size_t>(std::ranges::count(registry::places_of(range), registry::Place::kVoter,
-                                                &registry::MemberPlace::place));
+/// True if no successor can relieve this voter: its data is gone, or the successor needs its node.
+bool must_go_first(const registry::RegistryView& view, const registry::GroupRecord& group,
+                   ReplicaId voter) {
+  const registry::NodeRecord* const node = view.node(voter.node());
+  if (!node || voter.serial() <= node->serial_floor) return true;
+  const registry::MemberRecord* const successor = group.member_on(voter.node());
+  return successor && successor->replica != voter && successor->voter;
 }
 
 bool lacks_nodes(const registry::RegistryView& view, NodeId joining) {
@@ -53,10 +58,12 @@ VoterJudge::~VoterJudge() { executor_.halt(); }
 
 void VoterJudge::sent(const wire::GroupMessage& sent) {
   const raft::Message& message = sent.message;
-  if (message.type == raft::MessageType::kAppResp && !message.reject &&
-      is_range_group(sent.group)) {
+  if (message.type == raft::MessageType::kAppResp && !message.reject) {
     Term& term = acknowledged_in_[message.from];
     term = std::max(term, message.term);
+  }
+  if (message.type == raft::MessageType::kApp || message.type == raft::MessageType::kHeartbeat) {
+    note_intent(sent.group, message.from.node());
   }
   std::optional<ProposedChange> proposal = proposed_change(sent);
   if (!proposal) return;
@@ -66,16 +73,33 @@ void VoterJudge::sent(const wire::GroupMessage& sent) {
   machines_.later(0, [this, proposal = std::move(*proposal)] { ask_leader(proposal); });
 }
 
+void VoterJudge::note_intent(GroupId id, NodeId leader) {
+  SimNode& node = machines_.node(leader.value);
+  if (!node.serves()) return;
+  const auto view = node.controller().view();
+  const registry::GroupRecord* const group = view->group(id);
+  if (!group) return;
+  Intent& intent = intents_[id];
+  if (const size_t voters = registry::listed_voters(*group); voters != intent.voters) {
+    intent.voters_before = intent.voters == 0 ? voters : intent.voters;
+    intent.voters = voters;
+    intent.changed_at = machines_.now();
+  }
+  for (const registry::MemberRecord& member : group->members) {
+    if (!member.leaving || !member.voter) continue;
+    const registry::NodeRecord* const record = view->node(member.replica.node());
+    intent.has_lost_a_node |= !record || record->state == registry::NodeState::kLeaving;
+  }
+}
+
 /// A leader proposes a change only when it has applied all earlier ones. So its configuration is
 /// the one before the change, until it applies this one.
 void VoterJudge::ask_leader(const ProposedChange& proposal) {
   SimNode& leader = machines_.node(proposal.leader.node().value);
   if (!leader.serves()) return;
-  // This runs for group 0 too, so that it sees every node that leaves. Nodes join one by one while
-  // the cluster is founded, which is not a lack.
+  // Nodes join one by one while the cluster is founded, which is not a lack.
   if (!operators_.groups().empty())
     lacked_nodes_ |= lacks_nodes(*operators_.view(), joining_by(proposal));
-  if (!is_range_group(proposal.group)) return;
   leader.host().status(proposal.group, executor_,
                        [this, proposal](const Result<host::ReplicaStatus>& status) {
                          if (!status || status->raft.hard_state.term != proposal.term) return;
@@ -89,28 +113,16 @@ void VoterJudge::judge(const ProposedChange& proposal, const raft::ConfState& be
   SimNode& leader = machines_.node(proposal.leader.node().value);
   if (!after || !leader.serves()) return;
   const auto view = leader.controller().view();
-  const registry::GroupRecord* const range = view->group(proposal.group);
-  if (!range) return;
-  // A change of members begins with a learner. A range that is still growing may pass through more
-  // voters than it had or is to have.
-  size_t& found = voters_found_.try_emplace(proposal.group, before.voters.size()).first->second;
-  if (!without(after->learners, before.learners).empty()) found = voters_wanted(*range);
-  found = std::min({found, before.voters.size(), kVotersOfTheRule});
-  if (after->voters == before.voters) return;
-  MR_COVERAGE("sim: change of a range's voters checked");
+  const registry::GroupRecord* const group = view->group(proposal.group);
+  if (!group || after->voters == before.voters) return;
+  if (group->range) MR_COVERAGE("sim: change of a range's voters checked");
+  if (!group->range) MR_COVERAGE("sim: change of another group's voters checked");
   const std::vector<ReplicaId> newcomers = without(after->voters, before.voters);
   const std::vector<ReplicaId> leavers = without(before.voters, after->voters);
-  // A node may leave the cluster while a split is under way. Its voter in the offspring never
-  // lived.
-  const auto has_left = [&](ReplicaId id) { return view->node(id.node()) == nullptr; };
+  note_intent(proposal.group, proposal.leader.node());
   machines_.violate(judge_newcomers(proposal, newcomers));
-  if (after->voters.size() < found && !std::ranges::all_of(leavers, has_left) &&
-      !may_shrink(*range, leavers)) {
-    machines_.violate("INVARIANT 31: range " + to_string(proposal.group) + " goes from " +
-                      std::to_string(found) + " voters to " + std::to_string(after->voters.size()) +
-                      ", which nobody asked for");
-  }
-  found = std::min(found, after->voters.size());
+  machines_.violate(judge_leavers(*view, *group, before.voters, after->voters));
+  if (!group->range) return;
   if (newcomers.size() == 1 && leavers.size() == 1 && newcomers[0].node() != leavers[0].node()) {
     under_way_.push_back(
         {proposal.group, leavers[0], newcomers[0], cause_of(*view, leavers[0].node())});
@@ -122,25 +134,48 @@ std::string VoterJudge::judge_newcomers(const ProposedChange& proposal,
   for (const ReplicaId id : newcomers) {
     const auto found = acknowledged_in_.find(id);
     if (found != acknowledged_in_.end() && found->second >= proposal.term) continue;
-    return "INVARIANT 31: replica " + to_string(id) + " becomes a voter of range " +
+    return "INVARIANT 31: replica " + to_string(id) + " becomes a voter of group " +
            to_string(proposal.group) + ", but has accepted nothing from its leader";
   }
   return "";
 }
 
-bool VoterJudge::may_shrink(const registry::GroupRecord& range,
-                            const std::vector<ReplicaId>& leavers) const {
-  if (lacked_nodes_ || operators_.has_shrunk_a_range() || machines_.damaged()) return true;
-  // A move was cancelled after its new voter had taken over. That voter has to go, and the replica
-  // that should follow it is on the same node, or on one that does not answer.
-  const auto unconfirmed =
-      std::ranges::count(range.members, false, &registry::MemberRecord::confirmed);
-  const bool cancelled_late = unconfirmed > 1 && std::ranges::any_of(leavers, [&](ReplicaId id) {
-                                const registry::MemberRecord* const member = range.member(id);
-                                return member && !member->confirmed;
-                              });
-  if (cancelled_late) MR_COVERAGE("sim: range loses a voter after a late cancellation");
-  return cancelled_late;
+std::string VoterJudge::judge_leavers(const registry::RegistryView& view,
+                                      const registry::GroupRecord& group,
+                                      const std::vector<ReplicaId>& before,
+                                      const std::vector<ReplicaId>& after) const {
+  size_t places = after.size();
+  size_t withdrawn = 0;  // Voters whose addition was cancelled.
+  for (const ReplicaId id : without(before, after)) {
+    const registry::MemberRecord* const member = group.member(id);
+    if (must_go_first(view, group, id)) {
+      ++places;
+    } else if (member && member->leaving && !member->confirmed) {
+      ++withdrawn;
+    }
+  }
+  const Intent& intent = intents_.at(group.id);
+  const bool is_recent = machines_.now() - intent.changed_at < machines_.settings().election_ns();
+  const size_t wanted = is_recent ? std::min(intent.voters, intent.voters_before) : intent.voters;
+  const std::string loss = "INVARIANT 31: group " + to_string(group.id) + " goes from " +
+                           std::to_string(before.size()) + " voters to " +
+                           std::to_string(after.size());
+  if (places < std::min(before.size(), wanted)) {
+    return loss + ", although the registry wants " + std::to_string(wanted);
+  }
+  // The registry itself may be wrong.
+  if (places + withdrawn < std::min(before.size(), kVotersOfTheRule) &&
+      !was_asked_to_shrink(group.id)) {
+    return loss + ", which nobody asked for";
+  }
+  return "";
+}
+
+bool VoterJudge::was_asked_to_shrink(GroupId group) const {
+  if (operators_.has_shrunk(group)) return true;
+  // A range waits for placement to find a successor, unless the cluster has become too small.
+  if (is_range_group(group)) return lacked_nodes_;
+  return intents_.at(group).has_lost_a_node;
 }
 
 // -- Completed moves.

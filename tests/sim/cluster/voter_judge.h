@@ -1,5 +1,5 @@
 #pragma once
-// Checks invariant 31 on every change of a range's voters, when its leader proposes it.
+// Checks invariant 31 on every change of a group's voters, when its leader proposes it.
 // docs/internals/invariants.md says what exactly is promised. Also counts the seeds in which a
 // move, a repair and a drain were completed.
 
@@ -38,11 +38,24 @@ class VoterJudge {
     Cause cause = Cause::kMove;
   };
 
+  /// What the leaders of a group have read in the registry.
+  struct Intent {
+    size_t voters = 0;
+    /// A cancellation can raise `voters` between a leader's decision and its proposal.
+    size_t voters_before = 0;
+    env::MonotonicTime changed_at;
+    bool has_lost_a_node = false;  ///< The node of a member was removed from the cluster.
+  };
+
+  void note_intent(GroupId group, NodeId leader);
   void ask_leader(const ProposedChange& proposal);
   void judge(const ProposedChange& proposal, const raft::ConfState& before);
   std::string judge_newcomers(const ProposedChange& proposal,
                               const std::vector<ReplicaId>& newcomers) const;
-  bool may_shrink(const registry::GroupRecord& range, const std::vector<ReplicaId>& leavers) const;
+  std::string judge_leavers(const registry::RegistryView& view, const registry::GroupRecord& group,
+                            const std::vector<ReplicaId>& before,
+                            const std::vector<ReplicaId>& after) const;
+  bool was_asked_to_shrink(GroupId group) const;
   Cause cause_of(const registry::RegistryView& view, NodeId from) const;
   void count(Cause cause);
 
@@ -51,7 +64,7 @@ class VoterJudge {
   env::SimExecutor executor_;
   std::map<GroupId, std::pair<Term, LogIndex>> last_proposals_;
   std::map<ReplicaId, Term> acknowledged_in_;  ///< The last term in which it accepted entries.
-  std::map<GroupId, size_t> voters_found_;     ///< When the current change of members began.
+  std::map<GroupId, Intent> intents_;
   bool lacked_nodes_ = false;  ///< At some time fewer than three nodes were to stay.
   std::vector<Replacement> under_way_;
   std::set<Cause> completed_;
