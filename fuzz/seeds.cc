@@ -495,6 +495,8 @@ std::vector<registry::RegistryCommand> commands() {
       registry::ReportBackup{"backup-1", "s3://b/p", "ab12", "", 1, 300, 2},
       registry::ReportBackup{"save"},
       registry::DeleteBackup{"save"},
+      registry::VoteMoved{GroupId(1), ReplicaId::make(NodeId(1), 2), ReplicaId::make(NodeId(2), 4)},
+      registry::AbandonSuccessors{{NodeId(2)}, {NodeId(3)}, {NodeId(1)}},
       registry::DeleteFeed{"all"}};
 }
 

@@ -28,7 +28,7 @@ mr_module(cluster COLD
           recovery/missed_merges.cc recovery/copy_saver.cc recovery/remnants.cc
           recovery/serving_check.cc recovery/set_aside_store.cc recovery/unused_group.cc
           recovery/registry_rebuild.cc recovery/group_sealer.cc recovery/survey.cc
-          placer/default_group.cc
+          placer/default_group.cc members/successor_watch.cc
   DEPS mr_host mr_registry mr_placement mr_state_dir mr_nodes mr_transport mr_raft mr_env mr_base
   PRIVATE_DEPS mr_kv mr_wire)
 
@@ -55,5 +55,5 @@ mr_test(cluster_test
           lifecycle/rollback_guard_test.cc lifecycle/trust_test.cc members/change_requests_test.cc
           members/former_leader_test.cc members/leader_hints_test.cc placer/placement_test.cc
           ranges/range_divider_test.cc ranges/range_keeper_test.cc recovery/force_registry_test.cc
-          recovery/registry_restore_test.cc common/node_files_test.cc
+          recovery/registry_restore_test.cc common/node_files_test.cc members/successor_watch_test.cc
   DEPS mr_cluster_testing)

@@ -386,6 +386,7 @@ void Controller::ClusterAgent::leadership(GroupId group, const raft::SoftState& 
     progress_.registry_state_known = true;
     context_.registry_state = state;
     keeper_.on_registry_leadership(state.role == raft::Role::kLeader);
+    successors_.on_leadership(state.role == raft::Role::kLeader);
     placement_.on_registry();
     if (!is_restoring()) {
       registration_.bootstrap();

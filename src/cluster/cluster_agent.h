@@ -26,6 +26,7 @@
 #include "cluster/members/leadership_drain.h"
 #include "cluster/members/membership_reconciler.h"
 #include "cluster/members/replica_reconciler.h"
+#include "cluster/members/successor_watch.h"
 #include "cluster/placer/placement_agent.h"
 #include "cluster/ranges/flush_hints.h"
 #include "cluster/ranges/range_divider.h"
@@ -126,6 +127,7 @@ class Controller::ClusterAgent {
   ReplicaReconciler replicas_;
   GroupSealer sealer_{context_, files_, replicas_};
   MembershipReconciler keeper_;
+  SuccessorWatch successors_{context_, options_.placement.dead_after_ns};
   RangeKeeper ranges_;
   FlushHints flush_hints_;
   RangeMerger merger_;

@@ -76,21 +76,21 @@ std::string_view entry_type_name(raft::EntryType type) {
 
 constexpr std::array<std::string_view, std::variant_size_v<registry::CommandVariant>>
     kRegistryCommands = {
-        "Bootstrap",        "RegisterNode",      "CreateGroup",     "AddMember",
-        "RemoveMember",     "ReplicaRemoved",    "SetRole",         "UpdateNode",
-        "MarkNodeLeaving",  "SetRegistryVoters", "MemberConfirmed", "RaiseClusterVersion",
-        "RestoreRegistry",  "CreateGroups",      "DeleteGroup",     "ReplicasDestroyed",
-        "ChangeMembers",    "RemoveNode",        "DrainNode",       "NodeDrained",
-        "CancelOperation",  "EnableRanges",      "ReserveSplit",    "SplitDone",
-        "DropReservation",  "RecoverGroups",     "LearnGroups",     "PutRule",
-        "DeleteRule",       "PausePlacement",    "PlaceReplicas",   "MergeRanges",
-        "MergeDecided",     "RangeThawed",       "ResumeMerge",     "KeepBorders",
-        "RecordComparison", "RecordCopy",        "GiveUpNodes",     "FillGap",
-        "PutUser",          "DeleteUser",        "AddToken",        "RevokeToken",
-        "ChangeStore",      "SetEtcdHost",       "RevokeKey",       "ReinstateKey",
-        "SetNodeKey",       "UpdateRestore",     "SetNodeLabels",   "CheckedCommand",
-        "PutFeed",          "DeleteFeed",        "FeedPinned",      "ReportBackup",
-        "DeleteBackup"};
+        "Bootstrap",        "RegisterNode",      "CreateGroup",      "AddMember",
+        "RemoveMember",     "ReplicaRemoved",    "SetRole",          "UpdateNode",
+        "MarkNodeLeaving",  "SetRegistryVoters", "MemberConfirmed",  "RaiseClusterVersion",
+        "RestoreRegistry",  "CreateGroups",      "DeleteGroup",      "ReplicasDestroyed",
+        "ChangeMembers",    "RemoveNode",        "DrainNode",        "NodeDrained",
+        "CancelOperation",  "EnableRanges",      "ReserveSplit",     "SplitDone",
+        "DropReservation",  "RecoverGroups",     "LearnGroups",      "PutRule",
+        "DeleteRule",       "PausePlacement",    "PlaceReplicas",    "MergeRanges",
+        "MergeDecided",     "RangeThawed",       "ResumeMerge",      "KeepBorders",
+        "RecordComparison", "RecordCopy",        "GiveUpNodes",      "FillGap",
+        "PutUser",          "DeleteUser",        "AddToken",         "RevokeToken",
+        "ChangeStore",      "SetEtcdHost",       "RevokeKey",        "ReinstateKey",
+        "SetNodeKey",       "UpdateRestore",     "SetNodeLabels",    "CheckedCommand",
+        "PutFeed",          "DeleteFeed",        "FeedPinned",       "ReportBackup",
+        "DeleteBackup",     "VoteMoved",         "AbandonSuccessors"};
 // Fails to compile if a command has no name.
 static_assert(!kRegistryCommands.back().empty());
 

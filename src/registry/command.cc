@@ -156,6 +156,8 @@ struct CommandFields {
     io(c.name, c.location, c.follower, c.replaces, c.restore_point_ms, c.max_age_seconds, c.now_ms);
   }
   void operator()(DeleteBackup& c) { io(c.name); }
+  void operator()(VoteMoved& c) { io(c.group, c.from, c.to, c.is_demotion); }
+  void operator()(AbandonSuccessors& c) { io(c.unreachable, c.impaired, c.alive); }
   void operator()(CheckedCommand& c) {
     io(c.requester.user, c.requester.token_id, c.requester.fingerprint, c.requester.role,
        c.command);
@@ -182,6 +184,7 @@ constexpr Addition kAdditions[] = {
     {52, version_of(Feature::kCheckedCallers)},    // CheckedCommand.
     {55, version_of(Feature::kPins)},              // FeedPinned.
     {57, version_of(Feature::kBackups)},           // DeleteBackup.
+    {59, version_of(Feature::kKeptVoters)},        // AbandonSuccessors.
 };
 static_assert(std::end(kAdditions)[-1].last_number == std::variant_size_v<CommandVariant>);
 

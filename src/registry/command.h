@@ -515,6 +515,28 @@ struct CheckedCommand {
   friend bool operator==(const CheckedCommand&, const CheckedCommand&) = default;
 };
 
+/// From a group's leader: `to` votes, and `from` has left the configuration. One command reports
+/// both, so that no cancellation undoes only one of them. If their change was cancelled too late,
+/// `to` stays and `from` leaves nevertheless; `from` can then also be a later replica on the node
+/// of `to`. kStaleDecision if the members do not fit.
+struct VoteMoved {
+  GroupId group;
+  ReplicaId from;
+  ReplicaId to;
+  bool is_demotion = false;  ///< `from` has become a learner instead.
+  friend bool operator==(const VoteMoved&, const VoteMoved&) = default;
+};
+
+/// Stops waiting for future voters of explicit groups whose nodes have been away for too long. If
+/// the cluster has chosen such a voter, one of `alive` takes its place. Otherwise, or if there is
+/// none, the operations that wait for it fail and are rolled back.
+struct AbandonSuccessors {
+  std::vector<NodeId> unreachable;  ///< All three in any order.
+  std::vector<NodeId> impaired;     ///< They respond, but their disks are full or stalled.
+  std::vector<NodeId> alive;
+  friend bool operator==(const AbandonSuccessors&, const AbandonSuccessors&) = default;
+};
+
 /// The position in this list, from 1, is the number of the command in the log: only append here.
 using CommandVariant =
     std::variant<Bootstrap, RegisterNode, CreateGroup, AddMember, RemoveMember, ReplicaRemoved,
@@ -526,7 +548,7 @@ using CommandVariant =
                  ResumeMerge, KeepBorders, RecordComparison, RecordCopy, GiveUpNodes, FillGap,
                  PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, SetEtcdHost, RevokeKey,
                  ReinstateKey, SetNodeKey, UpdateRestore, SetNodeLabels, CheckedCommand, PutFeed,
-                 DeleteFeed, FeedPinned, ReportBackup, DeleteBackup>;
+                 DeleteFeed, FeedPinned, ReportBackup, DeleteBackup, VoteMoved, AbandonSuccessors>;
 
 /// Code that copies, moves, destroys or compares so large a variant takes seconds to compile. With
 /// this class only command.cc has such code.

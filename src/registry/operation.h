@@ -77,6 +77,8 @@ struct OperationRecord {
   std::string detail = {};                 ///< Why it failed.
 
   bool is_running() const { return state == OperationState::kRunning; }
+  /// The target in `left` about that node in that group; null if there is none.
+  const OperationTarget* target(GroupId in_group, NodeId of_node) const;
 
   static constexpr size_t kEncodedBytesMin = 50;
   friend bool operator==(const OperationRecord&, const OperationRecord&) = default;
@@ -110,9 +112,8 @@ class OperationTable {
   /// The running operation of this kind about the node, or about the group; null if none.
   const OperationRecord* of_node(OperationKind kind, NodeId node) const;
   const OperationRecord* of_group(OperationKind kind, GroupId group) const;
-  /// True if the voters must not change before all new ones are ready: several join the group in
-  /// one change, or a vote moves to another node in a range or in a group that `has_zones`.
-  bool brings_voters_together(GroupId group, bool has_zones = false) const;
+  /// True if several voters join the group in one change, so that none votes before all are ready.
+  bool brings_voters_together(GroupId group) const;
 
   /// Adds an operation, which must have the highest id, or replaces the record of an existing one.
   void put(OperationRecord record);

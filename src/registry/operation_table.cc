@@ -1,7 +1,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/range_groups.h"
 #include "base/small_limits.h"
 #include "registry/operation.h"
 
@@ -32,6 +31,14 @@ bool is_in_order(const std::vector<OperationTarget>& targets) {
                             }) == targets.end();
 }
 
+const OperationTarget* OperationRecord::target(GroupId in_group, NodeId of_node) const {
+  const auto at = std::lower_bound(left.begin(), left.end(), std::pair(in_group, of_node),
+                                   [](const OperationTarget& each, const auto& wanted) {
+                                     return std::pair(each.group, each.node) < wanted;
+                                   });
+  return at != left.end() && at->group == in_group && at->node == of_node ? &*at : nullptr;
+}
+
 const OperationRecord* OperationTable::find(OperationId id) const {
   const auto at = operation_position(*records_, id);
   return at != records_->end() && (*at)->id == id ? at->get() : nullptr;
@@ -45,13 +52,8 @@ size_t OperationTable::running(OperationKind kind) const {
 }
 
 const OperationRecord* OperationTable::about(GroupId group, NodeId node) const {
-  return find_running(*this, [&](const OperationRecord& record) {
-    const auto at = std::lower_bound(record.left.begin(), record.left.end(), std::pair(group, node),
-                                     [](const OperationTarget& target, const auto& wanted) {
-                                       return std::pair(target.group, target.node) < wanted;
-                                     });
-    return at != record.left.end() && at->group == group && at->node == node;
-  });
+  return find_running(
+      *this, [&](const OperationRecord& record) { return record.target(group, node) != nullptr; });
 }
 
 const OperationRecord* OperationTable::of_node(OperationKind kind, NodeId node) const {
@@ -66,22 +68,16 @@ const OperationRecord* OperationTable::of_group(OperationKind kind, GroupId grou
   });
 }
 
-bool OperationTable::brings_voters_together(GroupId group, bool has_zones) const {
+bool OperationTable::brings_voters_together(GroupId group) const {
   return find_running(*this, [&](const OperationRecord& record) {
            const bool moves_it =
                record.kind == OperationKind::kMergeRanges
                    ? !record.left.empty() && record.left.front().group == group
                    : record.kind == OperationKind::kChangeMembers && record.group == group;
-           if (!moves_it) return false;
-           size_t coming = 0;
-           size_t going = 0;
-           for (const OperationTarget& target : record.left) {
-             if (target.wanted == Place::kVoter && target.before != Place::kVoter) ++coming;
-             const bool is_demoted =
-                 target.before == Place::kVoter && target.wanted == Place::kLearner;
-             if (target.wanted == Place::kNone || is_demoted) ++going;
-           }
-           return coming > 1 || ((is_range_group(group) || has_zones) && coming > 0 && going > 0);
+           const auto is_coming = [](const OperationTarget& target) {
+             return target.wanted == Place::kVoter && target.before != Place::kVoter;
+           };
+           return moves_it && std::ranges::count_if(record.left, is_coming) > 1;
          }) != nullptr;
 }
 

@@ -381,7 +381,9 @@ RegistryOutcome Registry::run(const MemberConfirmed& c) {
     edit().put_group(std::move(group));
     return done();
   }
-  const bool stays = member && c.voter && may_stay_after_cancellation(*view_, *found, *member);
+  // Placement removes a voter that a range has too many. Other groups need VoteMoved.
+  const bool stays = member && c.voter && found->range && !found->member_on(c.replica.node()) &&
+                     may_stay_after_cancellation(*view_, *found, *member);
   if (!member || (member->leaving && !stays)) return nothing_to_do();
   if (member->voter != c.voter) return stale("the replica should have another role now");
   if (member->confirmed) return nothing_to_do();

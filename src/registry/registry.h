@@ -4,7 +4,9 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "multiraft/types.h"
@@ -56,6 +58,17 @@ class Registry {
   RegistryOutcome run(const DrainNode& command);
   RegistryOutcome run(const NodeDrained& command);
   RegistryOutcome run(const CancelOperation& command);
+  RegistryOutcome remove_node(const RemoveNode& command);
+  /// Resets the places that the operation has not reached, and ends it. Refused if it is too late.
+  RegistryOutcome roll_back(OperationRecord operation, OperationState state, std::string detail);
+  // -- registry_successors.cc
+  RegistryOutcome run(const VoteMoved& command);
+  RegistryOutcome run(const AbandonSuccessors& command);
+  /// In each pair, the operation now waits for that node instead of the target's.
+  void replace_targets(OperationId id,
+                       const std::vector<std::pair<OperationTarget, NodeId>>& successors);
+  /// Rolls back the changes of explicit groups in which the node is to take over a vote.
+  void fail_changes_towards(NodeId node);
   // -- registry_ranges.cc
   RegistryOutcome run(const EnableRanges& command);
   RegistryOutcome run(const ReserveSplit& command);

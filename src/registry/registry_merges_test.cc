@@ -125,7 +125,7 @@ TEST_F(RegistryMerges, RightRangeElsewhere_MovesFirst) {
   apply_(MergeRanges{kLeft});
   EXPECT_EQ(range(kLeft).merge->phase, Phase::kAligning);
   EXPECT_THAT(apply_.voters(right_.value), ::testing::UnorderedElementsAre(1, 2, 3));
-  EXPECT_TRUE(apply_.view().operations().brings_voters_together(right_));
+  EXPECT_NE(apply_.view().operations().about(right_, NodeId(1)), nullptr);
   finish_moves();
   EXPECT_EQ(range(right_).merge->phase, Phase::kDeciding);
 }
@@ -141,7 +141,7 @@ TEST_F(RegistryMerges, WhileTheRightRangeMoves_AnythingElseComesFirst) {
   id = apply_(MergeRanges{kLeft}).operation;
   EXPECT_EQ(reserve(kLeft).code, RegistryCode::kOk);
   EXPECT_FALSE(range(right_).merge);
-  EXPECT_TRUE(apply_.view().operations().brings_voters_together(right_)) << "the move goes on";
+  EXPECT_NE(apply_.view().operations().about(right_, NodeId(1)), nullptr) << "the move goes on";
   finish_moves();
   EXPECT_EQ(operation(id).state, OperationState::kFailed);
   EXPECT_THAT(operation(id).detail, HasSubstr("being split"));

@@ -13,12 +13,6 @@
 namespace multiraft::registry {
 namespace {
 
-const OperationTarget& target_about(const OperationRecord& operation, GroupId group, NodeId node) {
-  return *std::find_if(operation.left.begin(), operation.left.end(), [&](const OperationTarget& t) {
-    return t.group == group && t.node == node;
-  });
-}
-
 /// The sort order of OperationRecord::left.
 bool by_place(const OperationTarget& a, const OperationTarget& b) {
   return std::pair(a.group, a.node) < std::pair(b.group, b.node);
@@ -159,7 +153,7 @@ RegistryOutcome Registry::change_members(const ChangeMembers& c, bool hands_over
   for (const MemberPlace& wanted : places) {
     const OperationTarget target{c.group, wanted.node, wanted.place, place_of(*found, wanted.node)};
     const OperationRecord* other = view_->operations().about(c.group, wanted.node);
-    if (other && target_about(*other, c.group, wanted.node).wanted != wanted.place) {
+    if (other && other->target(c.group, wanted.node)->wanted != wanted.place) {
       return in_progress(*other);
     }
     if (!other && progress_of(*found, target) == Progress::kReached) continue;
@@ -200,6 +194,17 @@ bool Registry::is_leaving(NodeId id) const {
 }
 
 RegistryOutcome Registry::run(const RemoveNode& c) {
+  const std::shared_ptr<RegistryView> before = view_;
+  shared_ = true;
+  fail_changes_towards(c.node);
+  RegistryOutcome outcome = remove_node(c);
+  if (outcome.changed) return outcome;
+  view_ = before;
+  shared_ = true;
+  return outcome;
+}
+
+RegistryOutcome Registry::remove_node(const RemoveNode& c) {
   if (!view_->node(c.node)) return not_found(node_text(c.node) + " is not a member of the cluster");
   const OperationTable& operations = view_->operations();
   if (const auto* same = operations.of_node(OperationKind::kRemoveNode, c.node)) {
@@ -295,7 +300,11 @@ RegistryOutcome Registry::run(const CancelOperation& c) {
   if (!found) return not_found("there is no operation " + to_string(c.operation));
   if (found->state == OperationState::kCancelled) return as_operation(found->id, false);
   if (!found->is_running()) return conflict("the operation has already ended");
-  const OperationRecord operation = *found;
+  return roll_back(*found, OperationState::kCancelled, {});
+}
+
+RegistryOutcome Registry::roll_back(OperationRecord operation, OperationState state,
+                                    std::string detail) {
   if (operation.kind == OperationKind::kDeleteGroup) {
     return conflict(
         "the group is already deleted: only its data on the disks is still being removed");
@@ -346,8 +355,9 @@ RegistryOutcome Registry::run(const CancelOperation& c) {
     give_place(target.group, target.node, target.before, true);
   }
   if (merge) set_merge_phase(*merge, std::nullopt);
-  end(operation, OperationState::kCancelled, {});
-  return as_operation(operation.id, true);
+  const OperationId id = operation.id;
+  end(std::move(operation), state, std::move(detail));
+  return as_operation(id, true);
 }
 
 OperationId Registry::begin(OperationRecord operation) {

@@ -150,12 +150,6 @@ RegistryOutcome Registry::run(const PlaceReplicas& c) {
   return change_members({c.group, false, true, c.changes, c.now_ms}, true);
 }
 
-bool may_stay_after_cancellation(const RegistryView& view, const GroupRecord& group,
-                                 const MemberRecord& member) {
-  return group.range && member.leaving && member.voter && !member.confirmed &&
-         has_its_disk(view, member.replica) && !group.member_on(member.replica.node());
-}
-
 // A leader reports a voter that is gone before it changes the others, so this is never too late.
 void Registry::keep_needed_voters(GroupId range) {
   const OperationTable operations = view_->operations();  // Keeps the records alive.

@@ -191,14 +191,5 @@ TEST_F(RegistryZones, Upgrade_AdoptsGroupOneOnlyIfEveryNodeVotes) {
   }
 }
 
-TEST_F(RegistryZones, VoteThatMovesInAGroupWithZones_WaitsForItsSuccessor) {
-  start("abca");
-  apply_(create(7, {1, 2, 4}));
-  apply_(PlaceReplicas{
-      GroupId(7), places_of(apply_.group(7)), {{NodeId(4), Place::kNone}, {NodeId(3)}}});
-  EXPECT_TRUE(apply_.view().operations().brings_voters_together(GroupId(7), /*has_zones=*/true));
-  EXPECT_FALSE(apply_.view().operations().brings_voters_together(GroupId(7)));
-}
-
 }  // namespace
 }  // namespace multiraft::registry

@@ -239,9 +239,9 @@ void RegistryView::for_each_change(const RegistryView& before, const RegistryVie
 /// ports.
 std::string store_url(const NodeRecord& node, const StoreRecord& store);
 
-/// True if this new voter of a range may stay although its move was cancelled, in case it has taken
-/// over already. The registry and the range's leader both use this rule: if they disagreed, the
-/// leader would repeat its report without end.
+/// True if this new voter may stay although its change was cancelled, in case it has taken over
+/// already. The registry and the group's leader both use this rule: if they disagreed, the leader
+/// would repeat its report without end.
 bool may_stay_after_cancellation(const RegistryView& view, const GroupRecord& group,
                                  const MemberRecord& member);
 

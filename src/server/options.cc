@@ -142,7 +142,8 @@ ABSL_FLAG(uint32_t, split_ops, 10000,
           "reads and writes per second at which a range is split automatically; 0: never");
 ABSL_FLAG(std::string, placement, "on", "balance ranges and replace dead nodes: on or off");
 ABSL_FLAG(uint32_t, dead_after_s, 300,
-          "seconds without contact after which a node's replicas of ranges are replaced");
+          "seconds without contact after which a node's replicas of ranges are replaced, and "
+          "changes of members stop waiting for it");
 ABSL_FLAG(uint32_t, move_mb_per_s, 64,
           "MiB per second that placement moves to one node, on average; 0: no limit");
 ABSL_FLAG(bool, repair_groups, false, "also replace the replicas of explicit groups on dead nodes");

@@ -304,6 +304,14 @@ def replicas_differ(site: Site) -> None:
 
 
 @state()
+def change_waiting(site: Site) -> None:
+    site.start("-suspect_s=1", "-gone_s=2")
+    site.create_group([1, 3])
+    site.second.kill()
+    site.change("PUT", "/v1/groups/7/members?wait=0s&force", [1, 2])
+
+
+@state()
 def copies_missing(site: Site) -> None:
     site.start()
     site.change("POST", "/v1/groups", {"id": 7, "members": [3], "target_voters": 5})

@@ -5,12 +5,14 @@
 #include <string_view>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "base/small_limits.h"
 #include "cluster/common/local_range.h"
 #include "cluster/common/roll_call.h"
 #include "cluster/members/former_leader.h"
 #include "cluster/members/leader_fitness.h"
+#include "registry/successors.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -51,13 +53,12 @@ Step step_for(const registry::RegistryView& view, const registry::GroupRecord& r
   GroupFacts facts;
   facts.group = record.id;
   facts.zones = zones_of(view, record);
-  // Placement moves the votes of a group with zones away from healthy nodes, which must keep them
-  // until their successors are ready.
-  facts.together = view.operations().brings_voters_together(record.id, !facts.zones.empty());
+  facts.together = view.operations().brings_voters_together(record.id);
   for (const registry::MemberRecord& member : record.members) {
     if (registry::may_stay_after_cancellation(view, record, member))
       facts.may_stay.push_back(member.replica);
     if (is_drained(view, member.replica.node())) facts.drained.push_back(member.replica);
+    if (registry::is_lost(view, member.replica)) facts.lost.push_back(member.replica);
   }
   facts.answered = std::move(answered);
   facts.leader = raft.id;
@@ -273,6 +274,8 @@ void MembershipReconciler::take(GroupId group, Term term, const Step& step) {
       return confirm_removed(group, step.replica);
     case StepKind::kSettle:
       return settle(group, step.replica);
+    case StepKind::kConfirmMoved:
+      return confirm_moved(group, step);
     case StepKind::kTransfer:
       context_.log(raft::LogLevel::kInfo, text_of(group, step));
       context_.host.transfer_leadership(group, step.replica);
@@ -304,6 +307,15 @@ void MembershipReconciler::change(GroupId group, Term term, const Step& step) {
 /// guarantees that they know.
 void MembershipReconciler::confirm_removed(GroupId group, ReplicaId replica) {
   report_after_barrier(group, registry::ReplicaRemoved{group, replica});
+}
+
+void MembershipReconciler::confirm_moved(GroupId group, const Step& step) {
+  // In an older cluster, the predecessor is reported in the next step.
+  if (!has_feature(context_.view()->cluster_version(), Feature::kKeptVoters)) {
+    return settle(group, step.replica);
+  }
+  report_after_barrier(
+      group, registry::VoteMoved{group, step.predecessor, step.replica, step.is_demotion});
 }
 
 void MembershipReconciler::report_after_barrier(GroupId group,

@@ -62,6 +62,7 @@ class MembershipReconciler {
   void change(GroupId group, Term term, const Step& step);
   void settle(GroupId group, ReplicaId replica);
   void confirm_removed(GroupId group, ReplicaId replica);
+  void confirm_moved(GroupId group, const Step& step);
   void report_after_barrier(GroupId group, const registry::RegistryCommand& command);
   /// Ends the step with a command of the registry.
   void report(GroupId group, const registry::RegistryCommand& command);

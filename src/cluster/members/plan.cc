@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <iterator>
 
-#include "base/range_groups.h"
 #include "base/sorted_ids.h"
 #include "host/succession.h"
 
@@ -98,39 +97,48 @@ class Planner {
     });
   }
 
-  /// True if this learner is to vote, and waiting for it helps. It is enough that its node
-  /// responds, because a replica that was just added takes a moment to start.
-  bool is_on_its_way(ReplicaId id) const {
-    if (!wanted_voter(id) || contains(conf_.voters, id) || waits_for_predecessor(id)) return false;
-    return live(id) || (facts_.answered && contains(*facts_.answered, id.node()));
+  /// True if this voter does not wait for a successor: it can never vote again, or its successor
+  /// cannot start before it has left.
+  bool makes_way(ReplicaId voter) const {
+    const auto follows_it = [&](const registry::MemberRecord& m) {
+      return m.replica != voter && m.replica.node() == voter.node() && wanted_voter(m.replica);
+    };
+    return contains(facts_.lost, voter) || std::ranges::any_of(wanted_, follows_it);
   }
 
-  /// How many voters must remain if a live one leaves: all wanted ones that vote or are on their
-  /// way; if these are dead, two.
-  size_t voters_needed() const {
-    size_t wanted = 0;
-    size_t coming = 0;
-    for (const registry::MemberRecord& m : wanted_) {
-      if (!wanted_voter(m.replica)) continue;
-      if (waits_for_predecessor(m.replica)) continue;
-      ++wanted;
-      if (contains(conf_.voters, m.replica) || is_on_its_way(m.replica)) ++coming;
+  size_t wanted_voters() const {
+    return static_cast<size_t>(std::ranges::count_if(
+        wanted_, [](const registry::MemberRecord& m) { return m.voter && !m.leaving; }));
+  }
+
+  /// Adds those of the `departing` voters to `next` that cannot leave yet, live ones first.
+  void retain(std::vector<ReplicaId> departing, std::vector<ReplicaId>& next) const {
+    std::ranges::stable_partition(departing, [&](ReplicaId id) { return live(id); });
+    const auto vacated = static_cast<size_t>(
+        std::ranges::count_if(departing, [&](ReplicaId id) { return makes_way(id); }));
+    const size_t needed = std::min(wanted_voters(), conf_.voters.size());
+    std::vector<ReplicaId> spare;
+    for (const ReplicaId id : departing) {
+      const bool lacks_successor = next.size() + vacated < needed && !makes_way(id);
+      (lacks_successor ? next : spare).push_back(id);
     }
-    return std::max(coming, std::min<size_t>(wanted, 2));
+    for (const ReplicaId id : spare) {
+      if (live(id) && live_among(next) <= next.size() / 2) next.push_back(id);
+    }
   }
 
   /// The new set of voters that `leader` may propose, sorted. Equals the current one if no change
   /// is allowed. The learner `postponed` is not promoted.
   std::vector<ReplicaId> target(ReplicaId leader, ReplicaId postponed = raft::kNoReplica) const {
     std::vector<ReplicaId> next;
-    std::vector<ReplicaId> may_stay;  // Live voters to remove; first those to demote.
+    std::vector<ReplicaId> to_demote;
     std::vector<ReplicaId> leavers;
     for (ReplicaId id : conf_.voters) {
       if (wanted_voter(id) || id == leader) {
         next.push_back(id);
       } else if (wanted_in(id)) {
-        may_stay.push_back(id);
-      } else if (live(id)) {
+        to_demote.push_back(id);
+      } else {
         leavers.push_back(id);
       }
     }
@@ -138,21 +146,13 @@ class Planner {
       if (!wanted_voter(id) || !caught_up(id) || id == postponed) continue;
       next.push_back(id);
       // It takes the place of a dead voter, which would otherwise raise the quorum.
-      const auto dead = std::ranges::find_if(may_stay, [&](ReplicaId old) { return !live(old); });
-      if (dead != may_stay.end()) may_stay.erase(dead);
+      const auto dead = std::ranges::find_if(to_demote, [&](ReplicaId old) { return !live(old); });
+      if (dead != to_demote.end()) to_demote.erase(dead);
     }
-    if (live_among(next) < next.size()) {
-      next.insert(next.end(), may_stay.begin(), may_stay.end());
-      may_stay.clear();
-    }
-    // A dead voter that was to be demoted cannot fill a place of a live one.
-    std::erase_if(may_stay, [&](ReplicaId id) { return !live(id); });
-    may_stay.insert(may_stay.end(), leavers.begin(), leavers.end());
-    const size_t needed = voters_needed();
-    for (ReplicaId id : may_stay) {
-      if (next.size() >= needed && live_among(next) > next.size() / 2) break;
-      next.push_back(id);
-    }
+    // Those to demote come first, because their data stays anyway.
+    std::vector<ReplicaId>& demoted_to = live_among(next) < next.size() ? next : leavers;
+    demoted_to.insert(demoted_to.begin(), to_demote.begin(), to_demote.end());
+    retain(std::move(leavers), next);
     std::sort(next.begin(), next.end());
     if (live_among(next) <= next.size() / 2) return conf_.voters;
     const bool more_to_come =
@@ -184,27 +184,32 @@ class Planner {
     return raft::kNoReplica;
   }
 
-  /// The new voter of a range's move that was cancelled after its joint change. It stays: its
-  /// predecessor is out of the configuration, and may never take the vote back.
-  ReplicaId cancelled_too_late() const {
-    const bool lacks_a_voter = std::ranges::any_of(wanted_, [&](const registry::MemberRecord& m) {
-      return wanted_voter(m.replica) && m.confirmed && !in_conf(m.replica);
-    });
-    if (!is_range_group(facts_.group) || !lacks_a_voter) return raft::kNoReplica;
-    for (const ReplicaId id : facts_.may_stay) {
-      if (contains(conf_.voters, id)) return id;
+  /// The member whose place this voter has taken, as far as the registry does not know that yet.
+  ReplicaId predecessor_of(const registry::MemberRecord& voter) const {
+    // The change was cancelled too late. The voter stays, because its predecessor is out of the
+    // configuration and may never take the vote back.
+    const bool is_cancelled = contains(facts_.may_stay, voter.replica);
+    if (!is_cancelled && !wanted_voter(voter.replica)) return raft::kNoReplica;
+    for (const registry::MemberRecord& m : wanted_) {
+      // The change was requested again, and a second copy on the same node would be wasted.
+      if (is_cancelled && !m.leaving && m.replica.node() == voter.replica.node()) return m.replica;
+    }
+    for (const registry::MemberRecord& m : wanted_) {
+      const bool is_removed = m.voter && m.confirmed && !in_conf(m.replica);
+      const bool is_demoted =
+          !m.voter && !m.confirmed && !m.leaving && contains(conf_.learners, m.replica);
+      if (is_cancelled ? is_removed : (is_removed && m.leaving) || is_demoted) return m.replica;
     }
     return raft::kNoReplica;
   }
 
   Step confirm() {
-    if (const ReplicaId stays = cancelled_too_late(); stays != raft::kNoReplica) {
-      return {StepKind::kSettle, stays, {}};
-    }
-    // The successor is reported first. Otherwise a cancellation between the two reports would
-    // remove it, although its predecessor is gone.
-    if (Step step = facts_.together ? settle() : nothing(); step.kind != StepKind::kNothing) {
-      return step;
+    // A cancellation between two separate reports would leave a voter too many or too few.
+    for (const registry::MemberRecord& m : wanted_) {
+      if (m.confirmed || !contains(conf_.voters, m.replica)) continue;
+      const ReplicaId from = predecessor_of(m);
+      if (from == raft::kNoReplica) continue;
+      return {StepKind::kConfirmMoved, m.replica, {}, from, !record_of(from)->voter};
     }
     for (const registry::MemberRecord& m : wanted_) {
       if ((m.leaving || m.confirmed) && !in_conf(m.replica))
@@ -218,7 +223,7 @@ class Planner {
     }
     return nothing();
   }
-  /// True if a future voter cannot vote yet, and waiting for it helps.
+  /// True if a future voter cannot vote yet, for another reason than a predecessor on its node.
   bool awaits_voters() const {
     return std::any_of(wanted_.begin(), wanted_.end(), [&](const registry::MemberRecord& m) {
       return wanted_voter(m.replica) && !contains(conf_.voters, m.replica) &&
@@ -229,9 +234,7 @@ class Planner {
   /// True if `next` would make the group depend on one zone, while a learner is catching up that
   /// may avoid it.
   bool is_premature(const std::vector<ReplicaId>& next) const {
-    const bool is_incomplete = std::ranges::any_of(
-        conf_.learners, [&](ReplicaId id) { return is_on_its_way(id) && !caught_up(id); });
-    return is_incomplete && depend_on_a_zone(next) && !depend_on_a_zone(conf_.voters);
+    return awaits_voters() && depend_on_a_zone(next) && !depend_on_a_zone(conf_.voters);
   }
 
   Step change_voters() {
@@ -282,8 +285,10 @@ class Planner {
     return nothing();
   }
   Step settle() {
+    // A successor can vote before its predecessor leaves. A cancellation must still remove it then.
+    const bool has_surplus = conf_.voters.size() > wanted_voters();
     for (const registry::MemberRecord& m : wanted_) {
-      if (m.leaving || m.confirmed) continue;
+      if (m.leaving || m.confirmed || (m.voter && has_surplus)) continue;
       if (contains(m.voter ? conf_.voters : conf_.learners, m.replica)) {
         return {StepKind::kSettle, m.replica, {}};
       }
@@ -306,7 +311,7 @@ class Planner {
 
 std::string_view step_name(StepKind kind) {
   static constexpr std::string_view kNames[] = {
-      "nothing", "wait",   "confirm removal", "settle",        "add learner",
+      "nothing", "wait",   "confirm removal", "settle",        "confirm move",       "add learner",
       "promote", "remove", "demote",          "change voters", "transfer leadership"};
   static_assert(std::size(kNames) == static_cast<size_t>(StepKind::kTransfer) + 1);
   return kNames[static_cast<size_t>(kind)];
@@ -342,6 +347,7 @@ raft::ConfChange change_for(const Step& step) {
     case StepKind::kWait:
     case StepKind::kConfirmRemoved:
     case StepKind::kSettle:
+    case StepKind::kConfirmMoved:
     case StepKind::kTransfer:
       break;
   }

@@ -25,6 +25,7 @@ enum class StepKind : uint8_t {
   kWait,            ///< Nothing can be done until something else changes.
   kConfirmRemoved,  ///< Report that this replica is no longer in the configuration.
   kSettle,          ///< Report that this member has its intended role.
+  kConfirmMoved,    ///< Report both at once: this member votes instead of Step::predecessor.
   kAddLearner,
   kPromote,
   kRemove,
@@ -39,6 +40,9 @@ struct Step {
   ReplicaId replica;
   /// For kChangeVoters: the complete change.
   std::vector<raft::ConfChangeSingle> changes;
+  /// For kConfirmMoved; see registry::VoteMoved.
+  ReplicaId predecessor = {};
+  bool is_demotion = false;
   friend bool operator==(const Step&, const Step&) = default;
 };
 
@@ -61,6 +65,8 @@ struct GroupFacts {
   std::vector<ReplicaId> drained = {};
   /// The zones of the members' nodes. A node without a zone has no entry.
   std::map<NodeId, std::string_view> zones = {};
+  /// The members for which registry::is_lost() holds, sorted.
+  std::vector<ReplicaId> lost = {};
 };
 
 /// A learner counts as caught up if it lacks no more entries than this.
@@ -70,14 +76,18 @@ inline constexpr uint64_t kCaughtUpEntries = 1000;
 /// confirmations, adding learners, changing the voters, removing learners.
 ///
 /// The new set of voters contains the voters that stay, learners that have caught up, and voters
-/// that cannot leave yet. Rules: a voter may leave only if a majority of the new voters is alive,
-/// so the last one never leaves. A live voter may leave only if its successors vote with the same
-/// change or their nodes are dead, and if two voters remain where two are wanted. A voter is
-/// demoted only while all new voters are alive, or if it is dead and a learner takes its place. An
-/// odd number of voters does not become even while more are on their way, and the voters do not
-/// come to depend on one zone meanwhile. A leader that must leave first transfers leadership. If no
-/// voter can take over yet, it promotes its successors, except the one in its own zone, which the
-/// next leader swaps for it.
+/// that cannot leave yet.
+///
+/// - The number of voters falls only to the number that is wanted. So a voter, even a silent one,
+///   leaves only in the change that promotes its successor, however long that takes. A lost replica
+///   does not wait, and neither does one whose successor needs its node.
+/// - A majority of the new voters must be alive, so the last one never leaves.
+/// - A voter is demoted only while all new voters are alive, or if it is dead and a learner takes
+///   its place.
+/// - An odd number of voters does not become even while more are on their way, and the voters do
+///   not come to depend on one zone meanwhile.
+/// - A leader that must leave first transfers leadership. If no voter can take over yet, it
+///   promotes its successors, except the one in its own zone, which the next leader swaps for it.
 Step next_step(std::span<const registry::MemberRecord> wanted, const GroupFacts& facts);
 
 /// True if the step changes the set of voters.

@@ -10,7 +10,6 @@
 #include <set>
 
 #include "base/prng.h"
-#include "base/range_groups.h"
 #include "raft/conf_change.h"
 
 namespace multiraft::cluster {
@@ -48,9 +47,9 @@ class View {
     for (ReplicaId id : facts_.conf.voters) add(id);
     for (ReplicaId id : facts_.conf.learners) add(id);
   }
-  View& range() {
-    facts_.group = kFirstRangeGroup;
-    return *this;
+  View& lost(uint32_t n) {
+    facts_.lost.push_back(r(n));
+    return dead(n);
   }
   View& may_stay(uint32_t n) {
     facts_.may_stay.push_back(r(n));
@@ -121,6 +120,8 @@ Step change(std::vector<raft::ConfChangeSingle> changes) {
   return {StepKind::kChangeVoters, {}, std::move(changes)};
 }
 
+Step moved(uint32_t from, uint32_t to) { return {StepKind::kConfirmMoved, r(to), {}, r(from)}; }
+
 TEST(Plan, LeaderWhoseStateDiffers_AddsNobody_UntilItHasHandedOver) {
   std::vector<registry::MemberRecord> wanted{leaving(1), voter(2), voter(3), newcomer(4)};
   EXPECT_EQ(View(1, {1, 2, 3}).next(wanted).kind, StepKind::kAddLearner);
@@ -144,27 +145,34 @@ TEST(Plan, VotersThatComeTogether_DoNotWaitForOneWhosePredecessorStillVotes) {
               ::testing::Contains(raft::ConfChangeSingle{raft::ConfChangeOp::kRemove, r(4)}));
 }
 
-TEST(Plan, AfterTheJointChangeOfAMove_SuccessorIsReportedBeforeTheRemoval) {
-  EXPECT_EQ(View(1, {1, 2, 4}).together().next({voter(1), voter(2), leaving(3), newcomer(4)}),
-            (Step{StepKind::kSettle, r(4), {}}));
-  EXPECT_EQ(View(1, {1, 2, 4}).together().next({voter(1), voter(2), leaving(3), voter(4)}),
+TEST(Plan, AfterTheJointChangeOfAMove_BothMembersAreReportedTogether) {
+  EXPECT_EQ(View(1, {1, 2, 4}).next({voter(1), voter(2), leaving(3), newcomer(4)}), moved(3, 4));
+  EXPECT_EQ(View(1, {1, 2, 4}).next({voter(1), voter(2), leaving(3), voter(4)}),
             (Step{StepKind::kConfirmRemoved, r(3), {}}));
+  EXPECT_EQ(View(1, {1, 2, 4}, {3}).next({voter(1), voter(2), {r(3), false}, newcomer(4)}),
+            (Step{StepKind::kConfirmMoved, r(4), {}, r(3), true}));
+}
+
+TEST(Plan, SuccessorThatVotesBeforeItsPredecessorLeaves_IsNotReportedYet) {
+  EXPECT_EQ(View(1, {1, 4}).behind(4).next({leaving(1), newcomer(4)}).kind, StepKind::kWait);
 }
 
 // Seeds 4137 and 5487 of multiraft_sim.
-TEST(Plan, MoveOfARange_CancelledAfterItsJointChange_KeepsTheNewVoter) {
+TEST(Plan, Move_CancelledAfterItsJointChange_KeepsTheNewVoter) {
   const registry::MemberRecord cancelled{r(4), true, true, false};
-  EXPECT_EQ(View(1, {1, 2, 4}).range().may_stay(4).next({voter(1), voter(2), voter(3), cancelled}),
-            (Step{StepKind::kSettle, r(4), {}}));
-  EXPECT_EQ(
-      View(1, {1, 2, 3}, {4}).range().may_stay(4).next({voter(1), voter(2), voter(3), cancelled}),
-      (Step{StepKind::kRemove, r(4), {}}));
+  EXPECT_EQ(View(1, {1, 2, 4}).may_stay(4).next({voter(1), voter(2), voter(3), cancelled}),
+            moved(3, 4));
+  EXPECT_EQ(View(1, {1, 2, 3}, {4}).may_stay(4).next({voter(1), voter(2), voter(3), cancelled}),
+            (Step{StepKind::kRemove, r(4), {}}));
+  const registry::MemberRecord again{ReplicaId::make(NodeId(4), 9)};
+  EXPECT_EQ(View(1, {1, 2, 4}).may_stay(4).next({voter(1), voter(2), leaving(3), cancelled, again}),
+            (Step{StepKind::kConfirmMoved, r(4), {}, again.replica}));
 }
 
 // Seed 94439 of multiraft_sim.
 TEST(Plan, NewVoterOfACancelledMove_ThatTheRegistryWouldNotKeep_IsNotReported) {
   const registry::MemberRecord cancelled{r(4), true, true, false};
-  EXPECT_EQ(View(1, {1, 2, 4}).range().next({voter(1), voter(2), voter(3), cancelled}),
+  EXPECT_EQ(View(1, {1, 2, 4}).next({voter(1), voter(2), voter(3), cancelled}),
             (Step{StepKind::kConfirmRemoved, r(3), {}}));
 }
 
@@ -215,18 +223,20 @@ TEST(Plan, Replacement_VotesFromTheMomentWhenTheOldOneGoes) {
   EXPECT_EQ(View(1, {1, 2, 3}, {4}).behind(4).next(wanted).kind, StepKind::kWait);
 }
 
-TEST(Plan, DeadVoter_GoesWithoutWaitingForItsSuccessor) {
+TEST(Plan, SilentVoter_WaitsForItsSuccessor_UnlessItIsLost) {
   const std::vector<registry::MemberRecord> wanted{voter(1), voter(2), leaving(3), voter(4)};
-  EXPECT_EQ(View(1, {1, 2, 3}, {4}).dead(3).behind(4).next(wanted),
+  EXPECT_EQ(View(1, {1, 2, 3}, {4}).dead(3).behind(4).next(wanted).kind, StepKind::kWait);
+  EXPECT_EQ(View(1, {1, 2, 3}, {4}).lost(3).behind(4).next(wanted),
             (Step{StepKind::kRemove, r(3), {}}));
 }
 
-TEST(Plan, RemovalDoesNotWait_ForADeadLearner) {
-  const std::vector<registry::MemberRecord> wanted{voter(1), voter(2), leaving(3), voter(4)};
-  EXPECT_EQ(View(1, {1, 2, 3}, {4}).dead(4).next(wanted), (Step{StepKind::kRemove, r(3), {}}));
+TEST(Plan, SilentSuccessor_CostsNoVoter) {
+  const std::vector<registry::MemberRecord> wanted{voter(1), voter(2), leaving(3), newcomer(4)};
+  EXPECT_EQ(View(1, {1, 2, 3}, {4}).dead(4).next(wanted).kind, StepKind::kWait);
+  EXPECT_EQ(View(1, {1, 2, 3}, {4}).answered({1, 2, 3}).next(wanted).kind, StepKind::kWait);
 }
 
-TEST(Plan, AllSuccessorsDead_TwoOldOnesStay) {
+TEST(Plan, AllSuccessorsDead_AsManyOldOnesStayAsAreWanted) {
   const std::vector<registry::MemberRecord> wanted{leaving(1), leaving(2), leaving(3), voter(4),
                                                    voter(5)};
   EXPECT_EQ(View(1, {1, 2, 3}, {4, 5}).dead(4).dead(5).next(wanted).kind, StepKind::kRemove);
@@ -236,6 +246,13 @@ TEST(Plan, AllSuccessorsDead_TwoOldOnesStay) {
                 .next({leaving(1), leaving(2), voter(4), voter(5)})
                 .kind,
             StepKind::kWait);
+}
+
+TEST(Plan, Voter_NeedsOneSuccessor_AndDoesNotWaitForFurtherLearners) {
+  EXPECT_EQ(View(1, {1, 2, 3}, {4, 5})
+                .behind(5)
+                .next({voter(1), voter(2), leaving(3), newcomer(4), newcomer(5)}),
+            change({promoted(4), removed(3)}));
 }
 
 TEST(Plan, SuccessorOnTheSameNode_ComesOnlyOnceTheOldOneHasGone) {
@@ -365,27 +382,28 @@ TEST(Plan, SuccessorInTheZoneOfTheLeader_VotesAtOnce_IfNoOtherOneCanTakeOver) {
 TEST(Plan, MoveOfAllVoters_CancelledBetweenItsTwoChanges_KeepsOneVoterInEachZone) {
   const auto cancelled = [](uint32_t n) { return registry::MemberRecord{r(n), true, true, false}; };
   View view(3, {3, 4, 5}, {6});
-  view.range().zones().may_stay(5).may_stay(6);
+  view.zones().may_stay(5).may_stay(6);
   EXPECT_EQ(view.next({voter(1), voter(2), voter(3), voter(4), cancelled(5), cancelled(6)}),
-            (Step{StepKind::kSettle, r(5), {}}));
+            moved(1, 5));
   EXPECT_EQ(view.next({voter(3), voter(4), voter(5), cancelled(6)}),
             (Step{StepKind::kRemove, r(6), {}}));
 }
 
 // A move from {1,2,3} was cancelled after its first change, so no operation is running.
-TEST(Plan, Rollback_WaitsForAReplicaThatHasNotStarted_WhileItsNodeResponds) {
+TEST(Plan, Rollback_WaitsForTheFormerVoters_EvenIfTheirNodesAreDead) {
   const std::vector<registry::MemberRecord> wanted{newcomer(1), voter(2), newcomer(3), leaving(4),
                                                    leaving(6)};
   View view(2, {2, 4, 6}, {1, 3});
   view.dead(1).dead(3);
   EXPECT_EQ(view.answered({1, 2, 3, 4, 6}).next(wanted).kind, StepKind::kWait);
-  EXPECT_EQ(view.answered({2, 4, 6}).next(wanted).kind, StepKind::kRemove);
+  EXPECT_EQ(view.answered({2, 4, 6}).next(wanted).kind, StepKind::kWait);
 }
 
 TEST(Plan, Rollback_DoesNotGiveAZoneTwoVotes_WhileAReplicaCatchesUp) {
   const std::vector<registry::MemberRecord> wanted{newcomer(1), voter(2), newcomer(3), leaving(4),
                                                    leaving(6)};
   EXPECT_EQ(View(2, {2, 4, 6}, {1, 3}).zones().behind(3).next(wanted).kind, StepKind::kWait);
+  EXPECT_EQ(View(2, {2, 4, 6}, {1, 3}).zones().dead(3).next(wanted).kind, StepKind::kWait);
   EXPECT_EQ(View(2, {2, 4, 6}, {1, 3}).zones().behind(3).dead(6).next(wanted),
             change({promoted(1), removed(6)}))
       << "a dead voter is still replaced at once";
@@ -495,6 +513,17 @@ bool take_step(World& w) {
         m.confirmed = true;
       }
       return true;
+    case StepKind::kConfirmMoved:
+      RC_ASSERT(std::ranges::count(w.conf.voters, step.replica) == 1);
+      RC_ASSERT(std::ranges::count(w.conf.voters, step.predecessor) == 0);
+      RC_ASSERT((std::ranges::count(w.conf.learners, step.predecessor) == 1) == step.is_demotion);
+      for (registry::MemberRecord& m : w.wanted) {
+        m.confirmed |= m.replica == step.replica || m.replica == step.predecessor;
+      }
+      std::erase_if(w.wanted, [&](const registry::MemberRecord& m) {
+        return m.replica == step.predecessor && !step.is_demotion;
+      });
+      return true;
     case StepKind::kConfirmRemoved:
       RC_ASSERT(std::erase_if(w.wanted, [&](const registry::MemberRecord& m) {
                   return m.replica == step.replica && m.leaving;
@@ -536,6 +565,9 @@ bool take_step(World& w) {
   }
   if (demotes) RC_ASSERT(live_voters(w, *next) == next->voters.size());
   RC_ASSERT(!next->voters.empty());
+  const auto wanted_voters = static_cast<size_t>(std::ranges::count_if(
+      w.wanted, [](const registry::MemberRecord& m) { return m.voter && !m.leaving; }));
+  RC_ASSERT(next->voters.size() >= std::min(w.conf.voters.size(), wanted_voters));
   if (has_quorum(w, w.conf)) RC_ASSERT(has_quorum(w, *next));
   RC_ASSERT(std::count(next->voters.begin(), next->voters.end(), w.leader) == 1);
   w.conf = *next;
@@ -579,6 +611,18 @@ RC_GTEST_PROP(Plan, AnyWorld_StepsAreSafeAndEnd, (uint64_t seed)) {
   }
 }
 
+RC_GTEST_PROP(Plan, AnyWorld_WhoseNodesPauseAtAnyStep_KeepsItsVoters, (uint64_t seed)) {
+  Prng random(seed);
+  World w = random_world(random);
+  w.together = random.chance(0.3);
+  for (int round = 0; round < 40; ++round) {
+    const ReplicaId id = r(1 + static_cast<uint32_t>(random.below(7)));
+    if (w.dead.erase(id) == 0 && id != w.leader && random.chance(0.5)) w.dead.insert(id);
+    if (random.chance(0.3)) w.behind.erase(id);
+    take_step(w);
+  }
+}
+
 bool tolerates_loss_of_a_zone(const std::vector<ReplicaId>& voters) {
   static const std::map<NodeId, std::string_view> kZones = three_zones();
   std::map<std::string_view, size_t> in_zone;
@@ -611,6 +655,7 @@ RC_GTEST_PROP(Plan, MoveBetweenSetsThatTolerateTheLossOfAZone_SoDoesEachStep, (u
     if (std::ranges::count(goal, r(n)) > 0) {
       w.wanted.push_back(votes ? voter(n) : newcomer(n));
       if (!votes) w.starting.insert(r(n));
+      if (!votes && random.chance(0.3)) w.dead.insert(r(n));
     } else if (votes) {
       w.wanted.push_back(random.chance(0.8) ? leaving(n) : learner(n));
     }
@@ -625,7 +670,7 @@ RC_GTEST_PROP(Plan, MoveBetweenSetsThatTolerateTheLossOfAZone_SoDoesEachStep, (u
     if (w.behind.empty()) break;
     const auto at = static_cast<std::ptrdiff_t>(random.below(w.behind.size()));
     const ReplicaId id = *std::next(w.behind.begin(), at);
-    if (w.starting.erase(id) == 0) w.behind.erase(id);
+    if (w.dead.erase(id) == 0 && w.starting.erase(id) == 0) w.behind.erase(id);
   }
   RC_ASSERT(reached(w));
 }

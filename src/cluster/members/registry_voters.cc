@@ -84,9 +84,16 @@ std::vector<ReplicaId> registry_voters(const registry::GroupRecord& registry) {
 std::vector<ReplicaId> choose_registry_voters(const registry::GroupRecord& registry,
                                               ReplicaId leader, const HealthOf& health_of,
                                               const placement::Topology& topology) {
+  const bool has_waiting_voter =
+      std::ranges::any_of(registry.members, [&](const registry::MemberRecord& m) {
+        return m.leaving && m.voter && !registry.member_on(m.replica.node());
+      });
   std::vector<Candidate> candidates;
   for (const registry::MemberRecord& m : registry.members) {
-    if (!m.leaving) candidates.push_back({m.replica, m.voter, health_of(m.replica)});
+    const Health health = health_of(m.replica);
+    // A dead member cannot be promoted, so the voter that leaves would wait for it forever.
+    if (has_waiting_voter && health == Health::kDead && !(m.voter && m.confirmed)) continue;
+    if (!m.leaving) candidates.push_back({m.replica, m.voter, health});
   }
   const auto count = [&](auto matches) {
     return static_cast<size_t>(std::count_if(candidates.begin(), candidates.end(), matches));
@@ -104,12 +111,11 @@ std::vector<ReplicaId> choose_registry_voters(const registry::GroupRecord& regis
   const placement::Fit best_fit = topology.fit_of(holders_of(best));
   const bool is_further_apart =
       best_fit.departing == 0 && best_fit < topology.fit_of(holders_of(today));
-  if (today.size() == best.size() && !(dead_votes && live_learns) && !is_further_apart) {
-    return registry_voters(registry);
-  }
+  const bool stays =
+      today.size() == best.size() && !(dead_votes && live_learns) && !is_further_apart;
   std::vector<ReplicaId> chosen;
   chosen.reserve(best.size());
-  for (const Candidate& c : best) chosen.push_back(c.id);
+  for (const Candidate& c : stays ? today : best) chosen.push_back(c.id);
   std::sort(chosen.begin(), chosen.end());
   return chosen;
 }

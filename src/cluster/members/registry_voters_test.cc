@@ -140,6 +140,13 @@ TEST(RegistryVoters, TwoNodesRemain_TheLeaderVotes) {
   EXPECT_THAT(Members().voters({1, 2}).leaving({3}).chosen_by(2), ElementsAre(2));
 }
 
+TEST(RegistryVoters, VoterThatLeaves_WaitsForASilentLearner_ButNotForADeadOne) {
+  Members members;
+  members.voters({1, 2}).leaving({3}).learners({4});
+  EXPECT_THAT(members.silent({4}).chosen_by(1), ElementsAre(1, 2, 4));
+  EXPECT_THAT(members.dead({4}).chosen_by(1), ElementsAre(1));
+}
+
 TEST(RegistryVoters, LeaderThatLeaves_IsNotChosen) {
   EXPECT_THAT(Members().leaving({1}).learners({2}).chosen_by(1), ElementsAre(2));
   EXPECT_THAT(Members().leaving({1}).chosen_by(1), IsEmpty());

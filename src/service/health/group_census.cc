@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "registry/successors.h"
 #include "service/health/names.h"
 #include "service/health/zone_census.h"
 
@@ -45,6 +46,11 @@ class CensusTaker {
     report_outages(census_.health.problems);
     report_differences(census_.health.problems);
     report_copies(census_.health.problems);
+    add_problem(census_.health.problems, awaited_,
+                {"change_waiting", "changes of members that wait for a new voter",
+                 "The present voters stay meanwhile. Start or repair that node, remove it from the "
+                 "cluster, or cancel the change. For its id",
+                 "multiraftctl operation list"});
     zones_.report(census_.health);
     return std::move(census_);
   }
@@ -73,6 +79,23 @@ class CensusTaker {
       census_.health.unused_without_quorum.push_back(group.id);
     }
     note_state(group, replication, is_unused);
+    note_absent_successor(group);
+  }
+
+  void note_absent_successor(const registry::GroupRecord& group) {
+    if (registry::waiting_voters(replication_.registry(), group).empty()) return;
+    for (const registry::MemberRecord& member : group.members) {
+      if (!registry::is_future_voter(member)) continue;
+      const NodeId id = member.replica.node();
+      const cluster::NodeCondition& node = replication_.condition(id);
+      const bool is_away =
+          node.state == nodes::CopyState::kDown || node.state == nodes::CopyState::kImpaired;
+      if (!is_away && !node.disk_low) continue;
+      return awaited_.add_named(group.id, [&] {
+        return group_name(group) + " (node " + to_string(id) + " " +
+               std::string(is_away ? copy_state_text(node.state) : "lacks disk space") + ")";
+      });
+    }
   }
 
   void note_state(const registry::GroupRecord& group, const GroupReplication& replication,
@@ -214,6 +237,7 @@ class CensusTaker {
   NameList small_groups_;
   NodeId spare_node_;  ///< It could join the first of small_groups_.
   NameList small_ranges_;
+  NameList awaited_;  ///< Groups whose voters wait for a successor that cannot catch up.
   NameList repairing_;
   NameList undecided_;
   NameList disputed_;

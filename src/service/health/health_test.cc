@@ -81,6 +81,16 @@ TEST_F(HealthTest, AllIsWell_ToleratesOneFailure) {
   for (uint64_t node = 1; node <= 3; ++node) EXPECT_THAT(stop(node).reasons, IsEmpty());
 }
 
+TEST_F(HealthTest, ChangeThatWaitsForAFullDisk_NamesTheGroupAndTheNode) {
+  apply_(create(8, {1, 2}));
+  lead(8);
+  apply_(registry::ChangeMembers{GroupId(8), true, true, {{NodeId(1)}, {NodeId(3)}}});
+  const auto names_it = ::testing::Contains(HasSubstr("voter: group 8 (node 3 lacks disk space)"));
+  EXPECT_THAT(reasons(), ::testing::Not(names_it));
+  said_[3].disk_low = true;
+  EXPECT_THAT(reasons(), names_it);
+}
+
 TEST_F(HealthTest, Feed_AddsUpTheReportsOfAllLeaders) {
   apply_(registry::PutFeed{"billing"});
   const uint64_t number = apply_.view().feeds()->at(0).number;

@@ -84,6 +84,8 @@ constexpr const char* kRequiredPoints[] = {
     "placement: a replica moves",
     "placement: a move is cancelled",
     "registry: a cancelled operation gives a place back",
+    "registry: a cancellation comes too late for a successor",
+    "registry: an operation fails because its successor is absent",
     "sim: change of a range's voters checked",
     "sim: change of another group's voters checked",
     "sim: target of a move pauses",

@@ -1,6 +1,7 @@
 #include "operators.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "admission/testing/callers.h"
 #include "base/coverage.h"
@@ -219,15 +220,16 @@ void Operators::move_replica(GroupId group, uint64_t to) {
   const auto registry = view();
   const registry::GroupRecord* const record = registry->group(group);
   if (members_fixed_ || !record || record->member_on(NodeId(to))) return;
-  const std::vector<registry::MemberPlace> places = registry::places_of(*record);
-  const auto [from, place] = places[random_.below(places.size())];
+  std::vector<registry::MemberPlace> places = registry::places_of(*record);
+  const NodeId from = std::exchange(places[random_.below(places.size())].node, NodeId(to));
   const std::string what = "move group " + to_string(group) + " from node " + to_string(from) +
                            " to node " + std::to_string(to);
   // By force, because a random move often fits the range's rule worse.
   if (record->range) return change(what, service::MoveReplica{group, from, NodeId(to)}, true);
   service::ChangeMembers request;
   request.group = group;
-  request.members = {{from, service::Place::kNone}, {NodeId(to), place}};
+  request.whole = true;
+  request.members = std::move(places);
   change(what, std::move(request), /*force=*/true);
 }
 
