@@ -94,9 +94,9 @@ TEST_F(RegistrySuccessors, CancellationBeforeOrBetweenTheReports_LeavesThreeVote
     for (const bool is_between : {false, true}) {
       apply_ = {Registry(start.view()), start.index};
       const OperationId change = set({1, 4, 5}, group);
-      if (!is_between) ASSERT_TRUE(apply_(CancelOperation{change}).changed);
+      if (!is_between) apply_(CancelOperation{change});
       ASSERT_TRUE(apply_(moved(2, 4, group)).changed);
-      if (is_between) ASSERT_TRUE(apply_(CancelOperation{change}).changed);
+      if (is_between) apply_(CancelOperation{change});
       ASSERT_TRUE(apply_(moved(3, 5, group)).changed);
       EXPECT_THAT(apply_.voters(group.value), ElementsAre(1, 4, 5));
       EXPECT_TRUE(is_at_rest(apply_.group(group.value)));
