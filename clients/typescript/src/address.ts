@@ -1,7 +1,7 @@
 import type { Endpoint } from "./endpoint";
 import type { Problem } from "./errors";
 import type { Pool } from "./pool";
-import { headerOf, type Reply } from "./request";
+import type { Reply } from "./request";
 
 const NODE_HEDGE_MS = 2000;
 const PROXY_HEDGE_MS = 500;
@@ -35,7 +35,7 @@ export class Address {
 
   /** Takes note of the response of a node. */
   noteResponse(reply: Reply) {
-    const node = headerOf(reply, "multiraft-served-by");
+    const node = reply.headers["multiraft-served-by"];
     this.#node ??= node;
     this.isProxy ||= node !== this.#node || "server" in reply.headers || "via" in reply.headers;
   }

@@ -1,6 +1,6 @@
 import type { Attempt } from "./attempt";
 import { Budget } from "./budget";
-import { headerOf, type Reply } from "./request";
+import type { Reply } from "./request";
 import { type Claim, Slots } from "./slots";
 import { UPLOAD_BYTES_MIN, Uploads, WINDOW_BYTES_MIN } from "./uploads";
 
@@ -105,8 +105,8 @@ export class Ticket {
     }
     this.release();
     // The id of a range is followed by its version.
-    const range = headerOf(reply, "multiraft-range")?.split(";")[0];
-    const name = headerOf(reply, "multiraft-group") ?? range ?? "";
+    const range = reply.headers["multiraft-range"]?.split(";")[0];
+    const name = reply.headers["multiraft-group"] ?? range ?? "";
     if (name === this.#laneName) return;
     this.close();
     this.#lane = this.admission.enter(name);

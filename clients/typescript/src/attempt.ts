@@ -1,18 +1,17 @@
 import { randomBytes } from "node:crypto";
-import { type ClientRequest, type IncomingMessage, request as httpRequest } from "node:http";
 import type { Address } from "./address";
 import type { Credentials, Secrets } from "./credentials";
 import type { Problem } from "./errors";
+import { Exchange, type ExchangeOwner } from "./exchange";
+import { formatHead, type ResponseHead } from "./http";
 import type { Identity } from "./identity";
 import type { Connection } from "./pool";
 import {
   interpret, isFromNode, networkProblem, notANode, wrongCluster, wrongResponse,
 } from "./problems";
-import { headerOf, type Reply, type Request } from "./request";
+import type { Reply, Request } from "./request";
 
 const RESPONSE_BYTES_MAX = 128 << 20;
-const INLINE_BYTES = 1024;
-const PIECE_BYTES = 64 << 10;
 const LEADER_WAIT_MS = "250";
 /** A node that refuses a request with one of these codes may not have read the id in its head. */
 const UNREAD_HEAD = [
@@ -47,7 +46,7 @@ function nodeTimeoutMs(leftMs: number): number {
  * One HTTP request. It has no timer, and ends with a reply or when its owner closes it. It follows
  * no redirect and uses no proxy of the environment, so the token goes only to its address.
  */
-export class Attempt {
+export class Attempt implements ExchangeOwner {
   readonly address: Address;
   readonly connection: Connection;
   readonly secrets: Secrets;
@@ -58,7 +57,11 @@ export class Attempt {
   sentAt = Infinity;
   /** Its owner has reported its silence to the cluster. */
   isSuspected = false;
-  readonly #message: ClientRequest;
+  readonly #exchange: Exchange;
+  #head?: ResponseHead;
+  readonly #pieces: Buffer[] = [];
+  #bodyBytes = 0;
+  #hasOtherId = false;
   #hasEnded = false;
 
   /** `onEnd` is not called before the constructor returns, nor after `close`. */
@@ -74,18 +77,11 @@ export class Attempt {
     this.activeAt = startedAt;
     this.id = sender.newId();
     const { tls } = (this.secrets = sender.credentials.current(startedAt));
-    const { pool, ip: host, endpoint: { target: { port } } } = address;
-    this.connection = needsNewConnection ? pool.open(tls) : pool.take(tls, startedAt);
     const { method, path, body } = request;
-    const headers = this.#headers(deadline - startedAt);
-    const { agent } = this.connection;
-    this.#message = httpRequest({ host, port, method, path, headers, agent })
-      .on("error", this.#onError)
-      .on("finish", () => (this.sentAt = this.activeAt = performance.now()))
-      .on("response", (response) => this.#receive(response));
-    // Node.js sends a string in one piece with the head, which is cheaper than a second buffer.
-    if (body && body.length < INLINE_BYTES) this.#message.end(body.toString("latin1"), "latin1");
-    else this.#send(body);
+    const head = formatHead(method, path, this.#headers(deadline - startedAt), body?.length);
+    const { pool } = address;
+    this.connection = needsNewConnection ? pool.open(tls) : pool.take(tls, startedAt);
+    this.#exchange = new Exchange(this.connection, head, body, this);
   }
 
   /** The node may have received the request. */
@@ -97,8 +93,47 @@ export class Attempt {
   close() {
     if (this.#hasEnded) return;
     this.#hasEnded = true;
-    this.#message.destroy();
+    this.#exchange.close();
+    // A complete response may belong to another request, and then so would the next one.
     this.connection.socket.destroy();
+  }
+
+  onSent(isLast: boolean) {
+    this.activeAt = performance.now();
+    if (isLast) this.sentAt = this.activeAt;
+  }
+
+  onHead(head: ResponseHead) {
+    const { address, request, id } = this;
+    const { status, headers } = (this.#head = head);
+    const now = (this.activeAt = address.heardAt = performance.now());
+    const checksId = !request.isProbe && !address.replacesIds;
+    this.#hasOtherId = checksId && (headers["x-request-id"] ?? id) !== id;
+    const mayBeUnread = status >= 400 && headers.connection?.toLowerCase() === "close";
+    if (this.#hasOtherId && !mayBeUnread) return this.#fail(wrongResponse(address));
+    if (!request.isProbe && !this.#verifyCluster(head, now)) return;
+    if (request.expects === "stream" && status === 200 && isFromNode(headers)) {
+      this.#end({ address, endedAt: now, status, headers, stream: this.#exchange.streamBody() });
+    }
+  }
+
+  onBody(piece: Buffer) {
+    const { address } = this;
+    if (this.#pieces.push(piece) > 1) this.activeAt = address.heardAt = performance.now();
+    this.#bodyBytes += piece.length;
+    if (this.#bodyBytes > RESPONSE_BYTES_MAX) this.#fail(notANode(address, this.#head!.status));
+  }
+
+  onComplete() {
+    const pieces = this.#pieces;
+    const body = pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces);
+    const reply = interpret(this.address, this.request, this.#head!, body);
+    if (!this.#hasOtherId || UNREAD_HEAD.includes(reply.problem!.code)) this.#end(reply);
+    else this.#fail(wrongResponse(this.address));
+  }
+
+  onError(error: Error) {
+    this.#fail(networkProblem(this.address, error, this.connection.socket));
   }
 
   #headers(leftMs: number): Record<string, string> {
@@ -113,65 +148,19 @@ export class Attempt {
     const clusterId = this.sender.identity.id;
     if (clusterId && !request.isProbe) headers["Multiraft-Cluster"] = clusterId;
     if (authorization && !request.isAnonymous) headers["Authorization"] = authorization;
-    if (request.body) headers["Content-Length"] = String(request.body.length);
     return Object.assign(headers, request.headers);
   }
 
-  /** Writes a large body in pieces, because Node.js reports no progress within one write. */
-  #send(rest?: Buffer) {
-    if (!rest || rest.length <= PIECE_BYTES) return void this.#message.end(rest);
-    this.#message.write(rest.subarray(0, PIECE_BYTES), (error) => {
-      if (error || this.#hasEnded) return;
-      this.activeAt = performance.now();
-      this.#send(rest.subarray(PIECE_BYTES));
-    });
-  }
-
-  #receive(response: IncomingMessage) {
-    const { address, request } = this;
-    const { statusCode: status = 0, headers } = response.on("error", this.#onError);
-    const now = (this.activeAt = address.heardAt = performance.now());
-    const hasOtherId = !request.isProbe && this.#hasOtherId(response);
-    const mayBeUnread = status >= 400 && headers.connection?.toLowerCase() === "close";
-    if (hasOtherId && !mayBeUnread) return this.#fail(wrongResponse(address));
-    if (!request.isProbe && !this.#verifyCluster(response, now, hasOtherId)) return;
-    if (request.expects === "stream" && status === 200 && isFromNode(headers)) {
-      return this.#end({ address, endedAt: now, status, headers, stream: response });
-    }
-    const chunks: Buffer[] = [];
-    let length = 0;
-    response.on("data", (chunk: Buffer) => {
-      if (chunks.push(chunk) > 1) this.activeAt = address.heardAt = performance.now();
-      if ((length += chunk.length) > RESPONSE_BYTES_MAX) this.#fail(notANode(address, status));
-    });
-    response.on("end", () => {
-      const body = chunks.length === 1 ? chunks[0]! : Buffer.concat(chunks);
-      // A node can refuse a request before it has read the body.
-      if (!this.#message.writableEnded) this.connection.socket.destroy();
-      const reply = interpret(address, request, response, body);
-      if (!hasOtherId || UNREAD_HEAD.includes(reply.problem!.code)) this.#end(reply);
-      else this.#fail(wrongResponse(address));
-    });
-  }
-
-  #hasOtherId(response: IncomingMessage): boolean {
-    return (headerOf(response, "x-request-id") ?? this.id) !== this.id && !this.address.replacesIds;
-  }
-
   /** Fails the attempt unless the response belongs to the client's cluster. */
-  #verifyCluster(response: IncomingMessage, now: number, hasOtherId: boolean): boolean {
+  #verifyCluster({ status, headers }: ResponseHead, now: number): boolean {
     const { address, sender: { identity } } = this;
-    const clusterId = headerOf(response, "multiraft-cluster");
+    const clusterId = headers["multiraft-cluster"];
     if (clusterId && !identity.admit(clusterId, now)) {
-      const isInDoubt = hasOtherId || response.statusCode !== 421;
+      const isInDoubt = this.#hasOtherId || status !== 421;
       this.#fail(wrongCluster(address, clusterId, identity.id!), isInDoubt);
     }
     return !this.#hasEnded;
   }
-
-  readonly #onError = (error: Error) => {
-    this.#fail(networkProblem(this.address, error, this.connection.socket));
-  };
 
   #fail(problem: Problem, isInDoubt = this.mayHaveArrived) {
     if (this.#hasEnded) return;

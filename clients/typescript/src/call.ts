@@ -4,7 +4,7 @@ import { Attempt, makeRoom, type Route } from "./attempt";
 import { type Cluster, SEARCH_MS, SILENCE_MS } from "./cluster";
 import { OutcomeUnknown, type Problem, Unavailable, unavailable } from "./errors";
 import { noResponse } from "./problems";
-import { headerOf, type Limits, type Reply, type Request } from "./request";
+import type { Limits, Reply, Request } from "./request";
 import { UPLOAD_BYTES_MIN } from "./uploads";
 import { afterIo, backoffMs } from "./waiting";
 
@@ -344,7 +344,7 @@ export class Call {
       if (needsLane) ticket.enterLane(reply, reply.endedAt - attempt.startedAt);
       else ticket.release();
     }
-    const retryAfterMs = (Number(headerOf(reply, "retry-after")) || 0) * 1000;
+    const retryAfterMs = (Number(reply.headers["retry-after"]) || 0) * 1000;
     this.#sendAt = reply.endedAt + retryAfterMs + backoffMs(this.#failures++);
   }
 

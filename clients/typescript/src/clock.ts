@@ -1,4 +1,4 @@
-import { headerOf, type Reply } from "./request";
+import type { Reply } from "./request";
 
 const AGE_MS_MAX = 60_000;
 const JUMP_MS_MAX = 1000;
@@ -22,7 +22,7 @@ export class Clock {
 
   /** A probe without a time also counts, because it shows that the cluster has none. */
   learn(reply: Reply, isProbe = false) {
-    const time = Number(headerOf(reply, "multiraft-time"));
+    const time = Number(reply.headers["multiraft-time"]);
     if (time > 0) this.#offsetMs = time - reply.endedAt;
     else if (!isProbe) return;
     this.#checkedAt = reply.endedAt;

@@ -7,7 +7,7 @@ import { type Problem, Unavailable, unavailable } from "./errors";
 import { Identity } from "./identity";
 import { Probe, type ProbeOwner } from "./probe";
 import { noResponse, wrongCluster } from "./problems";
-import { headerOf, type Reply } from "./request";
+import type { Reply } from "./request";
 import type { Settings } from "./settings";
 import { afterIo } from "./waiting";
 
@@ -195,7 +195,7 @@ export class Cluster implements ProbeOwner {
     this.#changed();
     if (!reply) return;
     if (reply.problem) return this.#setDown(address, reply.problem);
-    const clusterId = headerOf(reply, "multiraft-cluster");
+    const clusterId = reply.headers["multiraft-cluster"];
     if (clusterId) this.identity.noteProbe(address, clusterId, reply.endedAt);
     if (this.#ballots) this.#ballots.set(address, reply);
     else this.#accept(reply);
@@ -205,7 +205,7 @@ export class Cluster implements ProbeOwner {
   #accept(reply: Reply) {
     const { address } = reply;
     const { identity } = this;
-    const found = headerOf(reply, "multiraft-cluster");
+    const found = reply.headers["multiraft-cluster"];
     const expected = identity.id ?? address.endpoint.clusterId;
     if (found && expected && found !== expected) {
       if (!identity.follow(found, this.#directory.given)) {

@@ -1,4 +1,3 @@
-import type { Agent, ClientRequest } from "node:http";
 import * as net from "node:net";
 import * as tls from "node:tls";
 import type { HostAndPort } from "./settings";
@@ -7,31 +6,46 @@ const IDLE_CONNECTIONS_MAX = 256;
 /** A node closes a connection after 75 seconds without a request. */
 const IDLE_MS_MAX = 60_000;
 
-/**
- * One socket, which does not keep the process alive. It is also the agent of its requests, because
- * an `http.Agent` does not let its caller choose between an idle connection and a new one.
- */
+/** Receives the events of a connection while it uses that connection. */
+export interface ConnectionUser {
+  onEstablished(): void;
+  onData(data: Buffer): void;
+  /** The server has closed the connection in an orderly way. */
+  onEnd(): void;
+  /** It may be called more than once. */
+  onClose(error?: Error): void;
+}
+
+/** One socket, which does not keep the process alive. */
 export class Connection {
-  readonly keepAlive = true;
-  /** Until the connection and its TLS session are established, no request has left. */
+  /** Nothing is written until the socket is connected, and the server's certificate is verified. */
   isEstablished = false;
   isReused = false;
+  user?: ConnectionUser;
   /** Undefined while a request uses the connection. */
   idleSince?: number;
 
-  constructor(readonly socket: net.Socket, readonly context?: tls.SecureContext) {
+  constructor(
+    readonly socket: net.Socket,
+    readonly context: tls.SecureContext | undefined,
+    private readonly onIdle: () => void,
+  ) {
     socket.unref().setNoDelay().setKeepAlive(true, 1000);
-    socket.once(context ? "secureConnect" : "connect", () => (this.isEstablished = true));
-    socket.on("error", () => {}); // The request reports the error, if there is a request.
-    socket.on("data", () => this.closeIfIdle()); // Nobody has asked for these bytes.
+    socket.once(context ? "secureConnect" : "connect", () => {
+      this.isEstablished = true;
+      this.user?.onEstablished();
+    });
+    socket.on("data", (data: Buffer) => (this.user ? this.user.onData(data) : socket.destroy()));
+    socket.on("end", () => (this.user ? this.user.onEnd() : socket.destroy()));
+    socket.on("error", (error) => this.user?.onClose(error));
+    socket.on("close", () => this.user?.onClose());
   }
 
-  get agent(): Agent {
-    return this as unknown as Agent;
-  }
-
-  addRequest(request: ClientRequest) {
-    request.onSocket(this.socket);
+  /** Returns the connection to its pool. */
+  release() {
+    this.user = undefined;
+    this.socket.resume();
+    this.onIdle();
   }
 
   closeIfIdle() {
@@ -72,9 +86,9 @@ export class Pool {
 
   open(context?: tls.SecureContext): Connection {
     const socket = context ? this.#connectTls(context) : net.connect(this.target.port, this.ip);
-    const connection = new Connection(socket, context);
+    const connection: Connection = new Connection(socket, context, () => this.#put(connection));
     this.sockets.add(socket);
-    socket.on("free", () => this.#put(connection)).once("close", () => {
+    socket.once("close", () => {
       this.sockets.delete(socket);
       this.#idle = this.#idle.filter((other) => other !== connection);
     });

@@ -2,7 +2,7 @@ import type { Address } from "./address";
 import { Attempt, makeRoom, type Sender } from "./attempt";
 import { unavailable } from "./errors";
 import { noResponse, wrongCluster } from "./problems";
-import { getJson, headerOf, type Reply, type Request } from "./request";
+import { getJson, type Reply, type Request } from "./request";
 
 const LIVEZ: Request =
   { method: "GET", path: "/livez", headers: {}, isAnonymous: true, isProbe: true };
@@ -90,11 +90,11 @@ export class Probe {
         const isOutdated = this.sender.credentials.haveChanged(attempt.secrets, reply.problem);
         return this.end(isOutdated ? undefined : reply);
       }
-      address.replacesIds = (headerOf(reply, "x-request-id") ?? attempt.id) !== attempt.id;
+      address.replacesIds = (reply.headers["x-request-id"] ?? attempt.id) !== attempt.id;
       if (address.pool.hasIdle) attempt.connection.socket.destroy();
       const { identity } = this.sender;
       const mustConfirm = address.endpoint.clusterId !== undefined || identity.isNamed;
-      if (mustConfirm && !headerOf(reply, "multiraft-cluster")) this.#confirm(reply);
+      if (mustConfirm && !reply.headers["multiraft-cluster"]) this.#confirm(reply);
       else this.end(reply);
     });
   }

@@ -1,5 +1,4 @@
 // Turns responses and network errors into results and problems.
-import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { Address } from "./address";
@@ -7,6 +6,7 @@ import {
   Compacted, ConditionFailed, Forbidden, InvalidRequest, type Problem, SnapshotExpired,
   Unauthenticated, Unavailable, unavailable,
 } from "./errors";
+import type { ResponseHead, ResponseHeaders } from "./http";
 import type { Reply, Request } from "./request";
 
 const KINDS: Record<number, Problem["kind"]> = {
@@ -19,7 +19,7 @@ function kindOf(status: number, code: string): Problem["kind"] {
   return KINDS[status] ?? (status >= 400 && status < 500 ? InvalidRequest : Unavailable);
 }
 
-export const isFromNode = (headers: IncomingHttpHeaders) => "multiraft-served-by" in headers;
+export const isFromNode = (headers: ResponseHeaders) => "multiraft-served-by" in headers;
 
 function parseJson(body: Buffer): unknown {
   try {
@@ -33,7 +33,7 @@ function parseJson(body: Buffer): unknown {
 export function interpret(
   address: Address,
   { expects }: Request,
-  { statusCode: status = 0, headers }: IncomingMessage,
+  { status, headers }: ResponseHead,
   body: Buffer,
 ): Reply {
   const endedAt = performance.now();

@@ -1,6 +1,7 @@
-import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
+import type { Readable } from "node:stream";
 import type { Address } from "./address";
 import type { Problem } from "./errors";
+import type { ResponseHeaders } from "./http";
 
 /** What makes a cluster recognize the attempts of one write. */
 export interface Stamp {
@@ -46,18 +47,14 @@ export interface Reply {
   endedAt: number;
   /** Undefined unless a node of the client's cluster has responded. */
   status?: number;
-  headers: IncomingHttpHeaders;
+  headers: ResponseHeaders;
   body?: Buffer;
   json?: unknown;
-  stream?: IncomingMessage;
+  stream?: Readable;
   problem?: Problem;
   /** The request may have been applied although it has failed. */
   isInDoubt?: boolean;
 }
-
-/** Node.js joins repeated headers into one string, except for Set-Cookie. */
-export const headerOf = ({ headers }: Pick<Reply, "headers">, name: string) =>
-  headers[name] as string | undefined;
 
 export const getJson = (path: string): Request =>
   ({ method: "GET", path, headers: {}, expects: "json" });

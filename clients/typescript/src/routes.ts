@@ -6,7 +6,7 @@ import { Item, type JsonItem, toItem } from "./item";
 import {
   hasWrites, ITEMS_MAX, operationsOf, tooManyItems, type TxnBody, type TxnResult,
 } from "./operations";
-import { headerOf, type Limits, type Reply, type Request, type Stamp } from "./request";
+import type { Limits, Reply, Request, Stamp } from "./request";
 import { formatRetry, isPlain, type TxnCall, type Write } from "./retry_text";
 
 /** The flag -read of a node may choose a weaker default, which this parameter overrides. */
@@ -76,7 +76,7 @@ export class Routes {
     const request = this.request("GET", "kv", parameter("key", key) + query);
     const reply = await this.caller.call(request, limits);
     if (!reply.body) return null;
-    const seconds = headerOf(reply, "multiraft-expires-in");
+    const seconds = reply.headers["multiraft-expires-in"];
     const ttl = seconds === undefined ? undefined : validTtl(Number(seconds));
     return new Item(key, reply.body, etagOf(reply), ttl);
   }

@@ -2,7 +2,7 @@ import type { Caller } from "./caller";
 import { Compacted, Unavailable } from "./errors";
 import { EventParser } from "./events";
 import type { FeedEvent } from "./item";
-import { headerOf, type Limits, type Reply } from "./request";
+import type { Limits, Reply } from "./request";
 import type { Routes } from "./routes";
 import { afterIo, backoffMs, onAbort, sleep } from "./waiting";
 
@@ -93,8 +93,8 @@ export class ChangeStream {
   async *#read(connection: Reply, from?: string, deadline = Infinity): AsyncGenerator<Batch, void> {
     const { signal, isBackground } = this.limits;
     // A node of 0.3.0 names no history, but it continues the one of the position that it was given.
-    const history = headerOf(connection, "multiraft-history") ?? split(from ?? "").history;
-    const hasHeartbeats = headerOf(connection, "multiraft-heartbeat") === "true";
+    const history = connection.headers["multiraft-history"] ?? split(from ?? "").history;
+    const hasHeartbeats = connection.headers["multiraft-heartbeat"] === "true";
     const silenceMs = hasHeartbeats ? HEARTBEAT_SILENCE_MS : SILENCE_MS;
     const stream = connection.stream!.setEncoding("utf8");
     const parser = new EventParser(this.isFeed ? this.routes : undefined);
