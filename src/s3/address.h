@@ -19,7 +19,7 @@ struct Address {
   bool has_bucket_in_host = false;
 
   /// An empty `key` is the bucket itself. The URL is in the canonical form of Signature Version 4,
-  /// because libcurl 7.88 signs it as it is, without sorting or encoding anything.
+  /// so that it is sent exactly as it is signed.
   std::string url_of(std::string_view key, const Query& query) const;
 };
 

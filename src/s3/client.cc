@@ -15,6 +15,7 @@
 #include "base/backoff.h"
 #include "base/mutex.h"
 #include "base/prng.h"
+#include "s3/signature.h"
 
 namespace multiraft::s3 {
 namespace {
@@ -113,8 +114,8 @@ Result<std::unique_ptr<Client>> Client::open(env::Environment& env, const Option
   }
   const Result<CurlLibrary>& curl = curl_library();
   if (!curl) return curl.status();
-  auto transfers = std::make_unique<Transfers>(
-      *curl, TransferOptions{address->region, ca_bundle, options.stall_ns});
+  auto transfers =
+      std::make_unique<Transfers>(*curl, env.clock(), TransferOptions{ca_bundle, options.stall_ns});
   return std::make_unique<Client>(env, std::move(*address), std::move(*credentials),
                                   std::move(transfers), limits);
 }
@@ -129,11 +130,12 @@ Client::Client(env::Environment& env, Address address,
       limits_(limits) {}
 
 Status Client::put(const std::string& key, std::string_view body) {
-  const HttpRequest request{Method::kPut, address_.url_of(key, {}), body};
+  HttpRequest request{Method::kPut, address_.url_of(key, {}), body};
+  add_content_md5(request);
   return retry("write " + describe(key), [&](Attempt& attempt) {
     MR_RETURN_IF_ERROR(exchange(request, attempt));
     // The web console of a service may return 200 for anything, without storing it.
-    return attempt.head.etag.empty() ? not_from_s3("has no ETag") : Status::ok();
+    return attempt.transfer.head.etag.empty() ? not_from_s3("has no ETag") : Status::ok();
   });
 }
 
@@ -147,28 +149,27 @@ Status Client::get(const std::string& key, storage::ByteSink sink) {
 Status Client::continue_download(Download& download, Attempt& attempt) {
   HttpRequest request{Method::kGet, download.url};
   if (download.delivered > 0) {
-    request.headers.push_back(absl::StrCat("range: bytes=", download.delivered, "-"));
+    request.headers["range"] = absl::StrCat("bytes=", download.delivered, "-");
   }
-  const ResponseHead& head = attempt.head;
+  const ResponseHead& head = attempt.transfer.head;
   // An object has an ETag, unlike an error that is sent with the status 200.
   const auto is_content = [&] {
     return (head.status == 200 || head.status == 206) && !head.etag.empty();
   };
   std::optional<uint64_t> repeated;
-  const Status status =
-      transfers_->perform(request, attempt.credentials, attempt.head, [&](std::string_view bytes) {
-        if (!is_content()) return collect_response(attempt.body, bytes);
-        if (!repeated) repeated = download.begin(head);
-        const uint64_t skipped = std::min<uint64_t>(*repeated, bytes.size());
-        *repeated -= skipped;
-        bytes.remove_prefix(skipped);
-        if (download.final_error && !bytes.empty()) {
-          download.delivered += bytes.size();
-          attempt.has_progress = true;
-          download.final_error = download.sink(bytes);
-        }
-        return download.final_error.is_ok();
-      });
+  const Status status = send(request, attempt, [&](std::string_view bytes) {
+    if (!is_content()) return collect_response(attempt.body, bytes);
+    if (!repeated) repeated = download.begin(head);
+    const uint64_t skipped = std::min<uint64_t>(*repeated, bytes.size());
+    *repeated -= skipped;
+    bytes.remove_prefix(skipped);
+    if (download.final_error && !bytes.empty()) {
+      download.delivered += bytes.size();
+      attempt.has_progress = true;
+      download.final_error = download.sink(bytes);
+    }
+    return download.final_error.is_ok();
+  });
   if (status && is_content() && !repeated) (void)download.begin(head);
   if (!download.final_error) return Status::ok();
   if (status.code() == StatusCode::kCancelled) return not_from_s3("is too large");
@@ -188,7 +189,8 @@ Status Client::remove(const std::string& key) {
 Status Client::remove_many(const std::vector<std::string>& keys) {
   if (keys.empty()) return Status::ok();
   const std::string body = encode_deletion(keys);
-  const HttpRequest request{Method::kPost, address_.url_of("", {{"delete", ""}}), body};
+  HttpRequest request{Method::kPost, address_.url_of("", {{"delete", ""}}), body};
+  add_content_md5(request);
   bool is_complete = false;
   Status status = retry("remove " + describe(keys.front()), [&](Attempt& attempt) {
     MR_RETURN_IF_ERROR(exchange(request, attempt));
@@ -240,6 +242,8 @@ Status Client::retry(const std::string& action, absl::FunctionRef<Status(Attempt
       backoff.reset();
       deadline = env_.clock().now() + limits_.duration_ns;
     }
+    // On a slow link, one upload takes longer than the limit, and must still be retried.
+    deadline = deadline + attempt.transfer.upload_ns;
     const std::string message = "cannot " + action + ": " + status.message();
     if (status.code() != StatusCode::kUnavailable) return {status.code(), message};
     const int64_t left_ns = deadline - env_.clock().now();
@@ -247,31 +251,38 @@ Status Client::retry(const std::string& action, absl::FunctionRef<Status(Attempt
       return {status.code(),
               absl::StrCat(message, " (", failures, failures == 1 ? " attempt)" : " attempts)")};
     }
-    pause_for(
-        std::min(left_ns, std::max(backoff.next_ns(random), requested_pause_ns(attempt.head))));
+    pause_for(std::min(
+        left_ns, std::max(backoff.next_ns(random), requested_pause_ns(attempt.transfer.head))));
   }
 }
 
+Status Client::send(const HttpRequest& request, Attempt& attempt, BodySink sink) {
+  return transfers_->perform(
+      sign(request, attempt.credentials, address_.region, env_.clock().wall_ns()), attempt.transfer,
+      sink);
+}
+
 Status Client::exchange(const HttpRequest& request, Attempt& attempt) {
-  Status status = transfers_->perform(
-      request, attempt.credentials, attempt.head,
-      [&](std::string_view bytes) { return collect_response(attempt.body, bytes); });
+  Status status = send(request, attempt, [&](std::string_view bytes) {
+    return collect_response(attempt.body, bytes);
+  });
   if (status.code() == StatusCode::kCancelled) return not_from_s3("is too large");
   if (!status) return status;
   // S3 may report an error in the body after it has sent the status 200.
   const std::optional<ErrorBody> error = parse_error_body(attempt.body);
-  if (!error && attempt.head.status / 100 == 2) return Status::ok();
+  if (!error && attempt.transfer.head.status / 100 == 2) return Status::ok();
   return refusal(attempt, error.value_or(ErrorBody()));
 }
 
 Status Client::refusal(const Attempt& attempt, const ErrorBody& error) {
-  const int status = attempt.head.status;
+  const int status = attempt.transfer.head.status;
   std::string text = absl::StrCat("HTTP ", status);
   if (!error.code.empty()) text += " " + error.code;
   if (!error.message.empty()) text += ": " + error.message;
   text = sanitized(text, attempt.credentials);
-  const std::string region = sanitized(
-      error.region.empty() ? attempt.head.bucket_region : error.region, attempt.credentials);
+  const std::string region =
+      sanitized(error.region.empty() ? attempt.transfer.head.bucket_region : error.region,
+                attempt.credentials);
 
   if (error.code == "NoSuchKey") return {StatusCode::kNotFound, "there is no such object"};
   if (error.code == "NoSuchBucket") {
@@ -289,7 +300,7 @@ Status Client::refusal(const Attempt& attempt, const ErrorBody& error) {
             text + ". Redirects are not followed; check --s3-endpoint and --s3-region"};
   }
   if (error.code == "RequestTimeTooSkewed") {
-    return {StatusCode::kIoError, text + ". " + clock_advice(attempt.head)};
+    return {StatusCode::kIoError, text + ". " + clock_advice(attempt.transfer.head)};
   }
   if (status == 401 || status == 403 || error.code.find("Token") != std::string::npos) {
     return rejected_credentials(attempt, error, text);
@@ -319,8 +330,6 @@ Status Client::rejected_credentials(const Attempt& attempt, const ErrorBody& err
 }
 
 std::string Client::clock_advice(const ResponseHead& head) const {
-  // The request cannot be signed with the server's time instead, because libcurl 7.88 would send
-  // the header X-Amz-Date twice.
   absl::Time server_time;
   if (!absl::ParseTime("%a, %d %b %Y %H:%M:%S GMT", head.date, &server_time, nullptr)) {
     return "Synchronize the clocks of this machine and the service";

@@ -43,7 +43,7 @@ class Client {
  private:
   struct Attempt {
     Credentials credentials;
-    ResponseHead head{};
+    Transfer transfer{};
     std::string body{};  ///< Unless it is the content of an object.
     bool has_progress = false;
   };
@@ -51,6 +51,7 @@ class Client {
 
   /// Runs `once` until it returns something other than kUnavailable, or a limit is reached.
   Status retry(const std::string& action, absl::FunctionRef<Status(Attempt&)> once);
+  Status send(const HttpRequest& request, Attempt& attempt, BodySink sink);
   /// Sends a request whose response is small, and fails if that response is an error.
   Status exchange(const HttpRequest& request, Attempt& attempt);
   Status continue_download(Download& download, Attempt& attempt);

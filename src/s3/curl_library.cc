@@ -7,9 +7,6 @@
 namespace multiraft::s3 {
 namespace {
 
-/// Older versions do not sign the hash of an uploaded body.
-constexpr unsigned kOldestCurl = 0x075800;
-
 template <class Function>
 bool find_function(void* library, const char* name, Function& function) {
   function = reinterpret_cast<Function>(dlsym(library, name));
@@ -17,8 +14,7 @@ bool find_function(void* library, const char* name, Function& function) {
 }
 
 Status unusable_curl(const std::string& why) {
-  return {StatusCode::kIoError,
-          "S3 needs libcurl 7.88 or later (the package libcurl4 on Debian): " + why};
+  return {StatusCode::kIoError, "S3 needs libcurl (the package libcurl4 on Debian): " + why};
 }
 
 Result<CurlLibrary> load_curl() {
@@ -27,9 +23,7 @@ Result<CurlLibrary> load_curl() {
   if (library == nullptr) return unusable_curl(dlerror());
   CurlLibrary curl;
   decltype(&curl_global_init) global_init = nullptr;
-  decltype(&curl_version_info) version_info = nullptr;
   if (!find_function(library, "curl_global_init", global_init) ||
-      !find_function(library, "curl_version_info", version_info) ||
       !find_function(library, "curl_easy_init", curl.easy_init) ||
       !find_function(library, "curl_easy_cleanup", curl.easy_cleanup) ||
       !find_function(library, "curl_easy_reset", curl.easy_reset) ||
@@ -41,10 +35,6 @@ Result<CurlLibrary> load_curl() {
     return unusable_curl("libcurl.so.4 lacks a function");
   }
   if (global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) return unusable_curl("it failed to initialize");
-  const curl_version_info_data& version = *version_info(CURLVERSION_NOW);
-  if (version.version_num < kOldestCurl) {
-    return unusable_curl(std::string("this system has ") + version.version);
-  }
   return curl;
 }
 

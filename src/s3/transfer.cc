@@ -1,9 +1,10 @@
 #include "s3/transfer.h"
 
 #include <absl/strings/ascii.h>
-#include <absl/strings/escaping.h>
 #include <absl/strings/numbers.h>
-#include <openssl/evp.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
 
 #include <algorithm>
 #include <array>
@@ -11,7 +12,6 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/base64.h"
 #include "base/typed_text.h"
 
 namespace multiraft::s3 {
@@ -20,17 +20,30 @@ namespace {
 constexpr size_t kIdleHandlesMax = 64;
 constexpr long kStalledBytesPerSecond = 100;
 constexpr long kReceiveBufferBytes = 256L << 10;
+constexpr int kUnsentBytesMax = 64 << 10;
 
 struct Exchange {
   std::string_view body;
-  ResponseHead& head;
+  Transfer& transfer;
   BodySink sink;
+  const env::Clock& clock;
+  env::MonotonicTime upload_began{};
   size_t sent = 0;
   bool is_cancelled = false;
 };
 
+/// The kernel would accept megabytes at once. On a slow link, libcurl would then take the time in
+/// which they are sent for a stall.
+int limit_unsent_bytes(void* /*data*/, curl_socket_t socket, curlsocktype /*purpose*/) {
+  (void)setsockopt(socket, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kUnsentBytesMax, sizeof(int));
+  return CURL_SOCKOPT_OK;
+}
+
 size_t send_body(char* buffer, size_t size, size_t count, void* data) {
   Exchange& exchange = *static_cast<Exchange*>(data);
+  const env::MonotonicTime now = exchange.clock.now();
+  if (exchange.sent == 0) exchange.upload_began = now;
+  exchange.transfer.upload_ns = now - exchange.upload_began;
   const size_t copied = exchange.body.copy(buffer, size * count, exchange.sent);
   exchange.sent += copied;
   return copied;
@@ -45,7 +58,7 @@ int rewind_body(void* data, curl_off_t offset, int origin) {
 }
 
 size_t receive_header(const char* buffer, size_t size, size_t count, void* data) {
-  ResponseHead& head = static_cast<Exchange*>(data)->head;
+  ResponseHead& head = static_cast<Exchange*>(data)->transfer.head;
   std::string line(buffer, size * count);
   absl::StripTrailingAsciiWhitespace(&line);
   const size_t space = line.find(' ');
@@ -71,47 +84,19 @@ size_t receive_body(const char* buffer, size_t size, size_t count, void* data) {
   return exchange.is_cancelled ? 0 : size * count;
 }
 
-/// Empty if OpenSSL does not provide the algorithm.
-std::string digest_of(std::string_view bytes, const EVP_MD* algorithm) {
-  std::array<unsigned char, EVP_MAX_MD_SIZE> digest{};
-  unsigned size = 0;
-  if (EVP_Digest(bytes.data(), bytes.size(), digest.data(), &size, algorithm, nullptr) != 1) {
-    return "";
-  }
-  return {digest.begin(), digest.begin() + size};
-}
-
-/// None of them may be empty, because libcurl 7.88 would sign such a header without sending it.
-std::vector<std::string> headers_of(const HttpRequest& request, const Credentials& credentials) {
-  std::vector<std::string> headers = request.headers;
-  // S3 requires this header, and libcurl 7.88 does not add it.
-  headers.push_back("x-amz-content-sha256: " +
-                    absl::BytesToHexString(digest_of(request.body, EVP_sha256())));
-  if (!credentials.session_token.empty()) {
-    headers.push_back("x-amz-security-token: " + credentials.session_token);
-  }
-  if (request.method == Method::kPut || request.method == Method::kPost) {
-    // DeleteObjects requires it, and so does a bucket with Object Lock.
-    const std::string md5 = digest_of(request.body, EVP_md5());
-    if (!md5.empty()) headers.push_back("content-md5: " + encode_base64(md5));
-  }
-  return headers;
-}
-
 }  // namespace
 
-Transfers::Transfers(const CurlLibrary& curl, TransferOptions options)
-    : curl_(curl), options_(std::move(options)) {}
+Transfers::Transfers(const CurlLibrary& curl, const env::Clock& clock, TransferOptions options)
+    : curl_(curl), clock_(clock), options_(std::move(options)) {}
 
 Transfers::~Transfers() {
   for (CURL* const handle : idle_) curl_.easy_cleanup(handle);
 }
 
-Status Transfers::perform(const HttpRequest& request, const Credentials& credentials,
-                          ResponseHead& head, BodySink sink) {
+Status Transfers::perform(const HttpRequest& request, Transfer& transfer, BodySink sink) {
   curl_slist* headers = nullptr;
-  for (const std::string& header : headers_of(request, credentials)) {
-    headers = curl_.slist_append(headers, header.c_str());
+  for (const auto& [name, value] : request.headers) {
+    headers = curl_.slist_append(headers, std::string(name).append(": ").append(value).c_str());
     MR_ASSERT(headers != nullptr);
   }
   CURL* const handle = take_handle();
@@ -119,7 +104,7 @@ Status Transfers::perform(const HttpRequest& request, const Credentials& credent
   const auto set = [&](CURLoption option, auto value) {
     if (code == CURLE_OK) code = curl_.easy_setopt(handle, option, value);
   };
-  Exchange exchange{request.body, head, sink};
+  Exchange exchange{request.body, transfer, sink, clock_};
   std::array<char, CURL_ERROR_SIZE> details{};
   const long stall_s = std::max<long>(1, options_.stall_ns / env::kSecond);
   set(CURLOPT_ERRORBUFFER, details.data());
@@ -128,9 +113,8 @@ Status Transfers::perform(const HttpRequest& request, const Credentials& credent
   set(CURLOPT_HTTP_VERSION, long{CURL_HTTP_VERSION_1_1});
   set(CURLOPT_USERAGENT, "multiraftctl");
   set(CURLOPT_HTTPHEADER, headers);
-  set(CURLOPT_AWS_SIGV4, ("aws:amz:" + options_.region + ":s3").c_str());
-  set(CURLOPT_USERNAME, credentials.access_key_id.c_str());
-  set(CURLOPT_PASSWORD, credentials.secret_access_key.c_str());
+  set(CURLOPT_CUSTOMREQUEST, name_of(request.method));
+  set(CURLOPT_SOCKOPTFUNCTION, limit_unsent_bytes);
   set(CURLOPT_NOSIGNAL, 1L);
   set(CURLOPT_CONNECTTIMEOUT, stall_s);
   set(CURLOPT_LOW_SPEED_TIME, stall_s);
@@ -144,8 +128,6 @@ Status Transfers::perform(const HttpRequest& request, const Credentials& credent
     set(CURLOPT_CAINFO, options_.ca_bundle.c_str());
     set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
   }
-  if (request.method == Method::kDelete) set(CURLOPT_CUSTOMREQUEST, "DELETE");
-  if (request.method == Method::kPost) set(CURLOPT_CUSTOMREQUEST, "POST");
   if (request.method == Method::kPut || request.method == Method::kPost) {
     set(CURLOPT_UPLOAD, 1L);
     set(CURLOPT_INFILESIZE_LARGE, static_cast<curl_off_t>(request.body.size()));

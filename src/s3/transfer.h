@@ -1,5 +1,5 @@
 #pragma once
-// One signed HTTP request, sent once.
+// One HTTP request, sent once.
 
 #include <absl/functional/function_ref.h>
 
@@ -9,19 +9,11 @@
 #include <vector>
 
 #include "base/mutex.h"
-#include "s3/credentials.h"
+#include "env/clock.h"
 #include "s3/curl_library.h"
+#include "s3/request.h"
 
 namespace multiraft::s3 {
-
-enum class Method : uint8_t { kGet, kPut, kPost, kDelete };
-
-struct HttpRequest {
-  Method method = Method::kGet;
-  std::string url;
-  std::string_view body{};
-  std::vector<std::string> headers{};  ///< "name: value"
-};
 
 /// The headers that this module needs. Missing ones are empty.
 struct ResponseHead {
@@ -33,11 +25,16 @@ struct ResponseHead {
   std::string bucket_region;
 };
 
+/// What a transfer reports, also if it fails.
+struct Transfer {
+  ResponseHead head;
+  int64_t upload_ns = 0;  ///< From the first to the last progress in sending the body.
+};
+
 /// Receives the body in pieces. Returning false ends the transfer.
 using BodySink = absl::FunctionRef<bool(std::string_view)>;
 
 struct TransferOptions {
-  std::string region;
   std::string ca_bundle;  ///< Empty for the CAs of the system.
   int64_t stall_ns = 0;
 };
@@ -45,16 +42,16 @@ struct TransferOptions {
 /// Keeps connections open between requests. Thread-safe. It never follows a redirect.
 class Transfers {
  public:
-  Transfers(const CurlLibrary& curl, TransferOptions options);
+  /// `clock` outlives it.
+  Transfers(const CurlLibrary& curl, const env::Clock& clock, TransferOptions options);
   Transfers(const Transfers&) = delete;
   Transfers& operator=(const Transfers&) = delete;
   ~Transfers();
 
-  /// Fills `head` before the first call of `sink`, and succeeds if a complete response has arrived,
-  /// whatever its status. Returns kUnavailable if a retry may help, and kCancelled if `sink` has
-  /// ended the transfer.
-  Status perform(const HttpRequest& request, const Credentials& credentials, ResponseHead& head,
-                 BodySink sink);
+  /// Fills the head before the first call of `sink`, and succeeds if a complete response has
+  /// arrived, whatever its status. Only the time without progress is limited. Returns kUnavailable
+  /// if a retry may help, and kCancelled if `sink` has ended the transfer.
+  Status perform(const HttpRequest& request, Transfer& transfer, BodySink sink);
 
  private:
   CURL* take_handle();
@@ -62,6 +59,7 @@ class Transfers {
   Status failure_of(CURLcode code, const std::string& details) const;
 
   const CurlLibrary& curl_;
+  const env::Clock& clock_;
   const TransferOptions options_;
   Mutex mutex_;
   std::vector<CURL*> idle_ MR_GUARDED_BY(mutex_);  ///< Each has its own connection.

@@ -10,8 +10,10 @@ import dataclasses
 import hashlib
 import http.server
 import re
+import socket
 import ssl
 import threading
+import time
 import urllib.parse
 from collections.abc import Callable
 from xml.etree import ElementTree
@@ -85,13 +87,24 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def log_message(self, format: str, *arguments: object) -> None:
         pass
 
+    def read_body(self, size: int) -> bytes:
+        rate = self.server.upload_bytes_per_second
+        if not rate:
+            return self.rfile.read(size)
+        self.connection.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 64 << 10)
+        pieces = []
+        for offset in range(0, size, 16 << 10):
+            pieces.append(self.rfile.read(min(16 << 10, size - offset)))
+            time.sleep(len(pieces[-1]) / rate)
+        return b"".join(pieces)
+
     def serve(self) -> None:
         path, _, query = self.path.partition("?")
         headers = {name.lower(): ",".join(self.headers.get_all(name, [])) for name in self.headers}
         request = Request(
             self.command, urllib.parse.unquote(path),
             dict(urllib.parse.parse_qsl(query, keep_blank_values=True)), headers,
-            self.rfile.read(int(headers.get("content-length", 0))), self.client_address[1])
+            self.read_body(int(headers.get("content-length", 0))), self.client_address[1])
         response = self.server.respond_to(request)
         if response.cut_after != -1:
             self.send_response_only(response.status)
@@ -119,6 +132,7 @@ class MockS3(http.server.ThreadingHTTPServer):
         self.token: str | None = None
         self.region = REGION
         self.page_size = 1000
+        self.upload_bytes_per_second: int | None = None
         self.lock = threading.Lock()
         self.closing = threading.Event()
         self.thread = threading.Thread(target=self.serve_forever, args=(0.01,))

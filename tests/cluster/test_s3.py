@@ -106,7 +106,7 @@ def test_WrongSecret_IsReported(server):
 
 @pytest.mark.long
 def test_SeaweedFs_ListsAndRemovesMoreThanAPage(weed):
-    files = [f"{number:04}" for number in range(1100)]
+    files = [f"{number:04} +ü" for number in range(1100)]
     at = weed.url("many")
     succeed(weed, *(word for name in files for word in ("put", name)), at=at)
     assert names(weed, at=at) == files
@@ -222,6 +222,15 @@ def test_FrozenServer_TimesOut(mock):
     mock.objects["p/f"] = CONTENT
     mock.faults = [cut(50, freezes=True)]
     assert succeed(mock, "get", "f", env=stall) == CONTENT
+
+
+@pytest.mark.long
+def test_SlowUpload_IsNoStall_AndIsRetriedAfterTheTimeForRetries(mock):
+    mock.upload_bytes_per_second = 200_000
+    mock.faults = [error(503, "SlowDown")]
+    limits = {"STORAGE_TOOL_STALL_S": "3", "STORAGE_TOOL_RETRY_S": "5"}
+    succeed(mock, "put", "f", data=CONTENT * 10, env=limits)
+    assert [len(request.body) for request in mock.requests] == [len(CONTENT) * 10] * 2
 
 
 @pytest.mark.parametrize("status", [200, 404])

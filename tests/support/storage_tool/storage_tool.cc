@@ -3,7 +3,8 @@
 //   storage_tool LOCATION (put NAME | get NAME | list DIRECTORY | remove NAME | remove-tree DIR)...
 //
 // `put` stores standard input, and `get` writes to standard output. The first error is printed with
-// its code. STORAGE_TOOL_PART_BYTES and STORAGE_TOOL_STALL_S replace the defaults for S3.
+// its code. STORAGE_TOOL_PART_BYTES, STORAGE_TOOL_STALL_S and STORAGE_TOOL_RETRY_S replace the
+// defaults for S3.
 
 #include <csignal>
 #include <cstdio>
@@ -32,6 +33,9 @@ Result<std::unique_ptr<storage::Storage>> open(env::Environment& env, const std:
   }
   if (const std::string seconds = variable("STORAGE_TOOL_STALL_S"); !seconds.empty()) {
     options.stall_ns = std::stol(seconds) * env::kSecond;
+  }
+  if (const std::string seconds = variable("STORAGE_TOOL_RETRY_S"); !seconds.empty()) {
+    options.retry_ns = std::stol(seconds) * env::kSecond;
   }
   return s3::open_bucket(env, options);
 }
