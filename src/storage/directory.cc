@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "base/mutex.h"
+#include "env/check_close.h"
 #include "storage/names.h"
 #include "storage/parts.h"
 #include "storage/storage.h"
@@ -25,10 +26,11 @@ std::string parent_of(const std::string& path) {
 class DirectoryWriter final : public FileWriter {
  public:
   DirectoryWriter(env::FileSystem& fs, std::unique_ptr<env::File> file, std::string path)
-      : fs_(fs), file_(std::move(file)), path_(std::move(path)) {}
+      : fs_(fs), file_(std::move(file)), temporary_path_(file_->path()), path_(std::move(path)) {}
   ~DirectoryWriter() override {
+    file_.reset();
     // If this fails, the file is listed as a leftover.
-    if (!is_renamed_) (void)fs_.remove(file_->path());
+    if (!is_renamed_) (void)fs_.remove(temporary_path_);
   }
 
   Status append(std::string_view bytes) override {
@@ -41,7 +43,9 @@ class DirectoryWriter final : public FileWriter {
   Status finish() override {
     MR_ASSERT(!is_renamed_);
     if (failure_) failure_ = file_->sync_all();
-    if (failure_) failure_ = fs_.rename(file_->path(), path_);
+    if (failure_) failure_ = env::check_close(file_->descriptor(), temporary_path_);
+    file_.reset();
+    if (failure_) failure_ = fs_.rename(temporary_path_, path_);
     MR_RETURN_IF_ERROR(failure_);
     is_renamed_ = true;
     return fs_.sync_directory(parent_of(path_));
@@ -49,7 +53,8 @@ class DirectoryWriter final : public FileWriter {
 
  private:
   env::FileSystem& fs_;
-  const std::unique_ptr<env::File> file_;
+  std::unique_ptr<env::File> file_;  ///< Null once finish() has been called.
+  const std::string temporary_path_;
   const std::string path_;
   uint64_t size_ = 0;
   Status failure_;  ///< After a failure, the file must not become visible.

@@ -17,6 +17,7 @@ import threading
 import pytest
 from harness import BIN, STEADY, eventually
 from holding_proxy import HoldingProxy
+from preload import failing_close
 from tcp_proxy import TcpProxy
 
 KEYS = int(os.environ.get("MULTIRAFT_EXPORT_KEYS", 6000))
@@ -137,6 +138,18 @@ def test_an_interrupted_export_cannot_pass_for_a_whole_one(node, ctl, tmp_path, 
         assert "another prefix or group" in said
     ctl("export", "--file", path, "--continue")
     assert (path.read_bytes(), [*tmp_path.iterdir()]) == (ctl("export", "--format", form), [path])
+
+
+def test_an_error_at_close_fails_the_export(node, ctl, tmp_path):
+    ctl("put", "k", "v")
+    env = os.environ | failing_close(tmp_path / "close.so", "/lost-keys")
+    path = tmp_path / "lost-keys"
+    with open(tmp_path / "lost-keys-2", "wb") as output:
+        for words in (["--file", path], []):
+            done = subprocess.run(command(node, "export", *words), env=env, stdout=output,
+                                  stderr=subprocess.PIPE, check=False)
+            assert done.returncode != 0 and b"quota exceeded" in done.stderr
+    assert not path.exists()
 
 
 def test_an_export_that_is_killed_at_a_full_pipe_ends_within_a_row(node, ctl):

@@ -13,6 +13,7 @@
 #include "cli/rows/export_file.h"
 #include "cli/rows/transfer.h"
 #include "cli/snapshot_use.h"
+#include "env/check_close.h"
 
 namespace multiraft::cli {
 namespace {
@@ -241,7 +242,10 @@ Exit run_export(Session& session, const Arguments& arguments) {
   Exported done;
   if (!arguments.has("file") || path == "-") {
     if (arguments.has("continue")) return session.refuse_usage("--continue needs --file");
-    return export_rows(session, arguments, *format, done, stdout);
+    const Exit exit = export_rows(session, arguments, *format, done, stdout);
+    if (exit != Exit::kOk) return exit;
+    const Status closed = env::check_close(STDOUT_FILENO, "standard output");
+    return closed ? exit : session.fail(Exit::kFailure, closed.message());
   }
   if (path.empty()) return session.refuse_usage("--file needs the name of a file");
   umask(S_IRWXG | S_IRWXO);  // Like backups, it holds all values.

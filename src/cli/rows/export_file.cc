@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/crc32c.h"
+#include "env/check_close.h"
 #include "env/posix/posix_env.h"
 
 namespace multiraft::cli {
@@ -149,6 +150,7 @@ Status ExportFile::resume(const Exported& done) {
 
 Status ExportFile::publish() {
   if (fsync(fileno(file_.get())) != 0) return export_file_error(partial_);
+  MR_RETURN_IF_ERROR(env::check_close(fileno(file_.get()), partial_));
   if (file_exists(path_)) {
     return {StatusCode::kAlreadyExists, path_ + " was created during the export: remove it"};
   }
