@@ -29,7 +29,7 @@ NodeId GroupFetcher::begin_download(const std::vector<NodeId>& voters, NodeId la
 }
 
 GroupFetcher::Attempt GroupFetcher::download(const Order& order, NodeId& last_node,
-                                             storage::FileWriter* file, StateReader& reader) {
+                                             storage::Spool* spool, StateReader& reader) {
   client::Request request;
   request.target = "/v1/groups/" + to_string(order.group) + "/backup";
   if (!order.view.empty()) request.target += "?" + order.view;
@@ -37,7 +37,7 @@ GroupFetcher::Attempt GroupFetcher::download(const Order& order, NodeId& last_no
   Attempt attempt;
   last_node = begin_download(order.voters, last_node);
   attempt.response = nodes_.call(last_node, std::move(request), [&](std::string_view bytes) {
-    if (file != nullptr) attempt.written = file->append(bytes);
+    if (spool != nullptr) attempt.written = spool->append(bytes);
     attempt.taken = reader.append(bytes);
     attempt.bytes += bytes.size();
     bytes_received_ += bytes.size();
@@ -51,18 +51,21 @@ GroupFetcher::Attempt GroupFetcher::download(const Order& order, NodeId& last_no
 
 Result<bool> GroupFetcher::fetch(const Order& order, StateReader& reader) {
   Status last;
+  Status spool_obstacle;
   NodeId node;
   for (int failures = 0; failures < kDownloadAttempts;) {
     std::unique_ptr<storage::FileWriter> file;
+    std::unique_ptr<storage::Spool> spool;
     if (!order.name.empty()) {
       auto created = writer_.create(order.name);
       if (!created) return created.status();
       file = std::move(*created);
+      spool = std::make_unique<storage::Spool>(clients_.environment(), spooling_, *file);
     }
     reader = StateReader();
     const bool was_forwarded = asks_for_forwarding_;
     const uint64_t received_before = bytes_received_;
-    const Attempt attempt = download(order, node, file.get(), reader);
+    const Attempt attempt = download(order, node, spool.get(), reader);
     MR_RETURN_IF_ERROR(attempt.written);
     MR_RETURN_IF_ERROR(clients_.check_running());
     const Result<client::Response>& response = attempt.response;
@@ -84,13 +87,23 @@ Result<bool> GroupFetcher::fetch(const Order& order, StateReader& reader) {
     if (last) last = reader.finish();
     if (!last) {
       ++failures;  // The connection has broken, or bytes have changed on the way.
+      if (spool) spool_obstacle = spool->obstacle();
       continue;
     }
     if (reader.summary().header.group != order.group) {
       return Status(StatusCode::kInternal, response->endpoint + " has sent another group");
     }
-    if (file) MR_RETURN_IF_ERROR(writer_.commit(*file));
+    if (!file) return true;
+    MR_RETURN_IF_ERROR(spool->drain());
+    MR_RETURN_IF_ERROR(writer_.commit(*file));
     return true;
+  }
+  if (!spool_obstacle) {
+    return Status(last.code(), last.message() +
+                                   ". The storage is too slow for the node, and the group cannot "
+                                   "wait in a temporary file: " +
+                                   spool_obstacle.message() +
+                                   ". Set TMPDIR to a directory with enough free space");
   }
   return Status(last.code(),
                 last.message() + ". If that node is up, its log says why it cannot send the group");

@@ -5,21 +5,27 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "backup/archive_writer.h"
 #include "backup/node_clients.h"
 #include "backup/progress.h"
 #include "backup/state_reader.h"
+#include "storage/spool.h"
 
 namespace multiraft::backup {
 
 /// Blocks. Several threads may call it at once, and it spreads them over the replicas.
 class GroupFetcher {
  public:
-  /// All outlive it.
-  GroupFetcher(const Clients& clients, NodeClients& nodes, ArchiveWriter& writer)
-      : clients_(clients), nodes_(nodes), writer_(writer) {}
+  /// The references outlive it. If the storage is slow, downloads wait in `temporary_directory`.
+  GroupFetcher(const Clients& clients, NodeClients& nodes, ArchiveWriter& writer,
+               std::string temporary_directory)
+      : clients_(clients),
+        nodes_(nodes),
+        writer_(writer),
+        spooling_{std::move(temporary_directory), [this] { return clients_.check_running(); }} {}
 
   struct Order {
     GroupId group;
@@ -42,7 +48,7 @@ class GroupFetcher {
     uint64_t bytes = 0;
   };
 
-  Attempt download(const Order& order, NodeId& last_node, storage::FileWriter* file,
+  Attempt download(const Order& order, NodeId& last_node, storage::Spool* spool,
                    StateReader& reader);
   /// The voter with the fewest downloads from this fetcher, other than `last` if there is a choice.
   NodeId begin_download(const std::vector<NodeId>& voters, NodeId last);
@@ -50,6 +56,7 @@ class GroupFetcher {
   const Clients& clients_;
   NodeClients& nodes_;
   ArchiveWriter& writer_;
+  storage::Spooling spooling_;
   std::atomic<bool> asks_for_forwarding_{false};
   std::atomic<bool> has_snapshot_expired_{false};
   std::atomic<uint64_t> bytes_received_{0};

@@ -59,7 +59,7 @@ Result<Archive> Saver::run() {
   archive_.is_packed = options_.is_packed;
   StateReader registry_reader;
   nodes_.emplace(clients_, client_);
-  fetcher_.emplace(clients_, *nodes_, writer_);
+  fetcher_.emplace(clients_, *nodes_, writer_, options_.temporary_directory);
   parallel_ = options_.parallel != 0
                   ? options_.parallel
                   : std::min(kDownloadsPerNode * nodes_->live_nodes(), kDefaultDownloadsMax);

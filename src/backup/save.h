@@ -56,6 +56,8 @@ class Saver {
     /// Called when all other files are durable. An error leaves no backup. May be null.
     std::function<Status()> before_manifest;
     Progress progress;  ///< May be null.
+    /// Downloads wait here if the storage is slow.
+    std::string temporary_directory;
   };
   /// `clients` and `storage` outlive it. Clients::stop() ends a run with kCancelled.
   Saver(Clients& clients, storage::Storage& storage, Options options);

@@ -125,6 +125,7 @@ Exit run_save(Session& session, const Arguments& arguments) {
   if (arguments.has("partial")) options.extent = backup::Saver::Extent::kReachable;
   options.is_packed = is_packed;
   options.parallel = *parallel;
+  options.temporary_directory = temporary_directory();
   options.take_snapshot = [&](backup::Snapshot& taken) {
     return snapshots.holder().take({}, taken);
   };

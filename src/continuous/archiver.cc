@@ -157,6 +157,7 @@ Status Archiver::save(bool is_base) {
   // One group that is down must not leave all keys without a backup.
   saving.extent = is_base ? backup::Saver::Extent::kAllRanges : backup::Saver::Extent::kReachable;
   saving.parallel = options_.parallel;
+  saving.temporary_directory = options_.temporary_directory;
   saving.needs_first_snapshot = true;
   saving.take_snapshot = [&](backup::Snapshot& snapshot) {
     backup::MaybeFailure failure = request_snapshot(request);

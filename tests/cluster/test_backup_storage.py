@@ -10,7 +10,8 @@ import tarfile
 import pytest
 import s3_server
 from harness import BIN, ROOT, STEADY, eventually
-from s3_mock import MockS3
+from preload import failing_close
+from s3_mock import MockS3, Response
 from s3_server import ACCESS_KEY, SECRET_KEY, S3Server
 
 # The large values cannot be compressed, so the range's file has several parts in S3.
@@ -105,6 +106,30 @@ def test_WrongKeyOrDamage_IsReportedBeforeAnythingIsLoaded(source, mock, new_clu
     mock.objects = saved
     ctl(env, *restore, *key)
     assert values_at(node) == VALUES
+
+
+@pytest.mark.parametrize("name", ["range-", "MANIFEST"])
+def test_ErrorAtClose_LeavesNoBackup(source, tmp_path, name):
+    env = os.environ | failing_close(tmp_path / "close.so", f"/saved/{name}")
+    assert "quota exceeded" in ctl(env, *source, "backup", "save", tmp_path / "saved", fails=True)
+    assert not list(tmp_path.glob(f"saved/{name}*"))
+
+
+@pytest.mark.long
+def test_UploadsThatOutlastTheNodesPatience_DoNotBreakEveryDownload(new_cluster, mock):
+    node = start_node(new_cluster)
+    for number in range(1000):  # A node would wait longer for large values.
+        assert node.ask("PUT", f"/v1/kv/{number}", os.urandom(60_000)).status == 204
+
+    def delay_first_parts(request, serve):
+        if ".part-1." in request.path and [r.path for r in mock.requests].count(request.path) == 1:
+            return Response(503, headers={"Retry-After": "35"})  # A node waits about 26 seconds.
+        return serve()
+
+    mock.faults = [delay_first_parts] * 1000
+    ctl(mock.environment(), "--endpoints", node.url, "backup", "save", URL)
+    ctl(mock.environment(), "backup", "verify", URL)
+    assert "multiraft_http_timeouts_total 1\n" in node.ask("GET", "/metrics").body.decode()
 
 
 def test_UploadedBackupOfRelease_0_3_0_IsRestored(mock, new_cluster):
