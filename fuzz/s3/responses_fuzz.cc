@@ -15,7 +15,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const auto page = s3::parse_list_page(body);
   const bool is_error = s3::parse_error_body(body).has_value();
   const bool is_deletion = s3::is_complete_deletion(body);
-  MR_ASSERT(int{page.is_ok()} + int{is_error} + int{is_deletion} <= 1);
+  const bool is_sts_error = s3::parse_sts_error(body).has_value();
+  MR_ASSERT(int{page.is_ok()} + int{is_error} + int{is_deletion} + int{is_sts_error} <= 1);
   if (page) {
     MR_ASSERT(page->keys.size() + page->prefixes.size() < size);
   } else {

@@ -49,7 +49,8 @@ spec:
             - {name: MULTIRAFTCTL_CACERT, value: /etc/multiraft/backup/ca.crt}
             - {name: MULTIRAFTCTL_TOKEN_FILE, value: /etc/multiraft/backup/token}
             - {name: TMPDIR, value: /var/tmp}
-          # AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+          # AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. In EKS, omit the two keys, and
+          # give the pod a serviceAccountName that has an IAM role.
           envFrom:
             - secretRef: {name: multiraft-backup-s3}
           terminationMessagePolicy: FallbackToLogsOnError

@@ -6,6 +6,7 @@
 
 #include "base/typed_path.h"
 #include "base/typed_text.h"
+#include "env/posix/run_command.h"
 #include "s3/s3.h"
 #include "storage/packing.h"
 
@@ -54,11 +55,13 @@ Result<std::unique_ptr<storage::Storage>> open_unpacked(env::Environment& env,
                                                         const Arguments& arguments) {
   const std::string& location = arguments.text(kLocation.name);
   if (s3::is_s3_url(location)) {
-    return s3::open_bucket(env, {.url = location,
-                                 .endpoint = arguments.text("s3-endpoint"),
-                                 .region = arguments.text("s3-region"),
-                                 .credentials_file = arguments.text("s3-credentials"),
-                                 .variable = aws_variable});
+    return s3::open_bucket(
+        env, {.url = location,
+              .endpoint = arguments.text("s3-endpoint"),
+              .region = arguments.text("s3-region"),
+              .credentials_file = arguments.text("s3-credentials"),
+              .variable = aws_variable,
+              .run_command = [](const std::string& command) { return env::run_command(command); }});
   }
   MR_RETURN_IF_ERROR(check_backup_directory(arguments));
   return storage::open_directory(env, location);

@@ -13,11 +13,13 @@ set(sources
   posix/bound_socket.cc posix/connector.cc posix/errno_text.cc posix/executor_core.cc
   posix/line_writer.cc posix/posix_datagrams.cc posix/posix_env.cc posix/posix_executor.cc posix/posix_file.cc posix/posix_file_system.cc
   posix/posix_listener.cc posix/posix_stream.cc posix/process.cc posix/reactor.cc
-  posix/resolver.cc posix/socket_address.cc posix/uring_writer.cc posix/control_group.cc)
+  posix/resolver.cc posix/socket_address.cc posix/uring_writer.cc posix/control_group.cc
+  posix/run_command.cc)
 mr_unite(mr_env_posix sources)
 add_library(mr_env_posix STATIC ${sources})
 target_precompile_headers(mr_env_posix REUSE_FROM mr_common_headers)
-mr_public_headers(${MR_PUBLIC_ROOT}/env_posix env posix/line_writer.h posix/posix_env.h posix/process.h)
+mr_public_headers(${MR_PUBLIC_ROOT}/env_posix env posix/line_writer.h posix/posix_env.h posix/process.h
+                  posix/run_command.h)
 target_include_directories(mr_env_posix PRIVATE ${MR_PRIVATE_ROOT}/env
                            INTERFACE ${MR_PUBLIC_ROOT}/env_posix)
 target_link_libraries(mr_env_posix
@@ -39,4 +41,5 @@ mr_test(env_test
   SOURCES address_test.cc blocking_pool_test.cc memory/memory_environment_test.cc posix/line_writer_test.cc
           posix/posix_executor_test.cc posix/posix_file_system_test.cc posix/posix_network_test.cc
           posix/executor_core_test.cc posix/resolver_test.cc posix/uring_writer_test.cc
+          posix/run_command_test.cc
   DEPS mr_env_posix mr_env_sim)

@@ -82,8 +82,8 @@ std::string amazon_endpoint(const Address& address) {
   // Amazon's wildcard certificate does not cover a bucket with a dot.
   const bool fits_host = address.bucket.find_first_of("._") == std::string::npos &&
                          std::ranges::none_of(address.bucket, absl::ascii_isupper);
-  return std::string(fits_host ? "https://{bucket}.s3." : "https://s3.") + address.region +
-         (address.region.starts_with("cn-") ? ".amazonaws.com.cn" : ".amazonaws.com");
+  return std::string(fits_host ? "https://{bucket}.s3." : "https://s3.") +
+         amazon_domain(address.region);
 }
 
 Status apply_endpoint(std::string endpoint, Address& address) {
@@ -110,12 +110,18 @@ bool is_s3_url(std::string_view location) {
   return location.starts_with(kScheme) || location.starts_with("S3://");
 }
 
+std::string encode_value(std::string_view value) { return percent_encode(value, "-._~"); }
+
+std::string amazon_domain(const std::string& region) {
+  return region + (region.starts_with("cn-") ? ".amazonaws.com.cn" : ".amazonaws.com");
+}
+
 std::string Address::url_of(std::string_view key, const Query& query) const {
   std::string url = bucket_url;
   if (has_bucket_in_host || !key.empty()) url += "/" + percent_encode(key, "-._~/");
   char separator = '?';
   for (const auto& [name, value] : query) {
-    url += separator + name + "=" + percent_encode(value, "-._~");
+    url += separator + name + "=" + encode_value(value);
     separator = '&';
   }
   return url;

@@ -23,6 +23,11 @@ struct Address {
   std::string url_of(std::string_view key, const Query& query) const;
 };
 
+/// Encodes a value of a query or a form.
+std::string encode_value(std::string_view value);
+/// What follows the name of a service in Amazon's host names, such as "eu-west-1.amazonaws.com".
+std::string amazon_domain(const std::string& region);
+
 /// Errors do not repeat a URL, because it may contain a password.
 Result<Address> resolve_address(const Options& options);
 

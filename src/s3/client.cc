@@ -1,9 +1,7 @@
 #include "s3/client.h"
 
-#include <absl/strings/ascii.h>
 #include <absl/strings/numbers.h>
 #include <absl/strings/str_cat.h>
-#include <absl/strings/str_replace.h>
 #include <absl/time/time.h>
 
 #include <algorithm>
@@ -24,7 +22,6 @@ constexpr int64_t kFirstPauseNs = 100 * env::kMillisecond;
 constexpr int64_t kLongestPauseNs = 10 * env::kSecond;
 /// A page has 1,000 keys of at most 1,024 bytes, each of which XML may turn into six.
 constexpr size_t kResponseBytesMax = size_t{8} << 20;
-constexpr size_t kQuotedBytesMax = 300;
 
 constexpr std::array<std::string_view, 9> kTemporaryCodes = {
     "BadDigest",        "IncompleteBody",  "InternalError",
@@ -36,16 +33,9 @@ bool is_temporary(int status, std::string_view code) {
          std::ranges::find(kTemporaryCodes, code) != kTemporaryCodes.end();
 }
 
-/// Makes text from the server fit for a message. Some servers repeat the credentials in it.
-std::string sanitized(std::string text, const Credentials& credentials) {
-  text = absl::StrReplaceAll(text, {{credentials.access_key_id, "***"},
-                                    {credentials.secret_access_key, "***"},
-                                    {credentials.session_token, "***"}});
-  text.resize(std::min(text.size(), kQuotedBytesMax));
-  std::ranges::replace_if(
-      text, [](unsigned char c) { return !absl::ascii_isprint(c); }, ' ');
-  while (text.ends_with('.') || text.ends_with(' ')) text.pop_back();
-  return text;
+std::string sanitized(const std::string& text, const Credentials& credentials) {
+  return quotable(
+      text, {credentials.access_key_id, credentials.secret_access_key, credentials.session_token});
 }
 
 bool collect_response(std::string& body, std::string_view bytes) {
@@ -98,8 +88,6 @@ struct Client::Download {
 Result<std::unique_ptr<Client>> Client::open(env::Environment& env, const Options& options) {
   auto address = resolve_address(options);
   if (!address) return address.status();
-  auto credentials = CredentialSource::open(env.file_system(), options);
-  if (!credentials) return credentials.status();
   RetryLimits limits{.duration_ns = options.retry_ns};
   if (const std::string attempts = options.variable("AWS_MAX_ATTEMPTS"); !attempts.empty()) {
     if (!absl::SimpleAtoi(attempts, &limits.attempts) || limits.attempts == 0) {
@@ -116,17 +104,18 @@ Result<std::unique_ptr<Client>> Client::open(env::Environment& env, const Option
   if (!curl) return curl.status();
   auto transfers =
       std::make_unique<Transfers>(*curl, env.clock(), TransferOptions{ca_bundle, options.stall_ns});
+  auto credentials = choose_credentials(env.file_system(), *transfers, options, address->region);
+  if (!credentials) return credentials.status();
   return std::make_unique<Client>(env, std::move(*address), std::move(*credentials),
                                   std::move(transfers), limits);
 }
 
-Client::Client(env::Environment& env, Address address,
-               std::unique_ptr<CredentialSource> credentials, std::unique_ptr<Transfers> transfers,
-               RetryLimits limits)
+Client::Client(env::Environment& env, Address address, CredentialOrigin credentials,
+               std::unique_ptr<Transfers> transfers, RetryLimits limits)
     : env_(env),
       address_(std::move(address)),
-      credentials_(std::move(credentials)),
       transfers_(std::move(transfers)),
+      credentials_(env.clock(), std::move(credentials)),
       limits_(limits) {}
 
 Status Client::put(const std::string& key, std::string_view body) {
@@ -232,9 +221,11 @@ Status Client::retry(const std::string& action, absl::FunctionRef<Status(Attempt
   Prng random(env_.random_u64());
   Backoff backoff(kFirstPauseNs, kLongestPauseNs);
   env::MonotonicTime deadline = env_.clock().now() + limits_.duration_ns;
+  bool was_renewed = false;
   for (uint32_t failures = 1;; ++failures) {
-    Attempt attempt{credentials_->current()};
-    const Status status = once(attempt);
+    const Result<Credentials> credentials = credentials_.current();
+    Attempt attempt{credentials ? *credentials : Credentials(), was_renewed};
+    const Status status = credentials ? once(attempt) : credentials.status();
     if (status) return Status::ok();
     if (attempt.has_progress) {
       // A large object may be interrupted any number of times, as long as the download advances.
@@ -311,22 +302,35 @@ Status Client::refusal(const Attempt& attempt, const ErrorBody& error) {
 
 Status Client::rejected_credentials(const Attempt& attempt, const ErrorBody& error,
                                     const std::string& text) {
-  credentials_->reload();
-  if (credentials_->current() != attempt.credentials) return {StatusCode::kUnavailable, text};
-  const std::string& file = credentials_->path();
-  if (error.code == "ExpiredToken" || error.code == "TokenRefreshRequired") {
-    if (!file.empty()) {
-      return {StatusCode::kUnavailable,
-              text + ". The credentials have expired; write new ones to " + file};
+  using Kind = CredentialOrigin::Kind;
+  const CredentialOrigin& origin = credentials_.origin();
+  const bool is_expired = error.code == "ExpiredToken" || error.code == "TokenRefreshRequired";
+  // Some services report expired credentials as unknown ones, so any rejection gets new ones. It
+  // does so only once, because a provider always has others, which lack the same permissions.
+  if (is_expired || !attempt.was_renewed) {
+    const Result<Credentials> renewed = credentials_.replace(attempt.credentials);
+    if (renewed && *renewed != attempt.credentials) {
+      attempt.was_renewed = true;
+      return {StatusCode::kUnavailable, text};
     }
-    return {StatusCode::kIoError,
-            text +
-                ". The credentials have expired; set the AWS_* variables again, or use "
-                "--s3-credentials with a file that is renewed"};
+    if (!renewed && origin.kind == Kind::kProvider) {
+      return {StatusCode::kUnavailable, text + ", and there are " + renewed.status().message()};
+    }
   }
-  return {StatusCode::kIoError,
-          text + ". Check the credentials in " + (file.empty() ? "the AWS_* variables" : file) +
-              (error.code == "AccessDenied" ? ", and their permissions for this bucket" : "")};
+  if (!is_expired) {
+    return {StatusCode::kIoError,
+            text + ". Check the credentials from " + origin.name +
+                (error.code == "AccessDenied" ? ", and their permissions for this bucket" : "")};
+  }
+  const std::string expired = text + ". The credentials have expired; ";
+  if (origin.kind == Kind::kVariables) {
+    return {StatusCode::kIoError, expired +
+                                      "set the AWS_* variables again, or use "
+                                      "--s3-credentials with a file that is renewed"};
+  }
+  return {StatusCode::kUnavailable,
+          expired + (origin.kind == Kind::kFile ? "write new ones to " + origin.name
+                                                : "check why " + origin.name + " has no new ones")};
 }
 
 std::string Client::clock_advice(const ResponseHead& head) const {

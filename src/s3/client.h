@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "s3/address.h"
-#include "s3/credentials.h"
+#include "s3/credential_source.h"
 #include "s3/responses.h"
 #include "s3/transfer.h"
 
@@ -25,7 +25,8 @@ struct RetryLimits {
 class Client {
  public:
   static Result<std::unique_ptr<Client>> open(env::Environment& env, const Options& options);
-  Client(env::Environment& env, Address address, std::unique_ptr<CredentialSource> credentials,
+  /// `credentials` may use `transfers`.
+  Client(env::Environment& env, Address address, CredentialOrigin credentials,
          std::unique_ptr<Transfers> transfers, RetryLimits limits);
 
   Status put(const std::string& key, std::string_view body);
@@ -43,6 +44,7 @@ class Client {
  private:
   struct Attempt {
     Credentials credentials;
+    bool& was_renewed;  ///< A rejection of this request has already led to new credentials.
     Transfer transfer{};
     std::string body{};  ///< Unless it is the content of an object.
     bool has_progress = false;
@@ -62,8 +64,8 @@ class Client {
 
   env::Environment& env_;
   const Address address_;
-  const std::unique_ptr<CredentialSource> credentials_;
   const std::unique_ptr<Transfers> transfers_;
+  CredentialSource credentials_;
   const RetryLimits limits_;
 };
 

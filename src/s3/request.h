@@ -16,7 +16,7 @@ inline const char* name_of(Method method) {
   return kNames.at(static_cast<size_t>(method));
 }
 
-/// The names are in lower case. No value is empty, or has spaces at an end or in a row.
+/// The names are in lower case. No value is empty, and no signed one has two spaces in a row.
 using Headers = std::map<std::string, std::string>;
 
 struct HttpRequest {
@@ -24,6 +24,7 @@ struct HttpRequest {
   std::string url;
   std::string_view body{};
   Headers headers{};
+  bool may_use_proxy = true;
 };
 
 }  // namespace multiraft::s3

@@ -1,9 +1,11 @@
 #include "s3/responses.h"
 
 #include <absl/functional/function_ref.h>
+#include <absl/strings/ascii.h>
 #include <absl/strings/str_replace.h>
 #include <expat.h>
 
+#include <algorithm>
 #include <climits>
 #include <memory>
 #include <utility>
@@ -14,6 +16,7 @@ namespace multiraft::s3 {
 namespace {
 
 constexpr size_t kElementPathBytesMax = 1024;
+constexpr size_t kQuotedBytesMax = 300;
 
 /// Receives each element at its end, with a path such as "/ListBucketResult/Contents/Key".
 using ElementSink = absl::FunctionRef<void(std::string_view path, const std::string& text)>;
@@ -68,6 +71,19 @@ bool walk_xml(std::string_view body, ElementSink sink) {
   return XML_Parse(walk.parser, body.data(), static_cast<int>(body.size()), 1) == XML_STATUS_OK;
 }
 
+std::optional<ErrorBody> parse_error_at(const std::string& element, std::string_view body) {
+  ErrorBody error;
+  const bool is_xml = walk_xml(body, [&](std::string_view path, const std::string& text) {
+    if (!path.starts_with(element)) return;
+    path.remove_prefix(element.size());
+    if (path == "/Code") error.code = text;
+    if (path == "/Message") error.message = text;
+    if (path == "/Region") error.region = text;
+  });
+  if (!is_xml || error.code.empty()) return std::nullopt;
+  return error;
+}
+
 }  // namespace
 
 Result<ListPage> parse_list_page(std::string_view body) {
@@ -95,14 +111,33 @@ Result<ListPage> parse_list_page(std::string_view body) {
 }
 
 std::optional<ErrorBody> parse_error_body(std::string_view body) {
-  ErrorBody error;
+  return parse_error_at("/Error", body);
+}
+
+std::optional<ErrorBody> parse_sts_error(std::string_view body) {
+  return parse_error_at("/ErrorResponse/Error", body);
+}
+
+TextFields parse_sts_credentials(std::string_view body) {
+  constexpr std::string_view kParent =
+      "/AssumeRoleWithWebIdentityResponse/AssumeRoleWithWebIdentityResult/Credentials/";
+  TextFields fields;
   const bool is_xml = walk_xml(body, [&](std::string_view path, const std::string& text) {
-    if (path == "/Error/Code") error.code = text;
-    if (path == "/Error/Message") error.message = text;
-    if (path == "/Error/Region") error.region = text;
+    if (path.starts_with(kParent)) fields[std::string(path.substr(kParent.size()))] = text;
   });
-  if (!is_xml || error.code.empty()) return std::nullopt;
-  return error;
+  return is_xml ? fields : TextFields();
+}
+
+std::string quotable(std::string text, const std::vector<std::string>& secrets) {
+  std::vector<std::pair<std::string, std::string>> replacements;
+  replacements.reserve(secrets.size());
+  for (const std::string& secret : secrets) replacements.emplace_back(secret, "***");
+  text = absl::StrReplaceAll(text, replacements);
+  text.resize(std::min(text.size(), kQuotedBytesMax));
+  std::ranges::replace_if(
+      text, [](unsigned char c) { return !absl::ascii_isprint(c); }, ' ');
+  while (text.ends_with('.') || text.ends_with(' ')) text.pop_back();
+  return text;
 }
 
 std::string encode_deletion(const std::vector<std::string>& keys) {

@@ -1,6 +1,7 @@
 #pragma once
-// The XML bodies of the S3 protocol.
+// The XML bodies of S3 and STS.
 
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -26,6 +27,14 @@ struct ErrorBody {
   std::string region;  ///< The right one, if the request has named a wrong one.
 };
 std::optional<ErrorBody> parse_error_body(std::string_view body);
+std::optional<ErrorBody> parse_sts_error(std::string_view body);
+
+using TextFields = std::map<std::string, std::string>;
+/// The children of Credentials in a response to AssumeRoleWithWebIdentity. Empty for another body.
+TextFields parse_sts_credentials(std::string_view body);
+
+/// Makes text from a server fit for a message. Some servers repeat secrets in it.
+std::string quotable(std::string text, const std::vector<std::string>& secrets);
 
 /// The body of a DeleteObjects request.
 std::string encode_deletion(const std::vector<std::string>& keys);

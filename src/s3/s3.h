@@ -20,6 +20,9 @@ struct Options {
   std::string credentials_file{};
   /// Returns the value of an environment variable, or "". Only open_bucket() calls it.
   std::function<std::string(const std::string& name)> variable;
+  /// Returns the output of a credential_process. Any thread may call it. Null refuses such
+  /// profiles.
+  std::function<Result<std::string>(const std::string& command)> run_command{};
 
   storage::PartOptions parts{};
   /// An attempt fails if it makes no progress for this long.
@@ -30,7 +33,7 @@ struct Options {
 
 bool is_s3_url(std::string_view location);
 
-/// Checks the settings and reads the credentials, but makes no request. kInvalidArgument says which
+/// Checks the settings, but makes no request and runs no command. kInvalidArgument says which
 /// setting is wrong. The storage returns kInvalidArgument for a missing bucket or a wrong region,
 /// and kIoError if the service refuses a request. `env` outlives the result.
 Result<std::unique_ptr<storage::Storage>> open_bucket(env::Environment& env,

@@ -64,9 +64,17 @@ TEST(CredentialsTest, Profile_IsReadAsEditorsSaveIt) {
       "\xef\xbb\xbf# comment\r\nAWS_ACCESS_KEY_ID=id\r\nAWS_SECRET_ACCESS_KEY=\"se#cret\"\r\n"
       "[profile backup] ; comment\n; comment\nregion = eu-west-1\naws_access_key_id = id2\n"
       "aws_secret_access_key = a/b+c\naws_session_token = dA==";
-  EXPECT_EQ(*parse_credentials(file, "default"), (Credentials{"id", "se#cret", ""}));
-  EXPECT_EQ(*parse_credentials(file, "backup"), (Credentials{"id2", "a/b+c", "dA=="}));
-  EXPECT_FALSE(parse_credentials(file, "other"));
+  EXPECT_EQ(parse_profile(file, "default")->keys, (Credentials{"id", "se#cret", ""}));
+  EXPECT_EQ(parse_profile(file, "backup")->keys, (Credentials{"id2", "a/b+c", "dA=="}));
+  EXPECT_FALSE(parse_profile(file, "other"));
+}
+
+TEST(CredentialsTest, Process_IsKeptAsItIsWritten_UnlessTheProfileHasKeys) {
+  const std::string file = "credential_process = \"/a b\" c='#'\n";
+  EXPECT_EQ(parse_profile(file, "default")->process, "\"/a b\" c='#'");
+  EXPECT_FALSE(parse_profile(file, "other"));
+  EXPECT_EQ(
+      parse_profile(file + "aws_access_key_id=i\naws_secret_access_key=s", "default")->process, "");
 }
 
 TEST(CredentialsTest, InvalidFile_IsRefusedWithoutRepeatingIt) {
@@ -74,7 +82,7 @@ TEST(CredentialsTest, InvalidFile_IsRefusedWithoutRepeatingIt) {
        {"", "id:hunter2", "aws_secret_access_key=hunter2",
         "aws_access_key_id=id\naws_secret_access_key=\"hunter2",
         "aws_access_key_id=hunter2 x\naws_secret_access_key=s", "\xff\xfehunter2"}) {
-    const Status status = parse_credentials(file, "default").status();
+    const Status status = parse_profile(file, "default").status();
     EXPECT_EQ(status.code(), StatusCode::kInvalidArgument) << file;
     EXPECT_EQ(status.message().find("hunter2"), std::string::npos);
   }

@@ -124,6 +124,7 @@ Status Transfers::perform(const HttpRequest& request, Transfer& transfer, BodySi
   set(CURLOPT_HEADERDATA, &exchange);
   set(CURLOPT_WRITEFUNCTION, receive_body);
   set(CURLOPT_WRITEDATA, &exchange);
+  if (!request.may_use_proxy) set(CURLOPT_NOPROXY, "*");
   if (!options_.ca_bundle.empty()) {
     set(CURLOPT_CAINFO, options_.ca_bundle.c_str());
     set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));

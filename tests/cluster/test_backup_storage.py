@@ -155,6 +155,13 @@ def test_Options_TakePrecedenceOverVariables(source, mock, tmp_path):
     assert mock.objects["prod/first/MANIFEST"].startswith(b"multiraft backup ")
 
 
+def test_CredentialProcess_IsRunByTheCommand(source, mock, tmp_path):
+    issued = {"Version": 1, "AccessKeyId": ACCESS_KEY, "SecretAccessKey": SECRET_KEY}
+    (tmp_path / "config").write_text(f"credential_process = echo '{json.dumps(issued)}'\n")
+    env = mock.environment() | {"AWS_SECRET_ACCESS_KEY": "wrong"}
+    ctl(env, *source, "backup", "save", URL, "--s3-credentials", tmp_path / "config")
+
+
 def test_MissingBucket_IsNotAMissingBackup(source, mock):
     for command in ("save", "verify"):
         message = ctl(mock.environment(), *source, "backup", command, "s3://absent/p", fails=True)

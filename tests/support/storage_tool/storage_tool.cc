@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "env/posix/posix_env.h"
+#include "env/posix/run_command.h"
 #include "s3/s3.h"
 #include "storage/storage.h"
 
@@ -28,6 +29,7 @@ std::string variable(const std::string& name) {
 Result<std::unique_ptr<storage::Storage>> open(env::Environment& env, const std::string& location) {
   if (!s3::is_s3_url(location)) return storage::open_directory(env, location);
   s3::Options options{.url = location, .variable = variable};
+  options.run_command = [](const std::string& command) { return env::run_command(command); };
   if (const std::string bytes = variable("STORAGE_TOOL_PART_BYTES"); !bytes.empty()) {
     options.parts.part_bytes = std::stoul(bytes);
   }
