@@ -19,9 +19,14 @@ struct Address {
   bool has_bucket_in_host = false;
 
   /// An empty `key` is the bucket itself. The URL is in the canonical form of Signature Version 4,
-  /// because libcurl 7.88 signs it as it is, without sorting or encoding anything.
+  /// so that it is sent exactly as it is signed.
   std::string url_of(std::string_view key, const Query& query) const;
 };
+
+/// Encodes a value of a query or a form.
+std::string encode_value(std::string_view value);
+/// What follows the name of a service in Amazon's host names, such as "eu-west-1.amazonaws.com".
+std::string amazon_domain(const std::string& region);
 
 /// Errors do not repeat a URL, because it may contain a password.
 Result<Address> resolve_address(const Options& options);

@@ -1,9 +1,7 @@
 #include "s3/client.h"
 
-#include <absl/strings/ascii.h>
 #include <absl/strings/numbers.h>
 #include <absl/strings/str_cat.h>
-#include <absl/strings/str_replace.h>
 #include <absl/time/time.h>
 
 #include <algorithm>
@@ -15,6 +13,7 @@
 #include "base/backoff.h"
 #include "base/mutex.h"
 #include "base/prng.h"
+#include "s3/signature.h"
 
 namespace multiraft::s3 {
 namespace {
@@ -23,7 +22,6 @@ constexpr int64_t kFirstPauseNs = 100 * env::kMillisecond;
 constexpr int64_t kLongestPauseNs = 10 * env::kSecond;
 /// A page has 1,000 keys of at most 1,024 bytes, each of which XML may turn into six.
 constexpr size_t kResponseBytesMax = size_t{8} << 20;
-constexpr size_t kQuotedBytesMax = 300;
 
 constexpr std::array<std::string_view, 9> kTemporaryCodes = {
     "BadDigest",        "IncompleteBody",  "InternalError",
@@ -35,16 +33,9 @@ bool is_temporary(int status, std::string_view code) {
          std::ranges::find(kTemporaryCodes, code) != kTemporaryCodes.end();
 }
 
-/// Makes text from the server fit for a message. Some servers repeat the credentials in it.
-std::string sanitized(std::string text, const Credentials& credentials) {
-  text = absl::StrReplaceAll(text, {{credentials.access_key_id, "***"},
-                                    {credentials.secret_access_key, "***"},
-                                    {credentials.session_token, "***"}});
-  text.resize(std::min(text.size(), kQuotedBytesMax));
-  std::ranges::replace_if(
-      text, [](unsigned char c) { return !absl::ascii_isprint(c); }, ' ');
-  while (text.ends_with('.') || text.ends_with(' ')) text.pop_back();
-  return text;
+std::string sanitized(const std::string& text, const Credentials& credentials) {
+  return quotable(
+      text, {credentials.access_key_id, credentials.secret_access_key, credentials.session_token});
 }
 
 bool collect_response(std::string& body, std::string_view bytes) {
@@ -97,8 +88,6 @@ struct Client::Download {
 Result<std::unique_ptr<Client>> Client::open(env::Environment& env, const Options& options) {
   auto address = resolve_address(options);
   if (!address) return address.status();
-  auto credentials = CredentialSource::open(env.file_system(), options);
-  if (!credentials) return credentials.status();
   RetryLimits limits{.duration_ns = options.retry_ns};
   if (const std::string attempts = options.variable("AWS_MAX_ATTEMPTS"); !attempts.empty()) {
     if (!absl::SimpleAtoi(attempts, &limits.attempts) || limits.attempts == 0) {
@@ -113,27 +102,29 @@ Result<std::unique_ptr<Client>> Client::open(env::Environment& env, const Option
   }
   const Result<CurlLibrary>& curl = curl_library();
   if (!curl) return curl.status();
-  auto transfers = std::make_unique<Transfers>(
-      *curl, TransferOptions{address->region, ca_bundle, options.stall_ns});
+  auto transfers =
+      std::make_unique<Transfers>(*curl, env.clock(), TransferOptions{ca_bundle, options.stall_ns});
+  auto credentials = choose_credentials(env.file_system(), *transfers, options, address->region);
+  if (!credentials) return credentials.status();
   return std::make_unique<Client>(env, std::move(*address), std::move(*credentials),
                                   std::move(transfers), limits);
 }
 
-Client::Client(env::Environment& env, Address address,
-               std::unique_ptr<CredentialSource> credentials, std::unique_ptr<Transfers> transfers,
-               RetryLimits limits)
+Client::Client(env::Environment& env, Address address, CredentialOrigin credentials,
+               std::unique_ptr<Transfers> transfers, RetryLimits limits)
     : env_(env),
       address_(std::move(address)),
-      credentials_(std::move(credentials)),
       transfers_(std::move(transfers)),
+      credentials_(env.clock(), std::move(credentials)),
       limits_(limits) {}
 
 Status Client::put(const std::string& key, std::string_view body) {
-  const HttpRequest request{Method::kPut, address_.url_of(key, {}), body};
+  HttpRequest request{Method::kPut, address_.url_of(key, {}), body};
+  add_content_md5(request);
   return retry("write " + describe(key), [&](Attempt& attempt) {
     MR_RETURN_IF_ERROR(exchange(request, attempt));
     // The web console of a service may return 200 for anything, without storing it.
-    return attempt.head.etag.empty() ? not_from_s3("has no ETag") : Status::ok();
+    return attempt.transfer.head.etag.empty() ? not_from_s3("has no ETag") : Status::ok();
   });
 }
 
@@ -147,28 +138,27 @@ Status Client::get(const std::string& key, storage::ByteSink sink) {
 Status Client::continue_download(Download& download, Attempt& attempt) {
   HttpRequest request{Method::kGet, download.url};
   if (download.delivered > 0) {
-    request.headers.push_back(absl::StrCat("range: bytes=", download.delivered, "-"));
+    request.headers["range"] = absl::StrCat("bytes=", download.delivered, "-");
   }
-  const ResponseHead& head = attempt.head;
+  const ResponseHead& head = attempt.transfer.head;
   // An object has an ETag, unlike an error that is sent with the status 200.
   const auto is_content = [&] {
     return (head.status == 200 || head.status == 206) && !head.etag.empty();
   };
   std::optional<uint64_t> repeated;
-  const Status status =
-      transfers_->perform(request, attempt.credentials, attempt.head, [&](std::string_view bytes) {
-        if (!is_content()) return collect_response(attempt.body, bytes);
-        if (!repeated) repeated = download.begin(head);
-        const uint64_t skipped = std::min<uint64_t>(*repeated, bytes.size());
-        *repeated -= skipped;
-        bytes.remove_prefix(skipped);
-        if (download.final_error && !bytes.empty()) {
-          download.delivered += bytes.size();
-          attempt.has_progress = true;
-          download.final_error = download.sink(bytes);
-        }
-        return download.final_error.is_ok();
-      });
+  const Status status = send(request, attempt, [&](std::string_view bytes) {
+    if (!is_content()) return collect_response(attempt.body, bytes);
+    if (!repeated) repeated = download.begin(head);
+    const uint64_t skipped = std::min<uint64_t>(*repeated, bytes.size());
+    *repeated -= skipped;
+    bytes.remove_prefix(skipped);
+    if (download.final_error && !bytes.empty()) {
+      download.delivered += bytes.size();
+      attempt.has_progress = true;
+      download.final_error = download.sink(bytes);
+    }
+    return download.final_error.is_ok();
+  });
   if (status && is_content() && !repeated) (void)download.begin(head);
   if (!download.final_error) return Status::ok();
   if (status.code() == StatusCode::kCancelled) return not_from_s3("is too large");
@@ -188,7 +178,8 @@ Status Client::remove(const std::string& key) {
 Status Client::remove_many(const std::vector<std::string>& keys) {
   if (keys.empty()) return Status::ok();
   const std::string body = encode_deletion(keys);
-  const HttpRequest request{Method::kPost, address_.url_of("", {{"delete", ""}}), body};
+  HttpRequest request{Method::kPost, address_.url_of("", {{"delete", ""}}), body};
+  add_content_md5(request);
   bool is_complete = false;
   Status status = retry("remove " + describe(keys.front()), [&](Attempt& attempt) {
     MR_RETURN_IF_ERROR(exchange(request, attempt));
@@ -230,9 +221,11 @@ Status Client::retry(const std::string& action, absl::FunctionRef<Status(Attempt
   Prng random(env_.random_u64());
   Backoff backoff(kFirstPauseNs, kLongestPauseNs);
   env::MonotonicTime deadline = env_.clock().now() + limits_.duration_ns;
+  bool was_renewed = false;
   for (uint32_t failures = 1;; ++failures) {
-    Attempt attempt{credentials_->current()};
-    const Status status = once(attempt);
+    const Result<Credentials> credentials = credentials_.current();
+    Attempt attempt{credentials ? *credentials : Credentials(), was_renewed};
+    const Status status = credentials ? once(attempt) : credentials.status();
     if (status) return Status::ok();
     if (attempt.has_progress) {
       // A large object may be interrupted any number of times, as long as the download advances.
@@ -240,6 +233,8 @@ Status Client::retry(const std::string& action, absl::FunctionRef<Status(Attempt
       backoff.reset();
       deadline = env_.clock().now() + limits_.duration_ns;
     }
+    // On a slow link, one upload takes longer than the limit, and must still be retried.
+    deadline = deadline + attempt.transfer.upload_ns;
     const std::string message = "cannot " + action + ": " + status.message();
     if (status.code() != StatusCode::kUnavailable) return {status.code(), message};
     const int64_t left_ns = deadline - env_.clock().now();
@@ -247,31 +242,38 @@ Status Client::retry(const std::string& action, absl::FunctionRef<Status(Attempt
       return {status.code(),
               absl::StrCat(message, " (", failures, failures == 1 ? " attempt)" : " attempts)")};
     }
-    pause_for(
-        std::min(left_ns, std::max(backoff.next_ns(random), requested_pause_ns(attempt.head))));
+    pause_for(std::min(
+        left_ns, std::max(backoff.next_ns(random), requested_pause_ns(attempt.transfer.head))));
   }
 }
 
+Status Client::send(const HttpRequest& request, Attempt& attempt, BodySink sink) {
+  return transfers_->perform(
+      sign(request, attempt.credentials, address_.region, env_.clock().wall_ns()), attempt.transfer,
+      sink);
+}
+
 Status Client::exchange(const HttpRequest& request, Attempt& attempt) {
-  Status status = transfers_->perform(
-      request, attempt.credentials, attempt.head,
-      [&](std::string_view bytes) { return collect_response(attempt.body, bytes); });
+  Status status = send(request, attempt, [&](std::string_view bytes) {
+    return collect_response(attempt.body, bytes);
+  });
   if (status.code() == StatusCode::kCancelled) return not_from_s3("is too large");
   if (!status) return status;
   // S3 may report an error in the body after it has sent the status 200.
   const std::optional<ErrorBody> error = parse_error_body(attempt.body);
-  if (!error && attempt.head.status / 100 == 2) return Status::ok();
+  if (!error && attempt.transfer.head.status / 100 == 2) return Status::ok();
   return refusal(attempt, error.value_or(ErrorBody()));
 }
 
 Status Client::refusal(const Attempt& attempt, const ErrorBody& error) {
-  const int status = attempt.head.status;
+  const int status = attempt.transfer.head.status;
   std::string text = absl::StrCat("HTTP ", status);
   if (!error.code.empty()) text += " " + error.code;
   if (!error.message.empty()) text += ": " + error.message;
   text = sanitized(text, attempt.credentials);
-  const std::string region = sanitized(
-      error.region.empty() ? attempt.head.bucket_region : error.region, attempt.credentials);
+  const std::string region =
+      sanitized(error.region.empty() ? attempt.transfer.head.bucket_region : error.region,
+                attempt.credentials);
 
   if (error.code == "NoSuchKey") return {StatusCode::kNotFound, "there is no such object"};
   if (error.code == "NoSuchBucket") {
@@ -289,7 +291,7 @@ Status Client::refusal(const Attempt& attempt, const ErrorBody& error) {
             text + ". Redirects are not followed; check --s3-endpoint and --s3-region"};
   }
   if (error.code == "RequestTimeTooSkewed") {
-    return {StatusCode::kIoError, text + ". " + clock_advice(attempt.head)};
+    return {StatusCode::kIoError, text + ". " + clock_advice(attempt.transfer.head)};
   }
   if (status == 401 || status == 403 || error.code.find("Token") != std::string::npos) {
     return rejected_credentials(attempt, error, text);
@@ -300,27 +302,38 @@ Status Client::refusal(const Attempt& attempt, const ErrorBody& error) {
 
 Status Client::rejected_credentials(const Attempt& attempt, const ErrorBody& error,
                                     const std::string& text) {
-  credentials_->reload();
-  if (credentials_->current() != attempt.credentials) return {StatusCode::kUnavailable, text};
-  const std::string& file = credentials_->path();
-  if (error.code == "ExpiredToken" || error.code == "TokenRefreshRequired") {
-    if (!file.empty()) {
-      return {StatusCode::kUnavailable,
-              text + ". The credentials have expired; write new ones to " + file};
+  using Kind = CredentialOrigin::Kind;
+  const CredentialOrigin& origin = credentials_.origin();
+  const bool is_expired = error.code == "ExpiredToken" || error.code == "TokenRefreshRequired";
+  // Some services report expired credentials as unknown ones, so any rejection gets new ones. It
+  // does so only once, because a provider always has others, which lack the same permissions.
+  if (is_expired || !attempt.was_renewed) {
+    const Result<Credentials> renewed = credentials_.replace(attempt.credentials);
+    if (renewed && *renewed != attempt.credentials) {
+      attempt.was_renewed = true;
+      return {StatusCode::kUnavailable, text};
     }
-    return {StatusCode::kIoError,
-            text +
-                ". The credentials have expired; set the AWS_* variables again, or use "
-                "--s3-credentials with a file that is renewed"};
+    if (!renewed && origin.kind == Kind::kProvider) {
+      return {StatusCode::kUnavailable, text + ", and there are " + renewed.status().message()};
+    }
   }
-  return {StatusCode::kIoError,
-          text + ". Check the credentials in " + (file.empty() ? "the AWS_* variables" : file) +
-              (error.code == "AccessDenied" ? ", and their permissions for this bucket" : "")};
+  if (!is_expired) {
+    return {StatusCode::kIoError,
+            text + ". Check the credentials from " + origin.name +
+                (error.code == "AccessDenied" ? ", and their permissions for this bucket" : "")};
+  }
+  const std::string expired = text + ". The credentials have expired; ";
+  if (origin.kind == Kind::kVariables) {
+    return {StatusCode::kIoError, expired +
+                                      "set the AWS_* variables again, or use "
+                                      "--s3-credentials with a file that is renewed"};
+  }
+  return {StatusCode::kUnavailable,
+          expired + (origin.kind == Kind::kFile ? "write new ones to " + origin.name
+                                                : "check why " + origin.name + " has no new ones")};
 }
 
 std::string Client::clock_advice(const ResponseHead& head) const {
-  // The request cannot be signed with the server's time instead, because libcurl 7.88 would send
-  // the header X-Amz-Date twice.
   absl::Time server_time;
   if (!absl::ParseTime("%a, %d %b %Y %H:%M:%S GMT", head.date, &server_time, nullptr)) {
     return "Synchronize the clocks of this machine and the service";

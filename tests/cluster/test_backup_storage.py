@@ -10,7 +10,8 @@ import tarfile
 import pytest
 import s3_server
 from harness import BIN, ROOT, STEADY, eventually
-from s3_mock import MockS3
+from preload import failing_close
+from s3_mock import MockS3, Response
 from s3_server import ACCESS_KEY, SECRET_KEY, S3Server
 
 # The large values cannot be compressed, so the range's file has several parts in S3.
@@ -107,6 +108,30 @@ def test_WrongKeyOrDamage_IsReportedBeforeAnythingIsLoaded(source, mock, new_clu
     assert values_at(node) == VALUES
 
 
+@pytest.mark.parametrize("name", ["range-", "MANIFEST"])
+def test_ErrorAtClose_LeavesNoBackup(source, tmp_path, name):
+    env = os.environ | failing_close(tmp_path / "close.so", f"/saved/{name}")
+    assert "quota exceeded" in ctl(env, *source, "backup", "save", tmp_path / "saved", fails=True)
+    assert not list(tmp_path.glob(f"saved/{name}*"))
+
+
+@pytest.mark.long
+def test_UploadsThatOutlastTheNodesPatience_DoNotBreakEveryDownload(new_cluster, mock):
+    node = start_node(new_cluster)
+    for number in range(1000):  # A node would wait longer for large values.
+        assert node.ask("PUT", f"/v1/kv/{number}", os.urandom(60_000)).status == 204
+
+    def delay_first_parts(request, serve):
+        if ".part-1." in request.path and [r.path for r in mock.requests].count(request.path) == 1:
+            return Response(503, headers={"Retry-After": "35"})  # A node waits about 26 seconds.
+        return serve()
+
+    mock.faults = [delay_first_parts] * 1000
+    ctl(mock.environment(), "--endpoints", node.url, "backup", "save", URL)
+    ctl(mock.environment(), "backup", "verify", URL)
+    assert "multiraft_http_timeouts_total 1\n" in node.ask("GET", "/metrics").body.decode()
+
+
 def test_UploadedBackupOfRelease_0_3_0_IsRestored(mock, new_cluster):
     with tarfile.open(ROOT / "tests/compat/testdata/4b7b4aa/backup.tar.xz") as archive:
         for member in archive:
@@ -128,6 +153,13 @@ def test_Options_TakePrecedenceOverVariables(source, mock, tmp_path):
             "--s3-region", "eu-west-1", "--s3-credentials", tmp_path / "credentials")
         assert not other.requests
     assert mock.objects["prod/first/MANIFEST"].startswith(b"multiraft backup ")
+
+
+def test_CredentialProcess_IsRunByTheCommand(source, mock, tmp_path):
+    issued = {"Version": 1, "AccessKeyId": ACCESS_KEY, "SecretAccessKey": SECRET_KEY}
+    (tmp_path / "config").write_text(f"credential_process = echo '{json.dumps(issued)}'\n")
+    env = mock.environment() | {"AWS_SECRET_ACCESS_KEY": "wrong"}
+    ctl(env, *source, "backup", "save", URL, "--s3-credentials", tmp_path / "config")
 
 
 def test_MissingBucket_IsNotAMissingBackup(source, mock):

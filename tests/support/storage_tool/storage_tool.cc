@@ -3,7 +3,8 @@
 //   storage_tool LOCATION (put NAME | get NAME | list DIRECTORY | remove NAME | remove-tree DIR)...
 //
 // `put` stores standard input, and `get` writes to standard output. The first error is printed with
-// its code. STORAGE_TOOL_PART_BYTES and STORAGE_TOOL_STALL_S replace the defaults for S3.
+// its code. STORAGE_TOOL_PART_BYTES, STORAGE_TOOL_STALL_S and STORAGE_TOOL_RETRY_S replace the
+// defaults for S3.
 
 #include <csignal>
 #include <cstdio>
@@ -13,6 +14,7 @@
 #include <vector>
 
 #include "env/posix/posix_env.h"
+#include "env/posix/run_command.h"
 #include "s3/s3.h"
 #include "storage/storage.h"
 
@@ -27,11 +29,15 @@ std::string variable(const std::string& name) {
 Result<std::unique_ptr<storage::Storage>> open(env::Environment& env, const std::string& location) {
   if (!s3::is_s3_url(location)) return storage::open_directory(env, location);
   s3::Options options{.url = location, .variable = variable};
+  options.run_command = [](const std::string& command) { return env::run_command(command); };
   if (const std::string bytes = variable("STORAGE_TOOL_PART_BYTES"); !bytes.empty()) {
     options.parts.part_bytes = std::stoul(bytes);
   }
   if (const std::string seconds = variable("STORAGE_TOOL_STALL_S"); !seconds.empty()) {
     options.stall_ns = std::stol(seconds) * env::kSecond;
+  }
+  if (const std::string seconds = variable("STORAGE_TOOL_RETRY_S"); !seconds.empty()) {
+    options.retry_ns = std::stol(seconds) * env::kSecond;
   }
   return s3::open_bucket(env, options);
 }
