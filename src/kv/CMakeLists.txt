@@ -26,7 +26,7 @@ mr_module(kv
           pins/change_reads.cc pins/history_inspection.cc pins/pin.cc pins/pin_command.cc
           pins/pin_runner.cc pins/saving_rows.cc pins/snapshot_reads.cc memory/memory_history.cc
           rocks/rocks_history.cc rocks/inline_responses.cc txn/scan_backup.cc
-          rocks/deferred_copies.cc
+          rocks/deferred_copies.cc rocks/rocks_commit.cc
           store/changed_rows.cc store/store_runner.cc memory/memory_store.cc rocks/rocks_store.cc
   DEPS mr_base absl::function_ref absl::btree absl::flat_hash_map absl::flat_hash_set
   PRIVATE_DEPS mr_admission mr_env PkgConfig::ISAL multiraft::rocksdb)
