@@ -115,8 +115,8 @@ backup::MaybeFailure Recorder::read_feed() {
   if (backup::is_history_gone(end) || (end && client::problem_code(*end) == "no_such_feed")) {
     options_.log("the cluster no longer has the changes after " +
                  time_text(writer_->last().time_ms) +
-                 ", so the next restore point will be a new base. If this happens often, raise the "
-                 "nodes' -history_max_mb, or shorten --every");
+                 ", so the next restore point will be a new base. The leaders log the cause as "
+                 "`history dropped`. If it happens often, follow that advice or shorten --every");
     writer_.reset();
     // Otherwise a feed that is lost again at once would fill the storage with bases.
     if (env_.clock().now() >= calm_at_) {

@@ -13,8 +13,8 @@ namespace {
 Status refusal_for_history(const std::string& why) {
   return {StatusCode::kConflict,
           why +
-              "; try again when the snapshots have ended and the feeds have caught up (see "
-              "`multiraftctl feed list`)"};
+              "; try again when their snapshots have expired or been released, and their feeds "
+              "have caught up (see `multiraftctl feed list`)"};
 }
 
 }  // namespace

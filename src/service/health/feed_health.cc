@@ -47,7 +47,8 @@ void add_feed_problems(const std::vector<FeedHealth>& feeds, std::vector<Problem
   add_problem(problems, lost,
               {"feed_lost", "feeds that have lost changes, so that their consumers get 410",
                "Start each consumer again without its position, so that it begins with a new "
-               "snapshot. If a feed is no longer needed, delete it",
+               "snapshot. The leaders log the cause as `history dropped`. If a feed is no longer "
+               "needed, delete it",
                "multiraftctl feed delete " + lost.first()});
   add_problem(problems, unfinished,
               {"feed_lost", "feeds whose creation was interrupted",

@@ -37,6 +37,17 @@ struct RangeSighting {
   kv::RangeDescriptor descriptor;
 };
 
+/// For a pin that has taken too much space.
+std::pair<std::string, std::string> limit_and_advice(PinDrop::Reason reason) {
+  if (reason == PinDrop::Reason::kEntryLimit) {
+    return {"one write", "replace large values in smaller batches"};
+  }
+  if (reason == PinDrop::Reason::kRangeLimit) {
+    return {"history_max_mb", "read it sooner, or raise -history_max_mb"};
+  }
+  return {"disk", "read it sooner, or free or enlarge the disks of the range's nodes"};
+}
+
 /// On the thread of the range's worker.
 RangeSighting sight_range(const host::ReadPermit& permit) {
   if (!permit.status) return {};
@@ -403,13 +414,12 @@ class PinKeeper::Work {
       const auto feed =
           std::ranges::find(*feeds_.records, drop.pin.id, &registry::FeedRecord::number);
       const bool is_named = drop.pin.is_feed && feed != feeds_.records->end();
-      options_.log->warn("history dropped",
-                         {{"range", to_string(id)},
-                          {drop.pin.is_feed ? "feed" : "snapshot",
-                           is_named ? feed->name : std::to_string(drop.pin.id)},
-                          {"limit", drop.reason == Reason::kRangeLimit   ? "history_max_mb"
-                                    : drop.reason == Reason::kEntryLimit ? "one write"
-                                                                         : "disk"}});
+      const auto [limit, advice] = limit_and_advice(drop.reason);
+      options_.log->warn("history dropped", {{"range", to_string(id)},
+                                             {drop.pin.is_feed ? "feed" : "snapshot",
+                                              is_named ? feed->name : std::to_string(drop.pin.id)},
+                                             {"limit", limit},
+                                             {"advice", advice}});
     }
     const MutexLock lock(mutex_);
     ++(is_for_space                      ? metrics_.dropped_for_space
