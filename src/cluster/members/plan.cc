@@ -113,7 +113,8 @@ class Planner {
 
   /// Adds those of the `departing` voters to `next` that cannot leave yet, live ones first.
   void retain(std::vector<ReplicaId> departing, std::vector<ReplicaId>& next) const {
-    std::ranges::stable_partition(departing, [&](ReplicaId id) { return live(id); });
+    std::stable_partition(departing.begin(), departing.end(),
+                          [&](ReplicaId id) { return live(id); });
     const auto vacated = static_cast<size_t>(
         std::ranges::count_if(departing, [&](ReplicaId id) { return makes_way(id); }));
     const size_t needed = std::min(wanted_voters(), conf_.voters.size());
