@@ -206,6 +206,32 @@ TEST_F(BacklogOfLongTails, FilesKeepToTheirShare_AndTheMemberGetsASnapshot) {
   EXPECT_EQ(hosts_.stats(2).snapshots_installed, 1U);
 }
 
+// trap 43
+TEST(BacklogDuringASnapshot, WritesBeyondTheShareOfTheLog_DoNotWasteTheSnapshot) {
+  const SmallLimits small([](std::string_view name, size_t usual, size_t least) {
+    return name == "segments per log" ? least : usual;
+  });
+  HostOptions options;
+  options.snapshot_bytes_per_second = limits::kMiB;
+  SimHosts hosts(1, options);
+  const std::string value(limits::kMiB, 'v');
+  const auto overwrite_mib = [&](int count) {
+    while (count-- > 0) {
+      ASSERT_TRUE(hosts.put(0, std::to_string(count % 16), value).is_ok());
+      hosts.pass(env::kSecond / 10);
+    }
+  };
+  hosts.crash(2);
+  overwrite_mib(70);
+  hosts.start(2);
+  overwrite_mib(70);
+  ASSERT_EQ(hosts.stats(2).snapshots_installed, 0U) << "the snapshot is still on its way";
+  hosts.pass(60 * env::kSecond);
+  EXPECT_EQ(hosts.status(2).last_index, hosts.status(0).last_index);
+  EXPECT_EQ(hosts.stats(2).snapshots_installed, 1U);
+  EXPECT_LE(hosts.stats(0).log.segments, kLogSegmentsMin);
+}
+
 TEST(BacklogLimit, GrowingLog_CausesReadsInProportionToItself) {
   for (const uint64_t state_bytes : {uint64_t{500'000}, uint64_t{1} << 40}) {
     BacklogLimit limit;

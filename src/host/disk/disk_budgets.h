@@ -36,30 +36,40 @@ struct DiskShare {
   }
 };
 
+/// The budget of a use from this pressure on, until a later row replaces it.
 struct DiskBudgetRow {
   DiskUse use;
-  DiskShare usual;
-  DiskPressure yields_at;
-  DiskShare yielded;  ///< What remains from that pressure on.
+  DiskPressure from;
+  DiskShare share;
 };
 
-/// A nearly full disk keeps this much history at most, so that consumers that keep up still work.
+/// The most history that a disk keeps once its space is tight.
 inline constexpr uint64_t kTightHistoryBytesMax = 64 * limits::kMiB;
 inline constexpr DiskShare kNoDiskShare{.bytes_max = 0};
 
-inline constexpr std::array<DiskBudgetRow, 4> kDiskBudgets = {{
-    {DiskUse::kLogs, {4}, DiskPressure::kShort, kNoDiskShare},
+inline constexpr std::array<DiskBudgetRow, 9> kDiskBudgets = {{
+    {DiskUse::kLogs, DiskPressure::kNone, {4}},
+    {DiskUse::kLogs, DiskPressure::kShort, kNoDiskShare},
     // Segments can be three times as large as their entries. Backlogs shrink with the logs.
-    {DiskUse::kBacklogs, {12}, DiskPressure::kLow, kNoDiskShare},
-    {DiskUse::kHistory, {10}, DiskPressure::kTight, {1'000, kTightHistoryBytesMax}},
-    {DiskUse::kReserve, {16, limits::kDiskReserveBytesMax}, DiskPressure::kCritical, kNoDiskShare},
+    {DiskUse::kBacklogs, DiskPressure::kNone, {12}},
+    {DiskUse::kBacklogs, DiskPressure::kLow, kNoDiskShare},
+    {DiskUse::kHistory, DiskPressure::kNone, {10}},
+    // A small disk can stay half full for years, so consumers that keep up must still work. Three
+    // leaders that each use all of this cannot take a low disk to the critical state.
+    {DiskUse::kHistory, DiskPressure::kTight, {32, kTightHistoryBytesMax}},
+    {DiskUse::kHistory, DiskPressure::kLow, {1'000, kTightHistoryBytesMax}},
+    {DiskUse::kReserve, DiskPressure::kNone, {16, limits::kDiskReserveBytesMax}},
+    {DiskUse::kReserve, DiskPressure::kCritical, kNoDiskShare},
 }};
 
 /// For the whole node. `disk_bytes` is the largest number if the size of the disk is unknown.
 constexpr uint64_t disk_budget(DiskUse use, uint64_t disk_bytes,
                                DiskPressure pressure = DiskPressure::kNone) {
-  const DiskBudgetRow& row = *std::ranges::find(kDiskBudgets, use, &DiskBudgetRow::use);
-  return (pressure >= row.yields_at ? row.yielded : row.usual).of(disk_bytes);
+  DiskShare share;
+  for (const DiskBudgetRow& row : kDiskBudgets) {
+    if (row.use == use && row.from <= pressure) share = row.share;
+  }
+  return share.of(disk_bytes);
 }
 
 }  // namespace multiraft::host

@@ -128,6 +128,7 @@ void DiskGuard::read() {
   if (space->total_bytes != 0) total_bytes_ = space->total_bytes;
   const uint64_t ample_bytes = 2 * thresholds_.ok_bytes;
   missing_bytes_ = static_cast<int64_t>(ample_bytes - std::min(ample_bytes, space->free_bytes));
+  is_almost_low_ = space->free_bytes < thresholds_.ok_bytes + thresholds_.reserve_bytes;
   const DiskState before = state_;
   const uint64_t files = space->total_files == 0 ? kNoLimit : space->free_files;
   free_files_ = files;

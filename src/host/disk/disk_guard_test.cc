@@ -108,9 +108,13 @@ TEST_F(DiskGuardTest, DiskThatFills_TakesFromLogs_ThenFromHistory_ThenRefusesWri
   EXPECT_EQ(guard_->budget(DiskUse::kHistory), kTotal / 10);
   leave_free(2 * t.ok_bytes - 3 * limits::kMiB);
   EXPECT_EQ(guard_->pressure(), DiskPressure::kTight);
-  EXPECT_EQ(guard_->budget(DiskUse::kHistory), kTotal / 1'000);
+  EXPECT_EQ(guard_->budget(DiskUse::kHistory), kTotal / 32);
+  EXPECT_FALSE(guard_->is_almost_low());
+  leave_free(t.ok_bytes);
+  EXPECT_TRUE(guard_->is_almost_low());
   EXPECT_FALSE(guard_->low());
   leave_free(t.low_bytes - limits::kMiB);
+  EXPECT_EQ(guard_->budget(DiskUse::kHistory), kTotal / 1'000);
   EXPECT_EQ(guard_->pressure(), DiskPressure::kLow);
   EXPECT_EQ(disk_budget(DiskUse::kHistory, UINT64_MAX, DiskPressure::kLow), 64 * limits::kMiB);
 }

@@ -126,11 +126,13 @@ bool LogCutter::vacate(const raft::Raft& core, uint64_t segments, Vacating what)
   const LogIndex last = log_.last_index_in_oldest(segments);
   if (last < log_.first_index()) return false;
   LogIndex through = std::min(last, released_index());
-  if (what == Vacating::kEverything) {
+  if (what != Vacating::kBacklog) {
     const LogIndex applied = state_machine_.applied_index();
+    const LogIndex unneeded =
+        std::min(last, what == Vacating::kEverything ? applied : snapshot_floor(core));
     const LogIndex durable = durable_index();
-    through = std::min({last, applied, durable});
-    if (durable < std::min(last, applied)) make_state_durable(applied);
+    through = std::min(unneeded, durable);
+    if (durable < unneeded) make_state_durable(applied);
   }
   if (through < log_.first_index()) return false;
   const bool is_missed = std::min(common_index(core), snapshot_floor(core)) < through;

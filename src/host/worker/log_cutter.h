@@ -30,7 +30,8 @@ namespace multiraft::host {
 /// Which entries must leave the segments that overflow.
 enum class Vacating : uint8_t {
   kBacklog,
-  kEverything,  ///< Also those after a snapshot in flight, and those that need a flush first.
+  kUnawaited,   ///< Also the tail, even if it needs a flush first.
+  kEverything,  ///< Also those after a snapshot, which its receiver then has got in vain.
 };
 
 /// On the worker's thread. Nothing may be cut while the state machine has uncommitted effects or a

@@ -80,17 +80,20 @@ void LogTrimmer::limit_files(const ReplicaTable& replicas, log::Log& log, const 
   if (spare_bytes != spare_bytes_) {
     node_.disk->add_spare_log_bytes(spare_bytes - std::exchange(spare_bytes_, spare_bytes));
   }
-  const auto vacate = [&](uint64_t segments, Vacating what) {
+  const auto vacate = [&](uint64_t segments, Vacating entries) {
     if (segments == 0) return;
     for (Replica* replica : replicas.in_order()) {
-      if (replica->vacate_log_segments(segments, what)) ++backlogs_dropped_;
+      if (replica->vacate_log_segments(segments, entries)) ++backlogs_dropped_;
     }
   };
   const uint64_t before =
       std::exchange(overflow_, overflowing_segments(room.segments, allowance.segments_max));
   is_flush_urgent_ = overflow_ > before || (overflow_ > 0 && now >= next_urgent_flush_);
   if (is_flush_urgent_) next_urgent_flush_ = now + kCutIntervalNs;
-  vacate(overflow_, Vacating::kEverything);
+  // A member that loses the entries after its snapshot needs another one, and under a steady load
+  // never catches up (trap 43). That is worse than a log that exceeds its share meanwhile.
+  const Vacating what = node_.disk->is_almost_low() ? Vacating::kEverything : Vacating::kUnawaited;
+  vacate(overflow_, what);
   is_flush_urgent_ = false;
   if (!has_backlogs_) return;
   // A log without backlogs may have its usual length, however few descriptors there are.
@@ -122,7 +125,7 @@ void LogTrimmer::limit_backlogs(const ReplicaTable& replicas, const LogRoom& roo
   to_measure_.clear();
   for (Replica* replica : replicas.in_order()) {
     // These bytes are only reported. Dropping them would waste the snapshot that is on its way, so
-    // they stay until their segments overflow.
+    // they stay until the disk is almost low.
     const uint64_t awaited_bytes = replica->log_bytes_after_snapshots();
     if (awaited_bytes == 0 && replica->log_backlog().entries == 0) continue;
     // A group without writes applies nothing, so it would not notice that its member has caught up.

@@ -25,8 +25,8 @@ bool is_delete(const kv::Operation& operation) {
 
 class CopyCounter {
  public:
-  CopyCounter(const kv::KvReader& reader, uint64_t bytes_max)
-      : reader_(reader), pins_(reader.descriptor().pins), bytes_max_(bytes_max) {}
+  CopyCounter(const kv::KvReader& reader, uint64_t bytes_max, LockedValues& locked)
+      : reader_(reader), pins_(reader.descriptor().pins), bytes_max_(bytes_max), locked_(locked) {}
 
   void count_command(const kv::CommandView& command) {
     if (command.kind == kv::CommandKind::kDeleteRange) count_span(command.key, command.end);
@@ -43,7 +43,11 @@ class CopyCounter {
                 [&](const kv::KvValue& value) { return value.expires_at == expiring.at; });
     }
     for (const std::string_view key : deleted_keys(command)) {
-      count_key(key, [](const kv::KvValue&) { return true; });
+      count_key(key, [&](const kv::KvValue& value) {
+        // Repeating a value that is no larger than its key does little harm, and is not remembered.
+        return command.kind != kv::CommandKind::kStep || value.value.size() <= key.size() ||
+               locked_.emplace(key, value.revision).second;
+      });
     }
   }
 
@@ -107,6 +111,7 @@ class CopyCounter {
   const kv::KvReader& reader_;
   const kv::Pins pins_;
   const uint64_t bytes_max_;
+  LockedValues& locked_;
   CopiesByPin copies_;
 };
 
@@ -131,8 +136,8 @@ std::optional<SharedBytes> as_deletion(std::string_view command) {
 }
 
 CopiesByPin predict_copies(const kv::KvReader& reader, const std::vector<SharedBytes>& deletions,
-                           uint64_t bytes_max) {
-  CopyCounter counter(reader, bytes_max);
+                           uint64_t bytes_max, LockedValues& locked) {
+  CopyCounter counter(reader, bytes_max, locked);
   for (const SharedBytes& entry : deletions) {
     kv::CommandView view;
     if (kv::decode_command(entry.view(), view) == kv::ResultCode::kApplied)

@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
+#include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -21,10 +23,14 @@ std::optional<SharedBytes> as_deletion(std::string_view command);
 
 using CopiesByPin = std::map<PinName, uint64_t>;
 
+/// Keys, with the revisions of their values, that steps of transactions have locked to delete them.
+using LockedValues = std::set<std::pair<std::string, kv::Revision>>;
+
 /// May wait for the disk. It stops reading for a pin that has more than `bytes_max`, and skips what
-/// it cannot read, because the deletion would fail there too.
+/// it cannot read, because the deletion would fail there too. A transaction across ranges may
+/// fail and be retried, but a value is saved only once, so it skips and extends `locked`.
 CopiesByPin predict_copies(const kv::KvReader& reader, const std::vector<SharedBytes>& deletions,
-                           uint64_t bytes_max);
+                           uint64_t bytes_max, LockedValues& locked);
 
 /// The copies of the last few seconds that pins still need. No I/O.
 class RecentCopies {

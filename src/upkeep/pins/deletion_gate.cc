@@ -12,7 +12,8 @@
 namespace multiraft::upkeep {
 namespace {
 
-/// True for a nearly full disk, and for a very small one. Nodes of all versions report this limit.
+/// True for a disk whose space is tight, and for a very small one. Nodes of all versions report
+/// this limit.
 bool is_tight_limit(uint64_t node_bytes_max) {
   return node_bytes_max != 0 && node_bytes_max <= host::kTightHistoryBytesMax;
 }
@@ -97,6 +98,12 @@ void DeletionGate::examine_next(GroupId group) {
     queue.is_examining = !queue.next.commands.empty();
     if (!queue.is_examining) return;
     batch = std::make_shared<Batch>(std::exchange(queue.next, {}));
+    const env::MonotonicTime now = options_->clock->now();
+    if (queue.locked.empty() || now - queue.locked_since >= RecentCopies::kRememberedNs) {
+      queue.locked.clear();
+      queue.locked_since = now;
+    }
+    batch->locked.swap(queue.locked);
   }
   auto seen = [this, group, batch](std::shared_ptr<const kv::KvReader> reader) {
     if (is_running_) predict(group, batch, std::move(reader));
@@ -120,7 +127,7 @@ void DeletionGate::predict(GroupId group, const BatchPtr& batch,
   // Until the result arrives, the worker does not touch the batch.
   auto read = [batch, bytes_max = room->bytes_max, reader = std::move(reader),
                then = env::posted_to(host_->executor(0), std::move(predicted))]() mutable {
-    CopiesByPin copies = predict_copies(*reader, batch->deletions, bytes_max);
+    CopiesByPin copies = predict_copies(*reader, batch->deletions, bytes_max, batch->locked);
     then(reader->descriptor(), std::move(copies));
   };
   host_->pool().post(env::BlockingPool::Lane::kUrgent, std::move(read));
@@ -149,10 +156,11 @@ void DeletionGate::make_room(GroupId group, const BatchPtr& batch, const Room& r
 }
 
 /// Writes that may not pass are judged again at the next tick of their replica, and start over.
-void DeletionGate::finish(GroupId group, const Batch& batch) {
+void DeletionGate::finish(GroupId group, Batch& batch) {
   {
     const MutexLock lock(mutex_);
     Queue& queue = queues_.at(group);
+    if (batch.may_pass) queue.locked.swap(batch.locked);
     for (const uint64_t command : batch.commands) {
       queue.waiting.erase(command);
       if (batch.may_pass) queue.passed.insert(command);

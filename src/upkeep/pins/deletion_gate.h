@@ -51,6 +51,7 @@ class DeletionGate final : public host::WriteGate {
   struct Batch {
     std::vector<uint64_t> commands;
     std::vector<SharedBytes> deletions;
+    LockedValues locked;  ///< Those of the queue, while the batch is examined.
     size_t drops_pending = 0;
     bool may_pass = true;
   };
@@ -64,6 +65,8 @@ class DeletionGate final : public host::WriteGate {
     /// for the rest of this round, and for the next one.
     std::set<uint64_t> passed;
     std::set<uint64_t> passed_before;
+    LockedValues locked;  ///< Forgotten as often as their copies.
+    env::MonotonicTime locked_since;
   };
 
   /// nullopt if no member is so short of room that the keeper could be too late. Any thread.
@@ -71,7 +74,7 @@ class DeletionGate final : public host::WriteGate {
   void examine_next(GroupId group);
   void predict(GroupId group, const BatchPtr& batch, std::shared_ptr<const kv::KvReader> reader);
   void make_room(GroupId group, const BatchPtr& batch, const Room& room);
-  void finish(GroupId group, const Batch& batch);
+  void finish(GroupId group, Batch& batch);
 
   host::WriteGate* first_ = nullptr;
   // -- Constant once `is_running_` is set.

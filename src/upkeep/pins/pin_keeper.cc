@@ -97,7 +97,7 @@ class PinKeeper::Work {
     visit_next();
   }
 
-  /// The next round reports it, if this node leads the range.
+  /// The next round reports it.
   void on_dropped(GroupId group, const kv::Pin& pin) {
     const MutexLock lock(mutex_);
     dropped_by_entries_.emplace_back(group, PinName::of(pin));
@@ -208,8 +208,9 @@ class PinKeeper::Work {
     }
     for (const auto& [id, pin] : dropped) {
       const auto range = ranges_.find(id);
-      if (range == ranges_.end() || !range->second->leads) continue;
-      record_drop(id, {pin, PinDrop::Reason::kEntryLimit});
+      const PinDrop drop{pin, PinDrop::Reason::kEntryLimit};
+      // Followers log it too, because the leader may fail before it has applied the entry.
+      range != ranges_.end() && range->second->leads ? record_drop(id, drop) : log_drop(id, drop);
     }
   }
 
@@ -403,6 +404,18 @@ class PinKeeper::Work {
     record_drop(id, {pin, PinDrop::Reason::kNodeLimit});
   }
 
+  void log_drop(GroupId id, const PinDrop& drop) const {
+    const auto feed =
+        std::ranges::find(*feeds_.records, drop.pin.id, &registry::FeedRecord::number);
+    const bool is_named = drop.pin.is_feed && feed != feeds_.records->end();
+    const auto [limit, advice] = limit_and_advice(drop.reason);
+    options_.log->warn("history dropped", {{"range", to_string(id)},
+                                           {drop.pin.is_feed ? "feed" : "snapshot",
+                                            is_named ? feed->name : std::to_string(drop.pin.id)},
+                                           {"limit", limit},
+                                           {"advice", advice}});
+  }
+
   void record_drop(GroupId id, const PinDrop& drop) {
     using Reason = PinDrop::Reason;
     const bool is_for_space = drop.reason >= Reason::kRangeLimit;
@@ -410,17 +423,7 @@ class PinKeeper::Work {
     if (drop.reason == Reason::kDeleted) MR_COVERAGE("upkeep: a deleted feed is unpinned");
     if (drop.reason == Reason::kRangeLimit) MR_COVERAGE("upkeep: a range has too much history");
     if (drop.reason == Reason::kNodeLimit) MR_COVERAGE("upkeep: a node has too much history");
-    if (is_for_space) {
-      const auto feed =
-          std::ranges::find(*feeds_.records, drop.pin.id, &registry::FeedRecord::number);
-      const bool is_named = drop.pin.is_feed && feed != feeds_.records->end();
-      const auto [limit, advice] = limit_and_advice(drop.reason);
-      options_.log->warn("history dropped", {{"range", to_string(id)},
-                                             {drop.pin.is_feed ? "feed" : "snapshot",
-                                              is_named ? feed->name : std::to_string(drop.pin.id)},
-                                             {"limit", limit},
-                                             {"advice", advice}});
-    }
+    if (is_for_space) log_drop(id, drop);
     const MutexLock lock(mutex_);
     ++(is_for_space                      ? metrics_.dropped_for_space
        : drop.reason == Reason::kExpired ? metrics_.dropped_expired

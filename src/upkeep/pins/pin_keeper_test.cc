@@ -16,6 +16,7 @@
 #include "kv/pins/pin_command.h"
 #include "kv/reader_of.h"
 #include "kv/revision_floor.h"
+#include "kv/txn/step.h"
 #include "registry/testing/commands.h"
 #include "upkeep/revision_raiser.h"
 
@@ -334,6 +335,18 @@ TEST_F(DeletionOnAFullDisk, SingleKeys_KeepTheFeedUntilTheirSumDoesNotFit) {
   apply(kv::encode_delete(keys_[4]));
   EXPECT_FALSE(has(feed));
   EXPECT_LE(*reader()->history_bytes(), 5'000U);
+}
+
+TEST_F(DeletionOnAFullDisk, TransactionAcrossRangesThatIsRetried_CountsItsValueOnce) {
+  const kv::Pin feed = create_feed('a');
+  const kv::Transaction part{{}, {{kv::Operation::Kind::kDelete, keys_[0]}}, {}};
+  for (uint64_t attempt = 1; attempt <= 8; ++attempt) {
+    kv::Step begin{.kind = kv::Step::Kind::kBegin, .id = {keys_[0], {}}, .part = part};
+    begin.coordinator.attempt = attempt;
+    const kv::TxnId id{keys_[0], apply(kv::encode_step(begin))};
+    apply(kv::encode_step({.kind = kv::Step::Kind::kAbort, .id = id}));
+  }
+  EXPECT_TRUE(has(feed));
 }
 
 TEST_F(DeletionOnAFullDisk, ConsumerThatKeepsUp_KeepsItsFeed) {
