@@ -38,14 +38,32 @@ std::vector<NodeId> choose_range_voters(const RegistryView& view, const RangeRec
 
 NodeChooser::NodeChooser(const RegistryView& view, const std::vector<NodeId>& alive)
     : view_(view), topology_(topology_of(view, view.rule_set().governing("", ""))) {
-  for (const NodeId id : alive) {
-    const NodeRecord* node = view.node(id);
-    if (!node || node->state == NodeState::kLeaving || node->draining) continue;
-    loads_.emplace(id, view.group_count_of(id) + view.range_count_of(id));
+  for (const NodeRecord& node : view.nodes()) {
+    if (node.state == NodeState::kLeaving) continue;
+    loads_.emplace(node.id, view.group_count_of(node.id) + view.range_count_of(node.id));
+    if (!node.draining && std::ranges::count(alive, node.id) > 0) available_.push_back(node.id);
   }
 }
 
 NodeId NodeChooser::take_successor(const GroupRecord& group, NodeId leaving) {
+  std::vector<NodeId> nodes = available_;
+  std::erase_if(nodes, [&](NodeId node) { return has_replica_on(group, node); });
+  return take_one_of(nodes, group, leaving);
+}
+
+NodeId NodeChooser::take_reserve(const GroupRecord& group, NodeId leaving) {
+  std::vector<NodeId> free;
+  std::vector<NodeId> hindered;
+  for (const auto& [node, load] : loads_) {
+    if (group.member_on(node) || view_.operations().about(group.id, node)) continue;
+    const bool is_hindered = view_.node(node)->draining || has_replica_on(group, node);
+    (is_hindered ? hindered : free).push_back(node);
+  }
+  return take_one_of(free.empty() ? hindered : free, group, leaving);
+}
+
+NodeId NodeChooser::take_one_of(const std::vector<NodeId>& nodes, const GroupRecord& group,
+                                NodeId leaving) {
   if (group.members.size() >= limits::kGroupMembersMax) return {};
   std::vector<Holder> kept;
   for (const MemberRecord& member : group.members) {
@@ -56,18 +74,14 @@ NodeId NodeChooser::take_successor(const GroupRecord& group, NodeId leaving) {
   }
   const Role role = place_of(group, leaving) == Place::kVoter ? Role::kVoter : Role::kLearner;
   std::vector<Holder> candidates;
-  for (const auto& [node, load] : loads_) {
-    if (!has_replica_on(group, node)) candidates.push_back({node, role});
-  }
+  candidates.reserve(nodes.size());
+  for (const NodeId node : nodes) candidates.push_back({node, role});
   const std::vector<NodeId> chosen = take(kept, std::move(candidates), 1, group.store.has_value());
   return chosen.empty() ? NodeId() : chosen.front();
 }
 
 std::vector<NodeId> NodeChooser::take_founders(size_t count, bool is_store) {
-  std::vector<Holder> candidates;
-  candidates.reserve(loads_.size());
-  for (const auto& [node, load] : loads_) candidates.push_back({node});
-  return take({}, std::move(candidates), count, is_store);
+  return take({}, as_voters(available_), count, is_store);
 }
 
 std::vector<NodeId> NodeChooser::take(const std::vector<Holder>& kept,

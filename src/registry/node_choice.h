@@ -26,22 +26,27 @@ std::vector<NodeId> choose_range_voters(const RegistryView& view, const RangeRec
 /// equally good nodes, the one with the fewest replicas wins, including those chosen here.
 class NodeChooser {
  public:
-  /// `alive` is in any order. Nodes that are drained or leaving are never chosen. `view` must
-  /// outlive this object.
+  /// `alive` is in any order. Only these nodes are chosen, unless they are drained or leaving.
+  /// `view` must outlive this object.
   NodeChooser(const RegistryView& view, const std::vector<NodeId>& alive);
 
   /// The node that takes the place of `leaving` in the group; 0 if there is none.
   NodeId take_successor(const GroupRecord& group, NodeId leaving);
+  /// The same among the nodes that cannot take the place right now: those that are not alive, or
+  /// else those that are drained or still have an earlier replica of the group.
+  NodeId take_reserve(const GroupRecord& group, NodeId leaving);
   /// Up to `count` voters for a new group.
   std::vector<NodeId> take_founders(size_t count, bool is_store);
 
  private:
+  NodeId take_one_of(const std::vector<NodeId>& nodes, const GroupRecord& group, NodeId leaving);
   std::vector<NodeId> take(const std::vector<placement::Holder>& kept,
                            std::vector<placement::Holder> candidates, size_t count, bool is_store);
 
   const RegistryView& view_;
   const placement::Topology topology_;
-  std::map<NodeId, size_t> loads_;
+  std::map<NodeId, size_t> loads_;  ///< Of all nodes that stay in the cluster.
+  std::vector<NodeId> available_;   ///< Those of them that are alive and not drained.
 };
 
 }  // namespace multiraft::registry

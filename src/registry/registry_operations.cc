@@ -1,14 +1,17 @@
 // Commands that start long-running operations, and how these operations end.
 
 #include <algorithm>
+#include <map>
 #include <tuple>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "base/limits.h"
 #include "registry/node_choice.h"
 #include "registry/registry.h"
 #include "registry/rules.h"
+#include "registry/successors.h"
 
 namespace multiraft::registry {
 namespace {
@@ -40,6 +43,22 @@ bool undoing_leaves_no_voter(const OperationRecord& operation, const GroupRecord
     takes_a_voter |= votes;
   }
   return takes_a_voter;
+}
+
+/// The live node whose vote an explicit group would lose if the removed node had no successor
+/// there: that node itself, or one whose own removal waits for it. 0: none.
+NodeId live_voter_at_stake(const RegistryView& view, const GroupRecord& group,
+                           const RemoveNode& c) {
+  if (!has_feature(view.cluster_version(), Feature::kKeptVoters) || group.range) return {};
+  const MemberRecord& member = *group.member_on(c.node);
+  if (!member.voter) return {};
+  const auto is_alive = [&](NodeId node) { return std::ranges::count(c.successors, node) > 0; };
+  const std::vector<NodeId> waiting = waiting_voters(view, group);
+  if (member.confirmed || waiting.empty()) return is_alive(c.node) ? c.node : NodeId();
+  for (const NodeId node : waiting) {
+    if (is_alive(node) && view.operations().of_node(OperationKind::kRemoveNode, node)) return node;
+  }
+  return {};
 }
 
 }  // namespace
@@ -218,6 +237,8 @@ RegistryOutcome Registry::remove_node(const RemoveNode& c) {
       std::any_of(view_->nodes().begin(), view_->nodes().end(), [&](const NodeRecord& other) {
         return other.id != c.node && other.state == NodeState::kMember;
       });
+  // Successors that earlier removals wait for instead of this node, which may be dead.
+  std::map<OperationId, std::vector<std::pair<OperationTarget, NodeId>>> passed_on;
   const std::vector<GroupId> groups = view_->groups_of(c.node);
   for (const GroupId id : groups) {
     const GroupRecord& group = *view_->group(id);
@@ -232,9 +253,22 @@ RegistryOutcome Registry::remove_node(const RemoveNode& c) {
                voters_without(group, group.member_on(c.node)->replica) == 0) {
       return conflict(node_text(c.node) + " has the last voter of " + group_text(id) +
                       ", and no other node can take its place");
+    } else if (const NodeId voter = live_voter_at_stake(*view_, group, c)) {
+      const NodeId reserve = successors.take_reserve(group, c.node);
+      if (!reserve) continue;
+      if (voter == c.node) {
+        operation.left.push_back({id, reserve, place, Place::kNone});
+      } else {
+        const OperationId earlier = operations.of_node(OperationKind::kRemoveNode, voter)->id;
+        passed_on[earlier].emplace_back(operation.left.back(), reserve);
+      }
     }
   }
   if (!serials_left(operation.left.size())) return serials_used_up();
+  for (const auto& [earlier, reserves] : passed_on) {
+    replace_targets(earlier, reserves);
+    for (const auto& [target, node] : reserves) give_place(target.group, node, Place::kVoter, true);
+  }
   take_over_targets(c.node);
   set_state(c.node, NodeState::kLeaving);
   for (const OperationTarget& target : operation.left) {

@@ -107,7 +107,12 @@ RegistryOutcome Registry::run(const AbandonSuccessors& c) {
   bool changed = false;
   for (const auto& [id, node] : absent) {
     const GroupRecord& group = *view_->group(id);
-    const std::vector<NodeId> waiting = waiting_voters(*before, *before->group(id));
+    std::vector<NodeId> waiting = waiting_voters(*before, *before->group(id));
+    // An earlier successor that is dead and has never voted leaves without waiting for anybody.
+    std::erase_if(waiting, [&](NodeId other) {
+      return includes(c.unreachable, other) && !group.member_on(other) &&
+             !member_to_call_back(group, other);
+    });
     const OperationRecord* own = view_->operations().about(id, node);
     const bool is_chosen = own && own->kind == OperationKind::kRemoveNode;
     std::vector<OperationId> blocked = operations_about(*view_, id, waiting);

@@ -136,6 +136,56 @@ TEST_F(RegistrySuccessors, CancelledAddition_DoesNotReturnWithALateReport) {
   EXPECT_THAT(apply_.voters(7), ElementsAre(1, 2, 3));
 }
 
+// -- Removals while no other node is available.
+
+TEST_F(RegistrySuccessors, LiveNodeIsRemoved_WaitsForASilentNode_ButPrefersALiveOne) {
+  const OperationId removal = remove_node(3, {1, 2, 3});
+  EXPECT_THAT(apply_.voters(7), ElementsAre(1, 2, 4));
+  EXPECT_THAT(waiting_voters(apply_.view(), apply_.group(7)), ElementsAre(NodeId(3)));
+  apply_(CancelOperation{removal});
+  apply_.settle_all();
+  remove_node(3, {1, 2, 3, 5});
+  EXPECT_THAT(apply_.voters(7), ElementsAre(1, 2, 5));
+}
+
+TEST_F(RegistrySuccessors, LiveNodeIsRemoved_TakesADrainedNodeLast) {
+  apply_(DrainNode{NodeId(4)});
+  remove_node(3, {1, 2, 3, 4});
+  EXPECT_THAT(apply_.voters(7), ElementsAre(1, 2, 5));
+  remove_node(2, {1, 2, 3, 4});
+  EXPECT_THAT(apply_.voters(7), ElementsAre(1, 4, 5));
+}
+
+TEST_F(RegistrySuccessors, RemovalIsRepeatedAtOnce_WaitsForTheCancelledSuccessorAgain) {
+  remove_node(5, {});
+  apply_(CancelOperation{remove_node(3, {1, 2, 3, 4})});
+  remove_node(3, {1, 2, 3, 4});
+  EXPECT_THAT(apply_.voters(7), ElementsAre(1, 2, 4));
+}
+
+TEST_F(RegistrySuccessors, DeadNodeIsRemoved_WaitsForNoSilentNode) {
+  remove_node(3, {1, 2});
+  EXPECT_THAT(apply_.voters(7), ElementsAre(1, 2));
+}
+
+TEST_F(RegistrySuccessors, DeadSuccessorIsRemoved_OnlyTheLiveVoterWaitsForTheNextSilentNode) {
+  const OperationId first = remove_node(3, {1, 2, 3});
+  const OperationId second = remove_node(4, {1, 2, 3});
+  EXPECT_THAT(apply_.voters(7), ElementsAre(1, 2, 5));
+  EXPECT_EQ(operation(second).target(kGroup, NodeId(5)), nullptr);
+  ASSERT_TRUE(apply_(AbandonSuccessors{nodes({4, 5}), {}, nodes({1, 2, 3})}).changed);
+  EXPECT_EQ(operation(first).state, OperationState::kFailed);
+  apply_.confirm_all();
+  EXPECT_EQ(operation(second).state, OperationState::kDone);
+  EXPECT_THAT(apply_.voters(7), ElementsAre(1, 2, 3));
+}
+
+TEST_F(RegistrySuccessors, SuccessorOfADeadNodeIsRemoved_NobodyWaitsForASilentNode) {
+  remove_node(3, {1, 2, 4});
+  remove_node(4, {1, 2, 4});
+  EXPECT_THAT(apply_.voters(7), ElementsAre(1, 2));
+}
+
 // -- Successors that stay away.
 
 TEST_F(RegistrySuccessors, AbsentSuccessorOfARemovedNode_IsReplaced) {
@@ -219,6 +269,11 @@ class RegistrySuccessorsAtVersion5 : public RegistrySuccessors {
  protected:
   RegistrySuccessorsAtVersion5() : RegistrySuccessors(5) {}
 };
+
+TEST_F(RegistrySuccessorsAtVersion5, LiveNodeIsRemoved_WaitsForNoSilentNode) {
+  remove_node(3, {1, 2, 3});
+  EXPECT_THAT(apply_.voters(7), ElementsAre(1, 2));
+}
 
 TEST_F(RegistrySuccessorsAtVersion5, Changes_ContinueAsOnOlderReplicas) {
   set({1, 2, 4});

@@ -57,6 +57,29 @@ std::vector<Candidate> choose_best(std::vector<Candidate> candidates, size_t siz
   return topology.survives_any_zone(holders_of(three)) ? three : best;
 }
 
+bool is_dead_learner(const registry::MemberRecord& member, Health health) {
+  return health == Health::kDead && !(member.voter && member.confirmed);
+}
+
+/// True if a voter is leaving and should not wait for a dead member, which cannot be promoted. A
+/// live voter does wait if the group would otherwise be left with a single voter.
+bool can_do_without_dead_learners(const registry::GroupRecord& registry,
+                                  const HealthOf& health_of) {
+  bool has_waiting_voter = false;
+  bool is_alive = false;
+  size_t others = 0;
+  for (const registry::MemberRecord& m : registry.members) {
+    const Health health = health_of(m.replica);
+    if (!m.leaving) {
+      others += is_dead_learner(m, health) ? 0 : 1;
+    } else if (m.voter && !registry.member_on(m.replica.node())) {
+      has_waiting_voter = true;
+      is_alive |= health != Health::kDead;
+    }
+  }
+  return has_waiting_voter && (!is_alive || others >= 3);
+}
+
 }  // namespace
 
 size_t registry_voters_for(size_t nodes, size_t present) {
@@ -84,15 +107,11 @@ std::vector<ReplicaId> registry_voters(const registry::GroupRecord& registry) {
 std::vector<ReplicaId> choose_registry_voters(const registry::GroupRecord& registry,
                                               ReplicaId leader, const HealthOf& health_of,
                                               const placement::Topology& topology) {
-  const bool has_waiting_voter =
-      std::ranges::any_of(registry.members, [&](const registry::MemberRecord& m) {
-        return m.leaving && m.voter && !registry.member_on(m.replica.node());
-      });
+  const bool skips_dead_learners = can_do_without_dead_learners(registry, health_of);
   std::vector<Candidate> candidates;
   for (const registry::MemberRecord& m : registry.members) {
     const Health health = health_of(m.replica);
-    // A dead member cannot be promoted, so the voter that leaves would wait for it forever.
-    if (has_waiting_voter && health == Health::kDead && !(m.voter && m.confirmed)) continue;
+    if (skips_dead_learners && is_dead_learner(m, health)) continue;
     if (!m.leaving) candidates.push_back({m.replica, m.voter, health});
   }
   const auto count = [&](auto matches) {

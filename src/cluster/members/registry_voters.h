@@ -30,8 +30,9 @@ size_t registry_voters_for(size_t nodes, size_t present);
 /// The replicas that should vote, sorted. Keeps the current ones unless others are alive or further
 /// apart. The leader is always chosen. Among equally placed members it prefers live voters, then
 /// live learners, silent and dead ones; older replicas first. While a voter is leaving, dead
-/// members count only if they vote already. There are three instead of five if only three survive
-/// the loss of any zone. Empty if all members are leaving.
+/// members count only if they vote already, or if that voter is alive and only two others are left.
+/// There are three instead of five if only three survive the loss of any zone. Empty if all members
+/// are leaving.
 std::vector<ReplicaId> choose_registry_voters(
     const registry::GroupRecord& registry, ReplicaId leader, const HealthOf& health,
     const placement::Topology& topology = placement::Topology());

@@ -140,11 +140,17 @@ TEST(RegistryVoters, TwoNodesRemain_TheLeaderVotes) {
   EXPECT_THAT(Members().voters({1, 2}).leaving({3}).chosen_by(2), ElementsAre(2));
 }
 
-TEST(RegistryVoters, VoterThatLeaves_WaitsForASilentLearner_ButNotForADeadOne) {
+TEST(RegistryVoters, VoterThatLeaves_WaitsForADeadLearner_OnlyWhileItIsAliveItself) {
   Members members;
   members.voters({1, 2}).leaving({3}).learners({4});
   EXPECT_THAT(members.silent({4}).chosen_by(1), ElementsAre(1, 2, 4));
-  EXPECT_THAT(members.dead({4}).chosen_by(1), ElementsAre(1));
+  EXPECT_THAT(members.dead({4}).chosen_by(1), ElementsAre(1, 2, 4));
+  EXPECT_THAT(members.dead({3, 4}).chosen_by(1), ElementsAre(1));
+}
+
+TEST(RegistryVoters, VoterThatLeaves_WaitsForNoDeadLearner_IfThreeVotersRemain) {
+  EXPECT_THAT(Members().voters({1, 2, 3, 4}).leaving({5}).learners({6}).dead({6}).chosen_by(1),
+              ElementsAre(1, 2, 3));
 }
 
 TEST(RegistryVoters, LeaderThatLeaves_IsNotChosen) {

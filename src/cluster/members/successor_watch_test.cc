@@ -40,6 +40,9 @@ class SuccessorWatchTest : public ::testing::Test {
     for (const uint64_t node : voters) change.members.push_back({NodeId(node)});
     return cluster_.propose(1, change).operation;
   }
+  ChangeResult remove(uint64_t node) {
+    return cluster_.change(1, registry::RemoveNode{NodeId(node), {}}, {20 * env::kSecond, false});
+  }
   registry::OperationId replace_3_by_dead_4() {
     cluster_.kill(4);
     return cluster_.propose(1, registry::RemoveNode{NodeId(3), {NodeId(4)}}).operation;
@@ -75,7 +78,7 @@ TEST_F(SuccessorWatchTest, SuccessorStaysAway_AnotherNodeTakesOver) {
   EXPECT_THAT(cluster_.voters(7), ElementsAre(1, 2, 5));
 }
 
-TEST_F(SuccessorWatchTest, NoOtherNodeIsLeft_TheRemovalFails_AndItsRepetitionSucceeds) {
+TEST_F(SuccessorWatchTest, NoOtherNodeIsLeft_TheRemovalFails_UntilTheDeadNodeIsRemoved) {
   start(4);
   const registry::OperationId removal = replace_3_by_dead_4();
   EXPECT_EQ(end_of(removal), OperationState::kFailed);
@@ -84,12 +87,23 @@ TEST_F(SuccessorWatchTest, NoOtherNodeIsLeft_TheRemovalFails_AndItsRepetitionSuc
   cluster_.run_for(30 * env::kSecond);
   EXPECT_EQ(cluster_.group(0).last(), last) << "a dead node causes no further entries";
 
-  // The operator accepts two voters. Group 0 does not wait for the dead node either.
+  EXPECT_EQ(remove(3).state, OperationState::kFailed);
+  EXPECT_EQ(remove(4).state, OperationState::kDone);
   cluster_.after_change = nullptr;
-  const ChangeResult again =
-      cluster_.change(1, registry::RemoveNode{NodeId(3), {}}, {20 * env::kSecond, true});
-  EXPECT_EQ(again.state, OperationState::kDone);
+  EXPECT_EQ(remove(3).state, OperationState::kDone);
   EXPECT_THAT(cluster_.voters(7), ElementsAre(1, 2));
+}
+
+TEST_F(SuccessorWatchTest, OnlyGroupZeroNeedsTheDeadNode_ItKeepsThreeVoters) {
+  start(4);
+  ASSERT_TRUE(cluster_.propose(1, registry::DeleteGroup{GroupId(7)}).is_ok());
+  cluster_.kill(4);
+  const registry::OperationId removal = remove(3).operation;
+  cluster_.run_for(60 * env::kSecond);
+  EXPECT_THAT(cluster_.voters(0), ElementsAre(1, 2, 3));
+  ASSERT_TRUE(cluster_.start(4));
+  EXPECT_TRUE(cluster_.run_until([&] { return !operation(removal).is_running(); }));
+  EXPECT_THAT(cluster_.voters(0), ElementsAre(1, 2, 4));
 }
 
 TEST_F(SuccessorWatchTest, DeadVoterAndDeadSuccessor_TheGroupIsAsBefore) {
