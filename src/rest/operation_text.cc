@@ -40,6 +40,9 @@ std::string waits_for(const service::OperationRecord& operation) {
     return std::to_string(operation.steps_left) +
            " nodes still have to remove the data from their disks";
   }
+  if (operation.kind != service::OperationKind::kMergeRanges && !operation.detail.empty()) {
+    return operation.detail;
+  }
   // Replicas leave after their successors have come, and a node leaves group 0 last.
   const auto& next = *std::ranges::min_element(operation.left, {}, [](const auto& target) {
     return std::pair(!target.group, target.wanted == service::Place::kNone);
@@ -48,7 +51,7 @@ std::string waits_for(const service::OperationRecord& operation) {
   if (!next.group) return node + " is about to leave the cluster";
   if (operation.kind == service::OperationKind::kRemoveNode && is_range_group(next.group)) {
     return "placement has to move range " + to_string(next.group) + " away from " + node +
-           "; `multiraftctl range show` shows what it is waiting for";
+           "; `multiraftctl range show " + to_string(next.group) + "` shows what it is waiting for";
   }
   const std::string group = " group " + to_string(next.group);
   switch (next.wanted) {

@@ -95,9 +95,24 @@ auto replying_to(Callback<void(Reply<PlacementStatus>)> done) {
   };
 }
 
-void add_operation(const registry::RegistryView& view,
+/// The registry does not know which nodes are down, so its record cannot say that it waits for one.
+std::shared_ptr<const OperationRecord> naming_dead_newcomer(
+    const std::shared_ptr<const OperationRecord>& operation, const NodeServiceContext& context) {
+  if (operation->kind == OperationKind::kMergeRanges) return operation;
+  for (const registry::OperationTarget& target : operation->left) {
+    const bool joins = target.before == Place::kNone && target.wanted != Place::kNone;
+    if (!joins || !context.is_node_dead(target.node)) continue;
+    auto explained = std::make_shared<OperationRecord>(*operation);
+    explained->detail = "group " + to_string(target.group) + " is waiting for node " +
+                        to_string(target.node) + ", which is down";
+    return explained;
+  }
+  return operation;
+}
+
+void add_operation(const registry::RegistryView& view, const NodeServiceContext& context,
                    const std::shared_ptr<const OperationRecord>& operation, OperationPage& page) {
-  page.operations.push_back(operation);
+  page.operations.push_back(naming_dead_newcomer(operation, context));
   if (operation->kind != OperationKind::kDeleteGroup || !operation->is_running()) return;
   std::vector<NodeId>& nodes = page.pending_nodes[operation->id];
   auto left = std::ranges::lower_bound(view.remaining(), operation->group, {},
@@ -290,7 +305,7 @@ void NodeAdministration::list_operations(OperationId from, size_t limit,
       if (operation->id < from) continue;
       page.more = page.operations.size() == limit;
       if (page.more) break;
-      add_operation(*view, operation, page);
+      add_operation(*view, context_, operation, page);
     }
     done({std::move(page)});
   });
@@ -305,7 +320,7 @@ void NodeAdministration::operation(OperationId id, int64_t wait_ns,
         // Even if this fails, its failure is what the client wants to know.
         const auto view = context_.controller->view();
         for (const auto& known : view->operations().all()) {
-          if (known->id == id) add_operation(*view, known, page);
+          if (known->id == id) add_operation(*view, context_, known, page);
         }
         if (!page.operations.empty()) return done({std::move(page)});
         done({to_error(result, GroupId(), "no_such_operation")});

@@ -247,8 +247,9 @@ void Placer::started(Action action, const Status& result) {
 std::vector<std::string> Placer::problems() const {
   const placement::Summary summary = board_.read().summary;
   if (summary.unmet.empty() && summary.unmet_ranges > 0) {
-    return {"ranges that do not meet their rule: " + std::to_string(summary.unmet_ranges) +
-            (summary.waiting.empty() ? "" : " (" + summary.waiting + ")")};
+    return {
+        "ranges and groups that do not meet their rule: " + std::to_string(summary.unmet_ranges) +
+        (summary.waiting.empty() ? "" : " (" + summary.waiting + ")")};
   }
   std::vector<std::string> found;
   // Only rules of operators: a cluster of one or two nodes is not unhealthy for being small.

@@ -46,11 +46,7 @@ class CensusTaker {
     report_outages(census_.health.problems);
     report_differences(census_.health.problems);
     report_copies(census_.health.problems);
-    add_problem(census_.health.problems, awaited_,
-                {"change_waiting", "changes of members that wait for a new voter",
-                 "The present voters stay meanwhile. Start or repair that node, remove it from the "
-                 "cluster, or cancel the change. For its id",
-                 "multiraftctl operation list"});
+    report_waiting_changes(census_.health.problems);
     zones_.report(census_.health);
     return std::move(census_);
   }
@@ -82,20 +78,78 @@ class CensusTaker {
     note_absent_successor(group);
   }
 
-  void note_absent_successor(const registry::GroupRecord& group) {
-    if (registry::waiting_voters(replication_.registry(), group).empty()) return;
-    for (const registry::MemberRecord& member : group.members) {
-      if (!registry::is_future_voter(member)) continue;
-      const NodeId id = member.replica.node();
-      const cluster::NodeCondition& node = replication_.condition(id);
-      const bool is_away =
-          node.state == nodes::CopyState::kDown || node.state == nodes::CopyState::kImpaired;
-      if (!is_away && !node.disk_low) continue;
-      return awaited_.add_named(group.id, [&] {
-        return group_name(group) + " (node " + to_string(id) + " " +
-               std::string(is_away ? copy_state_text(node.state) : "lacks disk space") + ")";
-      });
+  /// Why the node cannot take a new replica; empty if it can.
+  std::string_view hindrance_of(NodeId id) {
+    const cluster::NodeCondition& node = replication_.condition(id);
+    if (node.state == nodes::CopyState::kDown || node.state == nodes::CopyState::kImpaired) {
+      return copy_state_text(node.state);
     }
+    return node.disk_low ? "lacks disk space" : "";
+  }
+
+  /// A node that could take over a replica of the range later, if none can do so now.
+  NodeId only_hindered_spare(const registry::GroupRecord& range) {
+    NodeId hindered;
+    for (const registry::NodeRecord& node : replication_.registry().nodes()) {
+      if (node.state != registry::NodeState::kMember || range.member_on(node.id)) continue;
+      if (hindrance_of(node.id).empty()) return {};
+      if (!hindered) hindered = node.id;
+    }
+    return hindered;
+  }
+
+  /// The running removal of the node of one of the group's members; null if there is none.
+  const registry::OperationRecord* removal_from(const registry::GroupRecord& group) const {
+    const registry::RegistryView& view = replication_.registry();
+    for (const registry::MemberRecord& member : group.members) {
+      const registry::NodeRecord* node = view.node(member.replica.node());
+      if (!node || node->state != registry::NodeState::kLeaving) continue;
+      const auto* removal =
+          view.operations().of_node(registry::OperationKind::kRemoveNode, node->id);
+      if (removal) return removal;
+    }
+    return nullptr;
+  }
+
+  void note_absent_successor(const registry::GroupRecord& group) {
+    const registry::RegistryView& view = replication_.registry();
+    const std::vector<NodeId> waiting = registry::waiting_voters(view, group);
+    const registry::OperationRecord* operation = removal_from(group);
+    NodeId absent;
+    if (!waiting.empty()) {
+      const auto found = std::ranges::find_if(group.members, [this](const auto& member) {
+        return registry::is_future_voter(member) && !hindrance_of(member.replica.node()).empty();
+      });
+      if (found != group.members.end()) absent = found->replica.node();
+    } else if (group.range && operation && group.member_on(operation->node)) {
+      absent = only_hindered_spare(group);  // Placement begins no move to such a node.
+    }
+    if (!absent) return;
+    awaited_.add_named(group.id, [&] {
+      return group_name(group) + " (node " + to_string(absent) + " " +
+             std::string(hindrance_of(absent)) + ")";
+    });
+    // The last step of a removal, which is to leave group 0, cannot be cancelled.
+    if (blocked_operation_ || group.id == registry::kRegistryGroup) return;
+    // A removal comes first, because placement would only repeat a cancelled move.
+    blocked_operation_ = operation ? operation : view.operations().about(group.id, waiting.front());
+  }
+
+  void report_waiting_changes(std::vector<Problem>& problems) const {
+    std::string advice = "The present voters stay meanwhile. Start or repair that node, ";
+    std::string command = kWaitCommand;
+    if (blocked_operation_) {
+      advice += blocked_operation_->kind == registry::OperationKind::kRemoveNode
+                    ? "add another node, or cancel the removal of node " +
+                          to_string(blocked_operation_->node)
+                    : "or cancel the change";
+      command = "multiraftctl operation cancel " + to_string(blocked_operation_->id);
+    } else {
+      advice += "or add another node, and wait";
+    }
+    add_problem(
+        problems, awaited_,
+        {"change_waiting", "changes of members that wait for a new voter", advice, command});
   }
 
   void note_state(const registry::GroupRecord& group, const GroupReplication& replication,
@@ -238,6 +292,7 @@ class CensusTaker {
   NodeId spare_node_;  ///< It could join the first of small_groups_.
   NameList small_ranges_;
   NameList awaited_;  ///< Groups whose voters wait for a successor that cannot catch up.
+  const registry::OperationRecord* blocked_operation_ = nullptr;  ///< Of the first of them.
   NameList repairing_;
   NameList undecided_;
   NameList disputed_;
