@@ -89,6 +89,7 @@ constexpr const char* kRequiredPoints[] = {
     "registry: an operation fails because its successor is absent",
     "sim: change of a range's voters checked",
     "sim: change of another group's voters checked",
+    "sim: removal of a live node checked",
     "sim: target of a move pauses",
     "sim: seed with a completed move",
     "sim: seed with a completed repair",

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <iterator>
 
+#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "registry/command.h"
 #include "registry/targets.h"
 
 namespace multiraft::sim {
@@ -44,6 +46,21 @@ NodeId joining_by(const ProposedChange& proposal) {
   return adds ? changes[0].replica.node() : NodeId();
 }
 
+std::optional<registry::RemoveNode> removal_in(std::string_view bytes) {
+  const Result<registry::RegistryCommand> command = registry::decode_command(bytes);
+  if (!command) return std::nullopt;
+  if (const auto* checked = std::get_if<registry::CheckedCommand>(&*command)) {
+    return removal_in(checked->command);
+  }
+  const auto* removal = std::get_if<registry::RemoveNode>(&*command);
+  return removal ? std::optional(*removal) : std::nullopt;
+}
+
+bool stays(const registry::RegistryView& view, NodeId id) {
+  const registry::NodeRecord* const node = view.node(id);
+  return node && node->state == registry::NodeState::kMember;
+}
+
 }  // namespace
 
 VoterJudge::VoterJudge(Machines& machines, Operators& operators)
@@ -64,6 +81,9 @@ void VoterJudge::sent(const wire::GroupMessage& sent) {
   }
   if (message.type == raft::MessageType::kApp || message.type == raft::MessageType::kHeartbeat) {
     note_intent(sent.group, message.from.node());
+  }
+  if (message.type == raft::MessageType::kApp && sent.group == registry::kRegistryGroup) {
+    note_removals(message);
   }
   std::optional<ProposedChange> proposal = proposed_change(sent);
   if (!proposal) return;
@@ -87,9 +107,52 @@ void VoterJudge::note_intent(GroupId id, NodeId leader) {
   }
   for (const registry::MemberRecord& member : group->members) {
     if (!member.leaving || !member.voter) continue;
-    const registry::NodeRecord* const record = view->node(member.replica.node());
-    intent.has_lost_a_node |= !record || record->state == registry::NodeState::kLeaving;
+    const NodeId former = member.replica.node();
+    intent.has_lost_a_node |= !stays(*view, former) && !needs_successor(*view, id, former);
   }
+}
+
+/// Only the command tells whether the node answered when its removal was requested.
+void VoterJudge::note_removals(const raft::Message& append) {
+  SimNode& leader = machines_.node(append.from.node().value);
+  if (!leader.serves()) return;
+  for (const raft::Entry& entry : append.entries) {
+    if (entry.type != raft::EntryType::kNormal || entry.index <= append.commit) continue;
+    const std::optional<registry::RemoveNode> removal = removal_in(entry.data.view());
+    if (!removal) continue;
+    const auto view = leader.controller().view();
+    const auto [known, is_first] = removals_.try_emplace(removal->node);
+    Spares& spares = known->second;
+    if (std::ranges::count(removal->successors, removal->node) == 0 ||
+        !has_feature(view->cluster_version(), Feature::kKeptVoters)) {
+      spares.clear();
+      continue;
+    }
+    MR_COVERAGE("sim: removal of a live node checked");
+    for (const GroupId id : view->groups_of(removal->node)) {
+      if (is_range_group(id) || id == registry::kRegistryGroup) continue;
+      std::vector<NodeId>& nodes = spares[id];
+      if (is_first) {
+        for (const registry::NodeRecord& node : view->nodes()) nodes.push_back(node.id);
+      }
+      std::erase_if(nodes, [&](NodeId node) {
+        return view->group(id)->member_on(node) || view->operations().about(id, node);
+      });
+    }
+  }
+}
+
+/// True if the node was alive, and there are enough spare nodes for all nodes that are leaving.
+bool VoterJudge::needs_successor(const registry::RegistryView& view, GroupId group,
+                                 NodeId removed) const {
+  const auto removal = removals_.find(removed);
+  if (removal == removals_.end() || !removal->second.contains(group)) return false;
+  const auto spares = std::ranges::count_if(removal->second.at(group),
+                                            [&](NodeId node) { return stays(view, node); });
+  const auto leaving = std::ranges::count_if(view.group(group)->members, [&](const auto& member) {
+    return !stays(view, member.replica.node());
+  });
+  return spares >= leaving;
 }
 
 /// A leader proposes a change only when it has applied all earlier ones. So its configuration is

@@ -44,9 +44,16 @@ class VoterJudge {
     /// A cancellation can raise `voters` between a leader's decision and its proposal.
     size_t voters_before = 0;
     env::MonotonicTime changed_at;
-    bool has_lost_a_node = false;  ///< The node of a member was removed from the cluster.
+    /// The node of a voter was removed from the cluster, and no successor could be demanded.
+    bool has_lost_a_node = false;
   };
 
+  /// For each explicit group of a node: the nodes that could have taken its place whenever its
+  /// removal was proposed. Empty if it was ever silent then.
+  using Spares = std::map<GroupId, std::vector<NodeId>>;
+
+  void note_removals(const raft::Message& append);
+  bool needs_successor(const registry::RegistryView& view, GroupId group, NodeId removed) const;
   void note_intent(GroupId group, NodeId leader);
   void ask_leader(const ProposedChange& proposal);
   void judge(const ProposedChange& proposal, const raft::ConfState& before);
@@ -65,6 +72,7 @@ class VoterJudge {
   std::map<GroupId, std::pair<Term, LogIndex>> last_proposals_;
   std::map<ReplicaId, Term> acknowledged_in_;  ///< The last term in which it accepted entries.
   std::map<GroupId, Intent> intents_;
+  std::map<NodeId, Spares> removals_;
   bool lacked_nodes_ = false;  ///< At some time fewer than three nodes were to stay.
   std::vector<Replacement> under_way_;
   std::set<Cause> completed_;
