@@ -84,6 +84,7 @@ Fit fit_of(const SmallCluster& cluster, const Rule& rule, const Range& range) {
 struct Voters {
   size_t all = 0;
   size_t working = 0;
+  size_t staying = 0;  ///< On nodes that are not leaving the cluster.
 };
 Voters voters_of(const SmallCluster& cluster, const Range& range) {
   Voters voters;
@@ -91,6 +92,7 @@ Voters voters_of(const SmallCluster& cluster, const Range& range) {
     if (member.role != Role::kVoter) continue;
     ++voters.all;
     if (cluster.nodes().at(member.node).silent_since_ms == 0) ++voters.working;
+    if (!cluster.nodes().at(member.node).leaving) ++voters.staying;
   }
   return voters;
 }
@@ -121,10 +123,15 @@ void check_and_finish(SmallCluster& cluster, const Rule& rule, const Action& act
   const bool is_for_balance =
       action.kind == ActionKind::kTransferLeader || action.reason == Reason::kBalance ||
       action.reason == Reason::kHotNode || action.reason == Reason::kFullDisk;
-  RC_ASSERT((is_for_balance ? fit_after <= fit_before : fit_after < fit_before));
+  const Voters voters_after = voters_of(cluster, after);
+  if (action.kind == ActionKind::kChangeRole && voters_before.staying == 0) {
+    // The range has a voter too many until the registry has removed those that leave.
+    RC_ASSERT(voters_after.staying == 1U);
+  } else {
+    RC_ASSERT((is_for_balance ? fit_after <= fit_before : fit_after < fit_before));
+  }
   RC_ASSERT(fit_after.not_isolated <= fit_before.not_isolated);
   RC_ASSERT(fit_after.broken_constraints <= fit_before.broken_constraints);
-  const Voters voters_after = voters_of(cluster, after);
   RC_ASSERT(voters_after.working >= std::min<size_t>(voters_before.working, rule.voters));
   if (2 * voters_before.working > voters_before.all) {
     RC_ASSERT(2 * voters_after.working > voters_after.all);
