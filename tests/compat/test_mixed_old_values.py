@@ -3,12 +3,12 @@
 import contextlib
 
 import pytest
-from contents import compare_replicas, get_json, read_ranges, wait_compared
+from contents import compare_replicas, get_json, read_ranges
 from harness import BIN, eventually
-from history import create_feed
+from history import Snapshot, create_feed
 from old_release import OLD, needs_old_release, old_version
 from test_crash_loop import limit_memory
-from test_large_old_values import FLAGS, KEYS, REPLACE_ALL, feed_state, store_documents
+from test_large_old_values import DOCUMENT, FLAGS, KEYS, REPLACE_ALL, feed_state, store_documents
 
 pytestmark = needs_old_release
 
@@ -16,7 +16,7 @@ pytestmark = needs_old_release
 def test_BatchThatKillsTwoOldNodesAtEveryStart_IsAppliedAlikeByBothVersions(cluster):
     if old_version() != (0, 4, 0):
         pytest.skip("this test needs the fault of 0.4.0")
-    cluster.flags += [*FLAGS, "-compare_every_s=2"]
+    cluster.flags += FLAGS
     roomy = cluster.add(1)
     tight = [cluster.add(2, join=roomy), cluster.add(3, join=roomy)]
     for node in cluster:
@@ -25,6 +25,7 @@ def test_BatchThatKillsTwoOldNodesAtEveryStart_IsAppliedAlikeByBothVersions(clus
     eventually(lambda: [r.voters for r in read_ranges(roomy)] == [(1, 2, 3)], "three voters")
     store_documents(roomy)
     create_feed(roomy, "all")
+    snapshot = Snapshot(roomy, ttl=3600)
 
     for node in tight:
         limit_memory(node)
@@ -43,5 +44,7 @@ def test_BatchThatKillsTwoOldNodesAtEveryStart_IsAppliedAlikeByBothVersions(clus
         assert node.ask("GET", f"/v1/kv/{KEYS[-1]}").body == b"archived"
     assert feed_state(tight[0]) == "active"
     assert get_json(roomy, "/v1/cluster")["cluster_version"] == 5
-    wait_compared(cluster)
+    for node in cluster:  # Each node reads a snapshot from its own replica.
+        for key in KEYS[::7]:
+            assert node.ask("GET", f"/v1/kv/{key}?snapshot={snapshot.id}").body == DOCUMENT
     compare_replicas(cluster)
