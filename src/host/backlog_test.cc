@@ -226,6 +226,8 @@ TEST(BacklogDuringASnapshot, WritesBeyondTheShareOfTheLog_DoNotWasteTheSnapshot)
   hosts.start(2);
   overwrite_mib(70);
   ASSERT_EQ(hosts.stats(2).snapshots_installed, 0U) << "the snapshot is still on its way";
+  overwrite_mib(150);
+  ASSERT_EQ(hosts.stats(2).snapshots_installed, 1U) << "the writes have outlasted it";
   hosts.pass(60 * env::kSecond);
   EXPECT_EQ(hosts.status(2).last_index, hosts.status(0).last_index);
   EXPECT_EQ(hosts.stats(2).snapshots_installed, 1U);

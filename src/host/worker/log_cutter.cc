@@ -5,6 +5,7 @@
 
 #include "base/assert.h"
 #include "base/coverage.h"
+#include "base/limits.h"
 #include "host/compaction.h"
 
 namespace multiraft::host {
@@ -17,8 +18,14 @@ LogIndex LogCutter::snapshot_floor(const raft::Raft& core) {
   const LogIndex applied = state_machine_.applied_index();
   if (outgoing_.any_arrived()) {
     const HostOptions& options = services_.options();
-    outgoing_.follow(core.status().members, applied, options.compaction.tail_entries,
-                     options.catch_up_silence_ns, services_.now());
+    // The tail is limited in bytes too, so a member that lacks large entries must come closer.
+    constexpr uint64_t kSafeTailBytes = 4 * limits::kMiB;
+    const uint64_t entries = log_.last_index() - log_.log_start().index;
+    const uint64_t entry_bytes = 1 + log_.bytes() / std::max<uint64_t>(entries, 1);
+    const uint64_t tail_entries =
+        std::min<uint64_t>(options.compaction.tail_entries, 2 + kSafeTailBytes / entry_bytes);
+    outgoing_.follow(core.status().members, applied, tail_entries, options.catch_up_silence_ns,
+                     services_.now());
   }
   // The transport aborts a stream without progress, and then it no longer counts. So the log is
   // kept exactly as long as the snapshot needs, however large it is.
