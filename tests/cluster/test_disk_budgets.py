@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import shutil
 from collections.abc import Callable, Iterator
 
 import pytest
@@ -10,7 +11,8 @@ from harness import STEADY, Cluster, Node, eventually
 from history import Snapshot, problem_of, split
 from scratch import small_disk
 from test_disk import needs_root
-from test_feed_limits import EXPIRED, HELD, dropped, feed, overwrite, put, start_feed, wait_lost
+from test_feed_limits import EXPIRED, HELD, dropped, feed, overwrite, problems, put, start_feed
+from test_feed_limits import wait_lost
 from test_stores_on_a_full_disk import leave_free
 
 NewCluster = Callable[..., Cluster]
@@ -41,6 +43,17 @@ def log_bytes(node: Node) -> int:
         with contextlib.suppress(FileNotFoundError):
             total += file.stat().st_size
     return total
+
+
+def fill_until_low(node: Node, free_mib: int) -> None:
+    """The log may free a segment before the node has noticed, so this takes that space too."""
+    with leave_free(node, free_mib).open("ab", buffering=0) as ballast:
+
+        def is_low() -> bool:
+            ballast.write(bytes(max(shutil.disk_usage(node.state_dir).free - free_mib * MIB, 0)))
+            return "disk_low" in problems(node)
+
+        eventually(is_low, "the disk is low")
 
 
 def test_AbsentNode_CostsNeitherAFeedNorWrites(new_cluster: NewCluster) -> None:
@@ -84,7 +97,7 @@ def test_DeletionOnAFullDisk_DropsPinsFirst_ButOnlyIfItMust(
         snapshot = Snapshot(node, prefix="old/")
         start_feed(node, "canary")
         overwrite(node, "canary", 1024)
-        leave_free(small, 52)
+        fill_until_low(small, 52)
         wait_lost(node, "canary")  # So the leader knows that the disk is full.
         eventually(lambda: small.metric(HELD) == 0, "the saved values are gone")
 
