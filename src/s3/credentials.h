@@ -14,7 +14,7 @@ struct Credentials {
   std::string access_key_id;
   std::string secret_access_key;
   std::string session_token;            ///< Empty unless they are temporary.
-  std::optional<int64_t> expires_ns{};  ///< Since 1970, if the issuer has told it.
+  std::optional<int64_t> expires_ns{};  ///< Since 1970, if the issuer names a time.
 
   friend bool operator==(const Credentials&, const Credentials&) = default;
 };

@@ -21,7 +21,7 @@ class PinJudge {
   /// Both must outlive this object. No command may be applied after it has been destroyed.
   PinJudge(Machines& machines, const RangeClients& writers);
 
-  /// A client was told that this snapshot or feed exists. Earlier losses are judged too.
+  /// A client has created this snapshot or feed. Earlier losses are judged too.
   void promise(PinId pin);
   /// Its client is about to release or delete it.
   void release(PinId pin) { promised_.erase(pin); }
