@@ -81,9 +81,16 @@ enum class Feature : uint32_t {
   kSeals = 5,             ///< The removal of a node recovers an empty group 1.
   kRecoveryCleanup = 5,   ///< A recovery drops all merged ranges, and lets leaving nodes finish.
 
-  kSavingLimits = 6,    ///< An entry that would save too many old values drops the pins instead.
-  kIdleForgetting = 6,  ///< A group without keyed writes forgets its remembered requests.
-  kKeptVoters = 6,      ///< A live voter leaves only in the change that promotes its successor.
+  kSavingLimits = 6,     ///< An entry that would save too many old values drops the pins instead.
+  kIdleForgetting = 6,   ///< A group without keyed writes forgets its remembered requests.
+  kKeptVoters = 6,       ///< A live voter leaves only in the change that promotes its successor.
+  kSharedLocks = 6,      ///< Transactions across ranges share their locks for reads and adds.
+  kLockFreeReads = 6,    ///< Ranges confirm reads without locks, and keep reservations.
+  kLongRetention = 6,    ///< A busy range remembers its requests for longer.
+  kWinningCuts = 6,      ///< A cut ends the transactions in its way, and backups have their share.
+  kCompactFeeds = 6,     ///< Feeds that keep only tombstones, and catch up by scanning.
+  kFeedConsumers = 6,    ///< A feed records its one consumer.
+  kListedSnapshots = 6,  ///< Snapshots can be listed, and end with their user.
 };
 
 constexpr uint32_t version_of(Feature feature) { return static_cast<uint32_t>(feature); }
