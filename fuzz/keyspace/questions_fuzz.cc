@@ -25,8 +25,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const auto table = std::make_shared<kv::TxnTable>(GroupId(1), &node.tables());
   kv::TxnRows rows;
   for (uint64_t i = 0; i <= kListedMax; ++i) {
-    rows.locks[std::to_string(i)].holder =
-        std::make_shared<const kv::Holder>(kv::Holder{{}, {}, kv::WallTime(i)});
+    const auto holder = std::make_shared<const kv::Holder>(kv::Holder{{}, {}, kv::WallTime(i)});
+    rows.locks.emplace(std::to_string(i), kv::Lock{holder, {}});
   }
   table->replace(std::move(rows));
   const Result<SharedBytes> answer = keyspace::answer_question(node, kv::WallTime(5), bytes);

@@ -6,6 +6,7 @@ mr_module(kv
          reader_of.h revision_floor.h store.h txn/backup_reader.h txn/step.h txn/txn_table.h
          stored_value.h store/effect_budget.h store/long_commands.h store/spill_retries.h
          pins/history_reads.h pins/pin.h pins/pin_command.h pins/pin_sink.h txn/scan_backup.h
+         txn/claim.h txn/part_read.h txn/span_cover.h
   SOURCES applier.cc command.cc command_decode.cc idempotency.cc kv_engine.cc outcome.cc
           range_merge.cc snapshot_format.cc snapshot_stream.cc memory/cow_map.cc
           memory/memory_engine.cc memory/memory_state.cc rocks/passing_errors.cc
@@ -20,6 +21,7 @@ mr_module(kv
           memory/idempotency_table.cc rocks/idempotency_disk.cc rocks/idempotency_rows.cc
           rocks/rocks_idempotency.cc rocks/token_hashes.cc rocks/token_table.cc
           txn/backup_reader.cc txn/step.cc txn/step_runner.cc txn/txn_rows.cc txn/txn_table.cc
+          txn/claim.cc txn/lock_conflicts.cc txn/part_read.cc txn/span_cover.cc
           transaction_limits.cc transaction_reads.cc txn/dry_run.cc rocks/rocks_counts.cc
           rocks/sorted_keys.cc rocks/sorted_runs.cc rocks/staged_tables.cc pins/merge_limits.cc
           rocks/level0_compactor.cc rocks/level0_plan.cc rocks/table_cuts.cc
@@ -63,7 +65,7 @@ mr_test(kv_deleted_test
 mr_test(kv_levels_test SOURCES rocks/level0_compactor_test.cc DEPS mr_kv_testing)
 
 mr_test(kv_txn_test SOURCES txn/formats_test.cc txn/steps_test.cc apply_cost_test.cc
-  counter_test.cc txn/scan_backup_test.cc DEPS mr_kv_testing)
+  counter_test.cc txn/scan_backup_test.cc txn/shared_locks_test.cc DEPS mr_kv_testing)
 
 mr_test(kv_pins_test
   SOURCES pins/pins_test.cc pins/saving_limit_test.cc rocks/deferred_copies_test.cc

@@ -20,6 +20,7 @@
 #include "kv/range_merge.h"
 #include "kv/refill.h"
 #include "kv/row_keys.h"
+#include "kv/txn/lock_conflicts.h"
 #include "kv/txn/step_runner.h"
 
 namespace multiraft::kv {
@@ -98,14 +99,15 @@ bool is_owned(const CommandView& command, const RangeDescriptor& descriptor) {
 }
 
 /// Why the command cannot be executed in this state; kApplied if it can.
-ResultCode obstacle_to(CommandView& command, const RangeDescriptor& descriptor,
-                       const TxnTable* locks) {
+Result<ResultCode> obstacle_to(CommandView& command, const RangeDescriptor& descriptor,
+                               RowStore& rows) {
   if (descriptor.kind != RangeDescriptor::Kind::kExplicit && !is_owned(command, descriptor)) {
     return ResultCode::kNotInRange;
   }
   if (descriptor.restore.run && descriptor.restore.closes(command)) return ResultCode::kRestoring;
-  const bool is_locked = locks != nullptr && !locks->empty() && meets_lock(*locks, command);
-  return is_locked ? ResultCode::kLocked : ResultCode::kApplied;
+  const Result<bool> is_locked = meets_lock(rows, command);
+  if (!is_locked) return is_locked.status();
+  return *is_locked ? ResultCode::kLocked : ResultCode::kApplied;
 }
 
 ResultCode claim(const CommandView& command, RangeDescriptor& descriptor) {
@@ -335,6 +337,7 @@ Status Runner::run_operation(const Operation& operation, TransactionReads& reads
           operation.key, result.value.view(),
           *present ? (*present)->expires_at : expiry_after(command_.time, operation.ttl_seconds));
       reads.forget(operation.key);
+      if (operation.hides_sum) result = hidden_sum();
       break;
     case Operation::Kind::kGet:
       result = result_of_get(*present);
@@ -494,8 +497,9 @@ Result<ApplyResult> Applier::apply_step(const CommandView& command, RangeDescrip
   const Revision revision = descriptor.revision_at(index);
   StepRunner runner(rows, descriptor, step, revision);
   const bool decides = step.kind == Step::Kind::kDecide;
-  const Result<bool> is_once =
-      decides || step.token.empty() ? Result<bool>(decides) : runner.is_pending(step.id);
+  const bool rejects = step.kind == Step::Kind::kReject;
+  Result<bool> is_once = !step.token.empty();
+  if (*is_once && step.kind == Step::Kind::kCommit) is_once = runner.is_pending(step.id);
   if (!is_once) return is_once.status();
   if (*is_once) {
     // The same row as for a transaction of one range, so that it does not matter where borders are.
@@ -503,6 +507,7 @@ Result<ApplyResult> Applier::apply_step(const CommandView& command, RangeDescrip
     Result<std::optional<ApplyResult>> former = idempotency_.begin(request, rows);
     if (!former) return former.status();
     if (former->has_value()) {
+      if (rejects) return std::move(**former);
       const Result<Outcome> aborted = runner.abort();
       if (!aborted) return aborted.status();
       return std::move(**former);
@@ -519,7 +524,9 @@ Result<ApplyResult> Applier::apply_step(const CommandView& command, RangeDescrip
     Outcome answer = *decode_outcome({0, SharedBytes::copy_of(step.answer)}, index);
     answer.revision = revision;
     if (add_failure_of(answer)) answer.code = ResultCode::kAddFailed;
+    ApplyResult rejection = rejects ? encode_outcome(answer, index) : ApplyResult();
     MR_RETURN_IF_ERROR(idempotency_.remember(request, std::move(answer), rows));
+    if (rejects) return rejection;
   }
   const Result<Outcome> outcome = runner.run();
   if (!outcome) return outcome.status();
@@ -589,10 +596,9 @@ Result<ApplyResult> Applier::apply_one(const Command& command, CommandView& view
         run_pin_command(*decode_pin_command(command.data), revision, descriptor, rows);
     return encode_outcome({.code = code, .revision = revision}, command.index);
   }
-  if (const ResultCode why = obstacle_to(view, descriptor, rows.transactions());
-      why != ResultCode::kApplied) {
-    return refuse(why, command, view, descriptor, rows);
-  }
+  const Result<ResultCode> obstacle = obstacle_to(view, descriptor, rows);
+  if (!obstacle) return obstacle.status();
+  if (*obstacle != ResultCode::kApplied) return refuse(*obstacle, command, view, descriptor, rows);
   if (view.kind == CommandKind::kClaim) return result_of(claim(view, descriptor));
   MR_ASSERT_MSG(view.kind != CommandKind::kSplit, "a split is applied by apply_split()");
   if (view.kind == CommandKind::kLoad) return apply_load(view, descriptor, command.index, rows);

@@ -125,8 +125,14 @@ bool is_put_keeping_ttl(const Operation& operation) {
   return operation.kind == Operation::Kind::kPut && operation.keeps_ttl;
 }
 
+bool is_add_hiding_sum(const Operation& operation) {
+  return operation.kind == Operation::Kind::kAdd && operation.hides_sum;
+}
+
 void encode(const Operation& operation, Writer& out) {
-  out.u8(is_put_keeping_ttl(operation) ? kPutKeepingTtl : static_cast<uint8_t>(operation.kind));
+  out.u8(is_put_keeping_ttl(operation)  ? kPutKeepingTtl
+         : is_add_hiding_sum(operation) ? kAddHidingSum
+                                        : static_cast<uint8_t>(operation.kind));
   out.u16(operation.key.size());
   out.bytes(operation.key);
   if (operation.kind == Operation::Kind::kAdd) {
@@ -177,6 +183,7 @@ bool has_ttl(const Transaction& transaction) {
 }
 
 CommandKind variant_of(const Transaction& transaction) {
+  if (any_operation(transaction, is_add_hiding_sum)) return kSharingTransaction;
   if (transaction.counted_keys() > 0 || any_operation(transaction, is_put_keeping_ttl)) {
     return kExtendedTransaction;
   }
@@ -359,7 +366,12 @@ bool is_checkpoint(std::string_view payload) {
 }
 
 bool is_extended(std::string_view payload) {
-  return encoded_kind(payload) == kExtendedTransaction || encoded_kind(payload) == kExtendedStep;
+  return encoded_kind(payload) == kExtendedTransaction || encoded_kind(payload) == kExtendedStep ||
+         is_sharing(payload);
+}
+
+bool is_sharing(std::string_view payload) {
+  return encoded_kind(payload) == kSharingTransaction || encoded_kind(payload) == kSharingStep;
 }
 
 bool has_add(std::string_view payload) {
@@ -445,6 +457,7 @@ Status check_known(std::string_view payload) {
 uint32_t version_needed(std::string_view payload) {
   // A command that this program does not know must not be proposed.
   if (!check_known(payload)) return std::numeric_limits<uint32_t>::max();
+  if (is_sharing(payload)) return version_of(Feature::kSharedLocks);
   if (is_extended(payload)) return version_of(Feature::kCounts);
   if (is_stamped(payload)) {
     const bool sweeps = stamp_of(payload).value_or(Stamp()).sweeps;

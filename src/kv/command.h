@@ -126,6 +126,8 @@ struct Operation {
   int64_t by = 0;            ///< For kAdd.
   /// For kPut: an existing key keeps its expiry time, and `ttl_seconds` applies only to a new one.
   bool keeps_ttl = false;
+  /// For kAdd: the result has no sum, so the add commutes with others (txn/claim.h).
+  bool hides_sum = false;
 
   /// True if the operation does not need the key's row.
   bool is_blind() const { return kind == Kind::kPut && ttl_seconds == 0 && !keeps_ttl; }
@@ -290,6 +292,8 @@ bool is_merge_step(std::string_view payload);
 bool is_load(std::string_view payload);
 /// True for a transaction or a step that needs Feature::kCounts or Feature::kShortCommits.
 bool is_extended(std::string_view payload);
+/// True for an extended one that also needs Feature::kSharedLocks.
+bool is_sharing(std::string_view payload);
 /// True for one that is not extended, and contains an add.
 bool has_add(std::string_view payload);
 inline bool is_store_command(std::string_view payload) {

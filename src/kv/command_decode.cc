@@ -36,7 +36,10 @@ bool decode_compare(ByteReader& in, Compare& out) {
 bool decode_operation(ByteReader& in, Operation& out) {
   const uint8_t kind = in.u8();
   out.keeps_ttl = kind == kPutKeepingTtl;
-  out.kind = out.keeps_ttl ? Operation::Kind::kPut : static_cast<Operation::Kind>(kind);
+  out.hides_sum = kind == kAddHidingSum;
+  out.kind = out.keeps_ttl   ? Operation::Kind::kPut
+             : out.hides_sum ? Operation::Kind::kAdd
+                             : static_cast<Operation::Kind>(kind);
   out.key = in.bytes(in.u16());
   if (out.kind == Operation::Kind::kPut) {
     out.ttl_seconds = in.u32();
@@ -46,7 +49,7 @@ bool decode_operation(ByteReader& in, Operation& out) {
     out.by = static_cast<int64_t>(in.u64());
   }
   return !in.failed() && !out.key.empty() && kind >= static_cast<uint8_t>(Operation::Kind::kPut) &&
-         kind <= kPutKeepingTtl;
+         kind <= kAddHidingSum;
 }
 
 /// Decodes the fields of commands that begin with flags and the size of a token.

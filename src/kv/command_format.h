@@ -28,8 +28,13 @@ inline constexpr CommandKind kAddingStep{35};
 // The same for what came with cluster version 5. These may contain adds too.
 inline constexpr CommandKind kExtendedTransaction{36};
 inline constexpr CommandKind kExtendedStep{37};
+// The same for cluster version 6. These may contain all of the above.
+inline constexpr CommandKind kSharingTransaction{44};
+inline constexpr CommandKind kSharingStep{45};
 /// Takes the place of Operation::Kind::kPut if the put keeps its time to live.
 inline constexpr uint8_t kPutKeepingTtl = 5;
+/// Takes the place of Operation::Kind::kAdd if the add hides its sum.
+inline constexpr uint8_t kAddHidingSum = 6;
 
 // The kinds that came with Feature::kRanges.
 inline constexpr CommandKind kFirstRangeKind = CommandKind::kClaim;
@@ -48,8 +53,12 @@ inline CommandKind kind_of(std::string_view payload) {
   const CommandKind kind = encoded_kind(payload);
   if (kind == kPutWithOptions) return CommandKind::kPut;
   if (kind == kDeleteWithOptions) return CommandKind::kDelete;
-  if (kind == kAddingTransaction || kind == kExtendedTransaction) return CommandKind::kTransaction;
-  if (kind == kAddingStep || kind == kExtendedStep) return CommandKind::kStep;
+  if (kind == kAddingTransaction || kind == kExtendedTransaction || kind == kSharingTransaction) {
+    return CommandKind::kTransaction;
+  }
+  if (kind == kAddingStep || kind == kExtendedStep || kind == kSharingStep) {
+    return CommandKind::kStep;
+  }
   return kind == kKeepingAbsorb ? CommandKind::kAbsorb : kind;
 }
 

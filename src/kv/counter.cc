@@ -30,6 +30,14 @@ bool is_failed_add(const OperationResult& result) {
   return result.kind == Operation::Kind::kAdd && result.value.empty();
 }
 
+OperationResult hidden_sum() {
+  return {.kind = Operation::Kind::kAdd, .value = SharedBytes::copy_of(kMissingCounter)};
+}
+
+bool is_hidden_sum(const OperationResult& result) {
+  return result.kind == Operation::Kind::kAdd && !result.value.empty() && !result.revision;
+}
+
 std::string_view AddFailure::reason() const { return overflows ? "overflow" : "not_a_number"; }
 
 std::string AddFailure::message() const {

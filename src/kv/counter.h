@@ -22,6 +22,10 @@ inline constexpr std::string_view kMissingCounter = "0";
 /// The result of adding `by` to the value `counter`. It has the sum, unless is_failed_add().
 OperationResult add_to(std::string_view counter, int64_t by, Revision revision);
 bool is_failed_add(const OperationResult& result);
+/// The result of an add with Operation::hides_sum, unless it fails. It has no revision, because
+/// the add may be applied after the response.
+OperationResult hidden_sum();
+bool is_hidden_sum(const OperationResult& result);
 
 struct AddFailure {
   size_t position = 0;     ///< Among the operations of the branch that was taken.

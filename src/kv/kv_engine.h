@@ -20,6 +20,7 @@
 #include "kv/pins/history_reads.h"
 #include "kv/range_descriptor.h"
 #include "kv/state_hash.h"
+#include "kv/txn/part_read.h"
 #include "kv/types.h"
 #include "multiraft/bytes.h"
 #include "multiraft/state_machine.h"
@@ -131,6 +132,9 @@ class KvReader {
   /// ResultCode::kLocked if a transaction across ranges may be changing one of its keys.
   virtual Result<Outcome> read(const Transaction& transaction,
                                ReadTier tier = ReadTier::kAny) const = 0;
+  /// Reads keys and spans from one state. Rows of more than `bytes_max` are refused.
+  virtual Result<PartRows> read_part(std::span<const Selector> selectors, size_t bytes_max,
+                                     ReadTier tier = ReadTier::kAny) const = 0;
   /// Up to `keys_max` keys that expire by `now`, the earliest first, for encode_expire(). May
   /// contain keys that were written again since. May read the disk.
   virtual Result<std::vector<ExpiredKey>> expired(WallTime now, size_t keys_max) const = 0;

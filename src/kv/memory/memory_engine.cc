@@ -407,7 +407,7 @@ Status MemoryStateMachine::apply_split(const Command& command, ReplicaId newborn
     const std::optional<FrozenRange> no_neighbour;
     MemoryRows rows(*state_, nullptr, no_neighbour, executed_);
     MR_RETURN_IF_ERROR(share_idempotency_marks(descriptor, split.key, rows));
-    divide_span_lock(split.key, rows);
+    divide_span_locks(split.key, rows);
     child->rows = state_->rows.split_off(split.key);
     state_->locks->drop_from(split.key);
     state_->locks->settle();

@@ -9,6 +9,7 @@
 #include "kv/scan_page.h"
 #include "kv/stored_value.h"
 #include "kv/txn/locked_page.h"
+#include "kv/txn/part_rows.h"
 
 namespace multiraft::kv {
 namespace {
@@ -171,6 +172,17 @@ Result<Outcome> MemoryState::read(const Transaction& transaction, ReadTier) cons
   return run_reads(transaction, revision(),
                    {std::bind_front(&RowMaps::find, &rows, Space::kData),
                     std::bind_front(&RowMaps::walk, &rows)});
+}
+
+Result<PartRows> MemoryState::read_part(std::span<const Selector> selectors, size_t bytes_max,
+                                        ReadTier) const {
+  const MutexLock lock(mutex);
+  if (closed) return closed_status();
+  return select_rows(
+      {group, position.descriptor, revision(), locks->changes_any(claims_of(selectors), [] {}),
+       std::bind_front(&RowMaps::find, &rows, Space::kData),
+       std::bind_front(&RowMaps::walk, &rows)},
+      selectors, bytes_max);
 }
 
 Result<std::vector<ExpiredKey>> MemoryState::expired(WallTime now, size_t keys_max) const {

@@ -77,6 +77,8 @@ class MemoryState final : public KvReader {
   Result<HistoryPage> inspect_history(std::string_view from) const override;
   Result<uint64_t> history_bytes() const override;
   Result<Outcome> read(const Transaction& transaction, ReadTier) const override;
+  Result<PartRows> read_part(std::span<const Selector> selectors, size_t bytes_max,
+                             ReadTier) const override;
   Result<std::vector<ExpiredKey>> expired(WallTime now, size_t keys_max) const override;
   Result<uint64_t> approximate_bytes() const override;
   Result<Footprint> footprint() const override;

@@ -84,6 +84,8 @@ class RocksState final : public KvReader {
   Result<uint64_t> history_bytes() const override;
   Revision saved_through() const override;
   Result<Outcome> read(const Transaction& transaction, ReadTier tier) const override;
+  Result<PartRows> read_part(std::span<const Selector> selectors, size_t bytes_max,
+                             ReadTier tier) const override;
   Result<std::vector<ExpiredKey>> expired(WallTime now, size_t keys_max) const override;
   Result<uint64_t> approximate_bytes() const override;
   Result<Footprint> footprint() const override;

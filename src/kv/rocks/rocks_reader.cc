@@ -20,6 +20,7 @@
 #include "kv/rocks/sparing_iterator.h"
 #include "kv/scan_page.h"
 #include "kv/txn/locked_page.h"
+#include "kv/txn/part_rows.h"
 
 namespace multiraft::kv {
 namespace {
@@ -226,6 +227,25 @@ class SpanScanner {
   bool full_ = false;
 };
 
+/// Calls `read(FindKey, WalkSpan)` with the rows of an open view.
+template <class Read>
+std::invoke_result_t<Read, FindKey, WalkSpan> with_rows(const RocksState& state,
+                                                        const RocksView& view, ReadTier tier,
+                                                        const Read& read) {
+  rocksdb::PinnableSlice stored;
+  const auto find = [&](std::string_view key) {
+    const TabletPrefix prefix(tablet_of_row(view.at(), Space::kData, key), Space::kData);
+    return find_committed(state, prefix.view(), key, view.options(tier), stored);
+  };
+  ReadAllowance allowance(tier);
+  const auto walk = [&](std::string_view start, std::string_view end, VisitRow visit) {
+    return walk_view(state, view, tier, allowance, {start, end}, visit);
+  };
+  auto result = read(std::cref(find), std::cref(walk));
+  if (state.closed) return closed_status();
+  return result;
+}
+
 }  // namespace
 
 Result<std::optional<KvValue>> RocksState::get(std::string_view key, ReadTier tier) const {
@@ -278,19 +298,23 @@ Result<Outcome> RocksState::read(const Transaction& transaction, ReadTier tier) 
   if (!owns_all(view.at().position.descriptor, transaction)) return not_owned_status(group);
   if (is_locked)
     return Outcome{.code = ResultCode::kLocked, .revision = view.at().position.revision()};
-  rocksdb::PinnableSlice stored;
-  const auto find_row = [&](std::string_view key) {
-    const TabletPrefix prefix(tablet_of_row(view.at(), Space::kData, key), Space::kData);
-    return find_committed(*this, prefix.view(), key, view.options(tier), stored);
-  };
-  ReadAllowance allowance(tier);
-  const auto walk = [&](std::string_view start, std::string_view end, VisitRow visit) {
-    return walk_view(*this, view, tier, allowance, {start, end}, visit);
-  };
-  Result<Outcome> outcome =
-      run_reads(transaction, view.at().position.revision(), {std::cref(find_row), std::cref(walk)});
-  if (closed) return closed_status();
-  return outcome;
+  return with_rows(*this, view, tier, [&](FindKey find, WalkSpan walk) {
+    return run_reads(transaction, view.at().position.revision(),
+                     {std::move(find), std::move(walk)});
+  });
+}
+
+Result<PartRows> RocksState::read_part(std::span<const Selector> selectors, size_t bytes_max,
+                                       ReadTier tier) const {
+  std::optional<RocksView> taken;
+  const bool is_locked = locks->changes_any(claims_of(selectors), [&] { taken.emplace(*this); });
+  MR_RETURN_IF_ERROR(taken->open(tier));
+  const auto& at = taken->at().position;
+  return with_rows(*this, *taken, tier, [&](FindKey find, WalkSpan walk) {
+    return select_rows(
+        {group, at.descriptor, at.revision(), is_locked, std::move(find), std::move(walk)},
+        selectors, bytes_max);
+  });
 }
 
 Result<std::vector<ExpiredKey>> RocksState::expired(WallTime now, size_t keys_max) const {

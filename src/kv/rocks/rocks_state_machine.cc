@@ -268,7 +268,7 @@ Status RocksStateMachine::apply_split(const Command& command, ReplicaId newborn,
     RocksRows rows(*state_, batch, prefetched_, layout_, no_neighbour, idempotency_);
     batch.failure = share_idempotency_marks(descriptor_, split.key, rows);
     MR_RETURN_IF_ERROR(batch.failure);
-    divide_span_lock(split.key, rows);
+    divide_span_locks(split.key, rows);
     child.position = {kOffspringIndex, kOffspringTerm,
                       offspring_descriptor(descriptor_, split, command.index)};
     const bool cuts = divide_extents(split.key, layout_, child);
@@ -397,10 +397,8 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     if (view.kind == CommandKind::kStep) {
       const std::string_view step = commands[covered - 1].data;
       wanted.answers.add_effects(effect_bytes(*state_->locks, step));
-      if (!descriptor_.pins.empty()) {
-        for (const std::string& key : finished_keys(*state_->locks, step)) {
-          if (descriptor_.pins.contains(key) && !sizes.contains(key)) (void)want(key, wanted);
-        }
+      for (const std::string& key : finished_keys(*state_->locks, descriptor_.pins, step)) {
+        if (!sizes.contains(key)) (void)want(key, wanted);
       }
     }
     if (view.kind == CommandKind::kDeleteRange && descriptor_.pins.overlaps(view.key, view.end)) {

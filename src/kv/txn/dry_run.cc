@@ -7,7 +7,10 @@
 
 namespace multiraft::kv {
 
-Result<Outcome> DryRun::run_for_lock() {
+Result<Outcome> DryRun::run_for_lock(const std::vector<Claim>& claims) {
+  for (const Claim& key : claims) {
+    if (key.mode == LockMode::kAdd) shared_counters_.insert(key.start);
+  }
   outcome_.succeeded = true;
   for (const Compare& compare : step_.part.compares) {
     if (compare.is_count() || !outcome_.succeeded || reads_.is_too_large()) continue;
@@ -61,6 +64,10 @@ Outcome DryRun::take_outcome() {
 Status DryRun::run_operation(const Operation& operation, size_t branch) {
   if (reads_.is_too_large()) return Status::ok();
   Effect& effect = effects_[operation.key][branch];
+  if (shared_counters_.contains(operation.key)) {
+    add_later(operation, effect);
+    return Status::ok();
+  }
   const bool is_put = operation.kind == Operation::Kind::kPut;
   Result<std::optional<StoredValue>> before = std::optional<StoredValue>();
   if (!is_put || operation.keeps_ttl) {
@@ -96,12 +103,22 @@ Status DryRun::run_operation(const Operation& operation, size_t branch) {
 /// A failure does not refuse the lock, because the transaction may take the other branch.
 void DryRun::add(const Operation& operation, const std::optional<StoredValue>& now,
                  Effect& effect) {
-  const OperationResult& result = outcome_.results.emplace_back(
+  OperationResult& result = outcome_.results.emplace_back(
       add_to(now ? now->value : kMissingCounter, operation.by, outcome_.revision));
   if (is_failed_add(result)) return;
   effect = {Effect::Kind::kPut,
             now ? now->expires_at : expiry_after(step_.time, operation.ttl_seconds),
             sums_.emplace_back(result.value).view()};
+  if (operation.hides_sum) result = hidden_sum();
+}
+
+/// has_room_for_adds() has checked that nothing overflows.
+void DryRun::add_later(const Operation& operation, Effect& effect) {
+  if (effect.kind == Effect::Kind::kNone) {
+    effect = {Effect::Kind::kAdd, expiry_after(step_.time, operation.ttl_seconds), kMissingCounter};
+  }
+  effect.value = sums_.emplace_back(add_to(effect.value, operation.by, {}).value).view();
+  outcome_.results.push_back(hidden_sum());
 }
 
 }  // namespace multiraft::kv

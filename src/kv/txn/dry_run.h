@@ -5,6 +5,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -23,8 +24,8 @@ class DryRun {
       : step_(step), reads_(rows), outcome_{.revision = revision} {}
 
   /// The response to a lock. It covers both branches, because the comparisons in other ranges also
-  /// decide which one is taken.
-  Result<Outcome> run_for_lock();
+  /// decide which one is taken. `claims` has the keys of the part, with the modes of their locks.
+  Result<Outcome> run_for_lock(const std::vector<Claim>& claims);
   /// The response to the whole transaction of a kDecide.
   Result<Outcome> run_for_decision();
 
@@ -37,12 +38,14 @@ class DryRun {
  private:
   Status run_operation(const Operation& operation, size_t branch);
   void add(const Operation& operation, const std::optional<StoredValue>& now, Effect& effect);
+  void add_later(const Operation& operation, Effect& effect);
   Outcome take_outcome();
 
   const Step& step_;
   TransactionReads reads_;
   Outcome outcome_;
   Effects effects_;
+  std::set<std::string_view> shared_counters_;
   Transaction counts_;
   std::deque<std::string> ends_;  ///< Of the counts that were shortened.
   std::deque<SharedBytes> sums_;  ///< The effects of adds point into them.

@@ -107,6 +107,29 @@ TEST(TxnFormats, CountsAndTickets_HaveTheDocumentedBytes) {
   EXPECT_EQ(descriptor, "\x81" + le64(2) + std::string(21, '\0'));
 }
 
+TEST(TxnFormats, SharedLocks_HaveTheDocumentedBytes) {
+  const Transaction add{
+      {}, {{.kind = Operation::Kind::kAdd, .key = "k", .by = 2, .hides_sum = true}}, {}};
+  const std::string part = "\1\x2c\0\0\0\0\1\0\0\0\6\1\0k"s + le32(0) + le64(2);
+  EXPECT_EQ(encode_transaction(add).view(), part);
+  EXPECT_EQ(version_needed(part), 6U);
+  const std::string id = sized("h") + le64(2);
+  expect_step_bytes({.kind = Step::Kind::kLock,
+                     .id = {"h", Revision(2)},
+                     .part = add,
+                     .shares = true,
+                     .fails_early = true},
+                    "\1\x2d\1\0\2"s + id + le64(0) + le64(0) + '\0' + le32(0) + sized(part) + '\1');
+  expect_step_bytes({.kind = Step::Kind::kReject,
+                     .id = {"h", Revision(2)},
+                     .token = "t",
+                     .fingerprint = 7,
+                     .stamp = Stamp{WallTime(8)}},
+                    "\2\x2d\1\1\x0at"s + id + le64(7) + sized("") + le64(8) + le64(0) + '\0');
+  EXPECT_EQ(lock_row_key("k", LockMode::kAdd, Revision(2)), "k\0\0M\0\0\0\0\0\0\0\2"s);
+  EXPECT_EQ(span_row_key("k", LockMode::kRead, Revision(2)), "k\0\0T\0\0\0\0\0\0\0\2"s);
+}
+
 TEST(TxnFormats, Rows_HaveTheDocumentedBytes) {
   const Holder holder{{"h", Revision(2)}, {NodeId(3), 4}, WallTime(5)};
   const std::string held = sized("h") + le64(2) + le64(3) + le64(4) + le64(5);

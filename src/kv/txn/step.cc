@@ -21,6 +21,7 @@ bool has_decision(const Step& step) {
 }
 
 CommandKind step_variant(const Step& step, std::string_view part) {
+  if (step.shares || is_sharing(part) || step.kind == Step::Kind::kReject) return kSharingStep;
   if (is_extended(part) || step.id.has_ticket() || !step.more_ids.empty()) return kExtendedStep;
   return has_add(part) ? kAddingStep : CommandKind::kStep;
 }
@@ -33,6 +34,7 @@ void step_fields(Io& io, T& step, auto& part, auto& decision) {
     io(step.coordinator.node, step.coordinator.attempt);
   }
   if (step.takes_locks()) io(step.waits, step.age_ms, part);
+  if (step.takes_locks() && step.shares) io(step.fails_early);
   if (step.kind == Step::Kind::kDecide) io(part, step.places);
   if (has_decision(step)) io(decision);
   if (!step.token.empty()) io(step.fingerprint, step.answer);
@@ -71,7 +73,7 @@ bool fills_places(const Step& step) {
 
 bool is_well_formed(const Step& step) {
   if (!valid_token(step.token) || step.id.home.size() > limits::kKeyBytesMax) return false;
-  if (!step.token.empty() && step.kind != Step::Kind::kCommit && step.kind != Step::Kind::kDecide) {
+  if (!step.token.empty() && step.kind != Step::Kind::kCommit && step.kind < Step::Kind::kDecide) {
     return false;
   }
   const bool has_home = !step.id.home.empty();
@@ -84,6 +86,10 @@ bool is_well_formed(const Step& step) {
       return has_home && decode_outcome({0, SharedBytes::copy_of(step.answer)}, {}).is_ok();
     case Step::Kind::kDecide:
       return has_home && step.id.has_ticket() && step.stamp && fills_places(step);
+    case Step::Kind::kReject: {
+      const Result<Outcome> answer = decode_outcome({0, SharedBytes::copy_of(step.answer)}, {});
+      return has_home && step.stamp && answer && !answer->succeeded;
+    }
     case Step::Kind::kForget:
       return has_home && std::ranges::all_of(step.more_ids, valid_key, &TxnId::home);
     case Step::Kind::kBegin:
@@ -112,6 +118,7 @@ std::string_view Step::key() const {
 SharedBytes encode_step(const Step& step) {
   const SharedBytes part = step.has_part() ? encode_step_part(step.part) : SharedBytes();
   const std::string_view part_bytes = part;
+  MR_ASSERT_MSG(step.shares || !is_sharing(part_bytes), "a sum is hidden in a step of version 5");
   const std::string decision = has_decision(step) ? encode_decision(step.decision) : "";
   std::string bytes;
   ByteWriter out(bytes);
@@ -134,6 +141,7 @@ std::optional<Step> decode_step(std::string_view payload) {
   Step step;
   step.kind = static_cast<Step::Kind>(in.u8());
   step.token = in.bytes(token_bytes);
+  step.shares = is_sharing(payload);
   std::string_view part;
   std::string_view decision;
   FieldDecoder io(in);
@@ -166,51 +174,6 @@ std::optional<Step::Kind> step_kind(std::string_view payload) {
     return std::nullopt;
   }
   return static_cast<Step::Kind>(payload[kStepKindOffset]);
-}
-
-std::vector<std::string_view> keys_of(const Transaction& transaction) {
-  std::vector<std::string_view> keys;
-  for (const Compare& compare : transaction.compares) {
-    if (!compare.is_count()) keys.push_back(compare.key);
-  }
-  for (const Operation& operation : transaction.then) keys.push_back(operation.key);
-  for (const Operation& operation : transaction.otherwise) keys.push_back(operation.key);
-  std::sort(keys.begin(), keys.end());
-  keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
-  return keys;
-}
-
-std::string key_before(std::string_view end) {
-  MR_ASSERT(end > kLowestKey);
-  std::string key(end);
-  if (key.back() == '\0' || key.size() > limits::kKeyBytesMax) {
-    key.pop_back();
-    return key;
-  }
-  key.back() = static_cast<char>(static_cast<uint8_t>(key.back()) - 1);
-  key.resize(limits::kKeyBytesMax, '\xff');
-  return key;
-}
-
-std::vector<Claim> claims_of(const Transaction& transaction) {
-  std::vector<Claim> claims;
-  claims.reserve(transaction.compares.size() + transaction.then.size() +
-                 transaction.otherwise.size());
-  for (const Compare& compare : transaction.compares) claims.push_back({compare.key, compare.end});
-  for (const Operation& operation : transaction.then) claims.push_back({operation.key});
-  for (const Operation& operation : transaction.otherwise) claims.push_back({operation.key});
-  std::ranges::sort(claims, {}, &Claim::start);
-  size_t kept = 0;
-  for (const Claim claim : claims) {
-    Claim* const last = kept > 0 ? &claims[kept - 1] : nullptr;
-    if (last != nullptr && (claim.start == last->start || claim.start < last->end)) {
-      last->end = std::max(last->end, claim.end);
-    } else {
-      claims[kept++] = claim;
-    }
-  }
-  claims.resize(kept);
-  return claims;
 }
 
 std::string encode_decision(const Decision& decision) {

@@ -12,6 +12,7 @@
 #include "base/field_codec.h"
 #include "kv/command.h"
 #include "kv/outcome.h"
+#include "kv/txn/claim.h"
 
 namespace multiraft::kv {
 
@@ -91,6 +92,9 @@ struct Step {
     /// kLocked, kFenced, kTooLarge, kAddFailed, or kEnded with the ticket floor as its revision.
     /// It needs a `token` and a `stamp`, and treats them like kCommit.
     kDecide = 9,
+    /// Stores `answer`, in which the comparisons have failed, as the response to `token`, and
+    /// returns it. A known token gets its first response instead. It needs a `stamp` and no lock.
+    kReject = 10,
   };
   static constexpr size_t kMoreIdsMax = 127;
   // -- The letters of `places`: an operation of `then` or `otherwise`, in `part` or elsewhere.
@@ -113,6 +117,11 @@ struct Step {
   std::optional<Stamp> stamp{};
   std::string_view places{};  ///< For kDecide: one letter for each operation of the transaction.
   std::vector<TxnId> more_ids{};
+  // -- These need Feature::kSharedLocks.
+  bool shares = false;  ///< Its locks have the modes of their claims. Otherwise all are exclusive.
+  /// For a kBegin or kLock that shares: the leader may return kConditionFailed instead of proposing
+  /// it (service/txn/refutation.h). Replicas ignore this.
+  bool fails_early = false;
 
   bool has_part() const { return takes_locks() || kind == Kind::kDecide; }
   bool takes_locks() const { return kind == Kind::kBegin || kind == Kind::kLock; }
@@ -125,23 +134,6 @@ SharedBytes encode_step(const Step& step);
 std::optional<Step> decode_step(std::string_view payload);
 /// nullopt for other commands. Cheap.
 std::optional<Step::Kind> step_kind(std::string_view payload);
-
-/// All keys of a transaction, ascending, each once. Counts name no key.
-std::vector<std::string_view> keys_of(const Transaction& transaction);
-/// The first key after this one.
-inline std::string key_after(std::string_view key) { return std::string(key) + '\0'; }
-/// The highest valid key below this end of a span.
-std::string key_before(std::string_view end);
-
-/// A key, or the span [start, end).
-struct Claim {
-  std::string_view start;
-  std::string_view end{};  ///< Empty for a key.
-
-  bool is_span() const { return !end.empty(); }
-};
-/// What a transaction locks, ascending and disjoint: the union of its spans, and the other keys.
-std::vector<Claim> claims_of(const Transaction& transaction);
 
 std::string encode_decision(const Decision& decision);
 std::optional<Decision> decode_decision(std::string_view bytes);

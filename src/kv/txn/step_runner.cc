@@ -12,21 +12,9 @@
 #include "kv/counter.h"
 #include "kv/row_keys.h"
 #include "kv/txn/dry_run.h"
+#include "kv/txn/lock_conflicts.h"
 
 namespace multiraft::kv {
-namespace {
-
-bool is_claim_locked(const TxnTable& table, const Claim& claim) {
-  return claim.is_span() ? table.first_lock(claim.start, claim.end).has_value()
-                         : table.lock_of(claim.start).has_value();
-}
-
-bool names_locked(const TxnTable& table, const Transaction& transaction) {
-  return std::ranges::any_of(claims_of(transaction),
-                             [&](const Claim& claim) { return is_claim_locked(table, claim); });
-}
-
-}  // namespace
 
 bool owns_step(const RangeDescriptor& descriptor, const Step& step) {
   // A finish needs its whole span. Otherwise a range that has split would confirm it while some of
@@ -40,31 +28,22 @@ bool owns_step(const RangeDescriptor& descriptor, const Step& step) {
          std::ranges::all_of(step.more_ids, owns_home);
 }
 
-void divide_span_lock(std::string_view key, RowStore& rows) {
-  std::optional<std::pair<std::string, SpanLock>> whole;
+void divide_span_locks(std::string_view key, RowStore& rows) {
+  std::vector<std::pair<std::string, SpanLock>> divided;
   rows.transactions()->inspect([&](const TxnRows& all) {
-    if (const auto* span = all.span_at(key); span != nullptr && span->first != key) whole = *span;
+    for (const auto& [start, span] : all.spans) {
+      if (start < key && key < span.end) divided.emplace_back(start, span);
+    }
   });
-  if (!whole) return;
-  MR_COVERAGE("kv: a split divides a span lock");
-  SpanLock& span = whole->second;
-  const ValueHead head(span.revision);
-  rows.put(Space::kTransactions, span_row_key(key), head, encode_span_row(span));
-  span.end = key;
-  rows.put(Space::kTransactions, span_row_key(whole->first), head, encode_span_row(span));
-}
-
-bool meets_lock(const TxnTable& table, CommandView& command) {
-  const auto is_locked = [&](const auto& item) { return table.lock_of(item.key).has_value(); };
-  if (command.kind == CommandKind::kPut || command.kind == CommandKind::kDelete) {
-    return is_locked(command);
+  for (auto& [start, span] : divided) {
+    MR_COVERAGE("kv: a split divides a span lock");
+    const ValueHead head(span.revision);
+    rows.put(Space::kTransactions, span_row_key(key, span.mode, span.revision), head,
+             encode_span_row(span));
+    span.end = key;
+    rows.put(Space::kTransactions, span_row_key(start, span.mode, span.revision), head,
+             encode_span_row(span));
   }
-  if (command.kind == CommandKind::kDeleteRange) {
-    return table.first_lock(command.key, command.end).has_value();
-  }
-  if (command.kind == CommandKind::kTransaction) return names_locked(table, command.transaction);
-  if (command.kind == CommandKind::kExpire) std::erase_if(command.expiring, is_locked);
-  return command.kind == CommandKind::kLoad && std::ranges::any_of(command.load.rows, is_locked);
 }
 
 size_t effect_bytes(const TxnTable& table, std::string_view command) {
@@ -80,13 +59,17 @@ size_t effect_bytes(const TxnTable& table, std::string_view command) {
   return bytes;
 }
 
-std::vector<std::string> finished_keys(const TxnTable& table, std::string_view command) {
+std::vector<std::string> finished_keys(const TxnTable& table, const Pins& pins,
+                                       std::string_view command) {
   std::vector<std::string> keys;
+  if (pins.empty() && table.add_epoch() == 0) return keys;
   const std::optional<Step> step = decode_step(command);
   if (!step) return keys;
   for (const TxnPart& part : step->decision.parts) {
-    for (auto& held : table.locks_of(step->id, part.start, part.end)) {
-      if (table.lock_of(held.first).value_or(Lock()).changes) keys.push_back(std::move(held.first));
+    for (auto& [key, lock] : table.locks_of(step->id, part.start, part.end)) {
+      if (lock.mode == LockMode::kAdd || (lock.changes && pins.contains(key))) {
+        keys.push_back(std::move(key));
+      }
     }
   }
   return keys;
@@ -111,6 +94,8 @@ Result<Outcome> StepRunner::run() {
       return answer(ResultCode::kApplied);
     case Step::Kind::kDecide:
       return decide();
+    case Step::Kind::kReject:
+      return answer(ResultCode::kApplied);  // It only leaves its response.
     case Step::Kind::kCut:
       return cut();
     case Step::Kind::kUncut:
@@ -131,76 +116,133 @@ Result<Outcome> StepRunner::lock() {
                       step_.time};
   const std::vector<Claim> claims = claims_of(step_.part);
   // A step locks all of its keys or none. A retry of a step that was applied therefore finds all
-  // keys locked for this transaction by one earlier entry. Any other lock is a conflict.
+  // keys locked for this transaction by one earlier entry.
   const std::optional<Lock> first =
-      claims.empty() ? std::nullopt : table_.lock_of(claims.front().start);
+      claims.empty() ? std::nullopt : table_.lock_of(claims.front().start, &holder.id);
   const auto is_own = [&](const Claim& claim) {
-    const std::optional<Lock> held = table_.lock_of(claim.start);
-    return held && held->holder->id == holder.id && held->revision == first->revision;
+    const std::optional<Lock> held = table_.lock_of(claim.start, &holder.id);
+    return held && held->revision == first->revision;
   };
-  for (const Claim& claim : claims) {
-    if (first ? !is_own(claim) : is_claim_locked(table_, claim)) return answer(ResultCode::kLocked);
+  if (first ? !std::ranges::all_of(claims, is_own)
+            : is_any_locked(table_, step_.part, step_.shares)) {
+    return answer(ResultCode::kLocked);
+  }
+  const Result<std::vector<Claim>> keys = choose_modes(first ? &holder.id : nullptr);
+  if (!keys) return keys.status();
+  // An add without room has become exclusive.
+  const auto meets_adds = [&](const Claim& key) {
+    return key.mode == LockMode::kWrite && table_.is_locked(key);
+  };
+  if (!first && step_.shares && table_.add_epoch() > 0 && std::ranges::any_of(*keys, meets_adds)) {
+    return answer(ResultCode::kLocked);
   }
   // A retry that no fence has stopped gets the same response as the original, including its
-  // revision: nothing can have changed the keys while they were locked. It writes nothing.
+  // revision: nothing that it returns can have changed under its locks. It writes nothing.
   DryRun dry_run(rows_, step_, first ? first->revision : revision_);
-  Result<Outcome> outcome = dry_run.run_for_lock();
-  if (!outcome || outcome->code != ResultCode::kApplied || first) return outcome;
+  Result<Outcome> outcome = dry_run.run_for_lock(*keys);
+  if (outcome && outcome->code == ResultCode::kApplied && !first) {
+    write_locks(holder, *keys, dry_run);
+  }
+  return outcome;
+}
+
+Result<std::vector<Claim>> StepRunner::choose_modes(const TxnId* own) {
+  std::vector<Claim> keys = key_claims_of(step_.part);
+  for (Claim& key : keys) {
+    if (!step_.shares) key.mode = LockMode::kWrite;
+    if (key.mode != LockMode::kAdd) continue;
+    if (own != nullptr) {
+      key.mode = table_.lock_of(key.start, own).value_or(Lock()).mode;
+      continue;
+    }
+    // A shared add must not fail after the commit. An exclusive one finds out now.
+    const Result<bool> has_room = has_room_for_adds(rows_, step_.part, key.start);
+    if (!has_room) return has_room.status();
+    if (!*has_room) key.mode = LockMode::kWrite;
+  }
+  return keys;
+}
+
+void StepRunner::write_locks(const Holder& holder, const std::vector<Claim>& keys,
+                             DryRun& dry_run) {
   TxnRows added;
+  SpanCover spanned;
   const auto shared_holder = std::make_shared<const Holder>(holder);
   for (const Claim& claim : dry_run.spans_to_lock()) {
-    SpanLock span{shared_holder, revision_, std::string(claim.end)};
-    rows_.put(Space::kTransactions, span_row_key(claim.start), ValueHead(revision_),
-              encode_span_row(span));
+    SpanLock span{shared_holder, revision_, std::string(claim.end),
+                  step_.shares ? LockMode::kRead : LockMode::kWrite};
+    rows_.put(Space::kTransactions, span_row_key(claim.start, span.mode, revision_),
+              ValueHead(revision_), encode_span_row(span));
     added.spans.emplace(claim.start, std::move(span));
+    spanned.add(claim.start, claim.end);
   }
-  for (const std::string_view key : keys_of(step_.part)) {
+  for (const Claim& key : keys) {
     // The lock stores the effects of both branches, so any node can finish the transaction without
     // its coordinator. Keys that are only read are locked too, which keeps the comparisons and the
     // results true until the commit.
-    const LockRow row{holder, dry_run.effects()[key]};
-    if (!row.changes() && added.span_at(key) != nullptr) continue;
-    rows_.put(Space::kTransactions, lock_row_key(key), ValueHead(revision_), encode_lock_row(row));
-    added.locks.emplace(
-        key, Lock{shared_holder, revision_, row.value_bytes(), row.changes(), added.locks.empty()});
+    const LockRow row{holder, dry_run.effects()[key.start]};
+    if (!row.changes() && spanned.contains(key.start)) continue;
+    rows_.put(Space::kTransactions, lock_row_key(key.start, key.mode, revision_),
+              ValueHead(revision_), encode_lock_row(row));
+    Lock lock = row.in_memory(shared_holder, revision_, key.mode);
+    lock.counts_holder = added.locks.empty();
+    added.locks.emplace(key.start, std::move(lock));
   }
-  if (begins) {
+  if (step_.kind == Step::Kind::kBegin) {
     rows_.put(Space::kTransactions, record_row_key(holder.id), ValueHead(revision_),
               encode_record_row({holder}));
     added.records.emplace(holder.id, holder);
   }
   table_.add(std::move(added));
-  return outcome;
 }
 
 Status StepRunner::finish(const TxnPart& part, bool succeeded) {
-  for (const auto& [key, revision] : table_.locks_of(step_.id, part.start, part.end)) {
+  for (const auto& [key, lock] : table_.locks_of(step_.id, part.start, part.end)) {
     // The decision names the revision of the locks that the coordinator has seen. A lock with
     // another revision comes from a late copy of the lock step, and its effect must not be written
     // a second time. An abort passes revision 0, which no lock has.
-    if (revision == part.revision) MR_RETURN_IF_ERROR(take_effect(key, succeeded));
-    rows_.erase(Space::kTransactions, lock_row_key(key), revision_);
-    table_.remove_lock(key);
+    if (lock.revision == part.revision && lock.mode != LockMode::kRead) {
+      MR_RETURN_IF_ERROR(take_effect(key, lock, succeeded));
+    }
+    rows_.erase(Space::kTransactions, lock_row_key(key, lock.mode, lock.revision), revision_);
+    table_.remove_lock(key, lock.revision);
   }
   // A span lock may reach beyond the part. The transaction is decided, so all of it can go.
-  for (const std::string& start : table_.spans_of(step_.id, part.start, part.end)) {
-    rows_.erase(Space::kTransactions, span_row_key(start), revision_);
-    table_.remove_span(start);
+  for (const auto& [start, span] : table_.spans_of(step_.id, part.start, part.end)) {
+    rows_.erase(Space::kTransactions, span_row_key(start, span.mode, span.revision), revision_);
+    table_.remove_span(start, span.revision);
   }
   return Status::ok();
 }
 
-Status StepRunner::take_effect(const std::string& key, bool succeeded) {
-  const Result<std::string_view> found = rows_.find(Space::kTransactions, lock_row_key(key));
+Status StepRunner::take_effect(const std::string& key, const Lock& lock, bool succeeded) {
+  const Result<std::string_view> found =
+      rows_.find(Space::kTransactions, lock_row_key(key, lock.mode, lock.revision));
   if (!found) return found.status();
   const std::string bytes(*found);  // The view ends with the next write.
   const std::optional<StoredValue> stored = decode_stored(bytes);
   const std::optional<LockRow> row = stored ? decode_lock_row(stored->value) : std::nullopt;
   if (!row) return damaged_txn_row();
   rows_.count_erased(bytes.size());
+  const Effect& effect = row->effects[succeeded ? 0 : 1];
+  if (effect.kind == Effect::Kind::kAdd) return add_to_counter(key, effect);
   // The value gets the revision of its lock, because that is the revision that the client
   // received. Watchers may be past that revision, so they get the change at this entry.
-  write_effect(key, row->effects[succeeded ? 0 : 1], stored->revision);
+  write_effect(key, effect, stored->revision);
+  return Status::ok();
+}
+
+/// Shared adds finish in any order, so the sum gets the revision of this entry.
+Status StepRunner::add_to_counter(std::string_view key, const Effect& add) {
+  MR_COVERAGE("kv: a shared add is finished");
+  const Result<std::optional<StoredValue>> present = present_of(rows_.find(Space::kData, key));
+  if (!present) return present.status();
+  const OperationResult sum = add_to(*present ? (*present)->value : kMissingCounter,
+                                     parse_counter(add.value).value_or(0), revision_);
+  // The lock was granted only because this cannot happen.
+  if (is_failed_add(sum)) return damaged_txn_row();
+  const WallTime expires_at = *present ? (*present)->expires_at : add.expires_at;
+  write_effect(key, {Effect::Kind::kPut, expires_at, sum.value.view()}, revision_);
   return Status::ok();
 }
 
@@ -294,8 +336,10 @@ Result<Outcome> StepRunner::decide() {
   // A backup may have its view of this range already, and not yet those of the other ranges.
   Result<Outcome> outcome = answer(ResultCode::kFenced);
   if (!standing_fence()) {
-    outcome = names_locked(table_, step_.part) ? Result<Outcome>(answer(ResultCode::kLocked))
-                                               : dry_run.run_for_decision();
+    const Result<bool> is_locked = meets_lock(rows_, step_.part);
+    if (!is_locked) return is_locked.status();
+    outcome =
+        *is_locked ? Result<Outcome>(answer(ResultCode::kLocked)) : dry_run.run_for_decision();
   }
   if (!outcome) return outcome;
   if (outcome->code != ResultCode::kApplied) {

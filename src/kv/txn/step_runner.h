@@ -1,5 +1,5 @@
 #pragma once
-// The effects of the steps of transactions, and of their locks on other commands.
+// The effects of the steps of transactions.
 
 #include <optional>
 
@@ -8,18 +8,18 @@
 
 namespace multiraft::kv {
 
+class DryRun;
+
 /// True if the range owns all that the step names.
 bool owns_step(const RangeDescriptor& descriptor, const Step& step);
-/// Before a split at `key`: gives each half a row for its part of a span lock.
-void divide_span_lock(std::string_view key, RowStore& rows);
+/// Before a split at `key`: gives each half a row for its part of each span lock.
+void divide_span_locks(std::string_view key, RowStore& rows);
 
-/// True if a command that is no step must be refused, because it names a locked key. A kExpire is
-/// never refused: its locked keys are taken out, and are found again later.
-bool meets_lock(const TxnTable& table, CommandView& command);
 /// An upper limit for what the step writes beyond the size of its command, given these locks.
 size_t effect_bytes(const TxnTable& table, std::string_view step);
-/// The locked keys whose effects the step may write.
-std::vector<std::string> finished_keys(const TxnTable& table, std::string_view step);
+/// The locked keys whose rows the step may read: counters, and changed keys that are pinned.
+std::vector<std::string> finished_keys(const TxnTable& table, const Pins& pins,
+                                       std::string_view step);
 
 /// Executes one step that the range owns, as the entry of this revision. The Applier handles the
 /// idempotency key.
@@ -40,9 +40,13 @@ class StepRunner {
  private:
   Outcome answer(ResultCode code) const { return {.code = code, .revision = revision_}; }
   Result<Outcome> lock();
+  /// The claims of the step's keys, with the modes that they get. `own` is set for a retry.
+  Result<std::vector<Claim>> choose_modes(const TxnId* own);
+  void write_locks(const Holder& holder, const std::vector<Claim>& keys, DryRun& dry_run);
   Result<Outcome> commit();
   Status finish(const TxnPart& part, bool succeeded);
-  Status take_effect(const std::string& key, bool succeeded);
+  Status take_effect(const std::string& key, const Lock& lock, bool succeeded);
+  Status add_to_counter(std::string_view key, const Effect& add);
   void write_effect(std::string_view key, const Effect& effect, Revision written);
   Result<Outcome> decide();
   Status forget(const TxnId& id);

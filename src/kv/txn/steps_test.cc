@@ -41,9 +41,9 @@ class StepsTest : public ::testing::TestWithParam<EngineKind> {
   }
   Outcome lock(const Transaction& part = puts("x", "new")) {
     Outcome outcome = run({.kind = Kind::kLock, .id = id_, .part = part});
-    const std::vector<std::string_view> keys = keys_of(part);
+    const std::vector<Claim> keys = key_claims_of(part);
     parts_.resize(2);
-    parts_[1] = {std::string(keys.front()), key_after(keys.back()), outcome.revision};
+    parts_[1] = {std::string(keys.front().start), keys.back().behind(), outcome.revision};
     return outcome;
   }
   Outcome commit(std::string_view token = {}) {

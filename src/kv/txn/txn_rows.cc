@@ -3,12 +3,13 @@
 #include <utility>
 
 #include "base/field_codec.h"
+#include "kv/counter.h"
 #include "kv/row_keys.h"
 #include "kv/stored_value.h"
 
 namespace multiraft::kv {
 
-constexpr Effect::Kind last_of(Effect::Kind) { return Effect::Kind::kDelete; }
+constexpr Effect::Kind last_of(Effect::Kind) { return Effect::Kind::kAdd; }
 
 template <class Io, MaybeConst<Holder> T>
 void fields(Io& io, T& holder) {
@@ -22,6 +23,7 @@ void fields(Io& io, T& row) {
   for (auto& effect : row.effects) {
     io(effect.kind, effect.expires_at, effect.value);
     io.require(valid_value(effect.value));
+    io.require(effect.kind != Effect::Kind::kAdd || parse_counter(effect.value));
   }
 }
 
@@ -37,14 +39,48 @@ std::string user_key_of(std::string_view row) {
   return key;
 }
 
+std::string shared_row_key(std::string_view key, std::string_view letter, Revision revision) {
+  std::string row = idempotency_row(key, letter);
+  append_big_endian(revision.value, row);
+  return row;
+}
+
+/// nullopt if the effects fit no mode.
+std::optional<LockMode> mode_of_row(const LockRow& row, bool is_shared) {
+  bool adds = false;
+  bool writes = false;
+  for (const Effect& effect : row.effects) {
+    if (effect.kind != Effect::Kind::kNone)
+      (effect.kind == Effect::Kind::kAdd ? adds : writes) = true;
+  }
+  if (is_shared ? writes : adds) return std::nullopt;
+  return !is_shared ? LockMode::kWrite : adds ? LockMode::kAdd : LockMode::kRead;
+}
+
 }  // namespace
+
+Lock LockRow::in_memory(std::shared_ptr<const Holder> shared_holder, Revision revision,
+                        LockMode mode) const {
+  Lock lock{std::move(shared_holder), revision, value_bytes(), changes(), false, mode};
+  for (const Effect& effect : effects) {
+    if (effect.kind != Effect::Kind::kAdd) continue;
+    const int64_t by = parse_counter(effect.value).value_or(0);
+    lock.adds = {std::min(lock.adds.down, by), std::max(lock.adds.up, by)};
+  }
+  return lock;
+}
 
 Status damaged_txn_row() {
   return {StatusCode::kCorruption, "a lock or a record of a transaction does not decode"};
 }
 
-std::string lock_row_key(std::string_view key) { return idempotency_row(key, "L"); }
-std::string span_row_key(std::string_view start) { return idempotency_row(start, "S"); }
+std::string lock_row_key(std::string_view key, LockMode mode, Revision revision) {
+  return mode == LockMode::kWrite ? idempotency_row(key, "L") : shared_row_key(key, "M", revision);
+}
+std::string span_row_key(std::string_view start, LockMode mode, Revision revision) {
+  return mode == LockMode::kWrite ? idempotency_row(start, "S")
+                                  : shared_row_key(start, "T", revision);
+}
 std::string fence_row_key(std::string_view start) { return idempotency_row(start, "F"); }
 std::string record_row_key(const TxnId& id) {
   std::string row = idempotency_row(id.home, "R");
@@ -96,24 +132,32 @@ Status TxnRows::add(const Record& row) {
     fences[std::move(key)] = {stored->revision, in.u64()};
     return in.complete() ? Status::ok() : damaged_txn_row();
   }
-  if (row.key == lock_row_key(key)) {
+  const Revision revision = stored->revision;
+  if (const bool is_shared = row.key == lock_row_key(key, LockMode::kRead, revision);
+      is_shared || row.key == lock_row_key(key)) {
     const std::optional<LockRow> lock = decode_lock_row(stored->value);
-    if (!lock || key.empty()) return damaged_txn_row();
+    const std::optional<LockMode> mode = lock ? mode_of_row(*lock, is_shared) : std::nullopt;
+    if (!mode || key.empty()) return damaged_txn_row();
+    const auto other = locks.find(key);
+    if (other != locks.end() && !are_compatible(other->second.mode, *mode))
+      return damaged_txn_row();
     const size_t holders_before = loaded_holders.size();
-    std::shared_ptr<const Holder> holder = share(lock->holder, stored->revision);
-    locks[std::move(key)] = {std::move(holder), stored->revision, lock->value_bytes(),
-                             lock->changes(), loaded_holders.size() > holders_before};
+    Lock loaded = lock->in_memory(share(lock->holder, revision), revision, *mode);
+    loaded.counts_holder = loaded_holders.size() > holders_before;
+    locks.emplace(std::move(key), std::move(loaded));
     return Status::ok();
   }
-  if (row.key == span_row_key(key)) {
+  if (const bool is_shared = row.key == span_row_key(key, LockMode::kRead, revision);
+      is_shared || row.key == span_row_key(key)) {
     Holder holder;
     std::string end;
     if (!decode_fields(stored->value, holder, end) || key.empty() || end <= key ||
         end.size() > limits::kKeyBytesMax + 1) {
       return damaged_txn_row();
     }
-    spans[std::move(key)] = {std::make_shared<const Holder>(std::move(holder)), stored->revision,
-                             std::move(end)};
+    spans.emplace(std::move(key),
+                  SpanLock{std::make_shared<const Holder>(std::move(holder)), revision,
+                           std::move(end), is_shared ? LockMode::kRead : LockMode::kWrite});
     return Status::ok();
   }
   const std::optional<RecordRow> record = decode_record_row(stored->value);

@@ -14,10 +14,11 @@ namespace multiraft::kv {
 
 /// What one branch of a transaction does to a key in the end.
 struct Effect {
-  enum class Kind : uint8_t { kNone = 0, kPut = 1, kDelete = 2 };
+  enum class Kind : uint8_t { kNone = 0, kPut = 1, kDelete = 2, kAdd = 3 };
   Kind kind = Kind::kNone;
-  WallTime expires_at{};  ///< Of the value that is put, or of the one that is deleted.
-  std::string_view value{};
+  /// Of the value that is put, of the one that is deleted, or of a counter that the add creates.
+  WallTime expires_at{};
+  std::string_view value{};  ///< For kAdd: the number that is added.
 };
 
 /// The contents of a lock's row, whose revision is that of the lock.
@@ -31,6 +32,9 @@ struct LockRow {
   bool changes() const {
     return effects[0].kind != Effect::Kind::kNone || effects[1].kind != Effect::Kind::kNone;
   }
+  /// The lock as the table keeps it.
+  Lock in_memory(std::shared_ptr<const Holder> shared_holder, Revision revision,
+                 LockMode mode) const;
 };
 
 /// The contents of a record's row, whose revision is that of its begin, and then of its commit.
@@ -39,8 +43,11 @@ struct RecordRow {
   std::optional<Decision> decision{};  ///< nullopt: pending.
 };
 
-std::string lock_row_key(std::string_view key);
-std::string span_row_key(std::string_view start);
+/// A key can have many shared locks, so the keys of their rows include the revision.
+std::string lock_row_key(std::string_view key, LockMode mode = LockMode::kWrite,
+                         Revision revision = {});
+std::string span_row_key(std::string_view start, LockMode mode = LockMode::kWrite,
+                         Revision revision = {});
 std::string record_row_key(const TxnId& id);
 std::string fence_row_key(std::string_view start);
 

@@ -14,6 +14,26 @@ auto entries_between(Map& map, std::string_view start, std::string_view end) {
   return std::pair(first, end.empty() ? map.end() : map.lower_bound(std::max(start, end)));
 }
 
+/// The lock that the entry of this revision has made.
+template <class Map>
+auto entry_of(Map& map, std::string_view key, Revision revision) {
+  const auto [first, last] = map.equal_range(key);
+  const auto found =
+      std::find_if(first, last, [&](const auto& each) { return each.second.revision == revision; });
+  MR_ASSERT(found != last);
+  return found;
+}
+
+template <class Map>
+auto entries_held_by(const TxnId& id, const Map& map, std::string_view start,
+                     std::string_view end) {
+  std::vector<std::pair<std::string, typename Map::mapped_type>> held;
+  for (auto [at, last] = entries_between(map, start, end); at != last; ++at) {
+    if (at->second.holder->id == id) held.emplace_back(*at);
+  }
+  return held;
+}
+
 size_t memory_of(std::string_view key, const Lock& lock) {
   return lock_memory(key) + (lock.counts_holder ? holder_memory(lock.holder->id) : 0);
 }
@@ -28,11 +48,6 @@ size_t memory_of(const TxnRows& rows) {
 }
 
 }  // namespace
-
-const std::pair<const std::string, SpanLock>* TxnRows::span_at(std::string_view key) const {
-  auto span = spans.upper_bound(key);
-  return span != spans.begin() && key < (--span)->second.end ? &*span : nullptr;
-}
 
 void TxnRows::for_each_lock(
     absl::FunctionRef<void(const std::string&, const Holder&)> visit) const {
@@ -53,44 +68,66 @@ void TxnTable::set_memory(size_t bytes) {
   *memory_of_all_ += bytes - std::exchange(memory_bytes_, bytes);
 }
 
-std::optional<Lock> TxnTable::lock_of(std::string_view key) const {
+std::optional<Lock> TxnTable::lock_of(std::string_view key, const TxnId* id) const {
   const MutexLock lock(mutex_);
-  const auto found = rows_.locks.find(key);
-  if (found != rows_.locks.end()) return found->second;
-  const auto* const span = rows_.span_at(key);
-  if (span == nullptr) return std::nullopt;
-  return Lock{span->second.holder, span->second.revision};
+  for (auto [at, last] = rows_.locks.equal_range(key); at != last; ++at) {
+    if (id == nullptr || at->second.holder->id == *id) return at->second;
+  }
+  if (!spanned_.contains(key)) return std::nullopt;
+  for (auto at = rows_.spans.upper_bound(key); at != rows_.spans.begin();) {
+    const SpanLock& span = (--at)->second;
+    if (key < span.end && (id == nullptr || span.holder->id == *id)) {
+      return Lock{.holder = span.holder, .revision = span.revision, .mode = span.mode};
+    }
+  }
+  return std::nullopt;
 }
 
-std::optional<std::string> TxnTable::first_lock(std::string_view start,
-                                                std::string_view end) const {
+bool TxnTable::is_locked(const Claim& claim) const {
+  if (claim.is_span()) return first_lock(claim.start, claim.end, claim.mode).has_value();
   const MutexLock lock(mutex_);
-  if (rows_.span_at(start) != nullptr && (end.empty() || start < end)) return std::string(start);
-  const auto [first, last] = entries_between(rows_.locks, start, end);
-  const auto [span, last_span] = entries_between(rows_.spans, start, end);
-  if (span != last_span && (first == last || span->first < first->first)) return span->first;
-  return first == last ? std::nullopt : std::optional(first->first);
+  const auto found = rows_.locks.find(claim.start);
+  return (found != rows_.locks.end() && !are_compatible(found->second.mode, claim.mode)) ||
+         (claim.mode == LockMode::kRead ? spanned_exclusively_ : spanned_).contains(claim.start);
 }
 
-std::vector<std::pair<std::string, Revision>> TxnTable::locks_of(const TxnId& id,
+std::optional<std::string> TxnTable::first_lock(std::string_view start, std::string_view end,
+                                                LockMode mode) const {
+  const MutexLock lock(mutex_);
+  std::optional<std::string> spanned =
+      (mode == LockMode::kRead ? spanned_exclusively_ : spanned_).first_in(start, end);
+  if (spanned && *spanned == start) return spanned;
+  for (auto [at, last] =
+           entries_between(rows_.locks, start, spanned ? std::string_view(*spanned) : end);
+       at != last; ++at) {
+    if (!are_compatible(at->second.mode, mode)) return at->first;
+  }
+  return spanned;
+}
+
+std::optional<AddBounds> TxnTable::adds_of(std::string_view key) const {
+  const MutexLock lock(mutex_);
+  std::optional<AddBounds> all;
+  for (auto [at, last] = rows_.locks.equal_range(key);
+       at != last && at->second.mode == LockMode::kAdd; ++at) {
+    // Each lock was granted only if this sum had room for it.
+    (all ? *all : all.emplace()).include(at->second.adds);
+  }
+  return all;
+}
+
+std::vector<std::pair<std::string, Lock>> TxnTable::locks_of(const TxnId& id,
+                                                             std::string_view start,
+                                                             std::string_view end) const {
+  const MutexLock lock(mutex_);
+  return entries_held_by(id, rows_.locks, start, end);
+}
+
+std::vector<std::pair<std::string, SpanLock>> TxnTable::spans_of(const TxnId& id,
                                                                  std::string_view start,
                                                                  std::string_view end) const {
   const MutexLock lock(mutex_);
-  std::vector<std::pair<std::string, Revision>> held;
-  for (auto [at, last] = entries_between(rows_.locks, start, end); at != last; ++at) {
-    if (at->second.holder->id == id) held.emplace_back(at->first, at->second.revision);
-  }
-  return held;
-}
-
-std::vector<std::string> TxnTable::spans_of(const TxnId& id, std::string_view start,
-                                            std::string_view end) const {
-  const MutexLock lock(mutex_);
-  std::vector<std::string> held;
-  for (auto [at, last] = entries_between(rows_.spans, start, end); at != last; ++at) {
-    if (at->second.holder->id == id) held.push_back(at->first);
-  }
-  return held;
+  return entries_held_by(id, rows_.spans, start, end);
 }
 
 size_t TxnTable::stored_bytes(const TxnId& id, std::string_view start, std::string_view end) const {
@@ -121,9 +158,9 @@ void TxnTable::inspect(absl::FunctionRef<void(const TxnRows&)> visit) const {
 // -- For readers.
 
 void TxnTable::for_each_change(std::string_view start, std::string_view end,
-                               absl::FunctionRef<bool(const std::string&, Revision)> take) const {
+                               absl::FunctionRef<bool(const std::string&, Change)> take) const {
   for (auto [at, last] = entries_between(rows_.locks, start, end); at != last; ++at) {
-    if (at->second.changes && !take(at->first, at->second.revision)) return;
+    if (at->second.changes && !take(at->first, {at->second.revision, at->second.mode})) return;
   }
   for (auto [at, last] = entries_between(visible_, start, end); at != last; ++at) {
     if (!take(at->first, at->second)) return;
@@ -134,8 +171,8 @@ bool TxnTable::changes_through(std::string_view start, std::string_view end,
                                Revision through) const {
   const MutexLock lock(mutex_);
   bool found = false;
-  for_each_change(start, end, [&](const std::string&, Revision revision) {
-    found = revision <= through;
+  for_each_change(start, end, [&](const std::string&, Change change) {
+    found = found || change.revision <= through;
     return !found;
   });
   return found;
@@ -144,8 +181,8 @@ bool TxnTable::changes_through(std::string_view start, std::string_view end,
 Revision TxnTable::newest_change(std::string_view start, std::string_view end) const {
   const MutexLock lock(mutex_);
   Revision newest;
-  for_each_change(start, end, [&](const std::string&, Revision revision) {
-    newest = std::max(newest, revision);
+  for_each_change(start, end, [&](const std::string&, Change change) {
+    newest = std::max(newest, change.revision);
     return true;
   });
   return newest;
@@ -157,26 +194,48 @@ std::optional<std::string> TxnTable::first_change(std::string_view start, std::s
   const MutexLock lock(mutex_);
   take_view();
   const std::string* first = nullptr;
-  for_each_change(start, end, [&](const std::string& key, Revision) {
+  for_each_change(start, end, [&](const std::string& key, Change) {
     if (first == nullptr || (reverse ? key > *first : key < *first)) first = &key;
     return true;
   });
   return first == nullptr ? std::nullopt : std::optional(*first);
 }
 
-bool TxnTable::changes_any(const Transaction& transaction,
+bool TxnTable::changes_any(std::span<const Claim> claims,
                            absl::FunctionRef<void()> take_view) const {
   const MutexLock lock(mutex_);
   take_view();
   if (empty_) return false;
   bool found = false;
-  for (const Claim& claim : claims_of(transaction)) {
-    const std::string end = claim.is_span() ? std::string(claim.end) : key_after(claim.start);
-    for_each_change(claim.start, end, [&found](const std::string&, Revision) {
+  for (const Claim& claim : claims) {
+    if (found || claim.mode == LockMode::kAdd) continue;
+    for_each_change(claim.start, claim.behind(), [&found](const std::string&, Change) {
       found = true;
       return false;
     });
   }
+  return found;
+}
+
+bool TxnTable::changes_any(const Transaction& transaction,
+                           absl::FunctionRef<void()> take_view) const {
+  {
+    const MutexLock lock(mutex_);
+    if (empty_) {
+      take_view();
+      return false;
+    }
+  }
+  return changes_any(claims_of(transaction), take_view);
+}
+
+bool TxnTable::has_adds(std::string_view start, std::string_view end) const {
+  const MutexLock lock(mutex_);
+  bool found = false;
+  for_each_change(start, end, [&found](const std::string&, Change change) {
+    found = found || change.mode == LockMode::kAdd;
+    return !found;
+  });
   return found;
 }
 
@@ -187,20 +246,41 @@ void TxnTable::on_release(Task wake) {
 
 // -- Changes.
 
+void TxnTable::cover_spans(const TxnRows& rows) {
+  for (const auto& [start, span] : rows.spans) {
+    spanned_.add(start, span.end);
+    if (span.mode == LockMode::kWrite) spanned_exclusively_.add(start, span.end);
+  }
+}
+
+void TxnTable::index(const TxnRows& rows) {
+  cover_spans(rows);
+  for (const auto& [key, added] : rows.locks) {
+    if (added.mode == LockMode::kAdd) ++add_epoch_;
+    // A step checks the table before it adds to it, and the ranges of a merge have no key in
+    // common.
+    const auto other = rows_.locks.find(key);
+    MR_ASSERT_MSG(other == rows_.locks.end() || are_compatible(other->second.mode, added.mode),
+                  "a key is locked twice");
+  }
+}
+
+void TxnTable::keep_visible(const std::string& key, const Lock& lock) {
+  if (lock.changes) visible_.emplace(key, Change{lock.revision, lock.mode});
+}
+
 void TxnTable::add(TxnRows rows) {
   if (rows.empty()) return;
   {
     const MutexLock lock(mutex_);
     const size_t offered_bytes = memory_of(rows);
+    index(rows);
     rows_.locks.merge(rows.locks);
     rows_.spans.merge(rows.spans);
     rows_.records.merge(rows.records);
     rows_.fences.merge(rows.fences);
     set_memory(memory_bytes_ + offered_bytes - memory_of(rows));
-    // merge() leaves behind the entries whose keys exist already. There are none: a step checks the
-    // table before it adds to it, and the ranges of a merge have no key in common.
-    MR_ASSERT_MSG(rows.locks.empty(), "a key is locked twice");
-    MR_ASSERT_MSG(rows.spans.empty(), "a span is locked twice");
+    // merge() leaves behind the entries whose keys exist already.
     MR_ASSERT_MSG(rows.fences.empty(), "a range has two fences at one key");
     if (!empty_.exchange(false) || all_ == nullptr) return;
   }
@@ -208,23 +288,24 @@ void TxnTable::add(TxnRows rows) {
   all_->tables_[group_] = weak_from_this();
 }
 
-void TxnTable::remove_lock(std::string_view key) {
+void TxnTable::remove_lock(std::string_view key, Revision revision) {
   const MutexLock lock(mutex_);
-  const auto found = rows_.locks.find(key);
-  MR_ASSERT(found != rows_.locks.end());
+  const auto found = entry_of(rows_.locks, key, revision);
   // Readers see the old value until the engine has committed this entry. They must keep waiting for
   // the lock until then, so it stays in `visible_` until settle().
-  if (found->second.changes) visible_.emplace(key, found->second.revision);
+  keep_visible(found->first, found->second);
   set_memory(memory_bytes_ - memory_of(key, found->second));
   rows_.locks.erase(found);
   has_released_ = true;
 }
 
-void TxnTable::remove_span(std::string_view start) {
+void TxnTable::remove_span(std::string_view start, Revision revision) {
   const MutexLock lock(mutex_);
-  const auto found = rows_.spans.find(start);
-  MR_ASSERT(found != rows_.spans.end());
-  set_memory(memory_bytes_ - span_memory({start, found->second.end}, found->second.holder->id));
+  const auto found = entry_of(rows_.spans, start, revision);
+  const SpanLock& span = found->second;
+  set_memory(memory_bytes_ - span_memory({start, span.end}, span.holder->id));
+  spanned_.remove(start, span.end);
+  if (span.mode == LockMode::kWrite) spanned_exclusively_.remove(start, span.end);
   rows_.spans.erase(found);
   has_released_ = true;
 }
@@ -244,14 +325,19 @@ void TxnTable::remove_fence(std::string_view start) {
 }
 
 void TxnTable::drop_from(std::string_view key) {
-  {
-    const MutexLock lock(mutex_);
-    has_released_ = has_released_ || !rows_.spans.empty();
-    rows_.spans.erase(rows_.spans.lower_bound(key), rows_.spans.end());
-    if (rows_.span_at(key) != nullptr) rows_.spans.rbegin()->second.end = key;
-  }
-  while (const std::optional<std::string> locked = first_lock(key, {})) remove_lock(*locked);
   const MutexLock lock(mutex_);
+  has_released_ = has_released_ || !rows_.spans.empty();
+  rows_.spans.erase(rows_.spans.lower_bound(key), rows_.spans.end());
+  for (auto& entry : rows_.spans) {
+    if (entry.second.end > key) entry.second.end = key;
+  }
+  spanned_ = spanned_exclusively_ = {};
+  cover_spans(rows_);
+  for (auto at = rows_.locks.lower_bound(key); at != rows_.locks.end();
+       at = rows_.locks.erase(at)) {
+    keep_visible(at->first, at->second);
+    has_released_ = true;
+  }
   rows_.records.erase(rows_.records.lower_bound({std::string(key), {}}), rows_.records.end());
   rows_.fences.erase(rows_.fences.lower_bound(key), rows_.fences.end());
   set_memory(memory_of(rows_));
@@ -260,7 +346,8 @@ void TxnTable::drop_from(std::string_view key) {
 void TxnTable::expect(const TxnRows& rows) {
   const MutexLock lock(mutex_);
   for (const auto& [key, held] : rows.locks) {
-    if (held.changes) visible_.emplace(key, held.revision);
+    if (held.mode == LockMode::kAdd) ++add_epoch_;
+    keep_visible(key, held);
   }
   if (!visible_.empty()) empty_ = false;
 }
@@ -269,6 +356,9 @@ void TxnTable::replace(TxnRows rows) {
   const bool has_rows = !rows.empty();
   {
     const MutexLock lock(mutex_);
+    rows_ = {};
+    spanned_ = spanned_exclusively_ = {};
+    index(rows);
     rows_ = std::move(rows);
     rows_.loaded_holders.clear();
     set_memory(memory_of(rows_));

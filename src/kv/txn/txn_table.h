@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -17,6 +18,7 @@
 #include "base/mutex.h"
 #include "base/task.h"
 #include "kv/record.h"
+#include "kv/txn/span_cover.h"
 #include "kv/txn/step.h"
 
 namespace multiraft::kv {
@@ -28,6 +30,19 @@ struct Holder {
   friend bool operator==(const Holder&, const Holder&) = default;
 };
 
+/// How far adds can move a counter, whichever of them are applied.
+struct AddBounds {
+  int64_t down = 0;
+  int64_t up = 0;
+
+  /// False if the bounds overflow.
+  bool include(const AddBounds& other) {
+    return !__builtin_add_overflow(down, other.down, &down) &&
+           !__builtin_add_overflow(up, other.up, &up);
+  }
+};
+
+/// All locks of a key have the same mode.
 struct Lock {
   /// Shared by the locks of one entry, because it contains the home key, which may be long.
   std::shared_ptr<const Holder> holder;
@@ -35,14 +50,17 @@ struct Lock {
   uint32_t value_bytes = 0;    ///< The most that one of the branches writes.
   bool changes = false;        ///< One of the branches changes the key.
   bool counts_holder = false;  ///< Its memory includes the holder's. Set in one lock of each entry.
+  LockMode mode = LockMode::kWrite;
+  AddBounds adds{};  ///< For LockMode::kAdd.
 };
 
-/// Keeps all writes and the locks of other entries out of a span. It changes nothing, so readers
-/// ignore it.
+/// Keeps the writes of other entries out of a span, and with LockMode::kWrite their reads too. It
+/// changes nothing, so readers ignore it.
 struct SpanLock {
   std::shared_ptr<const Holder> holder;
   Revision revision;
   std::string end;
+  LockMode mode = LockMode::kWrite;
 };
 
 /// Estimates of the memory that a node needs. Its sweeper keeps another copy of each id.
@@ -59,8 +77,8 @@ struct Fence {
 };
 
 struct TxnRows {
-  std::map<std::string, Lock, std::less<>> locks;
-  std::map<std::string, SpanLock, std::less<>> spans;  ///< By their first keys. They are disjoint.
+  std::multimap<std::string, Lock, std::less<>> locks;
+  std::multimap<std::string, SpanLock, std::less<>> spans;  ///< By their first keys.
   std::map<TxnId, Holder> records;
   std::map<std::string, Fence, std::less<>> fences;  ///< By the first key that the range had.
 
@@ -69,8 +87,6 @@ struct TxnRows {
   /// kCorruption if the row is malformed.
   Status add(const Record& row);
   bool empty() const { return locks.empty() && spans.empty() && records.empty() && fences.empty(); }
-  /// The span lock that contains the key; null if there is none.
-  const std::pair<const std::string, SpanLock>* span_at(std::string_view key) const;
   /// Visits the locks of keys in ascending order, and then those of spans with their first keys.
   void for_each_lock(absl::FunctionRef<void(const std::string&, const Holder&)> visit) const;
 
@@ -95,15 +111,22 @@ class TxnTable : public std::enable_shared_from_this<TxnTable> {
   /// True if there is no row, applied or visible. Needs no lock.
   bool empty() const { return empty_; }
 
-  // -- The applied state. The first two see a span lock as a lock on each of its keys.
-  std::optional<Lock> lock_of(std::string_view key) const;
-  std::optional<std::string> first_lock(std::string_view start, std::string_view end) const;
-  /// The keys that the transaction has locked, with the revisions of their locks.
-  std::vector<std::pair<std::string, Revision>> locks_of(const TxnId& id, std::string_view start,
+  // -- The applied state. The first four see a span lock as a lock on each of its keys.
+  /// Any of the key's locks, or that of the transaction `id`.
+  std::optional<Lock> lock_of(std::string_view key, const TxnId* id = nullptr) const;
+  /// True if a lock is incompatible with the claim.
+  bool is_locked(const Claim& claim) const;
+  /// The first key with a lock that is incompatible with `mode`.
+  std::optional<std::string> first_lock(std::string_view start, std::string_view end,
+                                        LockMode mode = LockMode::kWrite) const;
+  /// The sum of the key's locked adds; nullopt if it has none.
+  std::optional<AddBounds> adds_of(std::string_view key) const;
+  /// The key locks of the transaction.
+  std::vector<std::pair<std::string, Lock>> locks_of(const TxnId& id, std::string_view start,
+                                                     std::string_view end) const;
+  /// The span locks of the transaction that begin in [start, end).
+  std::vector<std::pair<std::string, SpanLock>> spans_of(const TxnId& id, std::string_view start,
                                                          std::string_view end) const;
-  /// The first keys of the transaction's span locks that begin in [start, end).
-  std::vector<std::string> spans_of(const TxnId& id, std::string_view start,
-                                    std::string_view end) const;
   /// The size of the keys and values that finishing those locks may write.
   size_t stored_bytes(const TxnId& id, std::string_view start, std::string_view end) const;
   bool has_record(const TxnId& id) const;
@@ -120,18 +143,25 @@ class TxnTable : public std::enable_shared_from_this<TxnTable> {
   /// the state that it takes has no such lock before that key.
   std::optional<std::string> first_change(std::string_view start, std::string_view end,
                                           bool reverse, absl::FunctionRef<void()> take_view) const;
-  /// The same for the keys and spans of a transaction: true if one of them has such a lock.
+  /// The same for these keys and spans: true if one of them has such a lock. Claims with
+  /// LockMode::kAdd are left out.
+  bool changes_any(std::span<const Claim> claims, absl::FunctionRef<void()> take_view) const;
+  /// The same for a transaction without writes.
   bool changes_any(const Transaction& transaction, absl::FunctionRef<void()> take_view) const;
+  /// True if a key of the span has a lock with LockMode::kAdd.
+  bool has_adds(std::string_view start, std::string_view end) const;
+  /// Grows before such a lock appears; 0 if there never was one. Needs no lock.
+  uint64_t add_epoch() const { return add_epoch_; }
   /// Runs `wake` once, when the next release is visible. It runs on any thread, and may only post.
   void on_release(Task wake);
 
   // -- Changes.
   void add(TxnRows rows);
-  void remove_lock(std::string_view key);
-  void remove_span(std::string_view start);
+  void remove_lock(std::string_view key, Revision revision);
+  void remove_span(std::string_view start, Revision revision);
   void remove_record(const TxnId& id);
   void remove_fence(std::string_view start);
-  /// The keys from this one on have gone to another range. See divide_span_lock().
+  /// The keys from this one on have gone to another range. See divide_span_locks().
   void drop_from(std::string_view key);
   /// A state with these rows may become visible at any moment.
   void expect(const TxnRows& rows);
@@ -144,21 +174,33 @@ class TxnTable : public std::enable_shared_from_this<TxnTable> {
 
  private:
   friend class TxnTables;
+  struct Change {
+    Revision revision;
+    LockMode mode;
+  };
   /// Visits the locks that readers heed, in no certain order, until `take` returns false.
   void for_each_change(std::string_view start, std::string_view end,
-                       absl::FunctionRef<bool(const std::string&, Revision)> take) const
+                       absl::FunctionRef<bool(const std::string&, Change)> take) const
       MR_REQUIRES(mutex_);
   void set_memory(size_t bytes) MR_REQUIRES(mutex_);
+  /// Must precede the addition of these rows.
+  void index(const TxnRows& rows) MR_REQUIRES(mutex_);
+  void cover_spans(const TxnRows& rows) MR_REQUIRES(mutex_);
+  /// Keeps readers waiting for a lock that is not in `rows_`.
+  void keep_visible(const std::string& key, const Lock& lock) MR_REQUIRES(mutex_);
 
   const GroupId group_;
   TxnTables* const all_;
   const std::shared_ptr<std::atomic<size_t>> memory_of_all_;
   std::atomic<bool> empty_ = true;
   mutable Mutex mutex_;
+  std::atomic<uint64_t> add_epoch_ = 0;
   TxnRows rows_ MR_GUARDED_BY(mutex_);
+  SpanCover spanned_ MR_GUARDED_BY(mutex_);
+  SpanCover spanned_exclusively_ MR_GUARDED_BY(mutex_);
   size_t memory_bytes_ MR_GUARDED_BY(mutex_) = 0;
   /// Locks that readers may see, although they are not in `rows_`.
-  std::multimap<std::string, Revision, std::less<>> visible_ MR_GUARDED_BY(mutex_);
+  std::multimap<std::string, Change, std::less<>> visible_ MR_GUARDED_BY(mutex_);
   bool has_released_ MR_GUARDED_BY(mutex_) = false;
   std::vector<Task> waiting_ MR_GUARDED_BY(mutex_);
 };

@@ -42,7 +42,7 @@ std::map<std::string, std::string> foreign_span_locks(const kv::KvReader& range,
   const auto step = kv::step_kind(command) ? kv::decode_step(command) : std::nullopt;
   table->inspect([&](const kv::TxnRows& rows) {
     for (const auto& [start, span] : rows.spans) {
-      if (!step || step->id != span.holder->id) spans[start] = span.end;
+      if (!step || step->id != span.holder->id) spans[start] = std::max(spans[start], span.end);
     }
   });
   return spans;

@@ -26,8 +26,9 @@ void divide_span_locks(Rows& rows, const std::string& border) {
   }
   for (auto& [start, span] : locks.spans) {
     if (start >= border || span.end <= border) continue;
-    std::string& lower = rows.stored.at({kSpace, kv::span_row_key(start)});
-    rows.stored[{kSpace, kv::span_row_key(border)}] = lower;
+    std::string& lower =
+        rows.stored.at({kSpace, kv::span_row_key(start, span.mode, span.revision)});
+    rows.stored[{kSpace, kv::span_row_key(border, span.mode, span.revision)}] = lower;
     lower.resize(lower.size() - kv::encode_span_row(span).size());
     span.end = border;
     lower += kv::encode_span_row(span);

@@ -1,0 +1,47 @@
+#pragma once
+// The keys and spans that a request needs, and which requests can have them at the same time.
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "kv/command.h"
+
+namespace multiraft::kv {
+
+/// The numbers are sent between nodes.
+enum class LockMode : uint8_t {
+  kRead,   ///< For comparisons, gets and counts.
+  kAdd,    ///< For a key that is used only by adds with Operation::hides_sum.
+  kWrite,  ///< For everything else, and for all locks of steps without Step::shares.
+};
+constexpr LockMode last_of(LockMode) { return LockMode::kWrite; }
+
+constexpr bool are_compatible(LockMode a, LockMode b) { return a == b && a != LockMode::kWrite; }
+
+/// The first key after this one.
+inline std::string key_after(std::string_view key) { return std::string(key) + '\0'; }
+/// The highest valid key below this end of a span.
+std::string key_before(std::string_view end);
+
+/// A key, or the span [start, end).
+struct Claim {
+  std::string_view start;
+  std::string_view end{};  ///< Empty for a key.
+  LockMode mode = LockMode::kWrite;
+
+  bool is_span() const { return !end.empty(); }
+  /// The first key after the claim.
+  std::string behind() const { return is_span() ? std::string(end) : key_after(start); }
+};
+
+/// Makes claims ascending and disjoint. Those that overlap become one, which is exclusive unless
+/// they all have the same mode.
+std::vector<Claim> joined(std::vector<Claim> claims);
+/// All keys and spans of a transaction, joined.
+std::vector<Claim> claims_of(const Transaction& transaction);
+/// Its keys alone, joined. An add within a counted span is exclusive, because it may create a key.
+std::vector<Claim> key_claims_of(const Transaction& transaction);
+
+}  // namespace multiraft::kv
