@@ -38,6 +38,8 @@ struct Caller {
   bool is_unrestricted = false;
   /// Only for requests that may change the registry, which checks it again (service/requester.h).
   std::shared_ptr<const Credential> credential = nullptr;
+  /// For a transaction: the reservation that it passes and ends (service/txn/lock_queue.h), or 0.
+  uint64_t reservation = 0;
 
   static Caller unrestricted(admission::Account payer) {
     return {.account = std::move(payer), .is_unrestricted = true};

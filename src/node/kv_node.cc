@@ -19,6 +19,7 @@
 #include "service/history/write_holds.h"
 #include "service/txn/kept_views.h"
 #include "service/txn/lock_queue.h"
+#include "service/txn/reservation_gate.h"
 #include "upkeep/expiry_sweeper.h"
 #include "upkeep/leader_balancer.h"
 #include "upkeep/request_sweeper.h"
@@ -36,7 +37,7 @@ bool is_vital_command(std::string_view command) {
   const std::optional<kv::Step::Kind> step = kv::step_kind(command);
   if (!step) return etcd::is_vital(command);
   return step != kv::Step::Kind::kBegin && step != kv::Step::Kind::kLock &&
-         step != kv::Step::Kind::kDecide;
+         step != kv::Step::Kind::kDecide && step != kv::Step::Kind::kReject;
 }
 
 /// A group does not depend on its learners. An operator drains a node whose disk is failing, so
@@ -123,7 +124,8 @@ void KvNode::connect_engine(NodeOptions& options) {
   host.increases_state_size = [](GroupId, std::string_view command) { return kv::grows(command); };
   host.is_vital = &is_vital_command;
   context_.holds = std::make_shared<service::WriteHolds>(env_.clock());
-  host.write_gate = &pin_keeper_.write_gate(context_.holds.get());
+  context_.reservation_gate = std::make_shared<service::ReservationGate>(context_, *context_.holds);
+  host.write_gate = &pin_keeper_.write_gate(context_.reservation_gate.get());
   host.is_awaited = [this](GroupId group, StateMachine&) {
     return watch_feed_.is_watched(group) || stores_->service_of(group) != nullptr;
   };
@@ -281,7 +283,8 @@ void KvNode::start_services(uint64_t buffer_bytes) {
         [this, &host, i](NodeId coordinator, env::MonotonicTime since) {
           return coordinator != options_.id &&
                  (host.is_silent(i, coordinator) || transactions_.has_failed(coordinator, since));
-        }));
+        },
+        context_.reservation_gate->reservations()));
     services_.push_back(std::make_unique<service::NodeService>(context_, host.executor(i)));
     peers_.push_back(std::make_unique<keyspace::HostPeers>(host, node_.controller(), i));
     keyspace::RouterOptions router = options_.router;

@@ -4,7 +4,8 @@ mr_module(service
          node_administration.h node_service.h range_directory.h range_hints.h
          registry_ranges.h health/problem.h health/health.h health/health_monitor.h
          service.h watch/change_history.h watch/watch.h watch/watch_feed.h
-         txn/kept_views.h txn/lock_budget.h txn/lock_queue.h
+         txn/kept_views.h txn/lock_budget.h txn/lock_queue.h txn/lock_lines.h txn/part_reader.h
+         txn/queued_command.h txn/refutation.h txn/reservation_gate.h txn/waste_shares.h
          history/range_history.h history/write_holds.h
   SOURCES event_watch.cc group_backup.cc group_finder.cc group_metrics.cc index_wait.cc
           leader_gauge.cc leader_transfer.cc node_administration.cc node_backups.cc node_data.cc
@@ -16,7 +17,8 @@ mr_module(service
           watch/change_history.cc watch/watch.cc watch/watch_feed.cc watch/audience.cc
           watch/lineage_reader.cc
           watch/contact_probe.cc authorization.cc store_roles.cc admitted_write.cc restore_gate.cc
-          fresh_health.cc node_writes.cc
+          fresh_health.cc node_writes.cc txn/lock_lines.cc txn/node_parts.cc txn/part_reader.cc
+          txn/queued_command.cc txn/refutation.cc
           txn/kept_views.cc txn/lock_queue.cc txn/lock_wait.cc txn/node_locks.cc node_borders.cc
           forgotten_stores.cc patience.cc requester.cc history/cut_stage.cc history/write_holds.cc
   DEPS mr_admission mr_auth mr_cluster mr_registry mr_host mr_nodes mr_kv mr_env mr_base)
@@ -28,7 +30,8 @@ mr_test(service_test
 
 mr_test(health_test SOURCES health/health_test.cc health/zones_test.cc DEPS mr_service)
 
-mr_test(lock_queue_test SOURCES txn/lock_queue_test.cc DEPS mr_service mr_kv_testing mr_env_sim)
+mr_test(lock_queue_test SOURCES txn/lock_queue_test.cc txn/shared_queue_test.cc
+  DEPS mr_service mr_kv_testing mr_env_sim)
 
 mr_test(kept_views_test SOURCES txn/kept_views_test.cc history/write_holds_test.cc
   DEPS mr_service mr_env_sim)

@@ -15,7 +15,7 @@ admission::WriteWindows::Write measure_command(GroupId group, std::string_view c
             /*may_read=*/*rows > 1};
   }
   const std::optional<kv::Step> step = kv::decode_step(command);
-  if (!step || !step->has_part()) return {group};
+  if (!step || (!step->has_part() && step->kind != kv::Step::Kind::kReject)) return {group};
   // A lock also pays for the step that writes its keys and removes its locks.
   const kv::Transaction& part = step->part;
   const size_t keys =

@@ -13,7 +13,7 @@
 #include "service/authorization.h"
 #include "service/history/cut_stage.h"
 #include "service/index_wait.h"
-#include "service/node_service.h"
+#include "service/node_reading.h"
 #include "service/patience.h"
 #include "service/replies.h"
 #include "service/restore_gate.h"
@@ -23,25 +23,11 @@
 namespace multiraft::service {
 namespace {
 
-/// A refusal follows a chain of splits this far.
-constexpr int kDescendantsMax = 7;
-
 /// How long a read waits for data that is not here yet; the same as in the host.
 constexpr int64_t kReadTimeoutNs = 5 * env::kSecond;
 /// A worker reads at most this many keys of a range at once; the pool does larger reads.
 constexpr size_t kScanItemsOnWorker = 256;
 constexpr size_t kPageBytesMax = 4 * limits::kMiB;
-
-/// The revision of the state that may be read. It can differ from the log index, because revisions
-/// continue when a range is split, and when a backup is restored.
-kv::Revision revision_of(GroupId group, const host::ReadPermit& permit) {
-  if (!permit.status || group == GroupId()) return kv::Revision(permit.applied_index.value);
-  return kv::reader_of(*permit.state_machine)->descriptor().revision_at(permit.applied_index);
-}
-
-Position position_of(GroupId group, const host::ReadPermit& permit) {
-  return {permit.term, LogIndex(revision_of(group, permit).value), permit.leader.node()};
-}
 
 /// A restore replaces no key and admits no write, so a value that exists is final. Only the absence
 /// of a key or of its group proves nothing.
@@ -63,24 +49,6 @@ size_t bytes_of(const WriteAnswer& answer) {
 }
 
 }  // namespace
-
-// -- Keys that have moved.
-
-template <class T>
-void NodeService::refuse_moved(GroupId range, const Position& position,
-                               Callback<void(Reply<T>)> done) {
-  if (!is_range_group(range)) {
-    // Only a store refuses the keys of an explicit group.
-    return reply_on(executor_, std::move(done), {is_a_store(range), position});
-  }
-  learn_borders(range, kDescendantsMax, range_moved(),
-                [position, done = std::move(done)](Error error) mutable {
-                  done({std::move(error), position});
-                });
-}
-
-// For node_writes.cc.
-template void NodeService::refuse_moved<WriteAnswer>(GroupId, const Position&, WriteDone);
 
 // -- Choosing the state to read.
 
@@ -174,86 +142,6 @@ void NodeService::await_index(const host::Patience& patience, GroupId group,
   });
 }
 
-template <class T>
-void NodeService::refuse_read(GroupId group, const ReadOptions& options,
-                              const host::ReadPermit& permit, Callback<void(Reply<T>)> done) {
-  const Position position = position_of(group, permit);
-  const Status& status = permit.status;
-  if (is_closed_keys_status(status)) return answer<T>(group, position, status, std::move(done));
-  if (status.code() == StatusCode::kConflict && is_range_group(group)) {
-    return refuse_moved(group, position, std::move(done));
-  }
-  if (status.code() == StatusCode::kUnavailable &&
-      (options.staleness_ns_max || options.min_index)) {
-    return reply_on(executor_, std::move(done),
-                    {Error{status.code(), status.message(), {}, "too_stale"}, position});
-  }
-  on(executor_, [this, group, why = status, position, done = std::move(done)]() mutable {
-    finder_.refuse(GroupFinder::kKeys, group, why, std::move(done), position);
-  });
-}
-
-// -- Running a read.
-
-template <class T>
-void NodeService::answer(GroupId group, const Position& position, Result<T> value,
-                         Callback<void(Reply<T>)> done) {
-  if (value) return reply_on(executor_, std::move(done), {std::move(*value), position});
-  if (value.status().code() == StatusCode::kConflict) {
-    return refuse_moved(group, position, std::move(done));
-  }
-  if (kv::is_pin_missing(value.status())) {
-    return reply_on(executor_, std::move(done), {snapshot_expired(), position});
-  }
-  Error error =
-      is_closed_keys_status(value.status()) ? restoring_error(context_) : to_error(value.status());
-  reply_on(executor_, std::move(done), {std::move(error), position});
-}
-
-template <class T, class Fetch>
-void NodeService::read_on_pool(const Account& account, GroupId group,
-                               std::shared_ptr<const kv::KvReader> reader, const Position& position,
-                               Fetch fetch, Callback<void(Reply<T>)> done) {
-  auto value = std::make_shared<Result<T>>(T());
-  Task read = [account, value, reader = std::move(reader), fetch = std::move(fetch)] {
-    *value = fetch(account, *reader, kv::ReadTier::kAny);
-  };
-  context_.admission->read_pool().run(
-      account, std::move(read),
-      [this, group, value, position, done = std::move(done)](const Status& status) mutable {
-        answer<T>(group, position, status ? std::move(*value) : Result<T>(status), std::move(done));
-      });
-}
-
-// The permit is still valid in a later turn and on the pool: the state only advances, and the
-// reader reports it if the replica is gone.
-template <class T, class Fetch>
-auto NodeService::reading(Account account, GroupId group, const ReadOptions& options, Effort effort,
-                          Fetch fetch, Callback<void(Reply<T>)> done) {
-  return [this, account = std::move(account), group, options, effort, fetch = std::move(fetch),
-          done = std::move(done)](const host::ReadPermit& permit) mutable {
-    if (!permit.status) return refuse_read(group, options, permit, std::move(done));
-    const Position position = position_of(group, permit);
-    std::shared_ptr<const kv::KvReader> reader = kv::reader_of(*permit.state_machine);
-    if (effort == Effort::kPoolOnly) {
-      return read_on_pool(account, group, std::move(reader), position, std::move(fetch),
-                          std::move(done));
-    }
-    auto read = [this, account, group, position, reader = std::move(reader),
-                 fetch = std::move(fetch), done = std::move(done)](const Status& status) mutable {
-      Result<T> value = status ? fetch(account, *reader, kv::ReadTier::kCached) : Result<T>(status);
-      if (!value && value.status().code() == StatusCode::kUnavailable) {
-        return read_on_pool(account, group, std::move(reader), position, std::move(fetch),
-                            std::move(done));
-      }
-      answer<T>(group, position, std::move(value), std::move(done));
-    };
-    const auto size = effort == Effort::kOneKey ? admission::Size::kSmall : admission::Size::kLarge;
-    context_.admission->scheduler(context_.host->worker_of(group))
-        .run(account, size, std::move(read));
-  };
-}
-
 void NodeService::count_read(GroupId group, std::string_view key, size_t bytes) const {
   admission::Meter::count(bytes);
   if (is_range_group(group)) context_.on_range_read(group, key, bytes);
@@ -296,10 +184,19 @@ void NodeService::read_key(Account account, GroupId group, std::string key,
            }
            const bool waits = permit.status && heeds_locks(group, options) && !is_free(permit, key);
            const std::string awaited = waits ? key : std::string();
-           auto fetch = [this, group, snapshot = options.snapshot, key = std::move(key)](
-                            const Account& payer, const kv::KvReader& reader, kv::ReadTier tier) {
-             return fetch_key(payer, group, key, snapshot, reader, tier);
+           const bool is_exact = heeds_adds(group, options);
+           auto fetch = [this, group, is_exact, snapshot = options.snapshot, key = std::move(key)](
+                            const Account& payer, const kv::KvReader& reader,
+                            kv::ReadTier tier) -> Result<ReadAnswer> {
+             const AddWatch adds(reader, is_exact, {key});
+             Result<ReadAnswer> value = fetch_key(payer, group, key, snapshot, reader, tier);
+             if (value && adds.has_met_one()) return locked_meanwhile();
+             return value;
            };
+           if (waits && is_exact && has_adds(permit, {awaited})) {
+             return read_in_turn(account, group, selectors_of({{awaited}}), Effort::kOneKey,
+                                 std::move(fetch), std::move(done));
+           }
            auto read =
                reading(account, group, options, Effort::kOneKey, std::move(fetch), std::move(done));
            if (!waits) return read(permit);
@@ -378,9 +275,13 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
   std::optional<std::pair<std::string, std::string>> awaited;
   const bool ends_at_lock = heeds_locks(group, options) && !query.count_only;
   if (heeds_locks(group, options)) awaited = awaited_by(query);
-  auto fetch = [this, group, ends_at_lock, snapshot = options.snapshot, query = std::move(query)](
-                   const Account& account, const kv::KvReader& reader,
-                   kv::ReadTier tier) -> Result<ScanAnswer> {
+  // The other keys of a page have no locks at all.
+  const bool is_exact = awaited && heeds_adds(group, options);
+  auto fetch = [this, group, ends_at_lock, is_exact, awaited, snapshot = options.snapshot,
+                query = std::move(query)](const Account& account, const kv::KvReader& reader,
+                                          kv::ReadTier tier) -> Result<ScanAnswer> {
+    const AddWatch adds(reader, is_exact && ends_at_lock,
+                        {awaited ? std::string_view(awaited->first) : std::string_view()});
     // Reserve memory before reading, because the size of the page is unknown.
     const Result<admission::Charge> reserved = account.charge(kPageBytesMax);
     if (!reserved) return reserved.status();
@@ -397,6 +298,7 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
     request.snapshot = snapshot;
     Result<kv::ScanPage> page = reader.scan(request);
     if (!page) return page.status();
+    if (adds.has_met_one()) return locked_meanwhile();
     // A restore may have begun while this read was waiting.
     if (reader.descriptor().restore.closes_span(query.start, query.end))
       return closed_keys_status();
@@ -408,18 +310,20 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
     if (!read.charge) return admission::no_memory();
     return read;
   };
-  PermitDone read =
-      reading(caller.account, group, options, cheap ? Effort::kSomeKeys : Effort::kPoolOnly,
-              std::move(fetch), std::move(done));
-  const host::Patience patience = patience_of(caller.account);
-  if (!awaited) return permit_open(patience, group, options, std::move(is_closed), std::move(read));
-  permit_open(patience, group, options, std::move(is_closed),
-              [this, account = caller.account, group, span = std::move(*awaited),
-               read = std::move(read)](const host::ReadPermit& permit) mutable {
-                if (!permit.status) return read(permit);
-                await_locks(context_, account, group, permit, std::move(span.first),
-                            std::move(span.second), std::move(read));
-              });
+  auto read = [this, account = caller.account, group, options, awaited = std::move(awaited),
+               takes_turn = is_exact && ends_at_lock, fetch = std::move(fetch),
+               effort = cheap ? Effort::kSomeKeys : Effort::kPoolOnly,
+               done = std::move(done)](const host::ReadPermit& permit) mutable {
+    if (permit.status && takes_turn && has_adds(permit, {awaited->first})) {
+      return read_in_turn(account, group, selectors_of({{awaited->first}}), effort,
+                          std::move(fetch), std::move(done));
+    }
+    auto page = reading(account, group, options, effort, std::move(fetch), std::move(done));
+    if (!permit.status || !awaited) return page(permit);
+    await_locks(context_, account, group, permit, std::move(awaited->first),
+                std::move(awaited->second), std::move(page));
+  };
+  permit_open(patience_of(caller.account), group, options, std::move(is_closed), std::move(read));
 }
 
 void NodeService::read_transaction(const Caller& caller, GroupId group, SharedBytes command,
@@ -433,13 +337,11 @@ void NodeService::read_transaction(const Caller& caller, GroupId group, SharedBy
     return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
   }
   auto is_closed = [command](const kv::RestoreMark& mark) { return closes_command(mark, command); };
-  if (is_range_group(group)) done = or_through_log(caller.account, group, command, std::move(done));
   // Counts the values on their way to this thread. `done` makes a text or a message of them, which
   // has a limit of its own.
   const auto charge = std::make_shared<admission::Charge>();
-  auto fetch = [this, group, charge, command = std::move(command)](
-                   const Account& account, const kv::KvReader& reader,
-                   kv::ReadTier tier) -> Result<WriteAnswer> {
+  auto fetch = [this, group, charge, command](const Account& account, const kv::KvReader& reader,
+                                              kv::ReadTier tier) -> Result<WriteAnswer> {
     if (account.memory()->exhausted()) return admission::no_memory();
     kv::CommandView view;
     const kv::ResultCode code = kv::decode_command(command.view(), view);
@@ -460,13 +362,24 @@ void NodeService::read_transaction(const Caller& caller, GroupId group, SharedBy
     *charge = std::move(*taken);
     return read;
   };
+  const auto is_locked = [](const Reply<WriteAnswer>& reply) {
+    return reply.is_ok() && reply.value().outcome.code == kv::ResultCode::kLocked;
+  };
+  WriteDone answered = [this, account = caller.account, group, command = std::move(command), fetch,
+                        is_locked, done = std::move(done)](Reply<WriteAnswer> reply) mutable {
+    if (!is_locked(reply)) return done(std::move(reply));
+    kv::CommandView view;
+    (void)kv::decode_command(command.view(), view);
+    WriteDone last = [fetch, is_locked, done = std::move(done)](Reply<WriteAnswer> again) mutable {
+      done(is_locked(again) ? Reply<WriteAnswer>{range_moved()} : std::move(again));
+    };
+    read_in_turn(account, group, selectors_of(kv::claims_of(view.transaction)), Effort::kSomeKeys,
+                 std::move(fetch), std::move(last));
+  };
   const ReadOptions options = Consistency::kLinearizable;
-  permit_open(
-      patience_of(caller.account), group, options, std::move(is_closed),
-      reading<WriteAnswer>(caller.account, group, options, Effort::kSomeKeys, std::move(fetch),
-                           [charge, done = std::move(done)](Reply<WriteAnswer> reply) mutable {
-                             done(std::move(reply));
-                           }));
+  permit_open(patience_of(caller.account), group, options, std::move(is_closed),
+              reading<WriteAnswer>(caller.account, group, options, Effort::kSomeKeys,
+                                   std::move(fetch), std::move(answered)));
 }
 
 // -- Cuts and feeds.

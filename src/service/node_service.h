@@ -23,12 +23,14 @@
 #include "service/node_administration.h"
 #include "service/registry_ranges.h"
 #include "service/service.h"
+#include "service/txn/part_reader.h"
 #include "service/watch/watch_feed.h"
 
 namespace multiraft::service {
 
 class KeptViews;
 class LockQueue;
+class ReservationGate;
 class WriteHolds;
 
 /// Shared by the services of all workers; must outlive them.
@@ -73,6 +75,7 @@ struct NodeServiceContext {
   /// Adds what the replica here knows about a store. Any thread.
   std::function<void(GroupInfo&)> describe_store = [](GroupInfo&) {};
   std::vector<std::shared_ptr<LockQueue>> lock_queues;  ///< One per worker of the host.
+  std::shared_ptr<ReservationGate> reservation_gate;
   std::shared_ptr<KeptViews> kept_views;
   std::shared_ptr<WriteHolds> holds;  ///< The host's WriteGate. Null: the node makes no cuts.
   std::atomic<bool> ready{false};     ///< Set by the controller, forever.
@@ -93,7 +96,7 @@ struct NodeServiceContext {
                     const host::Patience& patience = {}) const;
 };
 
-class NodeService final : public Service, RangeHistory {
+class NodeService final : public Service, RangeHistory, PartReader {
  public:
   NodeService(const NodeServiceContext& context, env::Executor& executor)
       : context_(context), executor_(executor), ranges_(context.controller, context.clock) {}
@@ -104,6 +107,7 @@ class NodeService final : public Service, RangeHistory {
   const RangeDirectory& ranges() const override { return ranges_; }
   Administration& administration() override { return administration_; }
   RangeHistory* range_history() override { return context_.holds ? this : nullptr; }
+  PartReader* part_reader() override { return this; }
   std::vector<MemberAddress> members_of(GroupId group) const override;
   void write(const Caller& caller, GroupId group, SharedBytes command,
              Callback<void(Reply<WriteAnswer>)> done) override;
@@ -134,7 +138,7 @@ class NodeService final : public Service, RangeHistory {
 
   /// Lets a command wait for its keys in the LockQueue of the range's leader.
   void write_in_turn(const admission::Account& account, GroupId range, SharedBytes command,
-                     Callback<void(Reply<WriteAnswer>)> done);
+                     Callback<void(Reply<WriteAnswer>)> done, uint64_t reservation = 0);
 
  private:
   using Account = admission::Account;
@@ -153,8 +157,27 @@ class NodeService final : public Service, RangeHistory {
   void read_key(Account account, GroupId group, std::string key, const ReadOptions& options,
                 Callback<void(Reply<ReadAnswer>)> done);
   void answer_write(GroupId group, host::WriteResult result, WriteDone done);
-  /// For the reply to a transaction that only reads: if that has met a lock, it takes its turn.
-  WriteDone or_through_log(Account account, GroupId range, SharedBytes command, WriteDone done);
+
+  // -- Reads that wait at the leader.
+  using Selectors = std::shared_ptr<const std::vector<kv::Selector>>;
+  void read_part(const Caller& caller, GroupId range, std::shared_ptr<const PartRequest> request,
+                 Callback<void(Reply<PartAnswer>)> done) override;
+  /// Any thread. `feed` may be null.
+  Result<PartAnswer> fetch_part(const Account& account, GroupId range, const PartRequest& request,
+                                GroupFeed* feed, const kv::KvReader& reader,
+                                kv::ReadTier tier) const;
+  /// Like permit(), but fails with kWrongNode if another node leads.
+  void permit_at_leader(const Account& account, GroupId range, PermitDone done);
+  /// See LockQueue::take_turn(). `done` is called on the thread of the range's worker, and gets a
+  /// permit for a state that has all earlier changes of the keys, and the id of the turn or 0.
+  void take_turn(const Account& account, GroupId range, Selectors keys,
+                 const Reservation& reservation, Callback<void(host::ReadPermit, uint64_t)> done);
+  /// Any thread.
+  void end_turn(GroupId range, uint64_t id) const;
+  /// For a linearizable read that has had its permit, and has met a lock. Any thread.
+  template <class T, class Fetch>
+  void read_in_turn(const Account& account, GroupId range, Selectors keys, Effort effort,
+                    Fetch fetch, Callback<void(Reply<T>)> done);
   Error at_leader(GroupId range, NodeId leader) const;
   /// Follows the reply to a kCut.
   void keep_view(GroupId range, uint64_t cut, Reply<WriteAnswer> reply, WriteDone done);

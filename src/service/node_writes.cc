@@ -12,7 +12,7 @@
 #include "kv/txn/step.h"
 #include "service/admitted_write.h"
 #include "service/authorization.h"
-#include "service/node_service.h"
+#include "service/node_reading.h"
 #include "service/replies.h"
 #include "service/restore_gate.h"
 #include "service/store_guard.h"
@@ -92,8 +92,10 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
     return done({range_too_large(group)});
   }
   const std::optional<kv::Step::Kind> step = kv::step_kind(command.view());
-  if (step == kv::Step::Kind::kBegin || step == kv::Step::Kind::kLock) {
-    return write_in_turn(caller.account, group, std::move(command), std::move(done));
+  if (step == kv::Step::Kind::kBegin || step == kv::Step::Kind::kLock ||
+      (caller.reservation != 0 && is_range_group(group))) {
+    return write_in_turn(caller.account, group, std::move(command), std::move(done),
+                         caller.reservation);
   }
   if (step == kv::Step::Kind::kCut) {
     const uint64_t cut = kv::decode_step(command).value_or(kv::Step()).coordinator.attempt;

@@ -251,6 +251,7 @@ struct ReadinessCheck {
 };
 
 class Administration;
+class PartReader;
 class RangeHistory;
 
 class Service {
@@ -261,6 +262,8 @@ class Service {
   virtual Administration& administration() = 0;
   /// The part of this node in cuts and feeds. Null if the service has no such replicas.
   virtual RangeHistory* range_history() { return nullptr; }
+  /// Its part in reads of several ranges, likewise.
+  virtual PartReader* part_reader() { return nullptr; }
 
   virtual NodeId node() const = 0;
   /// 0 until this node has founded or joined a cluster. It does not change afterwards.

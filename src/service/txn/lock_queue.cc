@@ -10,10 +10,16 @@
 namespace multiraft::service {
 namespace {
 
-/// Releases wake the queue at once. The tick is for deadlines, and for ranges that freeze.
+/// Releases wake the queue at once. The tick is for deadlines and timers, and for ranges that
+/// freeze.
 constexpr int64_t kLockTickNs = 50 * env::kMillisecond;
 /// A span that takes longer is probably stuck, and must not keep requests from free keys.
 constexpr int64_t kYieldToSpansNs = 200 * env::kMillisecond;
+/// A commit needs about this many rounds of replication until it has reached all of its ranges.
+constexpr int64_t kCommitRounds = 4;
+constexpr int64_t kCommitAllowanceNsMax = env::kSecond;
+/// A read ends its turn itself. This is for one that waits long for the disk.
+constexpr uint32_t kReadTurnMs = 1'000;
 constexpr size_t kFewWaiting = 64;
 /// A request with its callbacks, and each of its keys with its line.
 constexpr size_t kRequestBytes = 1'024;
@@ -41,9 +47,9 @@ Status too_many_locks() {
           "in a moment"};
 }
 
-host::WriteResult not_proposed(Status why) {
+host::WriteResult with_outcome(const kv::Outcome& outcome) {
   host::WriteResult result;
-  result.status = std::move(why);
+  result.result = kv::encode_outcome(outcome, LogIndex());
   return result;
 }
 
@@ -61,34 +67,82 @@ Status LockQueue::admit_waiting(const admission::Account& account, size_t in_ran
           "too many requests are waiting for locked keys: try again after a moment"};
 }
 
-size_t LockQueue::memory_of(const Writer& writer) {
-  size_t bytes = kRequestBytes + writer.entry.size();
-  for (const kv::Claim& claim : writer.claims) bytes += kKeyBytes + claim.start.size();
-  return bytes;
+LockQueue::Range& LockQueue::range_of(GroupId group, Reader reader) {
+  Range& range = ranges_[group];
+  range.id = group;
+  range.listens = range.listens && reader == range.reader;
+  range.reader = std::move(reader);
+  return range;
 }
 
+// -- Arrivals.
+
 void LockQueue::write(admission::Account account, GroupId group, Reader reader, SharedBytes command,
-                      Written done) {
-  if (is_stopped_) return done(not_proposed(queue_stopped()));
-  const env::MonotonicTime now = clock_.now();
-  Writer writer{std::move(account), std::move(command), std::move(done), now, now};
-  name_keys(writer);
-  Result<admission::Charge> memory = writer.account.charge(memory_of(writer));
-  if (!memory) return writer.done(not_proposed(memory.status()));
-  writer.memory = std::move(*memory);
-  Range& range = ranges_[group];
-  range.read_with(std::move(reader));
-  const size_t in_range = range.writers.size() + range.reads.size();
-  const auto place = range.writers.insert(range.writers.end(), std::move(writer));
-  ++waiting_;
-  // A new writer cannot let any other one advance, so only it needs a look.
-  if (look_at(group, range, place, /*is_frozen=*/false)) {
-    const size_t on_key = place->joined.back()->second.size() - 1;
-    Status admitted = admit_waiting(place->account, in_range, on_key);
-    if (admitted) return expect_news(group, range);
-    answer(range, place, not_proposed(std::move(admitted)));
+                      Written done, WriteOptions options) {
+  Entry entry{.account = std::move(account),
+              .arrival = clock_.now(),
+              .command = QueuedCommand(std::move(command)),
+              .written = std::move(done)};
+  QueuedCommand& queued = entry.command;
+  if (queued.kind != kv::CommandKind::kStep && !options.may_reject) queued.compares.clear();
+  if (queued.lock_bytes > 0) entry.place.kind = LockLines::Request::Kind::kLocker;
+  entry.place.claims = std::move(queued.claims);
+  entry.place.asked = entry.arrival + -(int64_t{queued.age_ms} * env::kMillisecond);
+  entry.place.id = queued.id;
+  entry.coordinator = queued.coordinator;
+
+  Range& range = range_of(group, std::move(reader));
+  std::vector<Selectors> reserved;
+  std::vector<kv::Claim> inherited;
+  for (Place next = range.entries.begin(); options.reservation && next != range.entries.end();) {
+    const Place place = next++;
+    if (place->turn != options.reservation || place->state != Entry::State::kGranted) continue;
+    reserved.push_back(place->keys);
+    inherited.insert(inherited.end(), place->place.claims.begin(), place->place.claims.end());
+    remove(range, place);
   }
-  forget_if_idle(group);
+  enter(range, std::move(entry), kv::joined(std::move(inherited)));
+}
+
+void LockQueue::take_turn(admission::Account account, GroupId group, Reader reader, Selectors keys,
+                          const Reservation& reservation, Granted done) {
+  const bool reserves = reservation.id != 0;
+  Entry entry{.account = std::move(account),
+              .arrival = clock_.now(),
+              .coordinator = reservation.coordinator,
+              .keys = std::move(keys),
+              .granted = std::move(done),
+              .turn = reserves ? reservation.id : ++last_read_turn_,
+              .hold_ms = reserves ? reservation.hold_ms : kReadTurnMs};
+  if (reserves) entry.place.kind = LockLines::Request::Kind::kReservation;
+  entry.place.claims = kv::claims_of(*entry.keys);
+  entry.place.asked = entry.arrival + -(int64_t{reservation.age_ms} * env::kMillisecond);
+  enter(range_of(group, std::move(reader)), std::move(entry));
+}
+
+void LockQueue::enter(Range& range, Entry entry, std::span<const kv::Claim> inherited) {
+  size_t bytes = kRequestBytes + entry.command.entry.size();
+  for (const kv::Claim& claim : entry.place.claims) {
+    bytes += kKeyBytes + (entry.keys ? 3 : 1) * (claim.start.size() + claim.end.size());
+  }
+  Result<admission::Charge> memory = entry.account.charge(bytes);
+  const size_t in_range = range.entries.size() + range.reads.size();
+  const Place place = range.entries.insert(range.entries.end(), std::move(entry));
+  ++waiting_;
+  cover_reserved(range, *place, /*adds=*/true);
+  if (!memory) return refuse(range, place, memory.status());
+  place->memory = std::move(*memory);
+  if (place->is_reservation()) {
+    if (Status admitted = admit_waiting(place->account, in_range, 0); !admitted) {
+      return refuse(range, place, std::move(admitted));
+    }
+  }
+  // A new request cannot let any other one advance, so only it needs a look.
+  if (!look_at(range, place, /*is_frozen=*/false, /*is_news=*/false, inherited)) return;
+  Status admitted = place->state == Entry::State::kGranted
+                        ? Status::ok()
+                        : admit_waiting(place->account, in_range, place->place.rivals());
+  admitted ? expect_news(range) : refuse(range, place, std::move(admitted));
 }
 
 void LockQueue::read(admission::Account account, GroupId group, Reader reader, std::string start,
@@ -97,213 +151,222 @@ void LockQueue::read(admission::Account account, GroupId group, Reader reader, s
   Result<admission::Charge> memory =
       account.charge(kRequestBytes + 3 * start.size() + 2 * end.size());
   if (!memory) return done(memory.status());
-  Range& range = ranges_[group];
+  Range& range = range_of(group, reader);
   const auto others = range.reads_by_start.find(start);
-  Status admitted = admit_waiting(account, range.writers.size() + range.reads.size(),
+  Status admitted = admit_waiting(account, range.entries.size() + range.reads.size(),
                                   others == range.reads_by_start.end() ? 0 : others->second);
   if (!admitted) {
-    forget_if_idle(group);
+    look_soon(range, /*is_news=*/false);
     return done(std::move(admitted));
   }
   MR_COVERAGE("service: read waits for a lock");
-  range.read_with(reader);
   ++range.reads_by_start[start];
   const env::MonotonicTime deadline = account.wait_until(clock_.now());
   range.reads.push_back({std::move(account), std::move(*memory), std::move(reader),
                          std::move(start), std::move(end), through, deadline, std::move(done)});
   ++waiting_;
-  expect_news(group, range);
+  expect_news(range);
 }
 
 void LockQueue::stop() {
   is_stopped_ = true;
   std::vector<GroupId> groups;
-  for (const auto& entry : ranges_) groups.push_back(entry.first);
-  for (const GroupId group : groups) look(group, true);
+  for (auto& [group, range] : ranges_) {
+    range.has_news = true;
+    groups.push_back(group);
+  }
+  for (const GroupId group : groups) look(group);
 }
 
-// -- Lines.
+// -- Turns.
 
-void LockQueue::name_keys(Writer& writer) {
-  if (const std::optional<kv::Step> step = kv::decode_step(writer.command)) {
-    writer.may_wait = step->waits;
-    writer.coordinator = step->coordinator.node;
-    writer.asked = writer.asked + -(int64_t{step->age_ms} * env::kMillisecond);
-    if (step->kind == kv::Step::Kind::kLock) writer.id = step->id;
-    writer.claims = kv::claims_of(step->part);
-    writer.lock_bytes = kv::holder_memory(step->id) + (writer.id ? 0 : kv::record_memory(step->id));
-    for (const std::string_view key : kv::keys_of(step->part))
-      writer.lock_bytes += kv::lock_memory(key);
-    for (const kv::Claim& claim : writer.claims) {
-      if (claim.is_span()) writer.lock_bytes += kv::span_memory(claim, step->id);
-    }
-    return;
+bool LockQueue::grant(Range& range, Place place, bool is_frozen) {
+  if (!is_frozen && range.reader->transactions()->changes_any(place->place.claims, [] {})) {
+    return false;
   }
-  if (kv::takes_time(writer.command)) writer.entry = kv::with_time(writer.command, kv::WallTime(1));
-  const SharedBytes& entry = writer.entry.empty() ? writer.command : writer.entry;
-  kv::CommandView view;
-  if (kv::decode_command(entry, view) != kv::ResultCode::kApplied) return;
-  if (view.kind == kv::CommandKind::kDeleteRange) {
-    const std::string_view end = view.end.empty() ? kv::keyspace_end() : view.end;
-    if (view.key < end) writer.claims.push_back({view.key, end});
-    return;
+  const bool is_denied =
+      place->is_reservation() && !waste_.has_time(range.id, place->account.tenant(), clock_.now());
+  executor_.defer(
+      [done = std::move(place->granted), id = is_denied ? 0 : place->turn]() mutable { done(id); });
+  place->state = Entry::State::kGranted;
+  start_timer(*place, place->hold_ms);
+  if (is_denied) {
+    MR_COVERAGE("service: reservations have wasted their share");
+    remove(range, place);
+  } else {
+    expect_news(range);
   }
-  // The keys of other kinds join those of the transaction, which is empty for them.
-  if (!view.key.empty()) view.transaction.then.push_back({.key = view.key});
-  for (const kv::LoadedRow& row : view.load.rows) view.transaction.then.push_back({.key = row.key});
-  for (const kv::ExpiringKey& expiring : view.expiring) {
-    view.transaction.then.push_back({.key = expiring.key});
-  }
-  writer.claims = kv::claims_of(view.transaction);
-}
-
-bool LockQueue::advance(Range& range, Writer& writer) {
-  if (writer.id) {
-    // A repetition must not stand behind those who wait for its own locks.
-    const std::optional<kv::Lock> held =
-        range.reader->transactions()->lock_of(writer.claims.front().start);
-    if (held && held->holder->id == *writer.id) return true;
-  }
-  if (writer.is_behind_span && !writer.yields_to_spans) leave_last_line(range, writer);
-  for (;;) {
-    writer.holds_joined = writer.holds_joined || is_turn(range, writer, writer.joined.back());
-    if (!writer.holds_joined) return false;
-    writer.is_behind_span = false;
-    if (writer.begun_claims > 0) {
-      const kv::Claim& claim = writer.claims[writer.begun_claims - 1];
-      if (claim.is_span() && pass_free_keys(range, writer, claim)) continue;
-    }
-    if (writer.begun_claims == writer.claims.size()) return true;
-    const std::string* const behind_span =
-        writer.yields_to_spans ? span_ahead(range, writer) : nullptr;
-    writer.is_behind_span = behind_span != nullptr;
-    join_line(range, writer,
-              behind_span != nullptr ? *behind_span
-                                     : std::string(writer.claims[writer.begun_claims++].start));
-  }
-}
-
-void LockQueue::join_line(Range& range, Writer& writer, std::string key) {
-  const Lines::iterator joined = range.lines.try_emplace(std::move(key)).first;
-  auto& line = joined->second;
-  // Nobody passes the one that holds the key.
-  const auto stays_ahead = [&](const Writer* other) {
-    return other->asked <= writer.asked || other->holds_joined || other->joined.back() != joined;
-  };
-  line.insert(std::find_if(line.rbegin(), line.rend(), stays_ahead).base(), &writer);
-  writer.joined.push_back(joined);
-  writer.holds_joined = false;
-}
-
-/// Requests for ever higher keys, as in a queue of jobs, could stay ahead of a span for ever. So a
-/// request for a key that a span has yet to reach first takes the key at which that span waits. It
-/// must hold only lower keys for that, or it would break the ascending order.
-const std::string* LockQueue::span_ahead(const Range& range, const Writer& writer) {
-  const std::string_view key = writer.claims[writer.begun_claims].start;
-  const auto above = range.passed.upper_bound(key);
-  if (above == range.passed.begin()) return nullptr;
-  const std::string_view start = std::prev(above)->first;
-  if (!writer.joined.empty() && writer.joined.back()->first >= start) return nullptr;
-  const Writer& other = *range.lines.find(start)->second.front();
-  const std::string& awaited = other.joined.back()->first;
-  if (other.holds_joined || key <= awaited || key >= other.claims[other.begun_claims - 1].end)
-    return nullptr;
-  const kv::TxnTable& locks = *range.reader->transactions();
-  const bool holds_higher = writer.id && !(locks.locks_of(*writer.id, start, {}).empty() &&
-                                           locks.spans_of(*writer.id, {}, {}).empty());
-  return holds_higher ? nullptr : &awaited;
-}
-
-/// Each part that another request has passed begins with a line, so this stops before it.
-bool LockQueue::pass_free_keys(Range& range, Writer& writer, const kv::Claim& span) {
-  const std::string from = kv::key_after(writer.joined.back()->first);
-  std::optional<std::string> next = range.reader->transactions()->first_lock(from, span.end);
-  const auto line = range.lines.lower_bound(from);
-  if (line != range.lines.end() && line->first < (next ? std::string_view(*next) : span.end))
-    next = line->first;
-  const auto [passed, is_new] = range.passed.try_emplace(span.start);
-  if (is_new) writer.passed.push_back(passed);
-  passed->second = span.end;
-  if (!next) return false;
-  join_line(range, writer, std::move(*next));
-  passed->second = writer.joined.back()->first;
   return true;
 }
 
-bool LockQueue::is_turn(const Range& range, const Writer& writer, Lines::const_iterator line) {
-  const std::string& key = line->first;
-  if (line->second.front() != &writer) return false;
-  if (range.reader->transactions()->lock_of(key)) return false;
-  const auto above = range.passed.upper_bound(key);
-  return above == range.passed.begin() || std::prev(above)->second <= key;
+void LockQueue::start_timer(Entry& turn, uint32_t ms) const {
+  turn.since = clock_.now();
+  turn.until = turn.since + int64_t{ms} * env::kMillisecond +
+               std::min(kCommitRounds * proposal_ns_, kCommitAllowanceNsMax);
 }
 
-void LockQueue::leave_lines(Range& range, Writer& writer) {
-  for (const Passed::iterator span : writer.passed) range.passed.erase(span);
-  writer.passed.clear();
-  writer.begun_claims = 0;
-  while (!writer.joined.empty()) leave_last_line(range, writer);
+void LockQueue::end_turn(GroupId group, uint64_t id, uint32_t after_ms) {
+  const auto found = ranges_.find(group);
+  if (found == ranges_.end()) return;
+  Range& range = found->second;
+  for (Place next = range.entries.begin(); next != range.entries.end();) {
+    const Place place = next++;
+    if (place->turn != id) continue;
+    if (place->state != Entry::State::kGranted) {
+      if (after_ms == 0) refuse(range, place, admission::nobody_waits());
+    } else if (after_ms == 0) {
+      end_unused(range, place);
+    } else if (std::exchange(place->coordinator, {})) {
+      // Only once, so that no reservation lasts for ever. The client has its keys from now on.
+      start_timer(*place, after_ms);
+    }
+  }
 }
 
-void LockQueue::leave_last_line(Range& range, Writer& writer) {
-  const Lines::iterator line = writer.joined.back();
-  line->second.erase(std::ranges::find(line->second, &writer));
-  if (line->second.empty()) range.lines.erase(line);
-  writer.joined.pop_back();
-  writer.is_behind_span = false;
-  writer.holds_joined = true;
+void LockQueue::end_unused(Range& range, Place place) {
+  const auto waits = [](const Entry& other) { return other.state == Entry::State::kWaiting; };
+  // While its coordinator still queues for other ranges, the client is not to blame.
+  if (place->is_reservation() && !place->coordinator && std::ranges::any_of(range.entries, waits)) {
+    const env::MonotonicTime now = clock_.now();
+    waste_.charge(range.id, place->account.tenant(), now - place->since, now);
+  }
+  remove(range, place);
+}
+
+void LockQueue::cover_reserved(Range& range, const Entry& entry, bool adds) {
+  if (!entry.is_reservation()) return;
+  if (reservations_ != nullptr) adds ? ++*reservations_ : --*reservations_;
+  for (const kv::Claim& claim : entry.place.claims) {
+    if (claim.mode == kv::LockMode::kAdd) continue;
+    adds ? range.reserved.add(claim.start, claim.behind())
+         : range.reserved.remove(claim.start, claim.behind());
+  }
+}
+
+bool LockQueue::has_reservations(GroupId group) const {
+  const auto found = ranges_.find(group);
+  return found != ranges_.end() && !found->second.reserved.empty();
+}
+
+bool LockQueue::admits(GroupId group, std::string_view command) const {
+  const auto found = ranges_.find(group);
+  if (found == ranges_.end() || found->second.proposed.contains(command.data())) return true;
+  const std::optional<kv::Step::Kind> step = kv::step_kind(command);
+  if (step && step != kv::Step::Kind::kDecide) return true;
+  const QueuedCommand queued(SharedBytes::copy_of(command));
+  // Their senders would not go to the queue after a refusal.
+  if (queued.kind == kv::CommandKind::kExpire || queued.kind == kv::CommandKind::kLoad) return true;
+  return std::ranges::none_of(queued.claims, [&](const kv::Claim& claim) {
+    return claim.mode != kv::LockMode::kRead &&
+           found->second.reserved.first_in(claim.start, claim.behind());
+  });
 }
 
 // -- Moving on.
 
-bool LockQueue::is_orphan(const Writer& writer) const {
-  return writer.has_waited && writer.coordinator && has_failed_(writer.coordinator, writer.arrival);
+bool LockQueue::is_orphan(const Entry& entry) const {
+  return (entry.has_waited || entry.state == Entry::State::kGranted) && entry.coordinator &&
+         has_failed_(entry.coordinator, entry.arrival);
 }
 
-void LockQueue::look(GroupId group, bool is_news) {
+void LockQueue::look_soon(Range& range, bool is_news) {
+  range.has_news = range.has_news || is_news;
+  if (std::exchange(range.will_look, true)) return;
+  executor_.defer(if_alive(lifetime_, [this, group = range.id] { look(group); }));
+}
+
+void LockQueue::look(GroupId group) {
   const auto found = ranges_.find(group);
   if (found == ranges_.end()) return;
   Range& range = found->second;
+  range.will_look = false;
+  const bool is_news = std::exchange(range.has_news, false);
   // A frozen range releases nothing. It refuses, and so sends the request to its heir.
   const bool is_frozen = is_news && range.reader->descriptor().frozen;
   if (is_news) look_at_reads(range, is_frozen);
   bool has_waiters = !range.reads.empty();
-  for (Place next = range.writers.begin(); next != range.writers.end();) {
-    const Place place = next++;
-    if (place->is_proposed) continue;
-    place->rests = place->rests && !is_news;
-    has_waiters |= look_at(group, range, place, is_frozen);
+  for (Place next = range.entries.begin(); next != range.entries.end();) {
+    has_waiters |= look_at(range, next++, is_frozen, is_news);
   }
-  has_waiters ? expect_news(group, range) : forget_if_idle(group);
+  if (has_waiters) expect_news(range);
+  if (range.entries.empty() && range.reads.empty()) ranges_.erase(found);
 }
 
-bool LockQueue::look_at(GroupId group, Range& range, Place place, bool is_frozen) {
-  place->yields_to_spans = clock_.now() - place->arrival < kYieldToSpansNs;
-  if (is_stopped_ || clock_.now() >= place->account.wait_until(place->arrival)) {
-    answer(range, place, not_proposed(is_stopped_ ? queue_stopped() : still_locked(group)));
+bool LockQueue::look_at(Range& range, Place place, bool is_frozen, bool is_news,
+                        std::span<const kv::Claim> inherited) {
+  using State = Entry::State;
+  if (place->state == State::kProposed) return false;
+  const env::MonotonicTime now = clock_.now();
+  if (place->state == State::kGranted) {
+    if (now < place->until && !is_stopped_ && !is_orphan(*place)) return true;
+    MR_COVERAGE("service: a turn ends by its timer");
+    end_unused(range, place);
+    return false;
+  }
+  if (is_news) place->state = State::kWaiting;
+  LockLines::Request& request = place->place;
+  request.yields_to_spans = now - place->arrival < kYieldToSpansNs;
+  Status refusal;
+  if (is_stopped_ || now >= place->account.wait_until(place->arrival)) {
+    refusal = is_stopped_ ? queue_stopped() : still_locked(range.id);
   } else if (place->account.has_ended()) {
-    answer(range, place, not_proposed(admission::nobody_waits()));
+    refusal = admission::nobody_waits();
   } else if (is_orphan(*place)) {
     MR_COVERAGE("service: step of a failed coordinator leaves the queue");
-    answer(range, place, not_proposed(coordinator_failed()));
-  } else if (is_frozen || (!place->rests && advance(range, *place))) {
-    propose(group, range, place);
-  } else if (!place->may_wait) {
-    host::WriteResult refusal;
-    refusal.result.code = static_cast<uint64_t>(kv::ResultCode::kLocked);
-    answer(range, place, std::move(refusal));
-  } else if (place->account.is_due(clock_.now() + kLockTickNs)) {
-    answer(range, place, not_proposed(still_locked(group)));
-  } else {
-    place->has_waited = true;
-    return true;
+    refusal = coordinator_failed();
+  } else if (place->state == State::kWaiting) {
+    const kv::TxnTable& locks = *range.reader->transactions();
+    // A repetition must not stand behind those who wait for its own locks.
+    const bool is_repeated = request.id && (!place->has_waited || is_news) &&
+                             locks.lock_of(request.claims.front().start, &*request.id);
+    const bool is_turn = is_frozen || is_repeated || range.lines.advance(request, locks, inherited);
+    if (is_turn && place->keys && grant(range, place, is_frozen)) return false;
+    if (!is_frozen && !is_repeated && (is_turn || is_news || !place->has_waited) &&
+        fails_early(range, place, place->has_waited ? request.awaited() : nullptr)) {
+      return false;
+    }
+    if (is_turn && !place->keys) {
+      propose(range, place);
+      return false;
+    }
+    if (!place->command.may_wait) {
+      answer(range, place, with_outcome({.code = kv::ResultCode::kLocked, .revision = {}}));
+      return false;
+    }
   }
-  return false;
+  if (refusal.is_ok() && place->account.is_due(now + kLockTickNs)) refusal = still_locked(range.id);
+  if (!refusal.is_ok()) {
+    refuse(range, place, std::move(refusal));
+    return false;
+  }
+  place->has_waited = true;
+  return true;
 }
 
-void LockQueue::forget_if_idle(GroupId group) {
-  const auto found = ranges_.find(group);
-  if (found->second.writers.empty() && found->second.reads.empty()) ranges_.erase(found);
+bool LockQueue::fails_early(Range& range, Place place, const std::string* key) {
+  std::span<const kv::Compare> compares = place->command.compares;
+  if (key != nullptr) {
+    const auto compare = std::ranges::find(compares, *key, &kv::Compare::key);
+    compares = compare == compares.end() ? compares.first(0) : std::span(&*compare, 1);
+  }
+  const Refutation refutation = refute(*range.reader, compares);
+  const bool is_step = place->command.kind == kv::CommandKind::kStep;
+  if (refutation == Refutation::kNone || (!is_step && refutation != Refutation::kCertain)) {
+    return false;
+  }
+  MR_COVERAGE("service: a transaction fails without a turn");
+  if (is_step) {
+    answer(range, place,
+           with_outcome({.code = kv::ResultCode::kConditionFailed,
+                         .revision = kv::Revision(static_cast<uint64_t>(refutation))}));
+  } else if (std::optional<SharedBytes> rejection = place->command.as_rejection()) {
+    // It may be the retry of a transaction that has changed the key itself.
+    propose_(place->account, range.id, std::move(*rejection), std::move(place->written));
+    remove(range, place);
+  } else {
+    answer(range, place, with_outcome({.revision = {}}));
+  }
+  return true;
 }
 
 void LockQueue::look_at_reads(Range& range, bool is_frozen) {
@@ -324,62 +387,81 @@ void LockQueue::look_at_reads(Range& range, bool is_frozen) {
   });
 }
 
-void LockQueue::propose(GroupId group, Range& its_range, Place place) {
-  if (place->lock_bytes > 0) {
-    place->locks = locks_->reserve(place->lock_bytes, /*begins=*/!place->id);
+void LockQueue::propose(Range& range, Place place) {
+  const QueuedCommand& command = place->command;
+  if (command.lock_bytes > 0) {
+    place->locks = locks_->reserve(command.lock_bytes, /*begins=*/!command.id);
     if (place->locks == nullptr) {
       MR_COVERAGE("service: no memory for more locks");
       place->account.tenant().count_denial(admission::Resource::kLocks);
-      return answer(its_range, place, not_proposed(too_many_locks()));
+      return refuse(range, place, too_many_locks());
     }
   }
-  place->is_proposed = true;
-  propose_(place->account, group, place->command,
-           if_alive(lifetime_, [this, group, place](host::WriteResult result) {
-             Range& range = ranges_.at(group);
-             const bool is_locked =
-                 result.status &&
-                 result.result.code == static_cast<uint64_t>(kv::ResultCode::kLocked);
-             if (is_locked && place->may_wait) {
-               // The key was locked under another leader. Keeping higher keys could cause a
-               // deadlock.
-               leave_lines(range, *place);
-               place->locks.reset();
-               place->is_proposed = false;
-               place->rests = true;
-             } else {
-               answer(range, place, std::move(result));
-             }
-             look(group, false);
+  place->state = Entry::State::kProposed;
+  place->since = clock_.now();
+  range.proposed.insert(command.bytes.data());
+  propose_(place->account, range.id, command.bytes,
+           if_alive(lifetime_, [this, group = range.id, place](host::WriteResult result) {
+             proposed(ranges_.at(group), place, std::move(result));
            }));
 }
 
-/// In a task of its own, because the callback may come back with the next request.
-void LockQueue::answer(Range& range, Place place, host::WriteResult result) {
-  leave_lines(range, *place);
-  executor_.defer([done = std::move(place->done), result = std::move(result)]() mutable {
-    done(std::move(result));
-  });
-  range.writers.erase(place);
-  --waiting_;
+void LockQueue::proposed(Range& range, Place place, host::WriteResult result) {
+  range.proposed.erase(range.proposed.find(place->command.bytes.data()));
+  if (result.status) proposal_ns_ += (clock_.now() - place->since - proposal_ns_) / 4;
+  const bool is_locked =
+      result.status && result.result.code == static_cast<uint64_t>(kv::ResultCode::kLocked);
+  if (!is_locked || !place->command.may_wait) return answer(range, place, std::move(result));
+  // The key was locked under another leader. Keeping higher keys could cause a deadlock.
+  range.lines.leave(place->place);
+  // Or an add had no room beside the others, and needs its counter for itself.
+  for (kv::Claim& claim : place->place.claims) {
+    if (claim.mode == kv::LockMode::kAdd) claim.mode = kv::LockMode::kWrite;
+  }
+  place->locks.reset();
+  place->state = Entry::State::kResting;
+  look_soon(range, /*is_news=*/false);
 }
 
-void LockQueue::expect_news(GroupId group, Range& range) {
+// -- Departures. Callbacks run in tasks of their own, because they may bring the next request.
+
+void LockQueue::refuse(Range& range, Place place, Status why) {
+  if (!place->keys) return answer(range, place, host::WriteResult::failure(std::move(why)));
+  executor_.defer(
+      [done = std::move(place->granted), why = std::move(why)]() mutable { done(why); });
+  remove(range, place);
+}
+
+void LockQueue::answer(Range& range, Place place, host::WriteResult result) {
+  executor_.defer([done = std::move(place->written), result = std::move(result)]() mutable {
+    done(std::move(result));
+  });
+  remove(range, place);
+}
+
+void LockQueue::remove(Range& range, Place place) {
+  range.lines.leave(place->place);
+  cover_reserved(range, *place, /*adds=*/false);
+  range.entries.erase(place);
+  --waiting_;
+  look_soon(range, /*is_news=*/false);
+}
+
+void LockQueue::expect_news(Range& range) {
   if (!std::exchange(range.listens, true)) {
     range.reader->transactions()->on_release(
-        env::posted_to(executor_, if_alive(lifetime_, [this, group] {
-                         if (const auto found = ranges_.find(group); found != ranges_.end()) {
-                           found->second.listens = false;
-                         }
-                         look(group, true);
+        env::posted_to(executor_, if_alive(lifetime_, [this, group = range.id] {
+                         const auto found = ranges_.find(group);
+                         if (found == ranges_.end()) return;
+                         found->second.listens = false;
+                         found->second.has_news = true;
+                         look(group);
                        })));
   }
   if (std::exchange(ticks_, true)) return;
   executor_.run_at(clock_.now() + kLockTickNs, if_alive(lifetime_, [this] {
                      ticks_ = false;
-                     std::vector<GroupId> groups;
-                     for (const auto& entry : ranges_) groups.push_back(entry.first);
-                     for (const GroupId each : groups) look(each, true);
+                     for (auto& entry : ranges_) look_soon(entry.second, /*is_news=*/true);
                    }));
 }
 

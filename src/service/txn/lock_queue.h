@@ -1,24 +1,21 @@
 #pragma once
-// Where requests wait for keys that transactions across ranges have locked.
+// Where requests wait for keys that transactions across ranges have locked, or that clients have
+// reserved.
 //
-// Safety does not depend on it: the applier refuses whatever names a locked key. The queue makes
-// waiting fair. Each key has a line, in which the oldest request goes first: otherwise one that
-// holds a key would wait for a whole line of newer ones, and waits would multiply. A command
-// takes its keys in ascending order, and joins the line of a key only when it holds those below. So
-// a request only waits for a key above all that it holds, and no deadlock is possible.
+// Safety does not depend on it: the applier refuses whatever meets a lock, and so do readers. The
+// queue makes waiting fair (lock_lines.h).
 //
-// For a span, a request joins the line of the first key, and then those of the keys that are locked
-// or have a line. It holds all keys that it has passed, so the same order applies.
+// A reservation holds its keys in the queue alone. It lets a client that keeps losing conflicts
+// read and commit without interference, and ends by a timer if the commit does not come.
 
-#include <absl/container/inlined_vector.h>
-
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <list>
 #include <map>
 #include <memory>
-#include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -30,8 +27,12 @@
 #include "env/executor.h"
 #include "host/results.h"
 #include "kv/kv_engine.h"
-#include "kv/txn/step.h"
 #include "service/txn/lock_budget.h"
+#include "service/txn/lock_lines.h"
+#include "service/txn/part_reader.h"
+#include "service/txn/queued_command.h"
+#include "service/txn/refutation.h"
+#include "service/txn/waste_shares.h"
 
 namespace multiraft::service {
 
@@ -40,68 +41,88 @@ class LockQueue {
  public:
   using Reader = std::shared_ptr<const kv::KvReader>;
   using Written = Callback<void(host::WriteResult)>;
+  using Selectors = std::shared_ptr<const std::vector<kv::Selector>>;
+  /// Gets the id of the turn; 0 for a reservation whose tenant has wasted its share.
+  using Granted = Callback<void(Result<uint64_t>)>;
   /// Calls back on this thread, and never during the call.
   using Propose = std::function<void(const admission::Account&, GroupId, SharedBytes, Written)>;
   /// Whether a coordinator has been found silent or restarted since one of its steps arrived.
   using HasFailed = std::function<bool(NodeId, env::MonotonicTime since)>;
 
-  // These limits apply only to requests that have to wait, so a stuck key affects no other key. A
-  // range with few waiting requests is exempt from the last one.
+  struct WriteOptions {
+    uint64_t reservation;  ///< It ends, and the command takes its place. 0: there is none.
+    /// The cluster has Feature::kSharedLocks, so a transaction within the range can fail early.
+    bool may_reject;
+  };
+
+  // These limits apply only to reservations and to requests that have to wait, so a stuck key
+  // affects no other key. A range with few waiting requests is exempt from the last one.
   static constexpr size_t kWaitingPerKeyMax = 4'096;
   static constexpr size_t kWaitingPerRangeMax = 8'192;
   static constexpr size_t kWaitingMax = 12'288;
 
+  /// Unless null, `reservations` counts those of this queue, and must outlive it.
   LockQueue(env::Executor& executor, env::Clock& clock, std::shared_ptr<const LockBudget> locks,
-            Propose propose, HasFailed has_failed)
+            Propose propose, HasFailed has_failed, std::atomic<size_t>* reservations = nullptr)
       : executor_(executor),
         clock_(clock),
         locks_(std::move(locks)),
         propose_(std::move(propose)),
-        has_failed_(std::move(has_failed)) {}
+        has_failed_(std::move(has_failed)),
+        reservations_(reservations) {}
 
-  /// Proposes the command when it holds its keys. Only a step that must not wait gets kLocked.
+  /// Proposes the command when it holds its keys. Only a step that must not wait gets kLocked, and
+  /// only one with Step::fails_early gets kConditionFailed.
   /// At the deadline of its account it fails with kUnavailable, and was not applied. So does a
   /// waiting step whose coordinator has failed: each of those would hold the keys until it is
   /// swept.
   void write(admission::Account account, GroupId group, Reader reader, SharedBytes command,
-             Written done);
+             Written done, WriteOptions options = {});
   /// Waits until no lock of a revision up to `through` may change a key of [start, end), or until
-  /// the range is frozen.
+  /// the range is frozen. It keeps nobody waiting.
   void read(admission::Account account, GroupId group, Reader reader, std::string start,
             std::string end, kv::Revision through, Callback<void(Status)> done);
+  /// Waits until no lock may change the keys, and keeps it so until end_turn() or a timer. This is
+  /// for a reservation, or for one read if the id of `reservation` is 0.
+  void take_turn(admission::Account account, GroupId group, Reader reader, Selectors keys,
+                 const Reservation& reservation, Granted done);
+  /// Ends the turn at once, or restarts its timer.
+  void end_turn(GroupId group, uint64_t id, uint32_t after_ms = 0);
+
+  bool has_reservations(GroupId group) const;
+  /// False if the command would change a reserved key, and has not waited here.
+  bool admits(GroupId group, std::string_view command) const;
   /// Refuses all that wait, and all that come later.
   void stop();
 
  private:
-  struct Writer;
-  using Lines = std::map<std::string, absl::InlinedVector<const Writer*, 1>, std::less<>>;
-  /// The parts of spans that requests hold, from start to end. They are disjoint.
-  using Passed = std::map<std::string_view, std::string_view>;
-
-  struct Writer {
+  struct Entry {
+    enum class State : uint8_t {
+      kWaiting,
+      kResting,  ///< It has met a lock that this replica may not know yet.
+      kProposed,
+      kGranted,
+    };
     admission::Account account;
-    SharedBytes command;
-    Written done;
     env::MonotonicTime arrival;
-    env::MonotonicTime asked;    ///< Earlier than its arrival if it has waited in other ranges.
-    admission::Charge memory{};  ///< For this object and its places in the lines.
-    admission::Charge locks{};   ///< While it is proposed.
-    SharedBytes entry{};         ///< The command with a time, if only that can be decoded.
-    std::vector<kv::Claim> claims{};  ///< They point into `command` or `entry`.
-    std::optional<kv::TxnId> id{};    ///< Of a kLock.
-    NodeId coordinator{};             ///< Of a step.
-    size_t lock_bytes = 0;            ///< Of a step.
-    bool may_wait = true;
-
-    size_t begun_claims = 0;  ///< It has joined the lines of their first keys.
-    std::vector<Passed::iterator> passed{};
-    std::vector<Lines::iterator> joined{};  ///< The lines in which it stands.
-    bool holds_joined = true;               ///< Otherwise it waits for the last of them.
-    bool yields_to_spans = true;
-    bool is_behind_span = false;  ///< It waits in its last line only because of span_ahead().
+    LockLines::Request place{};
+    State state = State::kWaiting;
+    NodeId coordinator{};
     bool has_waited = false;
-    bool is_proposed = false;
-    bool rests = false;  ///< It has met a lock that this replica may not know yet.
+    admission::Charge memory{};  ///< For this object and its places in the lines.
+    // -- For a command.
+    QueuedCommand command{};
+    Written written{};
+    admission::Charge locks{};  ///< While it is proposed.
+    // -- For a turn.
+    Selectors keys{};
+    Granted granted{};
+    uint64_t turn = 0;
+    uint32_t hold_ms = 0;
+    env::MonotonicTime since{};  ///< When its timer was started.
+    env::MonotonicTime until{};
+
+    bool is_reservation() const { return place.kind == LockLines::Request::Kind::kReservation; }
   };
   struct WaitingRead {
     admission::Account account;
@@ -114,54 +135,59 @@ class LockQueue {
     Callback<void(Status)> done;
   };
   struct Range {
+    GroupId id;
     Reader reader;
-    std::list<Writer> writers;  ///< In the order of their arrival.
+    std::list<Entry> entries;  ///< In the order of their arrival.
     std::list<WaitingRead> reads;
-    Lines lines;
+    LockLines lines;
     std::map<std::string, size_t, std::less<>> reads_by_start;
-    Passed passed;
+    kv::SpanCover reserved;               ///< The keys that reservations read or will read.
+    std::multiset<const char*> proposed;  ///< The first bytes of the commands that have waited.
     bool listens = false;
-
-    void read_with(Reader newer) {
-      listens = listens && newer == reader;
-      reader = std::move(newer);
-    }
+    bool will_look = false;
+    bool has_news = false;  ///< A lock was released, or time has passed.
   };
-  using Place = std::list<Writer>::iterator;
+  using Place = std::list<Entry>::iterator;
 
-  static void name_keys(Writer& writer);
-  /// True if the writer holds all of its keys.
-  static bool advance(Range& range, Writer& writer);
-  /// Moves on within a span. True if the writer has joined another line in it.
-  static bool pass_free_keys(Range& range, Writer& writer, const kv::Claim& span);
-  /// The key at which the writer should wait before its next claim; null if there is none.
-  static const std::string* span_ahead(const Range& range, const Writer& writer);
-  static bool is_turn(const Range& range, const Writer& writer, Lines::const_iterator line);
-  static void join_line(Range& range, Writer& writer, std::string key);
-  static void leave_last_line(Range& range, Writer& writer);
-  static void leave_lines(Range& range, Writer& writer);
-  static size_t memory_of(const Writer& writer);
-
+  Range& range_of(GroupId group, Reader reader);
+  /// `inherited` is as in LockLines::advance().
+  void enter(Range& range, Entry entry, std::span<const kv::Claim> inherited = {});
   /// Decides on a request that has to wait behind so many others.
   Status admit_waiting(const admission::Account& account, size_t in_range, size_t on_key) const;
-  bool is_orphan(const Writer& writer) const;
-  /// Moves on everybody who can. `is_news`: a lock was released, or time has passed.
-  void look(GroupId group, bool is_news);
-  /// Returns true if the writer still waits.
-  bool look_at(GroupId group, Range& range, Place place, bool is_frozen);
+  bool is_orphan(const Entry& entry) const;
+
+  /// Moves on all that can, in a task that follows the current one.
+  void look_soon(Range& range, bool is_news);
+  void look(GroupId group);
+  /// Returns true if the entry still waits for its keys or its timer.
+  bool look_at(Range& range, Place place, bool is_frozen, bool is_news,
+               std::span<const kv::Claim> inherited = {});
   void look_at_reads(Range& range, bool is_frozen);
-  void propose(GroupId group, Range& its_range, Place place);
+  /// Ends a command whose comparisons fail. Unless null, `key` is the only one that has changed.
+  bool fails_early(Range& range, Place place, const std::string* key);
+  void propose(Range& range, Place place);
+  void proposed(Range& range, Place place, host::WriteResult result);
+  /// False if a lock that was released is still visible to readers.
+  bool grant(Range& range, Place place, bool is_frozen);
+  void start_timer(Entry& turn, uint32_t ms) const;
+  void end_unused(Range& range, Place place);
+  void refuse(Range& range, Place place, Status why);
   void answer(Range& range, Place place, host::WriteResult result);
-  void forget_if_idle(GroupId group);
-  void expect_news(GroupId group, Range& range);
+  void cover_reserved(Range& range, const Entry& entry, bool adds);
+  void remove(Range& range, Place place);
+  void expect_news(Range& range);
 
   env::Executor& executor_;
   env::Clock& clock_;
   const std::shared_ptr<const LockBudget> locks_;
   const Propose propose_;
   const HasFailed has_failed_;
+  std::atomic<size_t>* const reservations_;
   std::map<GroupId, Range> ranges_;
+  WasteShares waste_;
   size_t waiting_ = 0;
+  uint64_t last_read_turn_ = Reservation::kIdMax;
+  int64_t proposal_ns_ = 0;  ///< A moving average of how long proposals take.
   bool ticks_ = false;
   bool is_stopped_ = false;
   Lifetime lifetime_;

@@ -60,6 +60,34 @@ bool heeds_locks(GroupId group, const ReadOptions& options) {
           options.min_index);
 }
 
+bool heeds_adds(GroupId group, const ReadOptions& options) {
+  return options.consistency != Consistency::kLocal && heeds_locks(group, options);
+}
+
+std::shared_ptr<const std::vector<kv::Selector>> selectors_of(
+    const std::vector<kv::Claim>& claims) {
+  auto selectors = std::make_shared<std::vector<kv::Selector>>();
+  for (const kv::Claim& claim : claims) {
+    selectors->push_back({std::string(claim.start), std::string(claim.end)});
+  }
+  return selectors;
+}
+
+AddWatch::AddWatch(const kv::KvReader& reader, bool is_needed, const kv::Claim& key)
+    : locks_(is_needed ? reader.transactions() : nullptr) {
+  if (locks_ == nullptr) return;
+  epoch_ = locks_->add_epoch();
+  has_found_one_ = epoch_ > 0 && !locks_->empty() && locks_->has_adds(key.start, key.behind());
+}
+
+bool AddWatch::has_met_one() const {
+  return has_found_one_ || (locks_ != nullptr && locks_->add_epoch() != epoch_);
+}
+
+bool has_adds(const host::ReadPermit& permit, const kv::Claim& key) {
+  return AddWatch(*kv::reader_of(*permit.state_machine), true, key).has_met_one();
+}
+
 std::optional<std::pair<std::string, std::string>> awaited_by(const ScanQuery& query) {
   if (!query.end.empty() && query.start >= query.end) return std::nullopt;
   if (query.count_only) return std::pair(query.start, query.end);

@@ -2,15 +2,22 @@
 // A read must not return the value under a lock whose transaction may have been acknowledged
 // already. It waits for the locks that it finds once it has its permit, and ignores newer ones:
 // their transactions commit after the read has begun. So it waits for one transaction per key.
+//
+// Shared adds are the exception, because they finish in another order than they commit. A counter
+// is only read in a state in which none of them is locked, which may need a turn at the leader.
 
+#include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "admission/account.h"
 #include "base/task.h"
 #include "host/results.h"
+#include "kv/kv_engine.h"
 #include "multiraft/types.h"
 
 namespace multiraft::service {
@@ -21,13 +28,31 @@ struct ScanQuery;
 
 /// Plain local reads promise nothing about recent writes, so they need not wait for any.
 bool heeds_locks(GroupId group, const ReadOptions& options);
+/// True for the reads among those that must be linearizable.
+bool heeds_adds(GroupId group, const ReadOptions& options);
 /// The keys whose locks a scan waits for. A page ends before all other locks.
 std::optional<std::pair<std::string, std::string>> awaited_by(const ScanQuery& query);
 
-/// Both functions are for ranges, and run on the thread of the range's worker. `permit` is ok.
+std::shared_ptr<const std::vector<kv::Selector>> selectors_of(const std::vector<kv::Claim>& claims);
+
+/// Made before a read of one key, it tells afterwards whether an add may have been locked in the
+/// state that was read. Any thread.
+class AddWatch {
+ public:
+  AddWatch(const kv::KvReader& reader, bool is_needed, const kv::Claim& key);
+  bool has_met_one() const;
+
+ private:
+  const kv::TxnTable* locks_;
+  uint64_t epoch_ = 0;
+  bool has_found_one_ = false;
+};
+
+/// The other functions are for ranges, and run on the thread of the range's worker. `permit` is ok.
 
 /// True if the key may be read at once.
 bool is_free(const host::ReadPermit& permit, std::string_view key);
+bool has_adds(const host::ReadPermit& permit, const kv::Claim& key);
 
 /// Calls `done` on this thread with a permit for a state in which the present locks of [start, end)
 /// are gone; at once if there are none. Its status is kConflict if the range does not own the span,

@@ -3,6 +3,7 @@
 #include <functional>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "kv/reader_of.h"
 #include "kv/txn/backup_reader.h"
 #include "service/admitted_write.h"
@@ -15,8 +16,8 @@
 namespace multiraft::service {
 
 void NodeService::write_in_turn(const Account& account, GroupId range, SharedBytes command,
-                                WriteDone done) {
-  auto enqueue = [this, account, range, command = std::move(command),
+                                WriteDone done, uint64_t reservation) {
+  auto enqueue = [this, account, range, reservation, command = std::move(command),
                   done = std::move(done)](const host::ReadPermit& permit) mutable {
     // Without a leader the queue here will do: the host waits for one.
     const NodeId leader = permit.leader.node();
@@ -28,9 +29,10 @@ void NodeService::write_in_turn(const Account& account, GroupId range, SharedByt
     auto written = [this, account, range, command,
                     done = std::move(done)](host::WriteResult result) mutable {
       if (met_closed_key(result)) {
-        return reopen_or_refuse(
-            context_, executor_, range, std::move(done),
-            std::bind_front(&NodeService::write_in_turn, this, account, range, command));
+        return reopen_or_refuse(context_, executor_, range, std::move(done),
+                                [this, account, range, command](WriteDone retried) {
+                                  write_in_turn(account, range, command, std::move(retried));
+                                });
       }
       on(executor_, [this, range, result = std::move(result), done = std::move(done)]() mutable {
         answer_write(range, std::move(result), std::move(done));
@@ -42,7 +44,10 @@ void NodeService::write_in_turn(const Account& account, GroupId range, SharedByt
     // Joining the queues of a thousand keys takes as long as reading them.
     const uint32_t worker = context_.host->worker_of(range);
     const auto size = *memory == nullptr ? admission::Size::kSmall : admission::Size::kLarge;
-    auto join = [queue = context_.lock_queues[worker].get(), account, range,
+    const LockQueue::WriteOptions options{
+        reservation,
+        has_feature(context_.controller->view()->cluster_version(), Feature::kSharedLocks)};
+    auto join = [queue = context_.lock_queues[worker].get(), account, range, options,
                  memory = std::move(*memory), reader = kv::reader_of(*permit.state_machine),
                  command = std::move(command),
                  written = std::move(written)](const Status& status) mutable {
@@ -50,31 +55,11 @@ void NodeService::write_in_turn(const Account& account, GroupId range, SharedByt
       const admission::WriteWindows::Write write = measure_command(range, command);
       admission::Meter::count(write.cost + write.spans * admission::SpanEstimate::kUnknown);
       queue->write(std::move(account), range, std::move(reader), std::move(command),
-                   std::move(written));
+                   std::move(written), options);
     };
     context_.admission->scheduler(worker).run(account, size, std::move(join));
   };
   await_leader(*context_.host, account, range, std::move(enqueue));
-}
-
-/// Only the log gives it one moment at which none of its keys is locked.
-NodeService::WriteDone NodeService::or_through_log(Account account, GroupId range,
-                                                   SharedBytes command, WriteDone done) {
-  return [this, account = std::move(account), range, command = std::move(command),
-          done = std::move(done)](Reply<WriteAnswer> reply) mutable {
-    if (!reply.is_ok() || reply.value().outcome.code != kv::ResultCode::kLocked) {
-      return done(std::move(reply));
-    }
-    write_in_turn(
-        account, range, std::move(command),
-        [done = std::move(done)](Reply<WriteAnswer> logged) mutable {
-          Error* const error = std::get_if<Error>(&logged.result);
-          if (error != nullptr && error->code == StatusCode::kUnknownOutcome) {
-            *error = {StatusCode::kUnavailable, "the range has not responded in time: try again"};
-          }
-          done(std::move(logged));
-        });
-  };
 }
 
 Error NodeService::at_leader(GroupId range, NodeId leader) const {

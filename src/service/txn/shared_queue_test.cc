@@ -1,0 +1,215 @@
+// The order in which the queue admits shared locks, readers and reservations.
+
+#include <gtest/gtest.h>
+
+#include <map>
+#include <string>
+
+#include "admission/testing/callers.h"
+#include "env/sim/sim_environment.h"
+#include "kv/testing/keyspace_ranges.h"
+#include "service/txn/lock_queue.h"
+
+namespace multiraft::service {
+namespace {
+
+using kv::LockMode;
+
+kv::Operation use_of(std::string_view key, LockMode mode) {
+  if (mode == LockMode::kRead) return {kv::Operation::Kind::kGet, key};
+  if (mode == LockMode::kWrite) return {kv::Operation::Kind::kPut, key, "1"};
+  return {.kind = kv::Operation::Kind::kAdd, .key = key, .by = 1, .hides_sum = true};
+}
+
+/// One range. Requests have names, and a proposal takes a millisecond.
+class SharedQueueTest : public ::testing::Test {
+ protected:
+  void lock(char name, kv::Transaction part, uint64_t reservation = 0, bool waits = true) {
+    const kv::Step step{.kind = kv::Step::Kind::kLock,
+                        .id = id_of(name),
+                        .waits = waits,
+                        .part = std::move(part),
+                        .shares = true,
+                        .fails_early = true};
+    write(name, kv::encode_step(step), reservation);
+  }
+  void lock(char name, LockMode mode) { lock(name, {{}, {use_of("k", mode)}, {}}); }
+  void write(char name, SharedBytes command, uint64_t reservation = 0) {
+    executor_->run_and_wait([&] {
+      queue_.write(account_, range_, ranges_["k"].reader(), std::move(command),
+                   [this, name](const host::WriteResult& result) {
+                     outcomes_[name] = *kv::decode_outcome(result.result, {});
+                     ended_ += name;
+                   },
+                   {reservation, true});
+    });
+    env_.advance(1);
+  }
+  /// A reservation has its name as its id.
+  void take_turn(char name, kv::Selector keys, uint32_t hold_ms = 0) {
+    const Reservation reservation{hold_ms != 0 ? static_cast<uint64_t>(name) : 0, hold_ms};
+    executor_->run_and_wait([&] {
+      queue_.take_turn(account_, range_, ranges_["k"].reader(),
+                       std::make_shared<std::vector<kv::Selector>>(1, std::move(keys)), reservation,
+                       [this, name](const Result<uint64_t>& turn) {
+                         turns_[name] = turn ? *turn : 0;
+                         ended_ += turns_[name] != 0 ? name : '-';
+                       });
+    });
+    env_.advance(1);
+  }
+  void reserve(char name, uint32_t ms = 500) {
+    take_turn(name, {"k", {}, 1, 0, LockMode::kWrite}, ms);
+  }
+  void end_turn(char name) {
+    executor_->run_and_wait([&] { queue_.end_turn(range_, turns_.at(name)); });
+  }
+  void finish(std::string_view names) {
+    for (const char name : names) {
+      const kv::TxnPart part{"a", "z", outcomes_.at(name).revision};
+      ranges_.run("k", kv::encode_step({.kind = kv::Step::Kind::kFinish,
+                                        .id = id_of(name),
+                                        .decision = {true, {part}}}));
+    }
+  }
+  /// The requests that have ended or got their turn since the last call.
+  std::string next(int64_t ms = 5) {
+    env_.advance(ms * env::kMillisecond);
+    return std::exchange(ended_, {});
+  }
+  static kv::TxnId id_of(char name) { return {std::string(1, name), kv::Revision(1)}; }
+
+  std::string ended_;
+  std::map<char, kv::Outcome> outcomes_;
+  std::map<char, uint64_t> turns_;
+  size_t entries_ = 0;
+  env::SimEnvironment env_;
+  std::unique_ptr<env::Executor> executor_ = env_.start_executor("worker");
+  kv::TxnTables tables_;
+  kv::testing::KeyspaceRanges ranges_{kv::testing::EngineKind::kMemory,
+                                      {nullptr, nullptr, &tables_}};
+  const GroupId range_ = ranges_.id_of("k");
+  LockQueue queue_{
+      *executor_, env_.clock(), std::make_shared<LockBudget>(tables_, limits::kMiB),
+      [this](const admission::Account&, GroupId, SharedBytes command, LockQueue::Written done) {
+        EXPECT_TRUE(queue_.admits(range_, command));
+        executor_->run_at(env_.clock().now() + env::kMillisecond + static_cast<int64_t>(++entries_),
+                          [this, command, done = std::move(done)]() mutable {
+                            host::WriteResult result;
+                            result.result = kv::encode_outcome(ranges_.run("k", command), {});
+                            done(result);
+                          });
+      },
+      [](NodeId, env::MonotonicTime) { return false; }};
+  const admission::Account account_ = admission::testing::new_account();
+};
+
+TEST_F(SharedQueueTest, CompatibleNeighbours_GoTogether_ButPassNoWaiter) {
+  for (const char name : {'a', 'b'}) lock(name, LockMode::kRead);
+  for (const char name : {'c', 'd'}) lock(name, LockMode::kAdd);
+  lock('e', LockMode::kWrite);
+  lock('f', LockMode::kRead);
+  for (const std::string_view group : {"ab", "cd", "e", "f"}) {
+    EXPECT_EQ(next(), group);
+    finish(group);
+  }
+  EXPECT_EQ(entries_, 6U);
+}
+
+TEST_F(SharedQueueTest, ReaderAndExpiryOfABusyCounter_GetTheirTurns) {
+  lock('a', LockMode::kAdd);
+  take_turn('r', {"k"});
+  lock('b', LockMode::kAdd);
+  write('x', kv::encode_expire({{kv::WallTime(1), "k"}}));
+  lock('c', LockMode::kAdd);
+  EXPECT_EQ(next(), "a");
+  finish("a");
+  EXPECT_EQ(next(), "r");
+  end_turn('r');
+  EXPECT_EQ(next(), "b");
+  finish("b");
+  EXPECT_EQ(next(), "xc");
+}
+
+TEST_F(SharedQueueTest, OverlappingCounts_Share_AndAWriterWithinThemIsNotStarved) {
+  lock('a', {{kv::count_compare("b", "m", 0)}, {}, {}});
+  lock('b', {{kv::count_compare("f", "x", 0)}, {}, {}});
+  lock('w', LockMode::kWrite);
+  lock('c', {{kv::count_compare("c", "n", 1)}, {}, {}});
+  EXPECT_EQ(next(), "ab");
+  finish("ab");
+  EXPECT_EQ(next(), "w");
+  finish("w");
+  EXPECT_EQ(next(), "c");
+}
+
+TEST_F(SharedQueueTest, AddWithoutRoom_WaitsForTheCounterAlone) {
+  ranges_.run("k", kv::encode_put("k", std::to_string(INT64_MAX - 1)));
+  for (const char name : {'a', 'b'}) lock(name, LockMode::kAdd);
+  EXPECT_EQ(next(100), "a");
+  finish("a");
+  EXPECT_EQ(next(), "b");
+  EXPECT_EQ(entries_, 3U);
+}
+
+TEST_F(SharedQueueTest, StaleTransactions_LeaveWithoutATurn) {
+  const kv::Revision read = ranges_.run("k", kv::encode_put("k", "0")).revision;
+  kv::Transaction change{
+      {{kv::Compare::Kind::kRevision, "k", read}}, {use_of("k", LockMode::kWrite)}, {}};
+  lock('a', change);
+  lock('b', LockMode::kWrite);
+  lock('c', change);
+  write('d', kv::encode_transaction(change));
+  change.token = "token";
+  write('e', kv::with_stamp(kv::encode_transaction(change), {kv::WallTime(1'000)}));
+  EXPECT_EQ(next(), "a");
+  finish("a");
+  EXPECT_EQ(next(), "cdbe");
+  EXPECT_EQ(outcomes_['c'].code, kv::ResultCode::kConditionFailed);
+  EXPECT_EQ(outcomes_['c'].revision.value, static_cast<uint64_t>(Refutation::kCertain));
+  for (const char name : {'d', 'e'}) {
+    EXPECT_EQ(outcomes_[name].code, kv::ResultCode::kApplied);
+    EXPECT_FALSE(outcomes_[name].succeeded);
+  }
+  EXPECT_EQ(entries_, 3U);
+}
+
+TEST_F(SharedQueueTest, ComparisonThatALockMakesTrue_Waits) {
+  lock('a', LockMode::kWrite);
+  EXPECT_EQ(next(), "a");
+  lock('b', {{{kv::Compare::Kind::kRevision, "k", outcomes_['a'].revision}}, {}, {}});
+  EXPECT_EQ(next(100), "");
+  finish("a");
+  EXPECT_EQ(next(), "b");
+  EXPECT_TRUE(outcomes_['b'].succeeded);
+}
+
+TEST_F(SharedQueueTest, Commit_TakesThePlaceOfItsReservation_AndOthersPassAllButTheNext) {
+  for (const char name : {'a', 'b', 'c'}) reserve(name);
+  EXPECT_EQ(next(), "a");
+  EXPECT_FALSE(queue_.admits(range_, kv::encode_put("k", "v")));
+  EXPECT_FALSE(queue_.admits(range_, kv::encode_delete_range("j", "l")));
+  EXPECT_TRUE(queue_.admits(range_, kv::encode_put("l", "v")));
+  for (const char name : {'p', 'q'}) write(name, kv::encode_put("k", "v"));
+  lock('A', {{}, {use_of("j", LockMode::kWrite), use_of("k", LockMode::kWrite)}, {}}, 'a', false);
+  EXPECT_EQ(next(), "A");
+  finish("A");
+  EXPECT_EQ(next(), "b");
+  end_turn('b');
+  EXPECT_EQ(next(), "pqc");
+  end_turn('c');
+  EXPECT_FALSE(queue_.has_reservations(range_));
+}
+
+TEST_F(SharedQueueTest, ReservationsOfAStalledClient_DelayOthersOnlyForTheirShare) {
+  for (char name = 'a'; name < 'u'; ++name) reserve(name);
+  EXPECT_EQ(next(450), "a");
+  EXPECT_EQ(next(3'500), "bcde" + std::string(15, '-'));
+  EXPECT_FALSE(queue_.has_reservations(range_));
+  next(1'000);
+  reserve('z');
+  EXPECT_EQ(next(), "z");
+}
+
+}  // namespace
+}  // namespace multiraft::service
