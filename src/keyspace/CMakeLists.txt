@@ -7,7 +7,8 @@ mr_module(keyspace
           watch/local_parts.cc watch/merged_watch.cc watch/poll_messages.cc watch/poll_server.cc
           watch/polled_parts.cc watch/watches.cc watch/held_answers.cc
           txn/attempt.cc txn/coordinator.cc txn/cut.cc txn/ending.cc txn/questions.cc
-          txn/forgets.cc txn/sweeper.cc txn/transactions.cc
+          txn/forgets.cc txn/sweeper.cc txn/transactions.cc txn/lock_free.cc txn/pieces.cc
+          txn/read_rounds.cc txn/refresh.cc
           history/cut_messages.cc history/cut_round.cc history/cuts.cc history/feed_pins.cc
           history/feeds.cc history/pin_calls.cc history/snapshot_id.cc history/snapshots.cc
           watch/merged_catch_up.cc watch/merged_checkpoints.cc

@@ -71,6 +71,11 @@ void execute_here(service::Service& service, const Caller& caller, const service
       return service.write(caller, range.id, pin_command_within(range, request), std::move(done));
     case RangeRequest::Kind::kChanges:
       return read_changes_within(service, caller, range, request, std::move(done));
+    case RangeRequest::Kind::kPart:
+      if (service::PartReader* const parts = service.part_reader()) {
+        return parts->read_part(caller, range.id, request.part, std::move(done));
+      }
+      return done(service::Reply<service::Done>{no_owner_error(), {}});
     case RangeRequest::Kind::kSplit:
       if (range.start == request.key) {
         return done(service::Reply<service::Done>{service::Done(), {}});

@@ -33,9 +33,9 @@ void PeerServer::serve(NodeId from, const SharedBytes& request, host::PeerPatien
   Result<RangeRequest> decoded = decode_request(request);
   if (!decoded) return done(decoded.status());
   const admission::Deadline deadline = deadline_of(patience, ranges_.clock.now());
-  const bool reads = decoded->kind == RangeRequest::Kind::kRead ||
-                     decoded->kind == RangeRequest::Kind::kScan ||
-                     decoded->kind == RangeRequest::Kind::kChanges;
+  const bool reads =
+      decoded->kind == RangeRequest::Kind::kRead || decoded->kind == RangeRequest::Kind::kPart ||
+      decoded->kind == RangeRequest::Kind::kScan || decoded->kind == RangeRequest::Kind::kChanges;
   Forwarded forwarded{from, ranges_.accounts->for_peer(deadline, decoded->tenant),
                       reads ? request : SharedBytes(), std::move(done)};
   if (const Status admitted = admit(*decoded, forwarded.account); !admitted) {
@@ -64,7 +64,8 @@ Status PeerServer::admit(const RangeRequest& request, const admission::Account& 
 }
 
 void PeerServer::execute(Forwarded forwarded, RangeRequest request) {
-  const Caller caller = Caller::forwarded_by_node(forwarded.account);
+  Caller caller = Caller::forwarded_by_node(forwarded.account);
+  caller.reservation = request.reservation;
   ranges_.call(caller, std::move(request), RangeCaller::Repeat::kNothing,
                [this, forwarded = std::move(forwarded)](RangeReply reply) mutable {
                  const bool may_pass = !reply.is_ok() && !forwarded.read.empty() &&

@@ -23,6 +23,7 @@ constexpr int64_t kReturnTripNs = 500 * env::kMillisecond;
 
 bool changes_something(const RangeRequest& request) {
   if (request.kind == Kind::kTransaction) return request.writes || !request.token.empty();
+  if (request.kind == Kind::kPart) return false;
   return request.kind != Kind::kRead && request.kind != Kind::kScan &&
          request.kind != Kind::kChanges;
 }
@@ -33,6 +34,13 @@ bool is_idempotent(const RangeRequest& request) {
   if (request.kind == Kind::kTransaction && !request.writes) return true;
   return request.kind == Kind::kSplit || request.kind == Kind::kPin || request.is_stamped() ||
          !changes_something(request);
+}
+
+/// Responses of the lock queue have no term, because a leader gives them on its own.
+bool shows_majority(const RangeRequest& request, const RangeReply& reply) {
+  return reply.is_ok() && reply.position.term &&
+         request.options.consistency == service::Consistency::kLinearizable &&
+         (!request.part || request.part->action == service::PartRequest::Action::kRead);
 }
 
 bool is_forgotten(const RangeReply& reply) {
@@ -58,6 +66,7 @@ bool charge_answer(const std::shared_ptr<MemoryBudget>& budget, RangeAnswer& ans
   };
   if (auto* read = std::get_if<service::ReadAnswer>(&answer)) return take(read->charge);
   if (auto* changes = std::get_if<service::ChangesAnswer>(&answer)) return take(changes->charge);
+  if (auto* part = std::get_if<service::PartAnswer>(&answer)) return take(part->charge);
   auto* scanned = std::get_if<service::ScanAnswer>(&answer);
   return scanned == nullptr || take(scanned->charge);
 }
@@ -261,7 +270,7 @@ void RangeCaller::ask_on_wire(Call& call, const RangeRequest& request,
     call.retry.limit_to(now + patience.timeout_ms * env::kMillisecond);
   }
   peers.ask_within(
-      patience, call.asked, encode_request(request, tenant), timeout_ns,
+      patience, call.asked, encode_request(request, tenant, call.caller.reservation), timeout_ns,
       [kind = request.kind, done = std::move(done)](Result<SharedBytes> bytes) mutable {
         if (!bytes) return done(bytes.status());
         // A value waits for its client, and must not keep a whole frame alive.
@@ -462,6 +471,7 @@ void RangeCaller::finish(CallPtr call, RangeReply reply) {
                        "the request may have been applied by a node that has not responded; " +
                            reply.error().detail};
   }
+  if (shows_majority(call->request, reply)) recent.note_majority(call->range.id, clock.now());
   // The node that has executed the request may know newer borders.
   if (reply.border.empty()) reply.border = border_within(call->range, call->request);
   if (!reply.range.id) reply.range = std::move(call->range);

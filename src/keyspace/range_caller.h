@@ -12,6 +12,7 @@
 #include "keyspace/route_cache.h"
 #include "keyspace/router.h"
 #include "keyspace/txn/forgets.h"
+#include "keyspace/txn/recent_ranges.h"
 #include "service/authorization.h"
 
 namespace multiraft::keyspace {
@@ -55,6 +56,7 @@ class RangeCaller : public RouterContext {
   Forgets forgets{*this};
   /// For each home range, when the first decide step was sent since it last responded.
   std::map<GroupId, env::MonotonicTime> awaited_homes;
+  RecentRanges recent;
 
  private:
   struct Call;
@@ -87,8 +89,8 @@ class RangeCaller : public RouterContext {
   void look_for_silence_later();
   void leave_silent_nodes();
   void retry_after(int64_t pause_ns, Task task);
-  static void finish(CallPtr call, RangeReply reply);
-  static void fail(CallPtr call, service::Error error);
+  void finish(CallPtr call, RangeReply reply);
+  void fail(CallPtr call, service::Error error);
 
   RouteCache routes_;
   uint64_t next_id_ = 1;

@@ -29,6 +29,8 @@ constexpr size_t kUsualHeadBytes = 128;
 constexpr uint8_t kEnvelopeOperation = 25;
 /// Precedes the envelope of a read at a snapshot, and is followed by the snapshot's number.
 constexpr uint8_t kSnapshotOperation = 28;
+/// Precedes the envelope of a commit, and is followed by the id of its reservation.
+constexpr uint8_t kReservationOperation = 37;
 constexpr size_t kTenantBytesMax = 256;
 
 /// Returns the end of the copy. With g++ 12, std::ranges::copy would copy one byte at a time.
@@ -129,7 +131,11 @@ bool ends_with_command(Kind kind) {
          kind == Kind::kPin;
 }
 
-bool ends_with_key(Kind kind) { return kind == Kind::kRead || kind == Kind::kSplit; }
+bool ends_with_key(Kind kind) {
+  return kind == Kind::kRead || kind == Kind::kSplit || kind == Kind::kPart;
+}
+
+bool takes_reservation(Kind kind) { return kind == Kind::kTransaction || kind == Kind::kStep; }
 
 /// Other commands split, merge or load ranges, and must not get in this way.
 void read_command(ByteReader& in, const SharedBytes& bytes, RangeRequest& request) {
@@ -233,7 +239,39 @@ service::ChangesAnswer read_saved_changes(FieldDecoder& io, const SharedBytes& b
   return {std::move(page), nullptr};
 }
 
+SharedBytes with_part(std::string& head, const service::PartAnswer& answer) {
+  ByteWriter out(head);
+  FieldEncoder io(out);
+  const kv::PartRows& part = answer.part;
+  head.reserve(head.size() + part.bytes());
+  io(answer.is_reserved, part.state, part.version, part.revision);
+  for (const kv::SelectedRows& rows : part.rows) {
+    io(static_cast<uint32_t>(rows.size()));
+    for (const kv::SelectedRow& row : rows) {
+      io(row.key, row.revision, row.expires_at, row.value_bytes, row.value.view());
+    }
+  }
+  return SharedBytes::copy_of(head);
+}
+
+service::PartAnswer read_part_answer(FieldDecoder& io, const SharedBytes& bytes) {
+  service::PartAnswer answer;
+  kv::PartRows& part = answer.part;
+  io(answer.is_reserved, part.state, part.version, part.revision);
+  while (io.in.remaining() > 0 && part.rows.size() < limits::kTransactionItemsMax) {
+    kv::SelectedRows& rows = part.rows.emplace_back();
+    for (uint32_t left = io.in.u32(); left > 0 && !io.in.failed(); --left) {
+      kv::SelectedRow& row = rows.emplace_back();
+      io(row.key, row.revision, row.expires_at, row.value_bytes);
+      io.require(row.key.size() <= limits::kKeyBytesMax);
+      row.value = shared_part(bytes, io.in.sized());
+    }
+  }
+  return answer;
+}
+
 RangeAnswer read_answer(FieldDecoder& io, const SharedBytes& bytes, Kind kind) {
+  if (kind == Kind::kPart) return read_part_answer(io, bytes);
   if (kind == Kind::kSplit) return service::Done();
   if (kind == Kind::kChanges) return read_saved_changes(io, bytes);
   if (kind == Kind::kRead) {
@@ -269,12 +307,14 @@ RangeAnswer read_answer(FieldDecoder& io, const SharedBytes& bytes, Kind kind) {
 
 }  // namespace
 
-SharedBytes encode_request(const RangeRequest& request, std::string_view tenant) {
+SharedBytes encode_request(const RangeRequest& request, std::string_view tenant,
+                           uint64_t reservation) {
   std::string head;
   ByteWriter out(head);
   FieldEncoder io(out);
   const kv::Stamp stamp = request.stamp.value_or(kv::Stamp());
   const Envelope envelope{request.group, tenant, stamp.first_attempt, stamp.fingerprint};
+  if (reservation != 0 && takes_reservation(request.kind)) io(kReservationOperation, reservation);
   if (request.options.snapshot != 0) io(kSnapshotOperation, request.options.snapshot);
   if (!envelope.is_empty()) {
     io(kEnvelopeOperation);
@@ -282,6 +322,7 @@ SharedBytes encode_request(const RangeRequest& request, std::string_view tenant)
   }
   io(request.kind);
   request_fields(io, request);
+  if (request.kind == Kind::kPart) io(*request.part);
   if (ends_with_command(request.kind)) return joined(head, request.command);
   return ends_with_key(request.kind) ? joined(head, request.key) : SharedBytes::copy_of(head);
 }
@@ -292,6 +333,11 @@ Result<RangeRequest> decode_request(const SharedBytes& bytes) {
   RangeRequest request;
   Envelope envelope;
   uint8_t operation = in.u8();
+  uint64_t reservation = 0;
+  if (operation == kReservationOperation) {
+    io(reservation, operation);
+    io.require(reservation != 0 && reservation <= service::Reservation::kIdMax);
+  }
   if (operation == kSnapshotOperation) {
     io(request.options.snapshot, operation);
     io.require(request.options.snapshot != 0);
@@ -304,6 +350,11 @@ Result<RangeRequest> decode_request(const SharedBytes& bytes) {
   io.require(request.options.snapshot == 0 || request.kind == Kind::kRead ||
              request.kind == Kind::kScan);
   request_fields(io, request);
+  if (request.kind == Kind::kPart) {
+    service::PartRequest part;
+    io(part);
+    request.part = std::make_shared<const service::PartRequest>(std::move(part));
+  }
   if (ends_with_command(request.kind)) {
     read_command(in, bytes, request);
   } else if (ends_with_key(request.kind)) {
@@ -314,6 +365,8 @@ Result<RangeRequest> decode_request(const SharedBytes& bytes) {
                request.kind == Kind::kChanges);
   }
   io.require(open_envelope(envelope, request));
+  request.reservation = reservation;
+  io.require(reservation == 0 || takes_reservation(request.kind));
   if (!in.complete()) return Status(StatusCode::kInvalidArgument, "a malformed request for keys");
   return request;
 }
@@ -328,6 +381,8 @@ size_t value_bytes(const RangeAnswer& answer) {
     for (const kv::OperationResult& result : written->outcome.results) bytes += result.value.size();
   } else if (const auto* changes = std::get_if<service::ChangesAnswer>(&answer)) {
     bytes = service::bytes_of(changes->page);
+  } else if (const auto* part = std::get_if<service::PartAnswer>(&answer)) {
+    bytes = part->part.bytes();
   }
   return bytes;
 }
@@ -354,6 +409,8 @@ SharedBytes encode_reply(const RangeReply& reply) {
     return with_page(head, scanned->page);
   } else if (const auto* changes = std::get_if<service::ChangesAnswer>(&reply.value())) {
     return with_changes(head, changes->page);
+  } else if (const auto* part = std::get_if<service::PartAnswer>(&reply.value())) {
+    return with_part(head, *part);
   }
   return SharedBytes::copy_of(head);
 }

@@ -10,7 +10,9 @@
 namespace multiraft::keyspace {
 
 /// `tenant` becomes RangeRequest::tenant. It must be empty without Feature::kTenantNames.
-SharedBytes encode_request(const RangeRequest& request, std::string_view tenant = {});
+/// `reservation` is only sent with transactions and their steps.
+SharedBytes encode_request(const RangeRequest& request, std::string_view tenant = {},
+                           uint64_t reservation = 0);
 /// kInvalidArgument unless it is a request that a client could have made.
 Result<RangeRequest> decode_request(const SharedBytes& bytes);
 

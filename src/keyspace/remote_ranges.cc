@@ -36,6 +36,12 @@ service::Error add_error(const kv::AddFailure& failure) {
 }
 
 std::optional<service::Error> upgrade_error(std::string_view command, uint32_t cluster_version) {
+  if (kv::is_sharing(command) && !has_feature(cluster_version, Feature::kSharedLocks)) {
+    return service::Error{StatusCode::kUnsupported,
+                          "an add without its sum needs cluster version " +
+                              std::to_string(version_of(Feature::kSharedLocks)) +
+                              ": upgrade all nodes first"};
+  }
   const bool adds = kv::has_add(command);
   const uint32_t needed = version_of(adds ? Feature::kCounters : Feature::kCounts);
   if (cluster_version >= needed || (!adds && !kv::is_extended(command))) return std::nullopt;

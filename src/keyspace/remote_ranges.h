@@ -11,6 +11,7 @@
 #include "kv/counter.h"
 #include "service/history/range_history.h"
 #include "service/service.h"
+#include "service/txn/part_reader.h"
 
 namespace multiraft::keyspace {
 
@@ -57,6 +58,7 @@ struct RangeRequest {
     // -- These need Feature::kPins, and so does ReadOptions::snapshot.
     kPin = 26,      ///< `command`, a kv::PinCommand, for the keys of `span`.
     kChanges = 27,  ///< `span`, with `changes` and `options`: one page from the saved rows.
+    kPart = 36,     ///< `part`, for the range of `key`. It needs Feature::kLockFreeReads.
   };
   Kind kind = Kind::kRead;
   std::string key{};
@@ -80,6 +82,8 @@ struct RangeRequest {
     uint64_t bytes_max = 0;
   };
   Changes changes{};
+  std::shared_ptr<const service::PartRequest> part{};
+  uint64_t reservation = 0;  ///< In a request from another node: its Caller::reservation.
 
   /// True if the group would refuse this request rather than apply it twice.
   bool is_stamped() const { return stamp || (kind != Kind::kStep && kv::is_stamped(command)); }
@@ -103,7 +107,7 @@ class ClientCommand {
 
 /// WriteAnswer for kWrite, kTransaction, kErase, kStep and kPin; Done for kSplit.
 using RangeAnswer = std::variant<service::Done, service::WriteAnswer, service::ReadAnswer,
-                                 service::ScanAnswer, service::ChangesAnswer>;
+                                 service::ScanAnswer, service::ChangesAnswer, service::PartAnswer>;
 struct RangeReply : Routed<RangeAnswer> {
   /// Where the range ended within the span, in the direction of the request. Empty: it had all.
   std::string border;

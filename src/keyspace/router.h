@@ -105,6 +105,21 @@ struct BatchAnswer {
   std::vector<std::shared_ptr<const MemoryCharge>> charges;                ///< Count the values.
 };
 
+struct RefreshRequest {
+  std::vector<kv::Selector> selectors;  ///< From 1 to limits::kTransactionItemsMax.
+  bool is_consistent = true;            ///< Otherwise each range is read only once.
+  std::optional<service::Reservation> reservation{};
+};
+
+struct RefreshAnswer {
+  std::vector<kv::Selector> selectors;
+  /// Those of each selector. Empty if they are more than a transaction may read.
+  std::vector<kv::SelectedRows> rows{};
+  bool is_consistent = false;  ///< The rows are one strictly serializable read.
+  bool is_reserved = false;
+  std::vector<std::shared_ptr<const MemoryCharge>> charges{};
+};
+
 /// What the parts of a router work with. The references must outlive them.
 struct RouterContext {
   service::Service& service;
@@ -144,6 +159,13 @@ class Router {
   /// several ranges, unless it was executed with this idempotency key before they were.
   void transact(const Caller& caller, const kv::Transaction& transaction,
                 Done<service::WriteAnswer> done);
+  /// For a client whose transaction has lost a conflict: reads its keys again, and may first
+  /// reserve them for a commit with Caller::reservation. kUnsupported without
+  /// Feature::kLockFreeReads.
+  void refresh(const Caller& caller, RefreshRequest request, Done<RefreshAnswer> done);
+  /// Ends a reservation that no commit has used. It does not wait for the ranges.
+  void release(const Caller& caller, uint64_t reservation,
+               const std::vector<kv::Selector>& selectors, Done<service::Done> done);
   /// For a backup: nodes keep a state of each range, and these hold all of a transaction or nothing
   /// of it. Answers with the ranges in the order of their keys. kUnsupported without
   /// Feature::kTransactionSteps.

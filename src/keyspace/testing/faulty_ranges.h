@@ -26,7 +26,10 @@ class FaultyRanges {
  public:
   using Written = Callback<void(service::Reply<service::WriteAnswer>)>;
 
-  class Node final : public service::Service, public Peers, service::RangeDirectory {
+  class Node final : public service::Service,
+                     public Peers,
+                     service::RangeDirectory,
+                     service::PartReader {
    public:
     Node(FaultyRanges& world, uint64_t id, Transactions& shared)
         : world_(world),
@@ -45,6 +48,14 @@ class FaultyRanges {
     }
     void read_transaction(const Caller&, GroupId, SharedBytes command, Written done) override {
       world_.send(std::move(command), std::move(done), false);
+    }
+    service::PartReader* part_reader() override { return this; }
+    void read_part(const Caller&, GroupId range,
+                   std::shared_ptr<const service::PartRequest> request,
+                   To<service::PartAnswer> done) override {
+      world_.after(world_.delay(), [this, range, request, done = std::move(done)]() mutable {
+        world_.read_part(range, *request, std::move(done));
+      });
     }
     void group_info(GroupId, To<service::GroupInfo> done) override {
       service::GroupInfo info;
@@ -121,6 +132,8 @@ class FaultyRanges {
   /// The sender of the next step of this kind learns after two seconds that the answer is lost.
   std::optional<kv::Step::Kind> unanswered;
   bool suspects_coordinator = false;
+  bool answers_probes = true;
+  std::function<void(const service::PartRequest&)> before_part = [](const auto&) {};
   bool delays_questions = false;
   int refused_for_locks = 0;  ///< Commands that the queue has let through too early.
   /// A range was cut. Returns the number of its view.
@@ -158,6 +171,23 @@ class FaultyRanges {
     host::WriteResult result;
     result.result = kv::encode_outcome(outcome, LogIndex());
     return result;
+  }
+
+  /// It takes no turns and has no history, so locks and missing keys fail the round.
+  void read_part(GroupId range, const service::PartRequest& request,
+                 Callback<void(service::Reply<service::PartAnswer>)> done) {
+    if (request.selectors.empty()) {
+      return after(answers_probes ? 1 : 3 * env::kSecond, [done = std::move(done)]() mutable {
+        done({service::PartAnswer(), {}});
+      });
+    }
+    before_part(request);
+    const std::string& key = request.selectors.front().start;
+    Result<kv::PartRows> part =
+        ranges[key].reader()->read_part(request.selectors, request.bytes_max);
+    if (!part || ranges.id_of(key) != range) return done({service::range_moved(), {}});
+    service::confirm(request, range, nullptr, *part);
+    done({service::PartAnswer{std::move(*part)}, {}});
   }
 
   void propose(SharedBytes command, service::LockQueue::Written done) {

@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "keyspace/txn/ending.h"
 #include "kv/range_descriptor.h"
+#include "service/txn/refutation.h"
 
 namespace multiraft::keyspace {
 namespace {
@@ -96,36 +97,13 @@ void Attempt::start(Callback<void(End)> done) {
   send(first);
 }
 
-std::string Attempt::range_end_of(std::string_view key) const {
-  std::string end = ranges_.service.ranges().find(key).value_or(service::KeyRange()).end;
-  const auto border = plan_->borders.upper_bound(key);
-  return border != plan_->borders.end() && (end.empty() || *border < end) ? *border : end;
-}
-
 void Attempt::divide(std::string_view start, std::string_view end) {
-  std::vector<Piece> pieces;
-  std::string range_end;  // Of the last piece.
-  size_t counted_ranges = 0;
-  bool is_counted = false;
-  for (const kv::Claim& claim : plan_->claims) {
-    std::string from(std::max(start, claim.start));
-    std::string to = claim.is_span() ? std::string(claim.end) : kv::key_after(claim.start);
-    if (end < to) to = end;
-    while (from < to && counted_ranges <= kCountedRangesMax) {
-      if (pieces.empty() || (!range_end.empty() && from >= range_end)) {
-        pieces.push_back({from, {}});
-        range_end = range_end_of(from);
-        is_counted = false;
-      }
-      if (claim.is_span() && !std::exchange(is_counted, true)) ++counted_ranges;
-      from = pieces.back().end = range_end.empty() ? to : std::min(to, range_end);
-    }
-  }
+  const auto [pieces, is_too_wide] =
+      divide_claims(ranges_.service.ranges(), plan_->borders, plan_->claims, start, end);
   // A piece that is retried goes before the higher ones, which keeps the ascending order.
   open_.insert(open_.begin(), pieces.begin(), pieces.end());
   const size_t ranges = parts_.size() + under_way_ + open_.size();
-  if (end_ == End::kLocked &&
-      (counted_ranges > kCountedRangesMax || ranges > limits::kTransactionItemsMax)) {
+  if (end_ == End::kLocked && (is_too_wide || ranges > limits::kTransactionItemsMax)) {
     error_ = {StatusCode::kTooLarge,
               "the counts and scans of a transaction may cover at most 64 ranges, and the whole "
               "transaction 1024: use narrower spans"};
@@ -166,16 +144,20 @@ void Attempt::send(const Piece& piece) {
                 .id = id_.value_or(kv::TxnId{std::string(plan_->home), {}}),
                 .coordinator = {ranges_.service.node(), *running_},
                 .waits = waits,
-                .part = part_in(piece)};
+                .part = part_in(piece),
+                .shares = plan_->shares,
+                .fails_early = plan_->fails_early};
   step.age_ms = static_cast<uint32_t>((ranges_.clock.now() - plan_->asked) / env::kMillisecond);
   ++under_way_;
-  send_step(ranges_, plan_->account, step.key(), kv::encode_step(step),
-            [self = shared_from_this(), piece](RangeReply reply) {
-              MR_ASSERT(self->under_way_ > 0);
-              --self->under_way_;
-              self->answered(piece, std::move(reply));
-              self->send_open();
-            });
+  send_step(
+      ranges_, plan_->account, step.key(), kv::encode_step(step),
+      [self = shared_from_this(), piece](RangeReply reply) {
+        MR_ASSERT(self->under_way_ > 0);
+        --self->under_way_;
+        self->answered(piece, std::move(reply));
+        self->send_open();
+      },
+      piece.end.empty() ? 0 : plan_->reservation);
 }
 
 void Attempt::send_open() {
@@ -206,6 +188,12 @@ void Attempt::answered(const Piece& piece, RangeReply reply) {
   if (outcome.code == kv::ResultCode::kLocked) return end_with(End::kConflict);
   if (outcome.code == kv::ResultCode::kFenced) return end_with(End::kFenced);
   if (outcome.code == kv::ResultCode::kTooLarge) return end_with(End::kTooLarge);
+  if (outcome.code == kv::ResultCode::kConditionFailed) {
+    const auto certain = static_cast<uint64_t>(service::Refutation::kCertain);
+    // This is more useful to know than a conflict in another range.
+    if (end_ == End::kConflict) end_ = End::kLocked;
+    return end_with(outcome.revision.value == certain ? End::kMustFail : End::kMayFail);
+  }
   if (outcome.code != kv::ResultCode::kApplied) {
     error_ = {StatusCode::kInternal, "a range has refused a malformed lock"};
     return end_with(End::kError);
@@ -320,7 +308,8 @@ kv::Step Attempt::take_decide() {
           .part = part_in(at_home_),
           .decision = {succeeded_ && may_counts_hold(at_home_), parts_},
           .answer = other_results_,
-          .places = places_};
+          .places = places_,
+          .shares = plan_->shares};
 }
 
 }  // namespace multiraft::keyspace

@@ -6,11 +6,11 @@
 #include <deque>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
 #include "keyspace/range_caller.h"
+#include "keyspace/txn/pieces.h"
 #include "keyspace/txn/transactions.h"
 #include "kv/txn/step.h"
 
@@ -31,8 +31,10 @@ struct Plan {
   const kv::Transaction& transaction;
   const std::vector<kv::Claim> claims;
   const std::string_view home;
-  /// Reported by other nodes: the index here stays behind for as long as group 0 has no leader.
-  std::set<std::string, std::less<>> borders;
+  Borders borders;
+  bool shares = false;       ///< See kv::Step.
+  bool fails_early = false;  ///< See kv::Step.
+  uint64_t reservation = 0;  ///< See Caller.
 };
 
 class Attempt : public std::enable_shared_from_this<Attempt> {
@@ -41,6 +43,8 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
     kLocked,    ///< It holds all keys that matter for the outcome.
     kConflict,  ///< Another transaction holds one, and this attempt must not wait.
     kFenced,
+    kMayFail,   ///< A leader has seen a false comparison, and has not locked its keys.
+    kMustFail,  ///< The same, and that comparison can never be true again.
     kTooLarge,
     kError,
   };
@@ -53,7 +57,6 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
     /// Like kAtOnce, but takes a ticket instead of beginning, and leaves out the home's range.
     kShort,
   };
-  static constexpr size_t kCountedRangesMax = 64;
 
   Attempt(RangeCaller& ranges, std::shared_ptr<Plan> plan, Transactions::Attempt running,
           Mode mode);
@@ -77,20 +80,8 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   kv::Step take_decide();
 
  private:
-  /// The claims of the plan within [start, end). `start` is claimed, unless the piece is empty.
-  struct Piece {
-    std::string start;
-    std::string end;
-
-    bool has(std::string_view key) const { return start <= key && key < end; }
-    bool has(const kv::Compare& compare) const {
-      return compare.is_count() ? compare.key < end && start < compare.end : has(compare.key);
-    }
-  };
-
   /// Puts the pieces of [start, end), one per range, at the front of those that are open.
   void divide(std::string_view start, std::string_view end);
-  std::string range_end_of(std::string_view key) const;
   /// Its counts point into `piece`, and expect the keys that no other range has reported.
   kv::Transaction part_in(const Piece& piece) const;
   /// False if a count is certainly wrong, whatever keys `rest` has.

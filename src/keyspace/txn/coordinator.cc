@@ -9,6 +9,8 @@
 // The first attempt is usually a short one, in which a decide step takes the place of the begin and
 // the commit. It has an idempotency key and a stamp. Later attempts have the same ones, so they may
 // start even if the decide got no response.
+//
+// A transaction that only reads, or whose comparisons fail, usually needs no attempt at all.
 
 #include <algorithm>
 #include <memory>
@@ -22,7 +24,9 @@
 #include "keyspace/local_ranges.h"
 #include "keyspace/txn/attempt.h"
 #include "keyspace/txn/ending.h"
+#include "keyspace/txn/lock_free.h"
 #include "keyspace/txn/questions.h"
+#include "keyspace/txn/read_rounds.h"
 #include "kv/snapshot_format.h"
 
 namespace multiraft::keyspace {
@@ -67,6 +71,28 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
         retry_(ranges.retry_for(caller.account)),
         mode_(may_be_short(ranges, *plan_) ? Attempt::Mode::kShort : Attempt::Mode::kAtOnce) {}
 
+  void begin() {
+    const kv::Transaction& transaction = plan_->transaction;
+    if (can_read_parts(ranges_) && !transaction.writes() && transaction.token.empty()) {
+      return execute_reads(ranges_, plan_, evaluated_by(&Coordination::read));
+    }
+    // Under contention most transactions are stale when they arrive. Their locks in other ranges
+    // would delay the few that are not.
+    if (plan_->fails_early && transaction.otherwise.empty() && plan_->reservation == 0 &&
+        ranges_.recent.is_contended(home_range(), ranges_.clock.now())) {
+      return look_for_failure(ranges_, plan_, evaluated_by(&Coordination::looked));
+    }
+    start();
+  }
+
+ private:
+  /// What a short attempt knows of its home's majority.
+  enum class Home : uint8_t { kConfirmed, kAsked, kAwaited, kDoubtful };
+
+  GroupId home_range() const {
+    return ranges_.service.ranges().find(plan_->home).value_or(service::KeyRange()).id;
+  }
+
   void start() {
     MR_ASSERT_MSG(!is_unsure_, "a new attempt after a commit with an unknown outcome");
     MR_ASSERT_MSG(attempt_ == nullptr, "the previous attempt was not released");
@@ -78,7 +104,10 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     // The attempt owns this object through its callback. To avoid a cycle, only its steps in flight
     // own the attempt until the first phase ends.
     const auto attempt = std::make_shared<Attempt>(ranges_, plan_, std::move(running), mode_);
-    if (mode_ == Attempt::Mode::kShort) mode_ = Attempt::Mode::kAtOnce;
+    if (mode_ == Attempt::Mode::kShort) {
+      mode_ = Attempt::Mode::kAtOnce;
+      ask_home();
+    }
     attempt->start([self = shared_from_this(), weak = std::weak_ptr(attempt)](Attempt::End end) {
       self->attempt_ = weak.lock();
       MR_ASSERT(self->attempt_ != nullptr);
@@ -86,9 +115,8 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     });
   }
 
- private:
   void locked(Attempt::End end) {
-    if (end == Attempt::End::kLocked) return attempt_->is_short() ? decide() : commit();
+    if (end == Attempt::End::kLocked) return attempt_->is_short() ? await_home() : commit();
     const service::Error error = attempt_->error();
     failed_range_ = attempt_->failed_range();
     attempt_->is_short() ? drop() : release(nullptr);
@@ -97,6 +125,12 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
 
   void retry_or_fail(Attempt::End end, const service::Error& error = {}) {
     if (end == Attempt::End::kTooLarge) return refuse_size();
+    if (end == Attempt::End::kMustFail && plan_->transaction.otherwise.empty()) return reject({});
+    if (end == Attempt::End::kMustFail || end == Attempt::End::kMayFail) {
+      end_own_reservation();
+      return confirm_failure(ranges_, plan_, evaluated_by(&Coordination::failure_checked));
+    }
+    if (end == Attempt::End::kConflict) end_own_reservation();
     if (end == Attempt::End::kFenced) {
       return again({StatusCode::kUnavailable, "transactions are paused for a backup: try again"});
     }
@@ -122,6 +156,13 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     error.reason == service::kRangeMoved ? again(error) : fail(error);
   }
 
+  /// The transaction needs keys beyond its reservation, and must not hold higher ones meanwhile.
+  void end_own_reservation() {
+    if (const uint64_t id = std::exchange(plan_->reservation, 0)) {
+      end_reservation(ranges_, id, plan_->claims);
+    }
+  }
+
   /// Gives the step the idempotency key.
   void identify(kv::Step& step) {
     step.token = plan_->transaction.token;
@@ -129,13 +170,105 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     // If no earlier attempt of this node can commit any more, its own time may be a new one.
     if (first_attempt_) {
       step.stamp = kv::Stamp{first_attempt_};
-    } else if (attempt_->is_short() || has_stamps(ranges_.peers)) {
+    } else if (step.kind != kv::Step::Kind::kCommit || has_stamps(ranges_.peers)) {
       step.stamp =
           kv::Stamp{std::exchange(accepted_time_, {}).value_or(wall_time_of(ranges_.clock))};
     }
   }
 
+  // -- Without locks.
+
+  Evaluated evaluated_by(void (Coordination::*then)(std::optional<RangeReply>)) {
+    return [self = shared_from_this(), then](std::optional<RangeReply> reply) {
+      if (!reply || reply->is_ok()) return ((*self).*then)(std::move(reply));
+      self->failed_range_ = reply->range;
+      self->fail(reply->error());
+    };
+  }
+
+  void read(std::optional<RangeReply> reply) {
+    if (!reply) {
+      MR_COVERAGE("read of several ranges falls back on locks");
+      mode_ = Attempt::Mode::kInOrder;
+      ++shared_.repeated;
+      return start();
+    }
+    ++(outcome_of(*reply).code == kv::ResultCode::kApplied ? shared_.completed : shared_.failed);
+    done_(std::move(*reply));
+  }
+
+  void looked(std::optional<RangeReply> failure) {
+    failure ? reject(outcome_of(*failure)) : start();
+  }
+
+  void failure_checked(std::optional<RangeReply> failure) {
+    if (!failure) plan_->fails_early = false;
+    looked(std::move(failure));
+  }
+
+  /// The comparisons were false at some time since the request arrived. But a retry may have
+  /// changed the keys itself, so the home still has to look at the idempotency key.
+  void reject(kv::Outcome failure) {
+    MR_COVERAGE("transaction across ranges fails early");
+    outcome_ = std::move(failure);
+    if (plan_->transaction.token.empty()) {
+      return succeed({{{RangeAnswer(service::WriteAnswer{{.revision = outcome_.revision}})}}, {}});
+    }
+    const SharedBytes answer = kv::encode_outcome(outcome_, LogIndex()).data;
+    kv::Step step{
+        .kind = kv::Step::Kind::kReject, .id = {std::string(plan_->home), {}}, .answer = answer};
+    identify(step);
+    SharedBytes command = kv::encode_step(step);
+    if (command.size() + sizeof(kv::WallTime) > limits::kProposalBytesMax) return refuse_size();
+    send_step(ranges_, plan_->account, plan_->home, std::move(command),
+              [self = shared_from_this()](RangeReply reply) { self->rejected(std::move(reply)); });
+  }
+
+  /// A rejection applies nothing, so another attempt may follow whatever has become of it.
+  void rejected(RangeReply reply) {
+    if (!reply.is_ok()) {
+      failed_range_ = reply.range;
+      return retry_or_fail(Attempt::End::kError, reply.error());
+    }
+    is_about_token(outcome_of(reply)) ? token_answered(std::move(reply)) : succeed(reply);
+  }
+
   // -- The second phase of a short attempt.
+
+  /// Once the decide step is sent, the locks stay until the home responds. So unless the home has
+  /// just shown its majority, it is asked for that while the other ranges are locked.
+  void ask_home() {
+    asked_home_at_ = ranges_.clock.now();
+    if (!can_read_parts(ranges_) || ranges_.recent.has_majority(home_range(), asked_home_at_))
+      return;
+    home_ = Home::kAsked;
+    probe_range(
+        ranges_, plan_->account, std::string(plan_->home),
+        [self = shared_from_this()](bool has_majority) { self->hear_of_home(has_majority); });
+  }
+
+  void await_home() {
+    if (home_ == Home::kConfirmed) return decide();
+    if (home_ == Home::kDoubtful) {
+      MR_COVERAGE("short attempt gives up on its home");
+      drop();
+      return start();
+    }
+    home_ = Home::kAwaited;
+    ranges_.later(std::max(kDecideOverdueNs, 2 * (ranges_.clock.now() - asked_home_at_)),
+                  [weak = weak_from_this()] {
+                    const auto self = weak.lock();
+                    if (!self || self->home_ != Home::kAwaited) return;
+                    self->ranges_.awaited_homes.try_emplace(self->home_range(),
+                                                            self->asked_home_at_);
+                    self->hear_of_home(false);
+                  });
+  }
+
+  void hear_of_home(bool has_majority) {
+    const Home before = std::exchange(home_, has_majority ? Home::kConfirmed : Home::kDoubtful);
+    if (before == Home::kAwaited) await_home();
+  }
 
   void decide() {
     kv::Step step = attempt_->take_decide();
@@ -147,10 +280,12 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
       ranges_.awaited_homes.try_emplace(home->id, ranges_.clock.now());
     }
     identify(step);
-    send_step(ranges_, plan_->account, plan_->home, kv::encode_step(step),
-              [self = shared_from_this(), stamp = *step.stamp](RangeReply reply) {
-                reply.is_ok() ? self->decided(std::move(reply)) : self->decide_failed(reply, stamp);
-              });
+    send_step(
+        ranges_, plan_->account, plan_->home, kv::encode_step(step),
+        [self = shared_from_this(), stamp = *step.stamp](RangeReply reply) {
+          reply.is_ok() ? self->decided(std::move(reply)) : self->decide_failed(reply, stamp);
+        },
+        plan_->reservation);
   }
 
   void decide_failed(const RangeReply& reply, const kv::Stamp& stamp) {
@@ -188,7 +323,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
       ++shared_.repeated;
       return start();
     }
-    // The home has voided the ticket.
+    // The home has voided the ticket, or has not proposed the step because of a reservation.
     drop();
     if (code == kv::ResultCode::kAddFailed) return succeed(reply);
     if (code == kv::ResultCode::kTooLarge) return refuse_size();
@@ -293,7 +428,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   void token_answered(RangeReply reply) {
     const kv::Outcome& answer = outcome_of(reply);
     const bool is_forgotten = answer.code == kv::ResultCode::kForgotten;
-    release(nullptr);
+    if (attempt_) release(nullptr);
     // The home range has aborted the attempt, so no copy of this step was applied.
     if (is_forgotten && !first_attempt_) {
       is_unsure_ = false;
@@ -347,6 +482,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
 
   void succeed(const RangeReply& reply) {
     ++shared_.completed;
+    if (!outcome_.succeeded) ranges_.recent.note_contention(home_range(), ranges_.clock.now());
     outcome_.revision = outcome_of(reply).revision;
     done_({{{RangeAnswer(service::WriteAnswer{std::move(outcome_)}), reply.position}, reply.range},
            {}});
@@ -383,6 +519,8 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   Retry retry_;
   Attempt::Mode mode_;                ///< Of the next attempt.
   std::shared_ptr<Attempt> attempt_;  ///< From the end of its first phase until it is released.
+  Home home_ = Home::kConfirmed;
+  env::MonotonicTime asked_home_at_;
   kv::Outcome outcome_;
   SharedBytes commit_;
   Retry commit_retry_;
@@ -424,8 +562,7 @@ RangeCaller::Done look_up_after_failure(RangeCaller& ranges, const Caller& calle
   };
 }
 
-void coordinate(RangeCaller& ranges, const Caller& caller, SharedBytes command,
-                RangeCaller::Done done) {
+void coordinate(RangeCaller& ranges, Caller caller, SharedBytes command, RangeCaller::Done done) {
   if (auto refused = upgrade_error(command, ranges.peers.cluster_version())) {
     return done(failed_reply(std::move(*refused)));
   }
@@ -436,6 +573,15 @@ void coordinate(RangeCaller& ranges, const Caller& caller, SharedBytes command,
     return done(failed_reply({memory.status().code(), memory.status().message()}));
   }
   plan->memory = std::move(*memory);
+  plan->reservation = std::exchange(caller.reservation, 0);
+  plan->shares = has_feature(ranges.peers.cluster_version(), Feature::kSharedLocks);
+  const kv::Transaction& transaction = plan->transaction;
+  const auto is_get = [](const kv::Operation& each) {
+    return each.kind == kv::Operation::Kind::kGet;
+  };
+  plan->fails_early = can_read_parts(ranges) && transaction.writes() &&
+                      !transaction.compares.empty() &&
+                      std::ranges::all_of(transaction.otherwise, is_get);
   if (!plan->transaction.token.empty()) {
     if (caller.first_attempt_ms != 0 && !has_stamps(ranges.peers)) {
       return done(failed_reply(no_stamps_error()));
@@ -443,7 +589,7 @@ void coordinate(RangeCaller& ranges, const Caller& caller, SharedBytes command,
     done = look_up_after_failure(
         ranges, caller, transaction_request(plan->transaction, plan->bytes), std::move(done));
   }
-  std::make_shared<Coordination>(ranges, caller, std::move(plan), std::move(done))->start();
+  std::make_shared<Coordination>(ranges, caller, std::move(plan), std::move(done))->begin();
 }
 
 }  // namespace
@@ -453,7 +599,8 @@ void Router::transact(const Caller& caller, const kv::Transaction& transaction,
   if (auto refused = service::authorize(caller, kFirstRangeGroup, transaction)) {
     return done({{*refused}});
   }
-  const Caller allowed = service::authorized(caller);
+  Caller allowed = service::authorized(caller);
+  if (allowed.reservation != 0 && !can_read_parts(*ranges_)) allowed.reservation = 0;
   RangeCaller::Done respond = [done = std::move(done)](RangeReply reply) mutable {
     done(reply_as<service::WriteAnswer>(std::move(reply)));
   };

@@ -92,10 +92,11 @@ class Finisher : public std::enable_shared_from_this<Finisher> {
 }  // namespace
 
 void send_step(RangeCaller& ranges, const admission::Account& account, std::string_view key,
-               SharedBytes step, RangeCaller::Done done) {
+               SharedBytes step, RangeCaller::Done done, uint64_t reservation) {
   RangeRequest request{RangeRequest::Kind::kStep, std::string(key), std::move(step)};
-  ranges.call(Caller::unrestricted(account), std::move(request), RangeCaller::Repeat::kUnreached,
-              std::move(done));
+  Caller caller = Caller::unrestricted(account);
+  caller.reservation = reservation;
+  ranges.call(caller, std::move(request), RangeCaller::Repeat::kUnreached, std::move(done));
 }
 
 void deliver_step(RangeCaller& ranges, const kv::Step& step, RangeCaller::Done done) {

@@ -12,7 +12,7 @@ namespace multiraft::keyspace {
 /// Takes a step to the range of its key. A refusal because keys have moved comes back, and so does
 /// kUnknownOutcome: the sender decides what to repeat.
 void send_step(RangeCaller& ranges, const admission::Account& account, std::string_view key,
-               SharedBytes step, RangeCaller::Done done);
+               SharedBytes step, RangeCaller::Done done, uint64_t reservation = 0);
 /// Like send_step(), but repeats the step after any error, within the router's patience. The
 /// step is background work, because it frees locks whether or not a client still waits.
 void deliver_step(RangeCaller& ranges, const kv::Step& step, RangeCaller::Done done);

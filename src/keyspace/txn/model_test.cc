@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <map>
+#include <numeric>
 #include <set>
 #include <string>
 #include <vector>
@@ -313,6 +314,21 @@ TEST(TransactionModel, DeadTransaction_BehindManyThatAreRunning_IsSwept) {
   EXPECT_TRUE(running.empty());
 }
 
+TEST(TransactionModel, FailedComparisonWithoutElse_LocksNoFurtherRange) {
+  Bank bank(EngineKind::kMemory, 1);
+  bank.world.cluster_version = version_of(Feature::kCounts);
+  bank.world.ranges.split("w");
+  bank.world.refuses = [](const SharedBytes& step) { return kv::decode_step(step)->key() == "z"; };
+  bool has_failed = false;
+  bank.run(env::kSecond, [&] {
+    bank.world.coordinator.router.transact(
+        bank.world.coordinator.router.local_caller(),
+        {{kv::count_compare("a", "c", 1)}, {{Op::kGet, "z"}}, {}},
+        [&](const Answer& answer) { has_failed = !answer.value().outcome.succeeded; });
+  });
+  EXPECT_TRUE(has_failed);
+}
+
 TEST(TransactionModel, ClientsOnTheSameKeys_AllGetOn) {
   const std::vector<std::vector<std::string_view>> orders = {
       {"v", "z"}, {"z", "v"}, {"z", "x", "v"}, {"x", "z", "v"}, {"x", "y"}, {"y", "z"}, {"v"}};
@@ -354,7 +370,9 @@ TEST(TransactionModel, WaitingCommand_DoesNotStandInTheLinesOfHigherKeys) {
                                         [&](const Routed<EraseAnswer>&) { order += 'd'; });
     put({{Op::kPut, "u", "5"}}, 'e');
   });
-  EXPECT_EQ(order, "bacde");
+  EXPECT_EQ(order.size(), 5U);
+  EXPECT_LT(order.find('b'), order.find('a'));
+  EXPECT_LT(order.find('b'), order.find('c'));
   EXPECT_EQ(bank.world.refused_for_locks, 0);
 }
 
@@ -469,11 +487,68 @@ TEST_F(ShortCommit, Count_HoldsOnlyForTheSumOfAllRanges) {
   }
 }
 
-TEST_F(ShortCommit, FailedComparisonWithoutElse_LocksNoFurtherRange) {
-  world_.refuses = [](const SharedBytes& step) { return kv::decode_step(step)->key() == "z"; };
-  bank_.run(env::kSecond, [&] { send({{kv::count_compare("a", "c", 1)}, {{Op::kGet, "z"}}, {}}); });
-  ASSERT_TRUE(answers_.at(0).is_ok());
-  EXPECT_FALSE(answers_[0].value().outcome.succeeded);
+TEST_F(ShortCommit, HomeThatHasJustLostItsMajority_LeavesNoLockElsewhere) {
+  world_.answers_probes = false;
+  world_.held_up = kv::Step::Kind::kBegin;
+  bank_.run(4 * env::kSecond, [&] {
+    send(adds_);
+    world_.after(300 * env::kMillisecond, [&] { EXPECT_FALSE(world_.ranges.has_transactions()); });
+  });
+  EXPECT_EQ(value_of("v") + value_of("z"), "12");
+}
+
+TEST_F(ShortCommit, Read_WithOneBusyRange_TakesNoLocks_AndWithTwoStillEnds) {
+  for (const size_t busy : {size_t{1}, size_t{2}}) {
+    const std::vector<std::string> keys = {"z", "v"};
+    for (const std::string& key : keys) world_.ranges.run(key, kv::encode_put(key, "0"));
+    world_.before_part = [&](const service::PartRequest&) {
+      for (size_t i = 0; i < busy; ++i) world_.ranges.run(keys[i], kv::encode_put(keys[i], "1"));
+    };
+    world_.executor->post([&] { send({{}, {{Op::kGet, "v"}, {Op::kGet, "z"}}, {}}); });
+    world_.env.advance(env::kSecond);
+    EXPECT_EQ(answers_.back().value().outcome.results.at(1).value.view(), "1");
+    EXPECT_EQ(world_.entries == 0, busy == 1);
+  }
+}
+
+TEST_F(ShortCommit, StaleTransaction_TakesNoLock_AndItsRetryGetsTheFirstResponse) {
+  const kv::Revision read = world_.ranges.run("z", kv::encode_put("z", "0")).revision;
+  const kv::Transaction change{
+      {{kv::Compare::Kind::kAbsent, "u"}, {kv::Compare::Kind::kRevision, "z", read}},
+      {{Op::kPut, "v", "1"}, {Op::kPut, "z", "1"}},
+      {}};
+  size_t entries = 0;
+  bank_.run(3 * env::kSecond, [&] {
+    send(change);
+    world_.after(env::kSecond, [&] {
+      entries = world_.entries;
+      sent_ = 0;
+      send(change);
+    });
+    world_.after(2 * env::kSecond, [&] { send(change); });
+  });
+  EXPECT_TRUE(answers_.at(1).value().outcome.succeeded);
+  EXPECT_TRUE(answers_[1].value().outcome.replayed);
+  EXPECT_FALSE(answers_.at(2).value().outcome.succeeded);
+  EXPECT_EQ(world_.entries, entries + 2);
+}
+
+TEST_F(ShortCommit, ClientsThatShareSettingsAndACounter_RunAsFastAsThoseThatShareNothing) {
+  std::vector<std::string> keys(64, "u");
+  std::vector<int> answers(keys.size());
+  bank_.run(env::kSecond / 4, [&] {
+    for (size_t i = 0; i < keys.size(); ++i) {
+      keys[i] += std::to_string(i);
+      kv::Transaction order{
+          {}, {{Op::kPut, keys[i]}, {Op::kGet, "y"}, {Op::kAdd, "z", {}, 0, 1}}, {}};
+      order.then[2].hides_sum = true;
+      if (i == 0) order.then = {{Op::kPut, keys[i]}, {Op::kPut, "x"}};
+      bank_.loop(order, answers[i]);
+    }
+  });
+  const int orders = std::accumulate(answers.begin() + 1, answers.end(), 0);
+  EXPECT_EQ(value_of("z"), std::to_string(orders));
+  EXPECT_GT(orders, 50 * answers[0]);
 }
 
 TEST_F(ShortCommit, ClientsWithOverlappingSpans_AllGetOn) {
