@@ -227,6 +227,13 @@ void kv_command_seeds() {
                                           .stamp = kv::Stamp{now},
                                           .places = "T"}));
   command("step_forget", kv::encode_step({.kind = Step::kForget, .id = id, .more_ids = {ticket}}));
+  adding.token = {};
+  adding.then[0].hides_sum = true;
+  command("step_shared",
+          kv::encode_step({.kind = Step::kLock, .id = id, .part = adding, .shares = true}));
+  command(
+      "step_reject",
+      kv::encode_step({.kind = Step::kReject, .id = id, .token = "t", .stamp = kv::Stamp{now}}));
   command("store", mvcc::encode_sweep({1, 2, 3}));
   command("expire", kv::encode_expire({{now, "key"}}));
   command("checkpoint", kv::encode_checkpoint());
@@ -374,6 +381,15 @@ void keyspace_seeds() {
   request.kind = Kind::kStep;
   request.command = kv::encode_step({.id = {"a", kv::Revision(7)}});
   put(kCorpus, "step", 0, keyspace::encode_request(request));
+  put(kCorpus, "reserved_step", 0, keyspace::encode_request(request, {}, 7));
+  const service::PartRequest part{.selectors = {{"a"}, {"b", "c"}},
+                                  .earlier = {GroupId(9), 1, kv::Revision(4), {3, 1}}};
+  request = {.kind = Kind::kPart, .key = "a", .part = std::make_shared<service::PartRequest>(part)};
+  put(kCorpus, "part", 0, keyspace::encode_request(request));
+  service::PartAnswer rows;
+  rows.part.rows = {{}, {{"b", kv::Revision(3), {}, 1, SharedBytes::copy_of("v")}}};
+  reply.result = rows;
+  put(kCorpus, "part_rows", static_cast<int>(Kind::kPart), keyspace::encode_reply(reply));
 
   const std::string one("\1\0\0\0\0\0\0\0", 8);
   const std::string key("\1\0\0\0k", 5);

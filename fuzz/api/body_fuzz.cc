@@ -53,6 +53,21 @@ void check_transaction(std::string_view text) {
   MR_ASSERT(view.transaction == body.transaction);
 }
 
+/// Other nodes accept the selectors and the reservation of an accepted refresh or release.
+void check_refresh(std::string_view text) {
+  for (const auto parse : {api::parse_refresh_body, api::parse_release_body}) {
+    api::RefreshBody body;
+    const std::string wrong = parse(text, body);
+    for (const char c : wrong) MR_ASSERT(c >= ' ' && c < 0x7f);
+    if (!wrong.empty()) continue;
+    service::PartRequest request{.action = service::PartRequest::Action::kReserve,
+                                 .selectors = body.selectors,
+                                 .reservation = body.reservation.value_or(service::Reservation{1})};
+    const std::string bytes = encode_fields(request);
+    MR_ASSERT(decode_fields(bytes, request));
+  }
+}
+
 /// An accepted rule can be read again as it is shown.
 void check_rule(std::string_view text) {
   placement::Rule rule;
@@ -75,6 +90,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (wrong_group.empty()) MR_ASSERT(group.group && !group.nodes.empty());
 
   check_transaction(text);
+  check_refresh(text);
   check_rule(text);
 
   const Decoded whole = decode(text, size);

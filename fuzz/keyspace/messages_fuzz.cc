@@ -15,13 +15,15 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using Kind = keyspace::RangeRequest::Kind;
   fuzz::Input input(fuzz::view_of(data, size));
   const int first = input.u8();
-  const int selector = first == static_cast<int>(Kind::kChanges)
-                           ? first
-                           : first % (static_cast<int>(Kind::kSplit) + 1);
+  const int selector =
+      first == static_cast<int>(Kind::kChanges) || first == static_cast<int>(Kind::kPart)
+          ? first
+          : first % (static_cast<int>(Kind::kSplit) + 1);
   const SharedBytes bytes = SharedBytes::copy_of(input.rest());
   if (selector == 0) {
     const Result<keyspace::RangeRequest> request = keyspace::decode_request(bytes);
-    MR_ASSERT(request ? keyspace::encode_request(*request, request->tenant) == bytes
+    MR_ASSERT(request ? keyspace::encode_request(*request, request->tenant, request->reservation) ==
+                            bytes
                       : request.status().code() == StatusCode::kInvalidArgument);
     return 0;
   }

@@ -1,5 +1,6 @@
 #include "api/transaction_body.h"
 
+#include <algorithm>
 #include <boost/json/monotonic_resource.hpp>
 #include <boost/json/value.hpp>
 #include <optional>
@@ -23,6 +24,7 @@ class TransactionParser {
   explicit TransactionParser(TransactionBody& out) : out_(out) {}
 
   std::string run(const json::value& document, bool is_batch) {
+    is_batch_ = is_batch;
     const std::string form = is_batch ? R"(: send {"ops":[...]})"
                                       : R"(: send {"compare":[...],"then":[...],"else":[...]})";
     if (!document.is_object()) return "the body is not a JSON object" + form;
@@ -40,6 +42,33 @@ class TransactionParser {
       if (!wrong_.empty()) break;
     }
     if (is_batch && !document.get_object().contains("ops")) fail("has no \"ops\"" + form);
+    return std::move(wrong_);
+  }
+
+  std::string run_refresh(const json::value& document, bool releases, RefreshBody& body) {
+    const std::string form = releases ? R"(: send {"id":"...","keys":[...]})"
+                                      : R"(: send {"keys":[...],"reserve":{...}})";
+    if (!document.is_object()) return "the body is not a JSON object" + form;
+    for (const auto& field : document.get_object()) {
+      where_.clear();
+      if (field.key() == "keys") {
+        each(field,
+             [&](const json::object& o) { take_selector(o, body.selectors.emplace_back()); });
+      } else if (releases && field.key() == "id") {
+        take_id(field.value(), body.reservation.emplace());
+      } else if (!releases && field.key() == "consistent") {
+        take_flag(field, body.is_consistent);
+      } else if (!releases && field.key() == "reserve") {
+        take_reservation(field.value(), body.reservation.emplace());
+      } else {
+        return "the body has the unknown field " + quoted_name(field.key()) + form;
+      }
+    }
+    where_.clear();
+    if (body.selectors.empty() || body.selectors.size() > limits::kTransactionItemsMax) {
+      fail("must have from 1 to 1024 \"keys\"" + form);
+    }
+    if (releases && !body.reservation) fail("has no \"id\"" + form);
     return std::move(wrong_);
   }
 
@@ -119,6 +148,82 @@ class TransactionParser {
     out_.transaction.compares.push_back(compare);
   }
 
+  void take_selector(const json::object& fields, kv::Selector& selector) {
+    std::optional<std::string_view> key;
+    std::optional<std::string_view> prefix;
+    std::optional<std::string_view> start;
+    std::optional<std::string_view> end;
+    bool keys_only = false;
+    for (const auto& field : fields) {
+      if (field.key() == "keys_only") {
+        take_flag(field, keys_only);
+      } else if (field.key() == "mode") {
+        const json::value& mode = field.value();
+        if (mode == "add") selector.mode = kv::LockMode::kAdd;
+        if (mode == "write") selector.mode = kv::LockMode::kWrite;
+        if (mode != "read" && selector.mode == kv::LockMode::kRead) {
+          fail(R"(has a "mode" other than "read", "add" and "write")");
+        }
+      } else if (!take_bytes(field, "key", key) && !take_bytes(field, "prefix", prefix) &&
+                 !take_bytes(field, "start", start) && !take_bytes(field, "end", end)) {
+        unknown(field.key());
+      }
+    }
+    if (int{key.has_value()} + int{prefix.has_value()} + int{start || end} != 1) {
+      return fail(R"(must have either a "key", a "prefix", or "start" and "end")");
+    }
+    selector.value_bytes_max = keys_only ? 0 : kv::Selector::kWholeValues;
+    selector.start = key.value_or("");
+    if (!key) {
+      const std::string behind = prefix ? kv::prefix_end(*prefix) : std::string(end.value_or(""));
+      const kv::Compare span = kv::count_compare(prefix.value_or(start.value_or("")), behind, 0);
+      if (span.key >= span.end) fail(R"(has a "start" that is not below its "end")");
+      if (selector.mode == kv::LockMode::kAdd)
+        fail(R"(is a span, which cannot have the mode "add")");
+      selector.start = span.key;
+      selector.end = span.end;
+    }
+    if (!kv::valid_key(selector.start) || selector.end.size() > limits::kKeyBytesMax + 1) {
+      fail("has a key that is empty, or longer than 4096 bytes");
+    }
+  }
+
+  void take_reservation(const json::value& value, service::Reservation& reservation) {
+    where_ = "reserve";
+    if (!value.is_object()) return fail(R"(is not an object such as {"id":"1","ms":100})");
+    for (const auto& field : value.get_object()) {
+      const int64_t number = field.value().is_int64() ? field.value().get_int64() : -1;
+      if (field.key() == "id") {
+        take_id(field.value(), reservation);
+      } else if (field.key() == "ms") {
+        if (number <= service::Reservation::kHoldMsMax) {
+          reservation.hold_ms = static_cast<uint32_t>(std::max<int64_t>(number, 0));
+        }
+      } else if (field.key() == "age_ms") {
+        if (number < 0) fail(R"(has an "age_ms" that is not a whole number of 0 or more)");
+        reservation.age_ms = static_cast<uint32_t>(std::clamp<int64_t>(number, 0, UINT32_MAX));
+      } else {
+        unknown(field.key());
+      }
+    }
+    if (reservation.id == 0) fail(R"(has no "id")");
+    if (reservation.hold_ms == 0) fail(R"(needs an "ms" from 1 to 2000)");
+  }
+
+  void take_id(const json::value& value, service::Reservation& reservation) {
+    if (!value.is_string() || !parse_reservation_id(value.get_string(), reservation.id)) {
+      fail(R"(has an "id" that is not a number from 1 to 2^63-1, written as a string)");
+    }
+  }
+
+  void take_flag(const json::key_value_pair& field, bool& flag) {
+    if (field.value().is_bool()) {
+      flag = field.value().get_bool();
+    } else {
+      fail("has a \"" + std::string(field.key()) + "\" that is neither true nor false");
+    }
+  }
+
   void take_exists(const json::value& value, kv::Compare& compare) {
     if (!value.is_bool()) return fail("has an \"exists\" that is neither true nor false");
     compare.kind = value.get_bool() ? kv::Compare::Kind::kExists : kv::Compare::Kind::kAbsent;
@@ -162,9 +267,11 @@ class TransactionParser {
       if ((put || add) && inner.key() == "ttl") {
         take_ttl(inner.value(), operation);
       } else if (put && inner.key() == "keep_ttl") {
-        if (!inner.value().is_bool())
-          return fail(R"(has a "keep_ttl" that is neither true nor false)");
-        operation.keeps_ttl = inner.value().get_bool();
+        take_flag(inner, operation.keeps_ttl);
+      } else if (add && !is_batch_ && inner.key() == "sum") {
+        bool wants_sum = true;
+        take_flag(inner, wants_sum);
+        operation.hides_sum = !wants_sum;
       } else if (add && inner.key() == "by") {
         take_by(inner.value(), operation);
       } else {
@@ -232,6 +339,7 @@ class TransactionParser {
   }
 
   TransactionBody& out_;
+  bool is_batch_ = false;
   std::string where_;
   std::string wrong_;
 };
@@ -254,7 +362,32 @@ std::string parse_operations(std::string_view text, TransactionBody& out, bool i
   return wrong.empty() ? TransactionParser(out).run(document, is_batch) : wrong;
 }
 
+std::string parse_selectors(std::string_view text, RefreshBody& out, bool releases) {
+  out = {};
+  json::monotonic_resource memory;
+  json::value document(&memory);
+  DocumentLimits allowed;
+  allowed.values_max = 16 * limits::kTransactionItemsMax;
+  allowed.text_bytes_max = limits::kTransactionBytesMax / 3 * 4 + limits::kMiB;  // As base64.
+  const std::string wrong = parse_document(text, document, allowed);
+  if (allowed.exceeded) return "the body has more keys than a transaction may have";
+  TransactionBody texts;
+  return wrong.empty() ? TransactionParser(texts).run_refresh(document, releases, out) : wrong;
+}
+
 }  // namespace
+
+std::string parse_refresh_body(std::string_view text, RefreshBody& out) {
+  return parse_selectors(text, out, /*releases=*/false);
+}
+
+std::string parse_release_body(std::string_view text, RefreshBody& out) {
+  return parse_selectors(text, out, /*releases=*/true);
+}
+
+bool parse_reservation_id(std::string_view text, uint64_t& id) {
+  return parse_number(text, id) && id != 0 && id <= service::Reservation::kIdMax;
+}
 
 std::string parse_transaction_body(std::string_view text, TransactionBody& out) {
   return parse_operations(text, out, /*is_batch=*/false);

@@ -9,6 +9,7 @@
 
 #include "api/problem.h"
 #include "kv/command.h"
+#include "service/txn/part_reader.h"
 
 namespace multiraft::api {
 
@@ -31,6 +32,19 @@ std::string parse_keys_body(std::string_view text, std::vector<std::string>& key
 
 /// {"ops":[O...]}: appends them to `transaction.then`, in order. Returns the same.
 std::string parse_batch_body(std::string_view text, TransactionBody& out);
+
+struct RefreshBody {
+  std::vector<kv::Selector> selectors;
+  bool is_consistent = true;
+  std::optional<service::Reservation> reservation;
+};
+
+/// {"keys":[S...],"consistent":true,"reserve":{"id":"1","ms":100,"age_ms":0}}. Returns the same.
+std::string parse_refresh_body(std::string_view text, RefreshBody& out);
+/// {"id":"1","keys":[S...]}, whose id becomes that of the reservation. Returns the same.
+std::string parse_release_body(std::string_view text, RefreshBody& out);
+/// False unless the text is a number from 1 to Reservation::kIdMax.
+bool parse_reservation_id(std::string_view text, uint64_t& id);
 
 /// Why the request is refused, if it is: `wrong` comes from parsing `body`, or the body exceeds the
 /// limits of a transaction.

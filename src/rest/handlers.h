@@ -67,6 +67,8 @@ void on_read_v1(http::Exchange& exchange, const service::ReadAnswer& answer);
 // -- Several keys (v1_range_handlers.cc).
 void v1_keys(Call& call);
 void run_transaction(Call& call);
+void refresh_transaction(Call& call);
+void release_reservation(Call& call);
 void run_batch(Call& call);
 
 // -- Snapshots of the keyspace (history/snapshot_handlers.cc).

@@ -70,6 +70,17 @@ ResponseSize size_of(http::Exchange&, const service::ScanAnswer& answer) {
   return size;
 }
 
+ResponseSize size_of(http::Exchange&, const keyspace::RefreshAnswer& answer) {
+  ResponseSize size;
+  for (size_t i = 0; i < answer.rows.size(); ++i) {
+    for (const kv::SelectedRow& row : answer.rows[i]) {
+      size.bytes += kItemTextBytes + std::max(row.key.size(), answer.selectors[i].start.size()) +
+                    row.value.size();
+    }
+  }
+  return size;
+}
+
 ResponseSize size_of(http::Exchange&, const service::WriteAnswer& answer) {
   ResponseSize size{.is_charged = false};
   for (const kv::OperationResult& result : answer.outcome.results) {

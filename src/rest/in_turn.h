@@ -30,6 +30,7 @@ ResponseSize size_of(http::Exchange& exchange, const service::ReadAnswer& answer
 ResponseSize size_of(http::Exchange& exchange, const service::ScanAnswer& answer);
 ResponseSize size_of(http::Exchange& exchange, const service::WriteAnswer& answer);
 ResponseSize size_of(http::Exchange& exchange, const keyspace::BatchAnswer& answer);
+ResponseSize size_of(http::Exchange& exchange, const keyspace::RefreshAnswer& answer);
 
 /// Calls `respond`, which must finish the exchange, now or in a later turn. It is not called if the
 /// client has gone, or if the request gets a refusal instead.

@@ -27,6 +27,7 @@ void append_result(TextWriter& writer, const kv::OperationResult& result) {
       break;
     case kv::Operation::Kind::kAdd:
       out += "{\"add\":{";
+      if (kv::is_hidden_sum(result)) break;
       writer.append_bytes("value", result.value);
       append_version(out, result.revision, {});
       break;
@@ -120,6 +121,28 @@ void write_outcome(TextWriter& writer, const kv::Outcome& outcome) {
     append_result(writer, result);
   }
   out += "]}\n";
+}
+
+void write_refresh(TextWriter& writer, const keyspace::RefreshAnswer& answer) {
+  std::string& out = writer.text();
+  out += '{';
+  for (size_t i = 0; i < answer.rows.size(); ++i) {
+    const kv::Selector& selector = answer.selectors[i];
+    out += i == 0 ? "\"results\":[{\"items\":[" : ",{\"items\":[";
+    for (const kv::SelectedRow& row : answer.rows[i]) {
+      out += &row == answer.rows[i].data() ? "{" : ",{";
+      writer.append_bytes("key", selector.is_span() ? row.key : selector.start);
+      if (selector.value_bytes_max != 0) {
+        out += ',';
+        writer.append_bytes("value", row.value);
+      }
+      append_version(out, row.revision, row.expires_at);
+      out += '}';
+    }
+    out += i + 1 < answer.rows.size() ? "]}" : "]}],";
+  }
+  out.append("\"consistent\":").append(answer.is_consistent ? "true" : "false");
+  out.append(",\"reserved\":").append(answer.is_reserved ? "true" : "false") += "}\n";
 }
 
 void write_batch(TextWriter& out, const keyspace::BatchAnswer& answer) {

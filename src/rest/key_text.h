@@ -19,6 +19,8 @@ void write_page(TextWriter& writer, const kv::ScanPage& page, bool keys_only,
                 std::string_view token);
 /// {"succeeded":true,"index":"9","results":[...]}
 void write_outcome(TextWriter& writer, const kv::Outcome& outcome);
+/// {"results":[{"items":[...]},...],"consistent":true,"reserved":false}
+void write_refresh(TextWriter& writer, const keyspace::RefreshAnswer& answer);
 /// {"results":[{"status":204,"etag":"7"},...]}
 void write_batch(TextWriter& out, const keyspace::BatchAnswer& answer);
 

@@ -70,6 +70,12 @@ void on_transaction(http::Exchange& exchange, const service::WriteAnswer& answer
   fill_charged_json(exchange, [&](TextWriter& out) { write_outcome(out, answer.outcome); });
 }
 
+void on_refresh(http::Exchange& exchange, const keyspace::RefreshAnswer& answer) {
+  fill_charged_json(exchange, [&](TextWriter& out) { write_refresh(out, answer); });
+}
+
+void on_released(http::Exchange& exchange, const service::Done&) { exchange.response.status = 204; }
+
 void scan_keyspace(Call& call, service::ScanQuery query, const service::ReadOptions& options,
                    const std::optional<keyspace::SnapshotId>& snapshot) {
   const bool counts = query.count_only;
@@ -152,12 +158,36 @@ void run_transaction(Call& call) {
   // The command is no longer than its JSON.
   if (!hold_bytes(*call.exchange, call.body.size())) return;
   if (!call.path.has_group) {
+    if (call.head.reservation &&
+        !api::parse_reservation_id(*call.head.reservation, call.caller.reservation)) {
+      return send_problem(*call.exchange,
+                          "Multiraft-Reservation must be the id that was sent to /v1/txn/refresh");
+    }
     return call.context.router.transact(
         call.caller, request.transaction,
         answer_routed_with<on_transaction>(std::move(call.exchange)));
   }
   call.context.router.groups().transact(call.caller, call.path.group, request.transaction,
                                         answer_with<on_transaction>(std::move(call.exchange)));
+}
+
+void refresh_transaction(Call& call) {
+  api::RefreshBody body;
+  if (std::string wrong = api::parse_refresh_body(call.body, body); !wrong.empty()) {
+    return send_problem(*call.exchange, std::move(wrong));
+  }
+  call.context.router.refresh(call.caller,
+                              {std::move(body.selectors), body.is_consistent, body.reservation},
+                              answer_routed_with<on_refresh>(std::move(call.exchange)));
+}
+
+void release_reservation(Call& call) {
+  api::RefreshBody body;
+  if (std::string wrong = api::parse_release_body(call.body, body); !wrong.empty()) {
+    return send_problem(*call.exchange, std::move(wrong));
+  }
+  call.context.router.release(call.caller, body.reservation->id, body.selectors,
+                              answer_routed_with<on_released>(std::move(call.exchange)));
 }
 
 void run_batch(Call& call) {

@@ -102,7 +102,7 @@ def roles_for(method, path):
         return ["admin"]
     if (method, path) in [("DELETE", "/v1/groups/{group}"), ("POST", "/v1/restores")]:
         return ["admin"]
-    if re.search(r"/(txn|batch|snapshots|watch)$", path):
+    if re.search(r"/(txn|txn/refresh|txn/release|batch|snapshots|watch)$", path):
         return ["reader", "writer", "backup", "admin"]
     if re.search(r"/(kv|\{key\})$|^/\{group\}$", path):
         return ["reader", "writer", "backup", "admin"] if method == "GET" else ["writer", "admin"]
