@@ -28,7 +28,8 @@ namespace multiraft {
 
 namespace library {
 class KeyspaceGate;
-}
+class TransactionCalls;
+}  // namespace library
 
 /// The keys in [start, end), in byte order. An empty `end` means no upper bound.
 struct KeySpan {
@@ -345,6 +346,7 @@ class Keyspace {
   Result<std::vector<Range>> ranges() const;
 
  private:
+  friend class library::TransactionCalls;
   std::shared_ptr<library::KeyspaceGate> gate_;
 };
 

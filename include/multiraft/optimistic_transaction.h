@@ -1,6 +1,7 @@
 #pragma once
 // Runs a function as a strictly serializable transaction in the sharded keyspace. Its writes are
-// buffered, and are committed only if all that it has read is unchanged. Otherwise it runs again.
+// buffered, and are committed only if all that it has read is unchanged. Otherwise it runs again,
+// and after two conflicts it first waits for its turn at the keys.
 
 #include <cstddef>
 #include <cstdint>
@@ -75,5 +76,14 @@ struct TransactionOptions {
 Status run_transaction(Keyspace& keys,
                        const std::function<Status(OptimisticTransaction&)>& function,
                        const TransactionOptions& options = {});
+
+/// The same, for a program that must learn the outcome even after its own crash. `before_commit`
+/// gets the text for Keyspace::retry() before each commit is sent, and should store it durably in
+/// place of the previous one. If it returns an error, nothing is sent, and that error is returned.
+/// kUnsupported while Keyspace::now() returns 0.
+Status run_transaction(Keyspace& keys,
+                       const std::function<Status(OptimisticTransaction&)>& function,
+                       const std::function<Status(std::string_view retry_text)>& before_commit,
+                       const TransactionOptions& options);
 
 }  // namespace multiraft

@@ -32,9 +32,12 @@ class RetryTimer {
  public:
   explicit RetryTimer(int64_t timeout_ms) : timeout_ms_(timeout_ms) {}
 
+  int64_t passed_ms() const {
+    return (callers_environment().clock().now() - start_) / env::kMillisecond;
+  }
   int64_t left_ms() const {
-    const int64_t passed_ms = (callers_environment().clock().now() - start_) / env::kMillisecond;
-    return passed_ms < timeout_ms_ ? timeout_ms_ - passed_ms : 0;
+    const int64_t passed = passed_ms();
+    return passed < timeout_ms_ ? timeout_ms_ - passed : 0;
   }
   void pause() {
     Prng random(random_number());

@@ -56,14 +56,20 @@ kv::Transaction transaction_of(const KeyTransaction& given) {
   return transaction;
 }
 
-std::string encode_retry_text(const KeyTransaction& commit, uint64_t cluster_id) {
+void hide_sums(kv::Transaction& transaction) {
+  for (kv::Operation& each : transaction.then)
+    each.hides_sum = each.kind == kv::Operation::Kind::kAdd;
+}
+
+std::string encode_retry_text(const kv::Transaction& commit, uint64_t first_attempt,
+                              uint64_t cluster_id) {
   std::string bytes;
   ByteWriter out(bytes);
   out.u32(0);
   out.u8(kRetryTextVersion);
   out.u64(cluster_id);
-  out.u64(commit.first_attempt);
-  out.bytes(kv::encode_transaction(transaction_of(commit)).view());
+  out.u64(first_attempt);
+  out.bytes(kv::encode_transaction(commit).view());
   out.patch_u32(0, checksum_of(bytes));
   return encode_base64(bytes, Base64::kUrl);
 }

@@ -19,6 +19,8 @@ namespace multiraft::library {
 /// The results refer to the strings of the argument.
 std::vector<kv::Operation> operations_of(const std::vector<KeyOperation>& given);
 kv::Transaction transaction_of(const KeyTransaction& given);
+/// Lets the adds of `then` commute with others.
+void hide_sums(kv::Transaction& transaction);
 
 struct SavedCommit {
   uint64_t cluster_id = 0;
@@ -27,7 +29,11 @@ struct SavedCommit {
 };
 
 /// The transaction must be within the limits.
-std::string encode_retry_text(const KeyTransaction& commit, uint64_t cluster_id);
+std::string encode_retry_text(const kv::Transaction& commit, uint64_t first_attempt,
+                              uint64_t cluster_id);
+inline std::string encode_retry_text(const KeyTransaction& commit, uint64_t cluster_id) {
+  return encode_retry_text(transaction_of(commit), commit.first_attempt, cluster_id);
+}
 std::optional<SavedCommit> decode_retry_text(std::string_view text);
 
 }  // namespace multiraft::library

@@ -15,6 +15,7 @@
 #include "library/key_transaction.h"
 #include "library/key_watch.h"
 #include "library/routed_call.h"
+#include "library/transaction_calls.h"
 
 namespace multiraft {
 namespace library {
@@ -40,6 +41,7 @@ Result<kv::WriteOptions> write_options(std::string_view key, const KeyWriteOptio
 }
 
 KeyResult result_of(const kv::OperationResult& result, const TtlClock& clock) {
+  if (kv::is_hidden_sum(result)) return {};
   return {result.found, std::string(result.value.view()), result.revision.value,
           clock.left(result.expires_at)};
 }
@@ -67,12 +69,14 @@ Result<kv::Outcome> route_write(const Gate& gate, std::string_view key, const Sh
 enum class Attempt : uint8_t { kFirst, kRetry };
 
 Result<KeyTransactionResult> route_transaction(const Gate& gate, const kv::Transaction& transaction,
-                                               uint64_t first_attempt, Attempt attempt) {
+                                               uint64_t first_attempt, Attempt attempt,
+                                               uint64_t reservation = 0) {
   TtlClock clock;
   auto answer = route<service::WriteAnswer>(
       gate, transaction.writes() ? kWrites : kReads, [&](Router& router, auto done) {
-        router.transact(caller_of(router, first_attempt), transaction,
-                        clock.before(router, std::move(done)));
+        Caller caller = caller_of(router, first_attempt);
+        caller.reservation = reservation;
+        router.transact(caller, transaction, clock.before(router, std::move(done)));
       });
   // That this attempt was refused says nothing about the earlier ones.
   if (!answer && attempt == Attempt::kRetry) {
@@ -110,6 +114,13 @@ Result<KeyResult> transact_one(Keyspace& keys, KeyOperation write, const KeyWrit
 }
 
 }  // namespace
+
+Result<KeyTransactionResult> TransactionCalls::commit(const kv::Transaction& transaction,
+                                                      uint64_t first_attempt,
+                                                      uint64_t reservation) const {
+  return route_transaction(gate_, transaction, first_attempt, Attempt::kFirst, reservation);
+}
+
 }  // namespace library
 
 KeySpan KeySpan::with_prefix(std::string_view prefix) {

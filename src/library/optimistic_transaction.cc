@@ -9,9 +9,11 @@
 #include "kv/counter.h"
 #include "kv/kv_engine.h"
 #include "library/calling_thread.h"
+#include "library/contention.h"
 #include "library/key_calls.h"
 #include "library/key_transaction.h"
 #include "library/read_set.h"
+#include "library/transaction_calls.h"
 
 namespace multiraft {
 namespace library {
@@ -19,6 +21,8 @@ namespace {
 
 using Kind = KeyOperation::Kind;
 using Item = std::optional<KeyValue>;
+using Function = std::function<Status(OptimisticTransaction&)>;
+using BeforeCommit = std::function<Status(std::string_view)>;
 
 Status too_many_items() {
   return {StatusCode::kInvalidArgument,
@@ -65,7 +69,14 @@ Status apply_write(const KeyOperation& write, bool keys_only, Item& item) {
 
 class Run final : public OptimisticTransaction {
  public:
-  explicit Run(Keyspace& keys) : keys_(keys) {}
+  /// `asked` is what has led to `known`.
+  Run(Keyspace& keys, keyspace::RefreshRequest asked, Refreshed known)
+      : keys_(keys), calls_(keys), asked_(std::move(asked)), known_(std::move(known)) {}
+  Run(const Run&) = delete;
+  Run& operator=(const Run&) = delete;
+  ~Run() override {
+    if (known_.is_reserved) calls_.release(asked_.reservation->id, asked_.selectors);
+  }
 
   Result<std::vector<Item>> get_many(const std::vector<std::string>& keys) override {
     std::set<std::string> unknown;
@@ -75,7 +86,7 @@ class Run final : public OptimisticTransaction {
       const bool is_replaced = own != writes_.end() && !depends_on_old_item(own->second.front());
       if (!is_replaced && !reads_.knows(key)) unknown.insert(key);
     }
-    MR_RETURN_IF_ERROR(fetch({unknown.begin(), unknown.end()}));
+    MR_RETURN_IF_ERROR(fetch(unknown));
     std::vector<Item> items;
     for (const std::string& key : keys) {
       items.push_back(reads_.item(key));
@@ -105,8 +116,14 @@ class Run final : public OptimisticTransaction {
   }
 
   /// Ends the run after the function has returned `status`. Nothing after a conflict.
-  std::optional<Status> finish(Status status, std::string* retry_text) {
+  std::optional<Status> finish(Status status, std::string* retry_text,
+                               const BeforeCommit& before_commit) {
+    usage_.spans = reads_.spans();
+    usage_.writes = status && !writes_.empty();
     if (reads_.is_stale()) return std::nullopt;
+    const bool is_one_read = has_used_known_ ? known_.is_consistent && requests_ == 0
+                                             : requests_ == 1 && reads_.spans().empty();
+    if (is_one_read && status && writes_.empty() && locks_.empty()) return status;
     KeyTransaction commit{reads_.conditions()};
     commit.conditions.insert(commit.conditions.end(), locks_.begin(), locks_.end());
     if (commit.conditions.size() > limits::kTransactionItemsMax) return too_many_items();
@@ -115,15 +132,30 @@ class Run final : public OptimisticTransaction {
     if (!status) commit.then.clear();
     if (commit.conditions.empty() && commit.then.empty()) return status;
 
-    const auto result = commit.then.empty() ? keys_.transact(commit) : send(commit, retry_text);
+    const auto result =
+        commit.then.empty() ? keys_.transact(commit) : send(commit, retry_text, before_commit);
     if (!result) return result.status();
     if (result->succeeded) return status;
     if (Status held = check_locks(); !held) return held;
     return std::nullopt;
   }
 
+  Usage take_usage() { return std::move(usage_); }
+  /// How long it has waited for the cluster.
+  int64_t waited_ms() const { return waited_ms_; }
+
  private:
+  template <class Request>
+  auto timed(Request request) {
+    const RetryTimer timer(0);
+    auto result = request();
+    waited_ms_ += timer.passed_ms();
+    return result;
+  }
+
   void write(KeyOperation operation) override {
+    Usage::Key& use = usage_.keys[operation.key];
+    (operation.kind == Kind::kAdd ? use.is_added_to : use.is_written) = true;
     std::vector<KeyOperation>& own = writes_[operation.key];
     if (!depends_on_old_item(operation)) own.clear();
     own.push_back(std::move(operation));
@@ -155,12 +187,34 @@ class Run final : public OptimisticTransaction {
     return reads_.size() > limits::kTransactionItemsMax ? too_many_items() : Status::ok();
   }
 
-  Status fetch(const std::vector<std::string>& keys) {
-    if (keys.size() > limits::kTransactionItemsMax) return too_many_items();
-    auto items = keys_.get_many(keys);
+  Status fetch(const std::set<std::string>& wanted) {
+    if (wanted.size() > limits::kTransactionItemsMax) return too_many_items();
+    std::vector<std::string> keys;
+    for (const std::string& key : wanted) {
+      usage_.keys[key].is_read = true;
+      if (known_.state.knows(key)) {
+        has_used_known_ = true;
+        reads_.add_key(key, known_.state.item(key));
+      } else {
+        keys.push_back(key);
+      }
+    }
+    if (keys.empty()) return check_reads();
+    ++requests_;
+    auto items = timed([&] { return keys_.get_many(keys); });
     if (!items) return items.status();
     for (size_t i = 0; i < keys.size(); ++i) reads_.add_key(keys[i], std::move((*items)[i]));
     return check_reads();
+  }
+
+  Result<KeyPage> fetch_page(const KeySpan& span, const KeyScanOptions& options) {
+    usage_.scans_values = usage_.scans_values || !options.keys_only;
+    if (auto page = known_.state.page(span, options.reverse, options.keys_only)) {
+      has_used_known_ = true;
+      return std::move(*page);
+    }
+    ++requests_;
+    return timed([&] { return keys_.scan(span, options); });
   }
 
   /// Appends the next page to `items`, and removes the part that it has read from `rest`.
@@ -170,7 +224,7 @@ class Run final : public OptimisticTransaction {
     size_t erased = 0;
     for (const auto& [key, own] : writes_in(rest))
       erased += own.back().kind == Kind::kErase ? 1 : 0;
-    auto page = keys_.scan(rest, {std::min(wanted + erased, limits::kTransactionItemsMax),
+    auto page = fetch_page(rest, {std::min(wanted + erased, limits::kTransactionItemsMax),
                                   options.reverse, options.keys_only});
     if (!page) return page.status();
     KeySpan read = rest;
@@ -224,17 +278,25 @@ class Run final : public OptimisticTransaction {
     return kv::check_limits(transaction_of(commit));
   }
 
-  Result<KeyTransactionResult> send(KeyTransaction& commit, std::string* retry_text) {
-    const Result<uint64_t> now = keys_.now();
-    if (!now) return now.status();
-    const Result<uint64_t> cluster_id = retry_text ? keys_.cluster_id() : Result<uint64_t>(0);
-    if (!cluster_id) return cluster_id.status();
-    commit.idempotency_key = random_id();
-    commit.first_attempt = *now;
-    Result<KeyTransactionResult> result = keys_.transact(commit);
-    if (result.status().code() == StatusCode::kUnknownOutcome && retry_text && *now != 0) {
-      *retry_text = encode_retry_text(commit, *cluster_id);
+  Result<KeyTransactionResult> send(KeyTransaction& given, std::string* retry_text,
+                                    const BeforeCommit& before_commit) {
+    const auto cluster = calls_.facts();
+    if (!cluster) return cluster.status();
+    given.idempotency_key = random_id();
+    kv::Transaction commit = transaction_of(given);
+    if (cluster->has_shared_locks) hide_sums(commit);
+    if (before_commit) {
+      if (cluster->now == 0) {
+        return Status(StatusCode::kUnsupported, "a retry text needs all nodes to be upgraded");
+      }
+      MR_RETURN_IF_ERROR(before_commit(encode_retry_text(commit, cluster->now, cluster->id)));
     }
+    const uint64_t reservation = known_.is_reserved ? asked_.reservation->id : 0;
+    auto result = timed([&] { return calls_.commit(commit, cluster->now, reservation); });
+    if (result.status().code() == StatusCode::kUnknownOutcome && retry_text && cluster->now != 0) {
+      *retry_text = encode_retry_text(commit, cluster->now, cluster->id);
+    }
+    if (result && result->succeeded && usage_.has_all(asked_.selectors)) known_.is_reserved = false;
     return result;
   }
 
@@ -247,6 +309,13 @@ class Run final : public OptimisticTransaction {
   }
 
   Keyspace& keys_;
+  const TransactionCalls calls_;
+  const keyspace::RefreshRequest asked_;
+  Refreshed known_;  ///< Its `is_reserved` is cleared when the commit has ended the reservation.
+  bool has_used_known_ = false;
+  size_t requests_ = 0;
+  int64_t waited_ms_ = 0;
+  Usage usage_;
   ReadSet reads_;
   std::map<std::string, std::vector<KeyOperation>> writes_;  ///< In order; never an empty list.
   std::vector<KeyCondition> locks_;
@@ -278,20 +347,42 @@ void OptimisticTransaction::add(std::string_view key, int64_t by, uint32_t ttl_s
   write({KeyOperation::Kind::kAdd, std::string(key), {}, ttl_seconds, by});
 }
 
-Status run_transaction(Keyspace& keys,
-                       const std::function<Status(OptimisticTransaction&)>& function,
+Status run_transaction(Keyspace& keys, const library::Function& function,
+                       const TransactionOptions& options) {
+  return run_transaction(keys, function, nullptr, options);
+}
+
+Status run_transaction(Keyspace& keys, const library::Function& function,
+                       const library::BeforeCommit& before_commit,
                        const TransactionOptions& options) {
   if (options.retry_text) options.retry_text->clear();
+  const library::TransactionCalls calls(keys);
   library::RetryTimer timer(options.timeout_ms);
-  for (uint64_t runs = 1;; ++runs) {
-    library::Run run(keys);
-    if (auto status = run.finish(function(run), options.retry_text)) return std::move(*status);
+  library::Contention contention;
+  std::optional<keyspace::RefreshRequest> asked;
+  library::Refreshed known;
+  for (;;) {
+    {
+      const int64_t began_ms = timer.passed_ms();
+      library::Run run(keys, std::move(asked).value_or(keyspace::RefreshRequest()),
+                       std::exchange(known, {}));
+      if (auto status = run.finish(function(run), options.retry_text, before_commit)) {
+        return std::move(*status);
+      }
+      const int64_t age_ms = timer.passed_ms();
+      asked = contention.after(run.take_usage(), age_ms - began_ms - run.waited_ms(), age_ms);
+    }
     if (timer.left_ms() == 0) {
       return {
           StatusCode::kUnavailable,
-          "others changed the keys in all " + std::to_string(runs) +
+          "others changed the keys in all " + std::to_string(contention.conflicts()) +
               " runs of the transaction: try again, raise timeout_ms, or use add for a counter"};
     }
+    Result<library::Refreshed> refreshed =
+        asked ? calls.refresh(*asked) : Status(StatusCode::kNotFound, "nothing is stable");
+    if (refreshed) known = std::move(*refreshed);
+    if (known.is_reserved || known.is_consistent || (refreshed && !asked->reservation)) continue;
+    known = {};
     timer.pause();
   }
 }

@@ -204,6 +204,53 @@ TEST_F(TransactionTest, ConcurrentGuests_NeverOverbook) {
   EXPECT_EQ(value_of(keys_.count({"h", "p"})), 3U);
 }
 
+TEST_F(TransactionTest, ReadsAfterAConflict_ComeFromOneState_AndNeedNoCommit) {
+  std::vector<std::string> seen;
+  EXPECT_TRUE(run_transaction(keys_, [&](Txn& txn) {
+    const std::string other = item_of(txn.get("z")).value;
+    seen.push_back(text_of(txn.scan({"a", "x"}, {.reverse = seen.size() == 1})) + other);
+    return keys_.put("q", std::to_string(seen.size())).status();
+  }));
+  EXPECT_THAT(seen, ::testing::ElementsAre("b1 d1 p1 r1 absent", "r1 q1 p1 d1 b1 absent"));
+}
+
+TEST_F(TransactionTest, LoserOfConflicts_GetsItsTurn_AndItsRivalWaits) {
+  for (const char* other : {"d", "p"}) {  // Within one range, and across two.
+    int runs = 0;
+    std::future<Status> rival;
+    EXPECT_TRUE(run_transaction(keys_, [&](Txn& txn) {
+      const std::string value = item_of(txn.get("b")).value;
+      txn.put("b", value + "!");
+      txn.put(other, value);
+      rival = std::async(std::launch::async, [&] { return keys_.put("b", "rival").status(); });
+      ++runs;
+      // Under a reservation the rival does not return, and this time is part of the next one.
+      (void)rival.wait_for(std::chrono::milliseconds(200));
+      return Status::ok();
+    }));
+    EXPECT_TRUE(rival.get());
+    EXPECT_LE(runs, 6);
+    EXPECT_EQ(item_of(keys_.get("b")).value, "rival");
+  }
+}
+
+TEST_F(TransactionTest, RetryText_IsAvailableBeforeTheCommit) {
+  std::string text;
+  const auto order = [](Txn& txn) {
+    txn.put("c", "order");
+    txn.add("z", 5);
+    return Status::ok();
+  };
+  const auto crash = [&](std::string_view given) {
+    text = given;
+    return Status(StatusCode::kCancelled, "the program has crashed");
+  };
+  EXPECT_EQ(run_transaction(keys_, order, crash, {}).code(), StatusCode::kCancelled);
+  EXPECT_EQ(item_of(keys_.get("z")).value, "absent");
+  for (int i = 0; i < 2; ++i) EXPECT_TRUE(value_of(keys_.retry(text)).succeeded);
+  EXPECT_EQ(item_of(keys_.get("z")).value, "5");
+}
+
 TEST_F(TransactionTest, RequiredLock_FencesAFormerHolder) {
   KeyLock first = value_of(KeyLock::acquire(keys_, "lock", {.ttl_seconds = kHour}));
   const KeyValue stored = item_of(keys_.get("lock"));

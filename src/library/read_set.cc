@@ -30,6 +30,22 @@ std::optional<KeyValue> ReadSet::item(const std::string& key) const {
   return found == keys_.end() ? std::nullopt : found->second.item;
 }
 
+std::optional<KeyPage> ReadSet::page(const KeySpan& span, bool reverse, bool keys_only) const {
+  auto known = reverse ? spans_.lower_bound(span.end) : spans_.upper_bound(span.start);
+  if (known == spans_.begin()) return std::nullopt;
+  --known;
+  if (reverse ? known->second < span.end : known->second <= span.start) return std::nullopt;
+  const KeySpan part{std::max(span.start, known->first), std::min(span.end, known->second)};
+  KeyPage page;
+  for (auto at = keys_.lower_bound(part.start); at != keys_.end() && at->first < part.end; ++at) {
+    if (!at->second.has_value && !keys_only) return std::nullopt;
+    if (at->second.item) page.items.push_back(*at->second.item);
+  }
+  if (reverse) std::reverse(page.items.begin(), page.items.end());
+  page.rest = reverse ? KeySpan{span.start, part.start} : KeySpan{part.end, span.end};
+  return page;
+}
+
 void ReadSet::add_key(const std::string& key, std::optional<KeyValue> item, bool has_value) {
   if (const auto found = keys_.find(key); found != keys_.end()) {
     if (revision_of(found->second.item) != revision_of(item)) is_stale_ = true;

@@ -19,6 +19,9 @@ class ReadSet {
   bool knows(const std::string& key) const;
   /// Nothing if the key is absent or has not been read.
   std::optional<KeyValue> item(const std::string& key) const;
+  /// The first part of `span`, in the direction of the scan, if it has been read. Its `rest` is
+  /// what remains.
+  std::optional<KeyPage> page(const KeySpan& span, bool reverse, bool keys_only) const;
 
   void add_key(const std::string& key, std::optional<KeyValue> item, bool has_value = true);
   /// `items` are all the keys of the span.
@@ -29,6 +32,8 @@ class ReadSet {
   /// The number of conditions.
   size_t size() const { return keys_.size() + spans_.size(); }
   std::vector<KeyCondition> conditions() const;
+  /// From start to end.
+  const std::map<std::string, std::string>& spans() const { return spans_; }
 
  private:
   struct Read {
