@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Iterable
 from datetime import datetime
 from typing import Any, Self, TypeVar
@@ -17,7 +18,8 @@ from ._operations import Compare, Op, TxnResult
 from ._settings import Settings
 from ._snapshot import DEFAULT_TTL, View
 from ._span import checked_span
-from ._transaction import BaseTransaction, Run, Scan, transact
+from ._transact import transact
+from ._transaction import BaseTransaction, Run, Scan
 from ._values import Data, Event, Item, checked_int, watch_parameters
 from ._watch import Watcher
 from .errors import InvalidRequest
@@ -89,6 +91,19 @@ class AsyncKeyspace:
         first call, unless you promise with `same_user` that its own belong to the same user.
         """
         return await self._keys.retry(text, same_user)
+
+    def with_retry_hook(self, hook: Callable[[str], object]) -> AsyncKeyspace:
+        """Returns these keys with a `hook` that gets the retry text before each write is sent.
+
+        Store the text durably, and pass it to retry() after a crash. In transact(), the text of
+        each commit replaces the one before. If the hook raises an exception, nothing is sent.
+        """
+
+        async def call(text: str) -> None:
+            if inspect.isawaitable(result := hook(text)):
+                await result
+
+        return AsyncKeyspace(self._keys.with_hook(call))
 
     async def count(
         self, prefix: Data | None = None, *, start: Data | None = None, end: Data | None = None

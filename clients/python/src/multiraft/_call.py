@@ -70,7 +70,8 @@ class Call:
         for name, text in request.headers.items():
             self._lines += f"{name}: {text}\r\n"
         if stamp := request.stamp:
-            self._is_lost, self._time_ms, self._cluster_id = True, stamp.time_ms, stamp.cluster
+            self._is_lost = not request.is_new
+            self._time_ms, self._cluster_id = stamp.time_ms, stamp.cluster
         if request.writes:
             self._idempotency_key = stamp.key if stamp else os.urandom(16).hex()
             self._lines += f"Idempotency-Key: {self._idempotency_key}\r\n"
@@ -300,7 +301,7 @@ class Call:
             may_reuse = False
         # The time is renewed until an attempt is in doubt, so that an outage does not make the
         # request older than what its group remembers.
-        if request.writes and not (self._open or self._is_lost):
+        if request.writes and not (self._open or self._is_lost or request.stamp):
             if (offset := scope.cluster.time_offset(address)) is not None:
                 self._time_ms, self._cluster_id = int((time + offset) * 1000), cluster_id
         scope.credentials.check(time)
@@ -410,6 +411,8 @@ class Call:
         self._is_lost |= self._request.writes and response.leaves_doubt()
         if response.status == 401 and self._has_new_credentials(attempt):
             self._plan_retry(time, needs_new_connection=False)
+        elif self._request.is_optional and response.document["code"] == "upgrade_needed":
+            raise response.error()
         elif response.is_temporary():
             if response.status in (503, 504):
                 self._lane = self.scope.lane(response.lane)

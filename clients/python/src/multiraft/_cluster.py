@@ -53,6 +53,9 @@ class Cluster:
         self.learned: list[Endpoint] = []
         self.next_discovery_at = NEVER
         self.discovered_id: str | None = None  # Nodes of 0.3.0 report it only in /v1/cluster.
+        # The value of `replacements` at the last successful refresh, which needs version 6.
+        self.refreshed_in: int | None = -1
+        self.next_version_check_at = NEVER
         self.is_named = named is not None
         self._has_been_used = False
         self._first_vote_at = math.inf

@@ -3,8 +3,9 @@
 import copy
 import json
 import math
+import os
 import time
-from collections.abc import Iterable
+from collections.abc import Awaitable, Callable, Container, Iterable
 from datetime import datetime
 from typing import Any
 
@@ -13,6 +14,7 @@ from ._call import Call
 from ._caller import Caller
 from ._messages import Request, Response, Stamp
 from ._operations import Compare, Op, TxnResult, checked_list, has_writes, transaction_body
+from ._prober import REFRESH_SECONDS
 from ._retry_text import PLAIN_CALLS, Retry, Write, format_retry, parse_retry
 from ._span import Span
 from ._system import now
@@ -39,6 +41,8 @@ LINEARIZABLE = {"consistency": "linearizable"}
 HOPELESS_CODES = ("idempotency_key_expired", "response_expired", "other_cluster")
 PAGE_ITEMS = 1000
 
+Hook = Callable[[str], Awaitable[None]]
+
 
 class Keys:
     def __init__(self, caller: Caller, group: int | None) -> None:
@@ -48,12 +52,25 @@ class Keys:
         self._common = [] if group is None else ["forward=1"]  # The end of each query.
         self._bounds: Span | None = None  # Those that a node assumes if a scan names none.
         self.replacements: int | None = None
-        self._is_urgent = False
+        self.is_urgent = False
+        self.hook: Hook | None = None  # It gets the retry text before a write is sent.
+        self._reservation = ""
 
     def pinned(self, is_urgent: bool = False) -> "Keys":
         """A copy whose reads and commits fail once the client has followed a replacement."""
         keys = copy.copy(self)
-        keys.replacements, keys._is_urgent = self.caller.cluster.replacements, is_urgent
+        keys.replacements, keys.is_urgent = self.caller.cluster.replacements, is_urgent
+        return keys
+
+    def reserved(self, reservation_id: str) -> "Keys":
+        """A copy for a run with a reservation. The calls that wait for it may hold all slots."""
+        keys = copy.copy(self)
+        keys._reservation, keys.is_urgent = reservation_id, True
+        return keys
+
+    def with_hook(self, hook: Hook) -> "Keys":
+        keys = copy.copy(self)
+        keys.hook = hook
         return keys
 
     def at(self, snapshot_id: str, span: Span) -> "Keys":
@@ -104,7 +121,7 @@ class Keys:
         key = checked_key(key)
         # The key is not in the path, which proxies normalize.
         request = Request("GET", self.target("kv", {"key_base64": encode(key), **parameters}))
-        request.replacements, request.is_urgent = self.replacements, self._is_urgent
+        request.replacements, request.is_urgent = self.replacements, self.is_urgent
         try:
             response = await self.caller.call(request, deadline)
         except InvalidRequest as error:
@@ -179,9 +196,10 @@ class Keys:
         then: Iterable[Op],
         otherwise: Iterable[Op] = (),
         deadline: float | None = None,
+        blind_adds: Container[bytes] = (),
     ) -> TxnResult:
         """`call` names the application's call, whose result a retry has to return."""
-        body = transaction_body(compare, then, otherwise)
+        body = transaction_body(compare, then, otherwise, blind_adds)
         if not any(body.values()):
             return TxnResult(True, [])
         encoded = json.dumps(body).encode()
@@ -243,13 +261,41 @@ class Keys:
         is_plain = write.call in PLAIN_CALLS
         request = self._plain_request(write) if is_plain else self._txn_request(write.body, True)
         request.stamp = stamp
+        if self.hook:
+            deadline = deadline or now() + self.caller.timeout
+            await self._stamp(request, deadline)
+            await self.hook(self._retry_text(write, request))
         try:
             return await self.caller.call(request, deadline)
         except OutcomeUnknown as error:
             if request.stamp and error.code not in HOPELESS_CODES:
-                retry = Retry(write, self.group, request.stamp, self.caller.credentials.id())
-                error.retry_text = format_retry(retry)
+                error.retry_text = self._retry_text(write, request)
             raise
+
+    def _retry_text(self, write: Write, request: Request) -> str:
+        assert request.stamp
+        return format_retry(Retry(write, self.group, request.stamp, self.caller.credentials.id()))
+
+    async def _stamp(self, request: Request, deadline: float) -> None:
+        """Fixes the identity of a write before its first attempt."""
+        cluster = self.caller.cluster
+        replacements, address = cluster.replacements, cluster.current
+        is_fresh = address and now() - address.probed_at < 2 * REFRESH_SECONDS
+        if not (address and is_fresh and cluster.id and cluster.time_offset(address) is not None):
+            address = (await self.caller.call(Request("GET", "/livez"), deadline)).address
+            replacements = cluster.replacements
+        offset, cluster_id = cluster.time_offset(address), cluster.id
+        if offset is None or cluster_id is None:
+            raise Unavailable(
+                "a retry hook needs the id and the time of the cluster, so nothing was sent: "
+                "upgrade all nodes to 0.4.0 or later, or wait until they have started",
+                "upgrade_needed",
+            )
+        self.caller.credentials.check(now())
+        request.stamp = Stamp(os.urandom(16).hex(), int((now() + offset) * 1000), cluster_id)
+        request.is_new = True
+        if request.replacements is None:
+            request.replacements = replacements
 
     def _plain_request(self, write: Write) -> Request:
         name = "prefix_base64" if write.call == "delete_prefix" else "key_base64"
@@ -264,14 +310,17 @@ class Keys:
         return Request(method, self.target("kv", parameters), body, headers, writes=True)
 
     def _txn_request(self, body: bytes, writes: bool) -> Request:
+        headers = {"Content-Type": "application/json"}
+        if self._reservation:
+            headers["Multiraft-Reservation"] = self._reservation
         return Request(
             "POST",
             self.target("txn", {}),
             body,
-            {"Content-Type": "application/json"},
+            headers,
             writes=writes,
             returns_json=True,
-            is_urgent=self._is_urgent,
+            is_urgent=self.is_urgent,
             replacements=self.replacements,
         )
 
@@ -280,7 +329,8 @@ class Keys:
             if "put" in reply:
                 return int(reply["put"]["etag"])
             if "add" in reply:
-                return int(reply["add"]["value"])
+                total = reply["add"].get("value")
+                return None if total is None else int(total)
             if "delete" in reply:
                 return bool(reply["delete"]["deleted"])
             if not reply["get"]["found"]:
@@ -346,11 +396,13 @@ class Pages:
     def _request(self) -> Request:
         self._parameters["limit"] = str(min(self._left, PAGE_ITEMS))
         target = self._keys.target("kv", self._parameters)
-        return Request("GET", target, returns_json=True, replacements=self._keys.replacements)
+        request = Request("GET", target, returns_json=True, replacements=self._keys.replacements)
+        request.is_urgent = self._keys.is_urgent
+        return request
 
     def take(self, response: Response) -> list[Item]:
         page = response.document
-        self._keys = self._keys.pinned()  # All pages must come from one cluster.
+        self._keys = self._keys.pinned(self._keys.is_urgent)  # All pages must come from one cluster.
         if token := page.get("next_page_token"):
             self._left -= len(page["items"])
             self._parameters["page_token"] = token

@@ -36,9 +36,11 @@ class Request:
     returns_json: bool = False
     is_stream: bool = False
     is_urgent: bool = False  # It waits for neither a slot nor a token.
+    is_optional: bool = False  # It is not retried if the cluster is too old for it.
     replacements: int | None = None  # If set, it fails once Cluster.replacements differs.
     failed_address: Address | None = None  # It prefers any other one.
     stamp: Stamp | None = None  # A call that ends in doubt sets it, and a later one continues it.
+    is_new: bool = False  # The stamp was made in advance, and no earlier call has sent it.
 
 
 @dataclass(slots=True)

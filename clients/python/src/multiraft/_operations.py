@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 from dataclasses import dataclass
 from typing import Any, Literal, TypeVar
 
@@ -11,6 +11,7 @@ from ._values import Data, Json, checked_int, checked_key, checked_ttl, checked_
 from .errors import InvalidRequest
 
 ITEMS_MAX = 1024
+BYTES_MAX = 4 << 20
 COUNTER_MIN, COUNTER_MAX = -(2**63), 2**63 - 1
 
 T = TypeVar("T")
@@ -117,11 +118,16 @@ def too_many_items() -> InvalidRequest:
 
 
 def transaction_body(
-    compare: Iterable[Compare], then: Iterable[Op], otherwise: Iterable[Op]
+    compare: Iterable[Compare],
+    then: Iterable[Op],
+    otherwise: Iterable[Op],
+    blind_adds: Container[bytes] = (),
 ) -> Json:
+    """The adds of `then` to the keys in `blind_adds` return no sum, so that they commute."""
+    operations = checked_list("the operations", then, Op)
     body = {
         "compare": [each._fields for each in checked_list("compare", compare, Compare)],
-        "then": [_operation(each) for each in checked_list("the operations", then, Op)],
+        "then": [_operation(each, each.key in blind_adds) for each in operations],
         "else": [_operation(each) for each in checked_list("otherwise", otherwise, Op)],
     }
     if sum(map(len, body.values())) > ITEMS_MAX:
@@ -133,10 +139,12 @@ def has_writes(body: Json) -> bool:
     return any("get" not in each for branch in ("then", "else") for each in body.get(branch, ()))
 
 
-def _operation(op: Op) -> Json:
+def _operation(op: Op, is_blind_add: bool = False) -> Json:
     fields = key_fields(op.key, op.value, op.ttl)
     if op.kind == "add":
         fields["by"] = str(op.by)
+    if is_blind_add:
+        fields["sum"] = False
     if op.keep_ttl:
         fields["keep_ttl"] = True
     return {op.kind: fields}

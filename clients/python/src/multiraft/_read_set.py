@@ -3,6 +3,7 @@
 from bisect import bisect_left
 from dataclasses import dataclass
 
+from ._footprint import Footprint, Use, union
 from ._operations import Compare
 from ._span import Span
 from ._values import Item
@@ -14,6 +15,7 @@ class Scanned:
 
     span: Span = Span(b"", b"")
     count: int = 0
+    has_values: bool = True
 
 
 class ReadSet:
@@ -44,13 +46,15 @@ class ReadSet:
             Compare.etag(key, etag) if etag else Compare.absent(key)
             for key, etag in self.etags.items()
         ]
-        return keys + [Compare({**span.fields(), "count": count(span)}) for span in self._union()]
+        spans = [span for span, _ in self._spans()]
+        return keys + [Compare({**span.fields(), "count": count(span)}) for span in spans]
 
-    def _union(self) -> list[Span]:
-        union: list[Span] = []
-        for span in sorted(scan.span for scan in self.scans if not scan.span.is_empty()):
-            if union and span.start <= union[-1].end:
-                union[-1] = Span(union[-1].start, max(union[-1].end, span.end))
-            else:
-                union.append(span)
-        return union
+    def footprint(self) -> Footprint:
+        return Footprint({key: _read(key in self.items) for key in self.etags}, self._spans())
+
+    def _spans(self) -> list[tuple[Span, Use]]:
+        return union((scan.span, _read(scan.has_values)) for scan in self.scans)
+
+
+def _read(has_value: bool) -> Use:
+    return Use.READ | Use.VALUE if has_value else Use.READ

@@ -2,21 +2,23 @@
 
 import math
 from collections import deque
-from collections.abc import AsyncGenerator, Awaitable, Callable, Generator, Iterable
+from collections.abc import AsyncGenerator, Awaitable, Generator, Iterable
 from typing import NoReturn, Protocol, TypeVar
 
+from ._contention import Wait
+from ._footprint import Footprint, Selector, Use, span_of
 from ._keys import LINEARIZABLE, Keys
 from ._lock import Lease
-from ._operations import ITEMS_MAX, Compare, Op, checked_list, too_many_items
+from ._operations import BYTES_MAX, ITEMS_MAX, Compare, Op, checked_list, too_many_items
 from ._own_writes import combined, is_relative, item_after
 from ._read_set import ReadSet, Scanned
+from ._refresh import Refreshed, can_refresh, refresh
 from ._span import Span
-from ._system import backoff, now
+from ._system import now
 from ._values import Data, Item, checked_int, checked_key
-from .errors import Error, InvalidRequest, LockLost, Unavailable
+from .errors import Error, InvalidRequest, LockLost
 
-BYTES_MAX = 4 << 20
-COMMIT_SECONDS_MIN = 0.25
+VERSION_CHECK_SECONDS_MAX = 1
 
 T = TypeVar("T")
 
@@ -24,15 +26,18 @@ T = TypeVar("T")
 class Run:
     """The reads and the buffered writes of one run of the function."""
 
-    def __init__(self, keys: Keys, deadline: float) -> None:
+    def __init__(self, keys: Keys, deadline: float, refreshed: Refreshed) -> None:
         self.keys = keys
         self.deadline = deadline
+        self.refreshed = refreshed
+        self.has_used_refreshed = False
+        self.hook_seconds = 0.0
         self.reads = ReadSet()
         self.writes: dict[bytes, Op] = {}
         self.interruption: Exception | None = None  # What a signal handler has raised in a read.
         self._leases: list[Lease] = []
         self._requests = 0
-        self._has_read_many = False
+        self._waits: list[tuple[float, list[bytes] | Scanned]] = []
         self._has_ended = False
         self._refusal: Error | None = None
 
@@ -47,18 +52,20 @@ class Run:
         if len(self.reads.etags) + len(self.writes) + new_items > ITEMS_MAX:
             self._refuse(too_many_items())
 
-    async def fetch(self, read: Awaitable[T]) -> T:
+    async def fetch(self, read: Awaitable[T], subject: list[bytes] | Scanned) -> T:
         self._requests += 1
+        began_at = now()
         try:
             result = await read
         except Exception as error:
             self.interruption = None if isinstance(error, Error) else error
             raise
+        self._waits.append((now() - began_at, subject))
         self.check_room()
         return result
 
     def _unread(self, keys: list[bytes]) -> list[bytes]:
-        """The keys whose stored items have to be fetched."""
+        """Takes what the refresh knows, and returns the keys that have to be fetched."""
         unread = [
             key
             for key in dict.fromkeys(keys)
@@ -66,21 +73,24 @@ class Run:
             and (key not in self.writes or is_relative(self.writes[key]))
         ]
         self.check_room(sum(key not in self.reads.etags for key in unread))
-        return unread
+        for key in filter(self.refreshed.knows, unread):
+            self.has_used_refreshed = True
+            self.reads.note(key, self.refreshed.item(key))
+        return [key for key in unread if key not in self.reads.items]
 
     async def get(self, key: Data) -> Item | None:
         key = checked_key(key)
         write = self.writes.get(key)
         if self._unread([key]):
-            self.reads.note(key, await self.fetch(self.keys.get(key, self.deadline, LINEARIZABLE)))
+            read = self.keys.get(key, self.deadline, LINEARIZABLE)
+            self.reads.note(key, await self.fetch(read, [key]))
         return item_after(write, self.reads.items.get(key))
 
     async def get_many(self, keys: Iterable[Data]) -> list[Item | None]:
         wanted = [checked_key(key) for key in checked_list("keys", keys)]
         writes = [self.writes.get(key) for key in wanted]
         if unread := self._unread(wanted):
-            items = await self.fetch(self.keys.get_many(unread, self.deadline))
-            self._has_read_many = True
+            items = await self.fetch(self.keys.get_many(unread, self.deadline), unread)
             for key, item in zip(unread, items):
                 self.reads.note(key, item)
         return [item_after(write, self.reads.items.get(key)) for key, write in zip(wanted, writes)]
@@ -104,7 +114,8 @@ class Run:
 
     def check_result(self, result: object) -> None:
         """A function that has used the transaction may return a generator like any other value."""
-        if isinstance(result, Generator | AsyncGenerator) and not (self._requests or self.writes):
+        is_used = self._requests or self.has_used_refreshed or self.writes
+        if isinstance(result, Generator | AsyncGenerator) and not is_used:
             raise InvalidRequest(
                 "transact does not run a generator, so nothing was read or written: "
                 "use a function without yield, and return a list"
@@ -126,19 +137,55 @@ class Run:
         for lease in self._leases:
             if not lease.is_held():
                 raise _lock_lost(lease)
-        if self._has_read_many and self._requests == 1 and not (operations or self._leases):
-            return True  # That request was a transaction itself.
+        if not (operations or self._leases) and self._has_read_one_state():
+            return True
         if (compare := self.reads.comparisons()) is None:
             return False
         # A renewal changes the etag of a lock, but not its value.
         compare += [Compare.value(lease.key, lease.value) for lease in self._leases]
-        holders = [Op.get(lease.key) for lease in self._leases]
-        outcome = await self.keys.txn("transact", compare, operations, holders, self.deadline)
-        if not outcome.succeeded:
-            for lease, holder in zip(self._leases, outcome.results):
-                if holder is None or holder.value != lease.value:
-                    raise _lock_lost(lease)
-        return outcome.succeeded
+        blind_adds = await self._blind_adds(operations)
+        keys = self.keys.with_hook(self._timed_hook) if self.keys.hook else self.keys
+        if await keys.txn("transact", compare, operations, (), self.deadline, blind_adds):
+            return True
+        holders = await self.keys.get_many([each.key for each in self._leases], self.deadline)
+        for lease, holder in zip(self._leases, holders):
+            if holder is None or holder.value != lease.value:
+                raise _lock_lost(lease)
+        return False
+
+    def _has_read_one_state(self) -> bool:
+        if self.has_used_refreshed:
+            return self.refreshed.is_consistent and not self._requests
+        # A page of a scan does not count, because it may have skipped empty ranges earlier.
+        return self._requests == 1 and not self.reads.scans
+
+    async def _blind_adds(self, operations: list[Op]) -> set[bytes]:
+        """The keys whose adds need no sum, provided that the cluster can leave it out."""
+        keys = {op.key for op in operations if op.kind == "add" and op.key not in self.reads.etags}
+        if keys and not can_refresh(self.keys):
+            seconds = min((self.deadline - now()) / 4, VERSION_CHECK_SECONDS_MAX)
+            selector = Selector(span_of(min(keys)), Use.READ, True)
+            await refresh(self.keys, [selector], now() + seconds)
+        return keys if can_refresh(self.keys) else set()
+
+    async def _timed_hook(self, text: str) -> None:
+        assert self.keys.hook
+        began_at = now()
+        await self.keys.hook(text)
+        self.hook_seconds = now() - began_at
+
+    def footprint(self, operations: list[Op]) -> Footprint:
+        """It lacks the required locks, because reserving one would delay its renewal."""
+        used = self.reads.footprint()
+        for op in operations:
+            used.note(op.key, Use.ADD if op.kind == "add" else Use.WRITE)
+        return used
+
+    def waits(self) -> list[Wait]:
+        return [
+            (seconds, [read.span] if isinstance(read, Scanned) else list(map(span_of, read)))
+            for seconds, read in self._waits
+        ]
 
 
 def _lock_lost(lease: Lease) -> LockLost:
@@ -162,12 +209,15 @@ class Scan:
         self._left = math.inf if limit is None else checked_int("limit", limit, 0)
         written = sorted(filter(span.has, run.writes), reverse=reverse)
         self._own = deque(run.writes[key] for key in written)
-        self._stored: deque[Item] = deque()
+        known, rest = run.refreshed.scan(span, reverse, keys_only)
+        run.has_used_refreshed |= rest != span
+        self._stored = deque(known)
         # Each deletion may hide a stored key. With this limit, the pages therefore run out only at
         # the end of the span, or after the limit of the scan or of the transaction is reached.
         wanted = min(self._left + sum(each.kind == "delete" for each in self._own), ITEMS_MAX + 1)
-        self._pages = run.keys.pages(span, int(wanted), reverse, keys_only, LINEARIZABLE)
-        self._passed = Scanned()
+        missing = max(int(wanted) - len(known), 0)
+        self._pages = run.keys.pages(rest, missing, reverse, keys_only, LINEARIZABLE)
+        self._passed = Scanned(has_values=not keys_only)
         run.reads.scans.append(self._passed)
 
     async def next(self) -> Item | None:
@@ -175,7 +225,7 @@ class Scan:
         while self._left:
             run.check_room()
             while not self._stored and self._pages.has_more():
-                self._stored.extend(await run.fetch(self._pages.next(run.deadline)))
+                self._stored.extend(await run.fetch(self._pages.next(run.deadline), self._passed))
             stored = self._stored[0] if self._stored else None
             write = self._own[0] if self._own else None
             heads = [each.key for each in (stored, write) if each]
@@ -224,53 +274,3 @@ class BaseTransaction:
     def require(self, lock: AnyLock) -> None:
         """Commits only while the lock is held. Otherwise transact() raises LockLost."""
         self._run.require(lock)
-
-
-async def transact(keys: Keys, function: Callable[[Run], Awaitable[T]]) -> T:
-    timeout = keys.caller.timeout
-    deadline = now() + timeout
-    conflicts = 0
-    # If the deadline cut off a commit, its outcome would be unknown. So after a conflict, a commit
-    # starts only if this much time is left.
-    reserve = 0.0
-    while True:
-        began_at, pinned = now(), keys.pinned()
-        run = Run(pinned, deadline)
-        failure = None
-        try:
-            try:
-                result = await function(run)
-                run.check_result(result)
-                operations = run.operations()
-            except Exception as error:
-                if isinstance(error, Unavailable) or run.interruption is not None:
-                    raise
-                # The function may have failed because its reads never held at the same time.
-                failure, operations = error, []
-            commit_at = now()
-            if conflicts and operations and commit_at + reserve >= deadline:
-                break
-            has_committed = await run.commit(operations)
-        except Unavailable:
-            if pinned.is_outdated():
-                continue
-            # A run that began late may have too little time even on a healthy cluster.
-            if conflicts and deadline - began_at < 2 * reserve and now() + reserve >= deadline:
-                break
-            raise
-        if has_committed:
-            if failure is not None:
-                raise failure
-            return result
-        reserve = min(max(reserve, 4 * (now() - commit_at), COMMIT_SECONDS_MIN), timeout / 2)
-        pause = backoff(conflicts, first=0.005, longest=0.5)
-        conflicts += 1
-        if now() + pause + reserve >= deadline:
-            break
-        await keys.caller.sleep(pause)
-    raise Unavailable(
-        f"other writes changed the keys in all {conflicts} runs of the transaction: try again, "
-        "raise the timeout, or use add for a counter; inside the function, write through txn, "
-        "because writes through the client conflict too",
-        "conflict",
-    )

@@ -1,0 +1,111 @@
+"""The current state of what a transaction has read, from which its next run starts."""
+
+from dataclasses import dataclass
+
+from ._addresses import NEVER
+from ._footprint import Selector, Use
+from ._keys import Keys
+from ._span import Span
+from ._system import chance, log, now
+from ._values import Item, Json, decode
+from .errors import Error
+
+VERSION_CHECK_INTERVAL_SECONDS = 5
+RELEASE_SECONDS = 0.25
+
+
+@dataclass(slots=True)
+class Reservation:
+    selectors: list[Selector]
+    id: str
+
+    @staticmethod
+    def of(selectors: list[Selector]) -> "Reservation":
+        return Reservation(selectors, str(chance.randrange(1, 2**63)))
+
+    async def release(self, keys: Keys) -> None:
+        body = {"id": self.id, "keys": [each.fields() for each in self.selectors]}
+        request = keys.json_request("POST", "txn/release", body)
+        request.is_urgent = request.is_optional = True
+        try:
+            await keys.caller.call(request, now() + RELEASE_SECONDS)
+        except Error as error:
+            log.debug("a reservation is left to expire: %s", error)
+
+
+class Refreshed:
+    """The result of a refresh. It is empty for a run that follows none."""
+
+    def __init__(self, is_consistent: bool = False, is_reserved: bool = False) -> None:
+        self.is_consistent = is_consistent
+        self.is_reserved = is_reserved
+        self._items: dict[bytes, Item | None] = {}
+        self._spans: list[tuple[Selector, list[Item]]] = []
+
+    def add(self, selector: Selector, items: list[Item]) -> None:
+        if not selector.is_key:
+            self._spans.append((selector, items))
+        elif not items:
+            self._items[selector.span.start] = None
+        if selector.use & Use.VALUE:
+            self._items.update((item.key, item) for item in items)
+
+    def knows(self, key: bytes) -> bool:
+        return key in self._items or any(
+            selector.span.has(key) and all(item.key != key for item in items)
+            for selector, items in self._spans
+        )
+
+    def item(self, key: bytes) -> Item | None:
+        return self._items.get(key)
+
+    def scan(self, span: Span, reverse: bool, keys_only: bool) -> tuple[list[Item], Span]:
+        """Returns the first items of a scan, and the part of its span that is left to fetch."""
+        for (known, use, _), items in self._spans:
+            has_first = known.start < span.end <= known.end if reverse else known.has(span.start)
+            if has_first and (keys_only or use & Use.VALUE):
+                found = [each for each in items if span.has(each.key)]
+                if keys_only:
+                    found = [Item(each.key, b"", each.etag, each.ttl) for each in found]
+                if reverse:
+                    return found[::-1], Span(span.start, known.start)
+                return found, Span(known.end, span.end)
+        return [], span
+
+
+def can_refresh(keys: Keys) -> bool:
+    """Whether the cluster is known to have version 6, which a successful refresh proves."""
+    return keys.group is None and keys.caller.cluster.refreshed_in == keys.replacements
+
+
+async def refresh(
+    keys: Keys,
+    selectors: list[Selector],
+    deadline: float,
+    is_consistent: bool = False,
+    reserve: Json | None = None,
+) -> Refreshed | None:
+    """Returns None if it has failed, or if the cluster was recently found to be too old."""
+    cluster = keys.caller.cluster
+    if not can_refresh(keys):
+        if keys.group is not None or now() < cluster.next_version_check_at:
+            return None
+        cluster.next_version_check_at = now() + VERSION_CHECK_INTERVAL_SECONDS
+    body: Json = {"keys": [each.fields() for each in selectors], "consistent": is_consistent}
+    if reserve:
+        body["reserve"] = reserve
+    request = keys.json_request("POST", "txn/refresh", body)
+    request.returns_json = request.is_optional = True
+    try:
+        response = await keys.caller.call(request, deadline)
+    except Error as error:
+        log.debug("a refresh has failed: %s", error)
+        return None
+    cluster.refreshed_in, cluster.next_version_check_at = keys.replacements, NEVER
+    document = response.document
+    results = document.get("results", [])
+    refreshed = Refreshed(bool(results and document["consistent"]), document["reserved"])
+    for selector, result in zip(selectors, results):
+        items = [keys.item(decode(each, "key"), each, response) for each in result["items"]]
+        refreshed.add(selector, items)
+    return refreshed
