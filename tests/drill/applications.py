@@ -53,6 +53,8 @@ APPLICATIONS = (
                 "writer:sharded:jobs/", ("jobs/input/",)),
     Application("ledger", (sys.executable, PROGRAMS / "ledger.py"), invariants.Ledger,
                 "writer:sharded:ledger/", ("ledger/1",), feed_prefix="ledger/"),
+    Application("shop", (sys.executable, PROGRAMS / "shop.py"), invariants.Shop,
+                "writer:sharded:shop/", ("shop/", "shop/settings/", "shop/totals/")),
     Application("etcd", (sys.executable, PROGRAMS / "etcd_counter.py"), invariants.EtcdCounter,
                 is_direct=True),
 )

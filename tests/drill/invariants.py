@@ -88,6 +88,44 @@ class Ledger(Invariants):
         self.is_complete = True
 
 
+class Shop(Invariants):
+    """Each order is stored once with its price, and the counters are the exact sums of them."""
+
+    def __init__(self) -> None:
+        self.prices: dict[str, int | None] = {}  # None if the outcome is unknown.
+        self.revenue = 0
+
+    def ordered(self, order: str, price: int | None, outcome: str) -> None:
+        if outcome != NOT_APPLIED:
+            self.prices[order] = price
+
+    def audit(self, revenue: int, sales: list[int]) -> None:
+        require(revenue == sum(sales), f"the revenue is {revenue}, but the clerks have {sales}")
+        require(revenue >= self.revenue, f"the revenue falls from {self.revenue} to {revenue}")
+        self.revenue = revenue
+
+    def closed(self, items: dict[str, str]) -> None:
+        orders = check_shop(items)
+        for order in sorted({*orders, *self.prices}):
+            price = self.prices.get(order, "no order")
+            require(price in (None, orders.get(order)),
+                    f"{order} has the price {orders.get(order)} instead of {price}")
+        self.audit(sum(orders.values()), list(orders.values()))
+        self.is_complete = True
+
+
+def check_shop(items: dict[str, str]) -> dict[str, int]:
+    """Compares the counters of one state of the shop with its orders, and returns those."""
+    orders = {key: int(value) for key, value in items.items() if key.startswith("shop/orders/")}
+    sums: collections.Counter[str] = collections.Counter()
+    for order, price in orders.items():
+        sums.update({"shop/totals/revenue": price, f"shop/clerks/{order.split('/')[2]}": price})
+    counters = {key: int(value) for key, value in items.items()
+                if key.startswith(("shop/totals/", "shop/clerks/"))}
+    require(counters == dict(sums), f"the shop has counted {counters}, but its orders are {sums}")
+    return orders
+
+
 def check_export(items: dict[str, str]) -> None:
     """An export of the bank, which was taken while its tellers were working."""
     branches: dict[str, list[int]] = collections.defaultdict(list)
@@ -107,6 +145,7 @@ def check_restored(items: dict[str, bytes]) -> None:
         return {key: value.decode() for key, value in items.items() if key.startswith(prefix)}
 
     check_export(under("bank/"))
+    check_shop(under("shop/"))
     balances = [int(value) for key, value in under("ledger/").items() if key != "ledger/entry"]
     require(sum(balances) == Ledger.TOTAL, f"a restored ledger has the balances {balances}")
     records = under("users/id/")

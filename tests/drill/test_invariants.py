@@ -46,6 +46,16 @@ def copied(*entries, balances=(1000, 2000)):
     return fact("copied", balances=balances, entries=entries)
 
 
+def ordered(number, price, outcome="applied"):
+    return fact("ordered", order=f"shop/orders/ada/{number}", price=price, outcome=outcome)
+
+
+def shop_closed(revenue, *prices):
+    items = {f"shop/orders/ada/{number}": str(price) for number, price in enumerate(prices, 1)}
+    counters = {"shop/totals/revenue": str(revenue), "shop/clerks/ada": str(sum(prices))}
+    return fact("closed", items=items | counters)
+
+
 SUBMITTED = fact("submitted", job="1", outcome="applied")
 FINISHED = fact("finished", job="1", worker="ada")
 REVISED = fact("revised", key="k", outcome="applied")
@@ -64,11 +74,20 @@ ALLOWED = {
     "cache": [writing(1), delivered(1), writing(0), delivered(0), writing(2),
               fact("abandoned", key="k"), fact("compared", cached={}, stored={"k": 2})],
     "lock": [acquired("ada", 3), fact("released"), acquired("bob", 9), fact("stopped")],
+    "shop": [ordered(1, 2), ordered(2, None, "unknown"), ordered(3, None, "unknown"),
+             ordered(4, None, "not_applied"), fact("audit", revenue=2, sales=[2, 0]),
+             shop_closed(5, 2, 3)],
     "etcd": [incremented(0), fact("watched", value=1), fact("watched", value=2),
              incremented(2, attempts=2), fact("stopped")],
 }
 
 VIOLATIONS = [
+    ("shop", "but the clerks have", [fact("audit", revenue=3, sales=[2, 0])]),
+    ("shop", "falls from 2 to 0", [fact("audit", revenue=2, sales=[2]),
+                                   fact("audit", revenue=0, sales=[0])]),
+    ("shop", "has counted", [ordered(1, 2), shop_closed(4, 2)]),
+    ("shop", "None instead of 3", [ordered(1, 2), ordered(2, 3), shop_closed(2, 2)]),
+    ("shop", "instead of no order", [ordered(1, None, "not_applied"), shop_closed(2, 2)]),
     ("bank", "should have 3000", [fact("audit", balances=[1000, 1000, 999])]),
     ("bank", "lost a write", [transfer(0), transfer(0)]),
     ("bank", "lost a write", [transfer(0), fact("closed", sequences={"ada": 0})]),
@@ -139,7 +158,7 @@ def test_Export_WithHalfATransferOrWithoutABranch_IsRejected():
 
 @pytest.mark.parametrize("half", [
     {"bank/0/1": b"900"}, {"ledger/0": b"2900"}, {"users/city/Rome/1": b"1"},
-    {"jobs/result/1": b"ada"}, {"queue/done/1": b"ada"}])
+    {"jobs/result/1": b"ada"}, {"queue/done/1": b"ada"}, {"shop/orders/ada/1": b"2"}])
 def test_RestorePoint_WithHalfATransaction_IsRejected(half):
     items = {f"bank/{account}/{branch}": b"1000" for account in range(3) for branch in range(8)}
     items |= {
