@@ -26,6 +26,9 @@ type request struct {
 	avoid          *address // The call prefers any other address.
 	isWrite        bool     // The request gets an idempotency key.
 	stamp          *stamp   // A call that ends in doubt sets it, and a later one continues it.
+	isNew          bool     // The stamp was made in advance, and no earlier call has sent it.
+	isLongWork     bool     // A healthy node may need any time for it.
+	isOptional     bool     // It is not retried if the cluster is too old for it.
 	isStream       bool     // The body of a successful response is left open.
 	isProbe        bool     // The token is not sent, and the response may have any request id.
 	isRenewal      bool     // Its hedges need neither a token nor an overdue attempt.

@@ -23,6 +23,7 @@ type caller struct {
 	cluster   *cluster
 	admission *admission
 	timeout   time.Duration
+	version   versionCheck
 }
 
 // call is the state of one request across its attempts. One goroutine uses it.
@@ -50,7 +51,7 @@ type call struct {
 // call returns the attempt that has decided the call. It is nil only together with an error.
 func (c *caller) call(ctx context.Context, r *request) (*attempt, error) {
 	if err := c.interruption(ctx); err != nil {
-		if r.stamp != nil {
+		if r.stamp != nil && !r.isNew {
 			err.Kind = ErrOutcomeUnknown
 		}
 		return nil, err
@@ -63,7 +64,7 @@ func (c *caller) call(ctx context.Context, r *request) (*attempt, error) {
 	state := call{caller: c, request: r, began: now, deadline: now + timeout, ticket: ticket{admission: c.admission},
 		done: make(chan *attempt, attemptsPerCallMax)}
 	if r.stamp != nil {
-		state.idempotencyKey, state.idempotencyTime, state.isInDoubt = r.stamp.key, r.stamp.timeMillis, true
+		state.idempotencyKey, state.idempotencyTime, state.isInDoubt = r.stamp.key, r.stamp.timeMillis, !r.isNew
 	} else if r.isWrite {
 		state.idempotencyKey = randomID()
 	}
@@ -227,7 +228,9 @@ func (c *call) send(way route, now instant) {
 		// The time stays the same from the first attempt that may have been applied. Until then it is
 		// renewed, so that a long outage does not make the request too old for its group.
 		if !c.mayBeApplied() {
-			c.idempotencyTime, c.clusterID = way.clusterTime, way.clusterID
+			if c.clusterID = way.clusterID; !c.request.isNew {
+				c.idempotencyTime = way.clusterTime
+			}
 		}
 		extra = appendAll(extra, "Idempotency-Key: ", c.idempotencyKey, "\r\n")
 		if c.idempotencyTime != 0 {
@@ -277,7 +280,8 @@ func (c *call) conclude(a *attempt) bool {
 	a.interpret()
 	c.cluster.observe(a)
 	hasNewCredentials := c.pool.files.areNewerAfter(a)
-	isServed := a.err == nil || (isFinal(a.err) && !hasNewCredentials)
+	isServed := a.err == nil || (isFinal(a.err) && !hasNewCredentials) ||
+		(c.request.isOptional && a.err.Code == "upgrade_needed")
 	if isServed && (len(c.open) > 1 || c.failed != nil) {
 		c.cluster.noteRecovery(c.first, c.open[0], a)
 	}

@@ -52,6 +52,7 @@ func TestPanicInTransactionSurfacesOnlyAfterConsistentReads(t *testing.T) {
 	}()
 	db.Transact(background, func(txn *Txn) error {
 		txn.Get("a")
+		txn.Get("b")
 		txn.Put("b", nil)
 		panic(runs.Add(1))
 	})
@@ -78,7 +79,7 @@ func TestIgnoredErrorInTransactionPreventsTheCommit(t *testing.T) {
 
 func TestConflictsUntilTheDeadlineAreNotInDoubt(t *testing.T) {
 	db := connect(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodPost && time.Duration(number(r, "Multiraft-Timeout"))*time.Millisecond < commitReserveMin/4 {
+		if r.Method == http.MethodPost && time.Duration(number(r, "Multiraft-Timeout"))*time.Millisecond < commitMarginMin/4 {
 			t.Error("a commit was sent just before the deadline")
 		}
 		fmt.Fprint(w, `{"succeeded":false}`)

@@ -35,8 +35,10 @@ func backoff(failures int) time.Duration {
 	return time.Duration(randomBelow(int(doubled(pauseMin, failures, pauseMax))))
 }
 
-// randomBelow avoids math/rand, which returns the same numbers in every process before Go 1.20.
-func randomBelow(limit int) int { return int(new(maphash.Hash).Sum64() % uint64(limit)) }
+// randomUint64 avoids math/rand, which returns the same numbers in every process before Go 1.20.
+func randomUint64() uint64 { return new(maphash.Hash).Sum64() }
+
+func randomBelow(limit int) int { return int(randomUint64() % uint64(limit)) }
 
 func randomID() string {
 	var id [16]byte

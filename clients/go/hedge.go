@@ -8,7 +8,9 @@ import (
 const (
 	nodeHedgeDelay  = 2 * time.Second
 	proxyHedgeDelay = 500 * time.Millisecond
-	hedgeDelayMin   = 10 * time.Millisecond
+	// A node that answers probes is working on the request, unless the connection has died unnoticed.
+	liveNodeHedgeDelay = 10 * time.Second
+	hedgeDelayMin      = 10 * time.Millisecond
 	// An address counts as losing requests for this long after a hedge has shown it.
 	lossMemory = 30 * time.Second
 	// A larger request is too expensive to be hedged on a mere suspicion.
@@ -70,7 +72,7 @@ func (c *call) hedgeTime(now instant) (at instant, needsToken bool) {
 		delay += time.Duration(len(c.request.body)) * time.Second >> 20
 	}
 	longest := longer(hedgeDelayMin, (c.deadline-c.began)/3)
-	at = progressAt + doubled(delay, c.hedges, longest)
+	at = longer(progressAt+doubled(delay, c.hedges, longest), c.cluster.trustedUntil(newest, longest, now))
 	if c.request.isRenewal {
 		return at, false
 	}
@@ -112,6 +114,25 @@ func (c *cluster) assess(open []*attempt, now instant) (delay time.Duration, are
 		delay = a.to.hedgeDelay(len(a.request.body), now)
 	}
 	return delay, areDown
+}
+
+// trustedUntil keeps a call from hedging while its node is heard from, because a copy would only
+// repeat the work. It also keeps that node probed.
+func (c *cluster) trustedUntil(a *attempt, longest time.Duration, now instant) instant {
+	if !a.wasSent() {
+		return 0
+	}
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	if a.to.isProxy || a.to.failure != nil || now < a.to.lossyUntil {
+		return 0
+	}
+	c.expectResponse(a.to)
+	until := instant(a.to.heardAt.Load()) + shorter(nodeHedgeDelay, longest)
+	if a.request.isLongWork {
+		return until
+	}
+	return shorter(until, a.progress()+shorter(liveNodeHedgeDelay, longest))
 }
 
 // mayHaveLost reports whether the address loses requests, or was down at any time after since.

@@ -163,7 +163,7 @@ func TestOnlyTheAddressOfTheReplacedAttemptDecidesOnASeventh(t *testing.T) {
 			c := &call{caller: &caller{cluster: &cluster{}}, request: &request{isWrite: true},
 				idempotencyTime: 1, began: now, deadline: now + time.Hour}
 			for len(c.open) < attemptsPerCallMax {
-				c.open = append(c.open, sentAttempt(&address{}, now))
+				c.open = append(c.open, sentAttempt(&address{isProxy: true}, now))
 			}
 			mark(c.open[marked].to)
 			if at, _ := c.hedgeTime(now + 2*time.Second); (at < c.deadline) != (marked == 1) {

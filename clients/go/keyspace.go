@@ -26,6 +26,9 @@ type Keyspace struct {
 	group    string    // Its number, or empty for the sharded keyspace.
 	epoch    epoch     // If not 0, calls fail once the cluster has been replaced.
 	snapshot *Snapshot // If not nil, Get, Scan and Count read it.
+
+	hook        *RetryHook // A pointer, so that a Keyspace stays comparable.
+	reservation string     // Its id, during a run of a transaction that has one.
 }
 
 func (k *Keyspace) inGroup(group string) *Keyspace {
@@ -44,6 +47,12 @@ func (k *Keyspace) pinnedTo(e epoch) *Keyspace {
 	pinned := *k
 	pinned.epoch = e
 	return &pinned
+}
+
+func (k *Keyspace) reserved(id string) *Keyspace {
+	reserved := *k
+	reserved.reservation = id
+	return &reserved
 }
 
 func (k *Keyspace) checkSharded(subject string) error {
@@ -216,7 +225,8 @@ func (k *Keyspace) request(method, route, query string) *request {
 		route, query = "/groups/"+k.group+route, query+"&forward=1"
 	}
 	target := "/v1" + route + strings.Replace(query, "&", "?", 1)
-	return &request{method: method, target: target, epoch: k.epoch}
+	// The calls that wait for a reservation may hold all slots.
+	return &request{method: method, target: target, epoch: k.epoch, needsNoSlot: k.reservation != ""}
 }
 
 // parameter encodes a key for the query, because proxies rewrite "..", "//" and "%2F" in a path.

@@ -61,7 +61,8 @@ type Op struct {
 	value []byte
 	by    int64
 	writeOptions
-	err error
+	omitsSum bool
+	err      error
 }
 
 // OpGet reads a key.
@@ -104,6 +105,9 @@ func encodeOps(ops []Op) ([]operation, error) {
 			encoded[i].Delete = fields
 		case opAdd:
 			encoded[i].Add, fields.By = fields, strconv.FormatInt(op.by, 10)
+			if op.omitsSum {
+				fields.Sum = new(bool)
+			}
 		default:
 			return nil, invalid("an Op must be made with OpGet, OpPut, OpDelete or OpAdd")
 		}

@@ -13,7 +13,7 @@ type readSet struct {
 
 // scanned is the part of its span that a scan has passed, and the number of stored keys in that part.
 type scanned struct {
-	bounds
+	selector
 	count int
 }
 
@@ -54,22 +54,25 @@ func (r *readSet) comparisons() (compare []Compare, areConsistent bool) {
 			return nil, false // The scan has missed a key that another read has found.
 		}
 	}
-	for _, b := range r.union() {
-		compare = append(compare, Compare{operand: b.hasCount(count(b))})
+	for _, span := range r.spans() {
+		compare = append(compare, Compare{operand: span.hasCount(count(span.bounds))})
 	}
 	return compare, true
 }
 
-func (r *readSet) union() (union []bounds) {
-	sort.Slice(r.scans, func(i, j int) bool { return r.scans[i].start < r.scans[j].start })
-	for _, scan := range r.scans {
-		switch last := len(union) - 1; {
-		case scan.isEmpty():
-		case last < 0 || scan.start > union[last].end:
-			union = append(union, scan.bounds)
-		case scan.end > union[last].end:
-			union[last].end = scan.end
-		}
+func (r *readSet) spans() cover {
+	passed := make([]selector, len(r.scans))
+	for i, scan := range r.scans {
+		passed[i] = scan.selector
 	}
-	return union
+	return union(passed)
+}
+
+func (r *readSet) footprint() footprint {
+	used := footprint{map[string]use{}, r.spans()}
+	for _, key := range r.keys {
+		_, hasValue := r.items[key]
+		used.keys[key] = readOf(hasValue)
+	}
+	return used
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"errors"
+	"net/http"
 	"regexp"
 	"strconv"
 	"strings"
@@ -39,6 +40,52 @@ func RetryText(err error) string {
 		return ""
 	}
 	return failure.retry.text()
+}
+
+// A RetryHook gets the retry text of a write before that is sent. If it returns an error, nothing is
+// sent, and the call returns that error.
+type RetryHook func(ctx context.Context, text string) error
+
+// WithRetryHook returns these keys with a hook for each write. Store the text durably, and pass it
+// to [Keyspace.Retry] after a crash. In [Keyspace.Transact], the text of each commit replaces the one before.
+func (k *Keyspace) WithRetryHook(hook RetryHook) *Keyspace {
+	hooked := *k
+	if hooked.hook = nil; hook != nil {
+		hooked.hook = &hook
+	}
+	return &hooked
+}
+
+func (k *Keyspace) retryOf(w write, r *request) *retry {
+	return &retry{w, *r.stamp, k.group, k.caller.pool.files.current.Load().id()}
+}
+
+// stampInAdvance fixes the identity of a write before its first attempt.
+func (k *Keyspace) stampInAdvance(ctx context.Context, r *request) error {
+	s, e := k.caller.cluster.newStamp()
+	if s == nil {
+		if _, err := k.caller.call(ctx, &request{method: http.MethodGet, target: "/livez"}); err != nil {
+			return err
+		}
+		if s, e = k.caller.cluster.newStamp(); s == nil {
+			return unavailable("upgrade_needed", "a retry hook needs the id and the time of the cluster, so nothing was "+
+				"sent; upgrade all nodes to 0.4.0 or later, or wait until they have started")
+		}
+	}
+	if r.stamp, r.isNew = s, true; r.epoch == 0 {
+		r.epoch = e
+	}
+	return nil
+}
+
+// newStamp returns nil unless the id and the current time of the cluster are known.
+func (c *cluster) newStamp() (*stamp, epoch) {
+	c.mutex.Lock()
+	defer c.mutex.Unlock()
+	if c.id == "" || c.time.millis == 0 || c.time.isStale() {
+		return nil, 0
+	}
+	return &stamp{randomID(), c.id, c.time.nowMillis()}, epoch(c.epoch.Load())
 }
 
 // A RetryOption changes what [Keyspace.Retry] accepts.

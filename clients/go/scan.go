@@ -58,7 +58,7 @@ func (k *Keyspace) Count(ctx context.Context, span Span) (int64, error) {
 	var result struct{ Count int64 }
 	start, end := k.boundParameters(b)
 	r := k.request(http.MethodGet, "/kv", "&count_only=true"+start+end)
-	r.result = &result
+	r.result, r.isLongWork = &result, true
 	_, err = k.read(ctx, r)
 	return result.Count, err
 }

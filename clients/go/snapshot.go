@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
+	"regexp"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,8 +16,11 @@ const (
 	snapshotTTLDefault = time.Minute
 	snapshotTTLMax     = 24 * time.Hour
 	releaseTimeout     = 5 * time.Second
+	snapshotIDBytesMax = 12000
 	renewalRetryPause  = 500 * time.Millisecond
 )
+
+var snapshotIDPattern = regexp.MustCompile(`^[\w-]+$`)
 
 // SnapshotOptions selects the keys of a snapshot. The zero value selects all keys.
 type SnapshotOptions struct {
@@ -33,7 +37,7 @@ type SnapshotOptions struct {
 type Snapshot struct {
 	keyspace *Keyspace // It is pinned to the cluster of the snapshot, and reads the snapshot.
 	bounds   bounds
-	id       string // It is encoded for a URL.
+	id       string
 	position string
 	time     time.Time
 
@@ -50,13 +54,7 @@ func (k *Keyspace) Snapshot(ctx context.Context, options SnapshotOptions) (*Snap
 
 // takeSnapshot renews the snapshot at most until lifetime ends.
 func (k *Keyspace) takeSnapshot(ctx, lifetime context.Context, o SnapshotOptions) (*Snapshot, error) {
-	if o.TTL == 0 {
-		o.TTL = snapshotTTLDefault
-	}
-	if o.TTL < snapshotTTLMin || o.TTL > snapshotTTLMax {
-		return nil, invalid("the ttl of a snapshot must be 3 to 86400 seconds, not %v", o.TTL)
-	}
-	if err := k.checkSharded("a snapshot"); err != nil {
+	if err := k.checkSnapshot(&o.TTL); err != nil {
 		return nil, err
 	}
 	b, err := Span{o.Prefix, o.Start, o.End}.unmixedBounds("a snapshot")
@@ -68,13 +66,13 @@ func (k *Keyspace) takeSnapshot(ctx, lifetime context.Context, o SnapshotOptions
 		Time         time.Time
 	}
 	r := k.request(http.MethodPost, "/snapshots", "")
-	r.result = &created
+	r.result, r.isLongWork = &created, true
 	body := jsonSnapshot{[]byte(o.Prefix), []byte(o.Start), []byte(o.End), wholeSeconds(o.TTL)}
 	a, err := k.callNewRoute(ctx, r, body)
 	if err != nil {
 		return nil, err
 	}
-	s := &Snapshot{keyspace: k.pinnedTo(a.epoch), bounds: b, id: url.QueryEscape(created.ID),
+	s := &Snapshot{keyspace: k.pinnedTo(a.epoch), bounds: b, id: created.ID,
 		position: created.Position, time: created.Time}
 	s.keyspace.snapshot = s
 	lifetime, s.endRenewals = context.WithCancel(lifetime)
@@ -85,6 +83,50 @@ func (k *Keyspace) takeSnapshot(ctx, lifetime context.Context, o SnapshotOptions
 	k.caller.spawn(func() { s.renew(lifetime, o.TTL) })
 	return s, nil
 }
+
+// checkSnapshot replaces a ttl of 0 by the default.
+func (k *Keyspace) checkSnapshot(ttl *time.Duration) error {
+	if *ttl == 0 {
+		*ttl = snapshotTTLDefault
+	}
+	if *ttl < snapshotTTLMin || *ttl > snapshotTTLMax {
+		return invalid("the ttl of a snapshot must be 3 to 86400 seconds, not %v", *ttl)
+	}
+	return k.checkSharded("a snapshot")
+}
+
+// OpenedSnapshot has the methods of a [Snapshot] except for its position and time, which only the
+// process that has taken it knows.
+type OpenedSnapshot interface {
+	ID() string
+	Get(ctx context.Context, key string) (*Item, error)
+	Scan(ctx context.Context, options ScanOptions) *Scanner
+	Count(ctx context.Context, span Span) (int64, error)
+	Detach()
+	Close()
+}
+
+// OpenSnapshot opens a snapshot by its [Snapshot.ID], in any process, and extends its life to ttl,
+// or to a minute if that is 0. It is not renewed after that, and stays in the cluster unless you close it.
+func (k *Keyspace) OpenSnapshot(ctx context.Context, id string, ttl time.Duration) (OpenedSnapshot, error) {
+	if err := k.checkSnapshot(&ttl); err != nil {
+		return nil, err
+	}
+	if len(id) > snapshotIDBytesMax || !snapshotIDPattern.MatchString(id) {
+		return nil, invalid("the id of a snapshot must be the unchanged result of its ID")
+	}
+	a, err := k.callNewRoute(ctx, k.request(http.MethodPatch, "/snapshots/"+id, ""), jsonSnapshot{TTL: wholeSeconds(ttl)})
+	if err != nil {
+		return nil, err
+	}
+	// It has no bounds of its own, so the nodes fill them in and check them.
+	s := &Snapshot{keyspace: k.pinnedTo(a.epoch), bounds: bounds{firstKey, afterAllKeys}, id: id, endRenewals: func() {}}
+	s.keyspace.snapshot = s
+	return s, nil
+}
+
+// ID names the snapshot for [Keyspace.OpenSnapshot], HTTP and multiraftctl.
+func (s *Snapshot) ID() string { return s.id }
 
 // Position returns where a watch of the same keys must begin to report exactly the later changes.
 func (s *Snapshot) Position() string { return s.position }
@@ -120,19 +162,25 @@ func (s *Snapshot) Count(ctx context.Context, span Span) (int64, error) {
 }
 
 // Close releases the snapshot, which takes at most five seconds. If that fails, the snapshot expires.
-func (s *Snapshot) Close() {
+func (s *Snapshot) Close() { s.end(true) }
+
+// Detach closes this value, but leaves the snapshot for [Keyspace.OpenSnapshot] until its TTL ends.
+func (s *Snapshot) Detach() { s.end(false) }
+
+func (s *Snapshot) end(shouldRelease bool) {
 	s.release.Do(func() {
 		s.isClosed.Store(true)
-		s.endRenewals()
-		ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
-		defer cancel()
-		_, _ = s.keyspace.callNewRoute(ctx, s.request(http.MethodDelete), nil)
+		if s.endRenewals(); shouldRelease {
+			ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
+			defer cancel()
+			_, _ = s.keyspace.callNewRoute(ctx, s.request(http.MethodDelete), nil)
+		}
 		s.keyspace.closers.remove(s)
 	})
 }
 
 func (s *Snapshot) request(method string) *request {
-	return s.keyspace.request(method, "/snapshots/"+s.id, "")
+	return s.keyspace.request(method, "/snapshots/"+url.QueryEscape(s.id), "")
 }
 
 func (s *Snapshot) narrow(span Span) (Span, error) {
@@ -155,7 +203,7 @@ func (s *Snapshot) narrow(span Span) (Span, error) {
 // read sends a request whose target already has a query.
 func (s *Snapshot) read(ctx context.Context, r *request) (*attempt, error) {
 	if !s.isClosed.Load() {
-		r.target += "&snapshot=" + s.id
+		r.target += "&snapshot=" + url.QueryEscape(s.id)
 		a, err := s.keyspace.caller.call(ctx, r)
 		if errors.Is(err, errReplaced) {
 			return nil, &Error{Kind: ErrSnapshotExpired, Code: "snapshot_expired",

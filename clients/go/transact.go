@@ -9,9 +9,11 @@ import (
 
 const (
 	transactionStepsMax = 1024
-	// After a conflict, a commit is sent only if a reserve of time between these two is left.
-	commitReserveMin = 250 * time.Millisecond
-	commitReserveMax = 2 * time.Second
+	// After a conflict, a commit is sent only if a margin of time between these two is left.
+	commitMarginMin = 250 * time.Millisecond
+	commitMarginMax = 2 * time.Second
+
+	versionCheckTimeoutMax = time.Second
 )
 
 // Txn is one run of the function of [Keyspace.Transact]. It keeps the writes until the commit.
@@ -26,8 +28,10 @@ type Txn struct {
 	err       error // The first failure of a method, which prevents the commit.
 	refusal   error // A failure that ends the transaction without a check of its reads.
 
-	fetches     int // The gets and scans that have gone to the cluster.
-	hasReadMany bool
+	refreshed        refreshed
+	hasUsedRefreshed bool
+	waits            []readWait    // One for each read that has gone to the cluster.
+	functionTime     time.Duration // It includes that of the retry hook.
 
 	lastCommitAt instant // The commit is not sent after this instant.
 	commitTime   time.Duration
@@ -44,23 +48,40 @@ func (k *Keyspace) Transact(ctx context.Context, fn func(txn *Txn) error) error 
 	defer cancel()
 	deadline, _ := ctx.Deadline()
 	timeout := time.Until(deadline)
-	endsAt, reserve := clock()+timeout, time.Duration(0)
+	startedAt := clock()
+	endsAt, margin := startedAt+timeout, time.Duration(0)
+	c := contention{keyspace: k.pinned(), beganAt: startedAt}
+	defer c.release()
 	for conflicts := 0; ; conflicts++ {
-		txn := &Txn{ctx: ctx, keyspace: k.pinned(), reads: newReadSet(), positions: map[string]int{}}
+		if k.caller.cluster.hasLeft(c.keyspace.epoch) {
+			c = contention{keyspace: k.pinned(), beganAt: startedAt}
+		}
+		txn := &Txn{ctx: ctx, keyspace: c.keyspace.reserved(c.reservationID), refreshed: c.refreshed,
+			reads: newReadSet(), positions: map[string]int{}}
 		if conflicts > 0 {
-			txn.lastCommitAt = endsAt - reserve
+			txn.lastCommitAt = endsAt - margin
 		}
 		began := clock()
 		hasConflict, err := txn.run(fn)
 		// If conflicts have used up most of the time, they are the reason why the last run lacks it.
 		isCutOff := errors.Is(err, ErrUnavailable) && errors.Is(err, context.DeadlineExceeded) && endsAt-began < timeout/2
 		if !hasConflict && !isCutOff {
+			if err == nil {
+				c.afterCommit(txn)
+			}
 			return err
 		}
 		// If the deadline cut off the next commit, a plain conflict would have an unknown outcome.
-		reserve = longer(reserve, longer(shorter(commitReserveMin, timeout/3), shorter(commitReserveMax, 3*txn.commitTime)))
+		margin = longer(margin, longer(shorter(commitMarginMin, timeout/3), shorter(commitMarginMax, 3*txn.commitTime)))
+		if left := endsAt - margin - clock(); left > 0 {
+			refreshCtx, cancel := context.WithTimeout(ctx, left)
+			isReady := c.afterConflict(refreshCtx, txn)
+			if cancel(); isReady {
+				continue
+			}
+		}
 		pause := backoff(conflicts) / 4
-		if clock()+pause >= endsAt-reserve {
+		if clock()+pause >= endsAt-margin {
 			return &Error{Kind: ErrUnavailable, Code: "conflict", cause: context.DeadlineExceeded,
 				Detail: "other writes kept changing the keys of the transaction; try again, raise the timeout, or use Add for a counter; " +
 					"inside the function, write through txn, because writes through the client conflict too"}
@@ -72,9 +93,10 @@ func (k *Keyspace) Transact(ctx context.Context, fn func(txn *Txn) error) error 
 }
 
 func (t *Txn) run(fn func(*Txn) error) (hasConflict bool, err error) {
-	hasReturned := false
+	hasReturned, began := false, clock()
 	// The commit is deferred, so that a panic on consistent reads continues with its own stack.
 	defer func() {
+		t.functionTime = clock() - began
 		if err == nil {
 			err = t.err
 		}
@@ -102,36 +124,99 @@ func (t *Txn) commit() (hasConflict bool, err error) {
 	if t.refusal != nil {
 		return false, t.refusal
 	}
-	if t.hasReadMany && t.fetches == 1 && len(t.writes)+len(t.locks) == 0 {
-		return false, nil // That request was a transaction itself.
+	if len(t.writes)+len(t.locks) == 0 && t.hasReadOneState() {
+		return false, nil
 	}
 	compare, areConsistent := t.reads.comparisons()
-	var holders []Op
 	for _, lock := range t.locks {
 		if lock.lease.Err() != nil {
 			return false, lockLost()
 		}
 		// A renewal changes the ETag of a lock, but not its value.
-		compare, holders = append(compare, CompareValue(lock.key, lock.value)), append(holders, OpGet(lock.key))
+		compare = append(compare, CompareValue(lock.key, lock.value))
 	}
 	began := clock()
 	if !areConsistent || (t.lastCommitAt != 0 && began > t.lastCommitAt && len(t.writes) > 0) {
 		return true, nil
 	}
-	outcome, err := t.keyspace.txn(t.ctx, callTransact, TxnRequest{compare, t.writes, holders})
-	t.commitTime = clock() - began
+	t.omitSums()
+	outcome, err := t.timedKeyspace().txn(t.ctx, callTransact, TxnRequest{Compare: compare, Then: t.writes})
+	if t.commitTime = clock() - began; err == nil && !outcome.Succeeded {
+		err = t.checkLocks()
+	}
 	if errors.Is(err, errReplaced) && !errors.Is(err, ErrOutcomeUnknown) {
 		return true, nil
 	}
-	if err != nil || outcome.Succeeded {
-		return false, err
+	return err == nil && !outcome.Succeeded, err
+}
+
+func (t *Txn) hasReadOneState() bool {
+	if t.hasUsedRefreshed {
+		return t.refreshed.isConsistent && len(t.waits) == 0
 	}
+	// A page of a scan does not count, because it may have skipped empty ranges earlier.
+	return len(t.waits) == 1 && len(t.reads.scans) == 0
+}
+
+// omitSums lets the adds to keys that were not read commute, provided that the cluster can.
+func (t *Txn) omitSums() {
+	for i := range t.writes {
+		op := &t.writes[i]
+		if _, isRead := t.reads.etags[op.key]; op.kind != opAdd || isRead {
+			continue
+		}
+		if !t.keyspace.canRefresh() {
+			deadline, _ := t.ctx.Deadline()
+			ctx, cancel := context.WithTimeout(t.ctx, shorter(time.Until(deadline)/4, versionCheckTimeoutMax))
+			t.keyspace.refresh(ctx, []selector{keySelector(op.key, useRead)}, false, nil)
+			cancel()
+		}
+		op.omitsSum = t.keyspace.canRefresh()
+	}
+}
+
+func (t *Txn) timedKeyspace() *Keyspace {
+	if t.keyspace.hook == nil {
+		return t.keyspace
+	}
+	return t.keyspace.WithRetryHook(func(ctx context.Context, text string) error {
+		began := clock()
+		defer func() { t.functionTime += clock() - began }()
+		return (*t.keyspace.hook)(ctx, text)
+	})
+}
+
+// checkLocks tells the loss of a required lock from a conflict.
+func (t *Txn) checkLocks() error {
+	keys := make([]string, len(t.locks))
 	for i, lock := range t.locks {
-		if holder := outcome.Results[i].Item; holder == nil || !bytes.Equal(holder.Value, lock.value) {
-			return false, lockLost()
+		keys[i] = lock.key
+	}
+	holders, err := t.keyspace.GetMany(t.ctx, keys...)
+	for i, holder := range holders {
+		if holder == nil || !bytes.Equal(holder.Value, t.locks[i].value) {
+			return lockLost()
 		}
 	}
-	return true, nil
+	return err
+}
+
+// footprint lacks the required locks, because reserving one would delay its renewal.
+func (t *Txn) footprint() footprint {
+	used := t.reads.footprint()
+	for _, op := range t.writes {
+		if op.kind == opAdd {
+			used.keys[op.key] |= useAdd
+		} else {
+			used.keys[op.key] |= useWrite
+		}
+	}
+	return used
+}
+
+func (t *Txn) noteWait(began instant, wait readWait) {
+	wait.time = clock() - began
+	t.waits = append(t.waits, wait)
 }
 
 func lockLost() error {
@@ -142,8 +227,8 @@ func lockLost() error {
 // Get returns the item with this key, or nil if there is none. It sees the transaction's own
 // writes, whose ETag is 0.
 func (t *Txn) Get(key string) (*Item, error) {
-	if len(t.unread(key)) > 0 {
-		t.fetches++
+	if unread := t.unread(key); len(unread) > 0 {
+		defer t.noteWait(clock(), readWait{keys: unread})
 		if item, err := t.keyspace.get(t.ctx, key, linearizable); t.fail(err) == nil {
 			t.reads.note(key, item, true)
 		}
@@ -155,7 +240,7 @@ func (t *Txn) Get(key string) (*Item, error) {
 // GetMany is like [Txn.Get] for each key, but needs only one request.
 func (t *Txn) GetMany(keys ...string) ([]*Item, error) {
 	if unread := t.unread(keys...); len(unread) > 0 {
-		t.fetches, t.hasReadMany = t.fetches+1, true
+		defer t.noteWait(clock(), readWait{keys: unread})
 		stored, err := t.keyspace.GetMany(t.ctx, unread...)
 		t.fail(err)
 		for i, item := range stored {
@@ -172,12 +257,17 @@ func (t *Txn) GetMany(keys ...string) ([]*Item, error) {
 	return items, nil
 }
 
-// unread returns the keys whose stored items have to be fetched, or none after a failure.
+// unread takes what the refresh knows, and returns the keys that have to be fetched, or none after a failure.
 func (t *Txn) unread(keys ...string) (unread []string) {
 	added := map[string]bool{}
 	for _, key := range keys {
 		_, hasValue := t.reads.items[key]
 		if write := t.ownWrite(key); hasValue || (write != nil && !write.isRelative()) {
+			continue
+		}
+		if item, isKnown := t.refreshed.item(key); isKnown {
+			t.hasUsedRefreshed = true
+			t.reads.note(key, item, true)
 			continue
 		}
 		unread = append(unread, key)

@@ -6,6 +6,8 @@ import "sort"
 type txnScan struct {
 	txn     *Txn
 	options ScanOptions
+	bounds  bounds
+	known   []Item // The stored items that a refresh has supplied. Those of the scanner follow.
 	stored  *Scanner
 	ahead   *Item // The next stored item, if it has been fetched.
 	own     []Op  // In the order of the scan.
@@ -21,6 +23,7 @@ func (t *Txn) Scan(options ScanOptions) *Scanner {
 	if t.fail(s.stored.err) != nil {
 		return &Scanner{err: t.err}
 	}
+	s.bounds, s.passed.use = s.stored.bounds, readOf(!options.KeysOnly)
 	// Each deletion may hide a stored key. With this limit, the pages therefore run out only at the
 	// end of the span, or after the limit of the scan or of the transaction is reached.
 	limit := options.Limit
@@ -28,16 +31,18 @@ func (t *Txn) Scan(options ScanOptions) *Scanner {
 		limit = transactionStepsMax + 1
 	}
 	for _, write := range t.writes {
-		if s.stored.bounds.has(write.key) {
+		if s.bounds.has(write.key) {
 			if s.own = append(s.own, write); write.kind == opDelete {
 				limit++
 			}
 		}
 	}
 	sort.Slice(s.own, func(i, j int) bool { return s.isBefore(s.own[i].key, s.own[j].key) })
-	s.stored.options.Limit, s.stored.query = limit, linearizable
+	s.known, s.stored.bounds = t.refreshed.scan(s.bounds, options)
+	t.hasUsedRefreshed = t.hasUsedRefreshed || s.stored.bounds != s.bounds
+	s.stored.options.Limit, s.stored.query = limit-len(s.known), linearizable
+	s.stored.isLastPage = s.stored.bounds.isEmpty() || limit <= len(s.known)
 	t.reads.scans = append(t.reads.scans, &s.passed)
-	t.fetches++
 	return &Scanner{merged: s}
 }
 
@@ -47,15 +52,14 @@ func (s *txnScan) isBefore(a, b string) bool { return a != b && (a < b) != s.opt
 func (s *txnScan) next() (*Item, error) {
 	t := s.txn
 	for t.err == nil && (s.options.Limit == 0 || s.count < s.options.Limit) {
-		if s.ahead == nil && s.stored.Next() {
-			item := s.stored.Item()
-			s.ahead = &item
+		if s.ahead == nil {
+			s.ahead = s.nextStored()
 		}
 		if t.fail(s.stored.err) != nil {
 			break
 		}
 		if s.ahead == nil && len(s.own) == 0 {
-			s.passed.bounds = s.stored.bounds
+			s.passed.bounds = s.bounds
 			break
 		}
 		write, stored := s.passKey()
@@ -66,6 +70,22 @@ func (s *txnScan) next() (*Item, error) {
 		}
 	}
 	return nil, t.err
+}
+
+// nextStored returns nil at the end, and after a failure.
+func (s *txnScan) nextStored() (item *Item) {
+	if len(s.known) > 0 {
+		item, s.known = &s.known[0], s.known[1:]
+		return item
+	}
+	if len(s.stored.page) == 0 && !s.stored.isLastPage {
+		defer s.txn.noteWait(clock(), readWait{scan: &s.passed})
+	}
+	if s.stored.Next() {
+		stored := s.stored.Item()
+		item = &stored
+	}
+	return item
 }
 
 // passKey takes the next key, which has a write, a stored item, or both.
@@ -79,7 +99,7 @@ func (s *txnScan) passKey() (write *Op, stored *Item) {
 		s.txn.reads.note(key, stored, !s.options.KeysOnly)
 		s.passed.count++
 	}
-	if s.passed.bounds = s.stored.bounds; s.options.Reverse {
+	if s.passed.bounds = s.bounds; s.options.Reverse {
 		s.passed.start = key
 	} else {
 		s.passed.end = key + "\x00"

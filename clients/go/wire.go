@@ -81,6 +81,7 @@ type operand struct {
 	Exists  *bool   `json:"exists,omitempty"`
 	TTL     int64   `json:"ttl,omitempty"`
 	By      string  `json:"by,omitempty"`
+	Sum     *bool   `json:"sum,omitempty"`
 	KeepTTL bool    `json:"keep_ttl,omitempty"`
 	Start   []byte  `json:"start_base64,omitempty"`
 	End     []byte  `json:"end_base64,omitempty"`
@@ -128,6 +129,9 @@ func (o *outcome) result(position int) *jsonResult {
 func (k *Keyspace) txnRequest(body []byte, result *outcome) *request {
 	r := k.request(http.MethodPost, "/txn", "")
 	r.header, r.body, r.result = "Content-Type: application/json\r\n", body, result
+	if k.reservation != "" {
+		r.header += "Multiraft-Reservation: " + k.reservation + "\r\n"
+	}
 	return r
 }
 

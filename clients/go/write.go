@@ -84,12 +84,22 @@ func (r *TxnRequest) encode() (body []byte, err error) {
 // write continues the attempts of an earlier call if it has their stamp.
 func (k *Keyspace) write(ctx context.Context, w write, earlier *stamp) (TxnResult, error) {
 	r := k.requestFor(&w)
-	r.stamp = earlier
+	if r.stamp = earlier; k.hook != nil && r.isWrite {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, k.caller.timeout)
+		defer cancel()
+		if err := k.stampInAdvance(ctx, r); err != nil {
+			return TxnResult{}, err
+		}
+		if err := (*k.hook)(ctx, k.retryOf(w, r).text()); err != nil {
+			return TxnResult{}, err
+		}
+	}
 	a, err := k.caller.call(ctx, r)
 	if err != nil {
 		var failure *Error
 		if errors.As(err, &failure) && failure.Kind == ErrOutcomeUnknown && r.stamp != nil && !isHopeless(failure) {
-			failure.retry = &retry{w, *r.stamp, k.group, k.caller.pool.files.current.Load().id()}
+			failure.retry = k.retryOf(w, r)
 		}
 		return TxnResult{}, err
 	}
@@ -123,6 +133,7 @@ func (k *Keyspace) requestFor(w *write) *request {
 		query += "&ttl=" + w.ttl
 	}
 	r := k.request(http.MethodDelete, "/kv", query)
+	r.isLongWork = w.call == callDeletePrefix
 	if r.isWrite = true; w.call == callPut {
 		r.method, r.body = http.MethodPut, w.body
 	}

@@ -5,6 +5,8 @@ import type { Reply } from "./request";
 
 const NODE_HEDGE_MS = 2000;
 const PROXY_HEDGE_MS = 500;
+/** A node that answers probes is working on the request, unless the connection has died. */
+const LIVE_NODE_HEDGE_MS = 10_000;
 const LOSSY_HEDGE_MS_MIN = 10;
 const LOSSY_BODY_BYTES_MAX = 64 << 10;
 const LOSSY_FOR_MS = 30_000;
@@ -55,6 +57,14 @@ export class Address {
 
   losesRequests(now: number): boolean {
     return now < this.#losesRequestsUntil;
+  }
+
+  /** While a node is heard from, a copy of a request would only repeat its work. */
+  trustedUntil(silentSince: number, longestMs: number, now: number, isLongWork = false): number {
+    if (this.isProxy || this.problem || this.losesRequests(now)) return -Infinity;
+    const until = this.heardAt + Math.min(NODE_HEDGE_MS, longestMs);
+    if (isLongWork) return until;
+    return Math.min(until, silentSince + Math.min(LIVE_NODE_HEDGE_MS, longestMs));
   }
 
   /** The silence after which a call sends its first hedge. */

@@ -55,8 +55,8 @@ export class Attempt implements ExchangeOwner {
   activeAt: number;
   /** When the operating system accepted the last byte of the request. */
   sentAt = Infinity;
-  /** Its owner has reported its silence to the cluster. */
-  isSuspected = false;
+  /** The start of the last silence that its owner has reported to the cluster. */
+  suspectedSince = -Infinity;
   readonly #exchange: Exchange;
   #head?: ResponseHead;
   readonly #pieces: Buffer[] = [];

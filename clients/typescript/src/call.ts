@@ -76,8 +76,9 @@ export class Call {
     this.#bodyBytes = request.body?.length ?? 0;
     this.#era = limits.era ?? cluster.identity.era;
     this.#sendAt = began;
-    this.#isInDoubt = !!request.stamp;
-    if (!limits.isRenewal) this.#ticket = new Ticket(admission, this.#bodyBytes, this.#wake);
+    this.#isInDoubt = !!request.stamp && !request.isNew;
+    const needsSlot = !limits.isRenewal && !limits.reservation;
+    if (needsSlot) this.#ticket = new Ticket(admission, this.#bodyBytes, this.#wake);
   }
 
   start() {
@@ -199,14 +200,16 @@ export class Call {
   #hedgeAt(now: number): number {
     if (this.#isStranded) return now;
     if (!this.#hasRoom(now)) return Infinity;
-    const { address } = this.#open.at(-1)!;
+    const { address, mayHaveArrived } = this.#open.at(-1)!;
     let activeAt = 0;
     for (const attempt of this.#open) activeAt = Math.max(activeAt, attempt.activeAt);
     const silenceMs = address.hedgeMs(this.#bodyBytes, now) * 2 ** this.#hedges;
     const uploadMs = this.#isUpload ? this.#admission.uploads.allowanceMs(address.isProxy) : 0;
     const overdueMs = this.limits.isRenewal ? 0 : address.overdueMs;
     const thirdMs = (this.deadline - this.began) / 3;
-    return activeAt + Math.min(Math.max(silenceMs, overdueMs), thirdMs) + uploadMs;
+    const dueAt = activeAt + Math.min(Math.max(silenceMs, overdueMs), thirdMs) + uploadMs;
+    if (!mayHaveArrived) return dueAt;
+    return Math.max(dueAt, address.trustedUntil(activeAt, thirdMs, now, this.request.isLongWork));
   }
 
   get #isUpload(): boolean {
@@ -260,7 +263,7 @@ export class Call {
     if (this.#mayBeApplied) return;
     // These attempts are still connecting. They must not arrive later with another time, or none.
     for (const attempt of this.#open.splice(0)) this.#abandon(attempt);
-    const time = this.#cluster.clock.timeAt(now);
+    const time = this.request.stamp?.time ?? this.#cluster.clock.timeAt(now);
     if (time) headers["Idempotency-Time"] = String(time);
     this.#clusterId = this.#cluster.identity.id;
   }
@@ -282,10 +285,17 @@ export class Call {
     if (!oldest) return Infinity;
     let wakeAt = this.#ticket?.expire(oldest, now) ?? Infinity;
     for (const attempt of this.#open) {
-      if (attempt.isSuspected) continue;
-      attempt.isSuspected = now - attempt.activeAt >= SILENCE_MS;
-      if (attempt.isSuspected) this.#cluster.noteSilence(attempt.address, attempt.activeAt);
-      else wakeAt = Math.min(wakeAt, attempt.activeAt + SILENCE_MS);
+      const { address, activeAt } = attempt;
+      // A node is probed again and again, because its responses keep the call from hedging.
+      const isWatched = attempt.suspectedSince > -Infinity && !address.isProxy;
+      const since = isWatched ? Math.max(activeAt, address.heardAt) : activeAt;
+      if (since <= attempt.suspectedSince) continue;
+      if (now - since < SILENCE_MS) {
+        wakeAt = Math.min(wakeAt, since + SILENCE_MS);
+      } else {
+        attempt.suspectedSince = since;
+        this.#cluster.noteSilence(address, since);
+      }
     }
     return wakeAt;
   }
@@ -307,7 +317,7 @@ export class Call {
     if (this.#cluster.sender.credentials.haveChanged(attempt.secrets, problem)) {
       this.#reason ??= problem;
       this.#sendAt = now;
-    } else if (isServed || NOT_RETRIED.includes(problem.code)) {
+    } else if (isServed || this.#isFinal(problem)) {
       // Only a write has to wait for its other attempts.
       if (!this.request.isWrite) return this.#end(undefined, problem);
       this.#reason = problem;
@@ -317,6 +327,10 @@ export class Call {
     }
     this.#advance(now);
   };
+
+  #isFinal({ code }: Problem): boolean {
+    return NOT_RETRIED.includes(code) || (!!this.request.isOptional && code === "upgrade_needed");
+  }
 
   #noteWinner(winner: Attempt, now: number) {
     const { address, startedAt } = winner;

@@ -15,6 +15,9 @@ export class Caller {
   readonly cluster: Cluster;
   readonly admission = new Admission();
   readonly timeoutMs: number;
+  /** The era of the last successful refresh of a transaction, which needs cluster version 6. */
+  refreshedEra?: number;
+  nextVersionCheckAt = -Infinity;
   readonly #calls = new Set<Call>();
   #awaitedCalls = 0;
   readonly #lifetime = new AbortController();
@@ -53,7 +56,8 @@ export class Caller {
     const timeoutMs = Math.max(this.timeoutMs, limits.timeoutMsMin ?? 0);
     const deadline = Math.min(limits.deadline ?? Infinity, began + timeoutMs);
     let problem = this.interruption(signal) ?? (deadline <= began ? LATE : undefined);
-    if (problem) throw toError(request.stamp ? { ...problem, kind: OutcomeUnknown } : problem);
+    const isInDoubt = request.stamp && !request.isNew;
+    if (problem) throw toError(isInDoubt ? { ...problem, kind: OutcomeUnknown } : problem);
     if (request.isWrite) request.headers["Idempotency-Key"] = request.stamp?.key ?? randomUUID();
     if (request.stamp) request.headers["Idempotency-Time"] = request.stamp.time;
     const reply = await new Promise<Reply | undefined>((resolve) => {

@@ -13,9 +13,11 @@ import {
 } from "./operations";
 import type { Reply } from "./request";
 import { bodyOf, parseRetry } from "./retry_text";
-import { etagOf, Routes } from "./routes";
+import { etagOf, type RetryHook, Routes } from "./routes";
 import { checkScan, countKeys, Pages, type ScanOptions, spanOf } from "./scan";
-import { Snapshot, type SnapshotOptions } from "./snapshot";
+import {
+  type OpenedSnapshot, type OpenSnapshotOptions, Snapshot, type SnapshotOptions,
+} from "./snapshot";
 import { Transaction } from "./transaction";
 import { type StatusWatchOptions, Watch, type WatchOptions, type WatchStatus } from "./watch";
 
@@ -157,6 +159,16 @@ export class Keyspace {
     throw new ConditionFailed("conflict", detail);
   }
 
+  /**
+   * Returns these keys with a `hook` that gets the retry text before each write is sent. Store the
+   * text durably, and pass it to `retry` after a crash. In `transact`, the text of each commit
+   * replaces the one before. If the hook throws or rejects, nothing is sent.
+   */
+  withRetryHook(hook: RetryHook): Keyspace {
+    if (typeof hook !== "function") throw invalid("a retry hook must be a function");
+    return new Keyspace(this.#routes.withHook(hook), this.#held);
+  }
+
   /** Returns the number of keys that `scan` would list. It counts one range at a time. */
   async count(options: SpanOptions & CallOptions = {}): Promise<number> {
     checkOptions(options, "prefix", "start", "end", "signal");
@@ -188,6 +200,14 @@ export class Keyspace {
   /** Takes a snapshot of keys in the sharded keyspace, by default of all. You must close it. */
   snapshot(options: SnapshotOptions = {}): Promise<Snapshot> {
     return Snapshot.take(this.#routes, this.#held, options);
+  }
+
+  /**
+   * Opens a snapshot by its `id`, in any process, and extends its life to `ttl` seconds. It is not
+   * renewed after that, and stays in the cluster unless you close it.
+   */
+  openSnapshot(id: string, options: OpenSnapshotOptions = {}): Promise<OpenedSnapshot> {
+    return Snapshot.open(this.#routes, this.#held, id, options);
   }
 
   /** Reads a feed that an operator has created. It reports each change once, through any outage. */

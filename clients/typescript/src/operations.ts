@@ -55,6 +55,7 @@ export interface Operand {
   ttl?: number;
   keep_ttl?: true;
   by?: string;
+  sum?: false;
 }
 
 export type Comparison = Operand | { start_base64: string; end_base64?: string; count: number };

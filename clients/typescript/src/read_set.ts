@@ -1,9 +1,10 @@
-import { type Bounds, contains, isEmpty, keyOf, type Name } from "./bounds";
+import { type Bounds, contains, keyOf, type Name } from "./bounds";
+import { Footprint, union, Use, type Used } from "./footprint";
 import type { Item } from "./item";
 import { type Comparison, countOf } from "./operations";
 
 /** The part of its span that a scan has passed, and the number of stored keys in that part. */
-export interface Scanned extends Bounds {
+export interface Scanned extends Used {
   count: number;
 }
 
@@ -32,18 +33,14 @@ export class ReadSet {
       const key_base64 = keyOf(name).toString("base64");
       return etag ? { key_base64, etag } : { key_base64, exists: false };
     });
-    return [...keys, ...this.#union().map((span) => countOf(span, count(span)))];
+    return [...keys, ...union(this.scans).map((span) => countOf(span, count(span)))];
   }
 
-  #union(): Bounds[] {
-    const spans = this.scans.filter((scan) => !isEmpty(scan));
-    spans.sort((a, b) => Number(a.start > b.start) - Number(a.start < b.start));
-    const union: Bounds[] = [];
-    for (const { start, end } of spans) {
-      const last = union.at(-1);
-      if (!last || start > last.end) union.push({ start, end });
-      else if (end > last.end) last.end = end;
-    }
-    return union;
+  footprint(): Footprint {
+    const used = new Footprint(undefined, union(this.scans));
+    for (const name of this.#etags.keys()) used.note(name, readOf(this.items.has(name)));
+    return used;
   }
 }
+
+export const readOf = (hasValue: boolean) => (hasValue ? Use.read | Use.value : Use.read);

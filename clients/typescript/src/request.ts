@@ -21,6 +21,12 @@ export interface Request {
   isWrite?: boolean;
   /** A call that ends in doubt sets it, and a later one continues it. */
   stamp?: Stamp;
+  /** The stamp was made in advance, and no earlier call has sent it. */
+  isNew?: boolean;
+  /** A healthy node may need any time for it. */
+  isLongWork?: boolean;
+  /** It is not retried if the cluster is too old for it. */
+  isOptional?: boolean;
   /** The token is not sent. */
   isAnonymous?: boolean;
   /** The request finds out who is at an address, so a response of any cluster is accepted. */
@@ -37,6 +43,8 @@ export interface Limits {
   era?: number;
   /** The call renews a lock or a snapshot, so it must not wait behind other calls. */
   isRenewal?: boolean;
+  /** The id of a reservation. Its calls need no slot, because those that wait may hold all. */
+  reservation?: string;
   /** The application does not wait for the call, so it must not keep the process alive. */
   isBackground?: boolean;
 }

@@ -1,3 +1,4 @@
+import { randomUUID } from "node:crypto";
 import { validTtl } from "./arguments";
 import { keyOf, type Name } from "./bounds";
 import type { Caller } from "./caller";
@@ -21,7 +22,7 @@ export interface Outcome {
   succeeded: boolean;
   index: string;
   results: {
-    get?: JsonItem; put?: { etag: string }; delete?: { deleted: boolean }; add?: { value: string };
+    get?: JsonItem; put?: { etag: string }; delete?: { deleted: boolean }; add?: { value?: string };
   }[];
 }
 
@@ -35,9 +36,16 @@ export function etagOf({ headers: { etag = "" } }: Reply): string {
   return etag.slice(etag.indexOf('"') + 1, -1);
 }
 
+/** Gets the retry text of a write before that is sent. It may return a promise. */
+export type RetryHook = (text: string) => unknown;
+
 /** The requests for the sharded keyspace, or for one explicit group. */
 export class Routes {
-  constructor(readonly caller: Caller, readonly group?: bigint) {}
+  constructor(readonly caller: Caller, readonly group?: bigint, readonly hook?: RetryHook) {}
+
+  withHook(hook: RetryHook): Routes {
+    return new Routes(this.caller, this.group, hook);
+  }
 
   get clusterTimeMs(): number {
     return this.caller.cluster.clock.timeAt(performance.now()) ?? Date.now();
@@ -90,7 +98,7 @@ export class Routes {
 
   /** A write of a lock. It has no retry text, because nobody would renew such a lock. */
   async execute(transaction: TxnBody, limits: Limits): Promise<Outcome> {
-    const request = this.#txnRequest(Buffer.from(JSON.stringify(transaction)));
+    const request = this.#txnRequest(Buffer.from(JSON.stringify(transaction)), limits);
     request.isWrite = true;
     return (await this.caller.call(request, limits)).json as Outcome;
   }
@@ -104,7 +112,7 @@ export class Routes {
     try {
       const reply = hasWrites(transaction)
         ? await this.write({ call, body }, limits)
-        : await this.caller.call(this.#txnRequest(body), limits);
+        : await this.caller.call(this.#txnRequest(body, limits), limits);
       return this.resultOf(transaction, reply);
     } catch (error) {
       if (!(error instanceof InvalidRequest && error.detail.includes("unknown field"))) throw error;
@@ -118,40 +126,71 @@ export class Routes {
     const outcome = reply.json as Outcome;
     const operations = outcome.succeeded ? transaction.then : transaction.else;
     const results = outcome.results.map(({ get, put, add, delete: deletion }, i) => {
-      if (!get) return add ? BigInt(add.value) : put?.etag ?? deletion!.deleted;
+      if (add) return add.value === undefined ? null : BigInt(add.value);
+      if (!get) return put?.etag ?? deletion!.deleted;
       return get.etag ? toItem({ ...operations![i]!.get, ...get }, this.clusterTimeMs) : null;
     });
     return { succeeded: outcome.succeeded, results };
   }
 
   async write(write: Write, limits: Limits, stamp?: Stamp): Promise<Reply> {
-    const request = isPlain(write) ? this.#plainRequest(write) : this.#txnRequest(write.body);
+    const request = isPlain(write)
+      ? this.#plainRequest(write)
+      : this.#txnRequest(write.body, limits);
     request.isWrite = true;
     request.stamp = stamp;
+    const { hook } = this;
+    if (hook) {
+      limits = { ...limits };
+      limits.deadline ??= performance.now() + this.caller.timeoutMs;
+      request.stamp = await this.#newStamp(limits);
+      request.isNew = true;
+      limits.era ??= this.caller.era;
+      await hook(this.#retryText(write, request.stamp));
+    }
     try {
       return await this.caller.call(request, limits);
     } catch (error) {
       if (error instanceof OutcomeUnknown && request.stamp && !HOPELESS.includes(error.code)) {
-        const credentialsId = this.caller.cluster.sender.credentials.id();
-        const retry = { write, group: this.group, stamp: request.stamp, credentialsId };
-        Object.defineProperty(error, "retryText", { value: formatRetry(retry) });
+        Object.defineProperty(error, "retryText", { value: this.#retryText(write, request.stamp) });
       }
       throw error;
     }
+  }
+
+  #retryText(write: Write, stamp: Stamp): string {
+    const credentialsId = this.caller.cluster.sender.credentials.id();
+    return formatRetry({ write, group: this.group, stamp, credentialsId });
+  }
+
+  /** Fixes the identity of a write before its first attempt. */
+  async #newStamp(limits: Limits): Promise<Stamp> {
+    const { cluster } = this.caller;
+    const now = performance.now();
+    if (!cluster.identity.id || !cluster.clock.timeAt(now) || cluster.clock.isStale(now)) {
+      await this.caller.call({ method: "GET", path: "/livez", headers: {} }, limits);
+    }
+    const [time, id] = [cluster.clock.timeAt(performance.now()), cluster.identity.id];
+    if (time && id) return { key: randomUUID(), time: String(time), cluster: id };
+    const detail = "a retry hook needs the id and the time of the cluster, so nothing was sent; " +
+      "upgrade all nodes to 0.4.0 or later, or wait until they have started";
+    throw new Unavailable("upgrade_needed", detail);
   }
 
   #plainRequest({ call, key, ttl, condition, body }: Write): Request {
     const keys = parameter(call === "delete_prefix" ? "prefix" : "key", key!);
     const query = ttl ? `${keys}&ttl=${ttl}` : keys;
     const request = this.request(call === "put" ? "PUT" : "DELETE", "kv", query);
+    request.isLongWork = call === "delete_prefix";
     if (call === "put") request.body = body;
     if (condition === "absent") request.headers["If-None-Match"] = "*";
     else if (condition) request.headers["If-Match"] = `"${condition}"`;
     return request;
   }
 
-  #txnRequest(body?: Buffer): Request {
+  #txnRequest(body: Buffer | undefined, { reservation }: Limits): Request {
     const request = this.request("POST", "txn", "", "json");
+    if (reservation) request.headers["Multiraft-Reservation"] = reservation;
     request.headers["Content-Type"] = "application/json";
     request.body = body;
     return request;

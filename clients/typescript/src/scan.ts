@@ -41,6 +41,7 @@ export function checkScan(options: ScanOptions) {
 export async function countKeys(routes: Routes, bounds: Bounds, limits: Limits, query = "") {
   const { start, end } = spanOf(bounds);
   const request = routes.request("GET", "kv", `${query}${start}${end}&count_only=true`, "json");
+  request.isLongWork = true;
   return ((await routes.caller.call(request, limits)).json as { count: number }).count;
 }
 

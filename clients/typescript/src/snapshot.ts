@@ -20,6 +20,11 @@ export interface SnapshotOptions extends SpanOptions, CallOptions {
   ttl?: number;
 }
 
+export type OpenSnapshotOptions = Pick<SnapshotOptions, "ttl" | "signal">;
+
+/** Only the process that has taken a snapshot knows its position and time. */
+export type OpenedSnapshot = Omit<Snapshot, "position" | "time">;
+
 type Created = Record<"id" | "position" | "time", string>;
 
 /**
@@ -28,9 +33,11 @@ type Created = Record<"id" | "position" | "time", string>;
  * dropped it.
  */
 export class Snapshot {
+  /** Names the snapshot for `openSnapshot`, HTTP and multiraftctl. */
+  readonly id: string;
   /** A watch of the same keys that begins here reports exactly the later changes. */
-  readonly position: string;
-  readonly time: Date;
+  declare readonly position: string;
+  declare readonly time: Date;
   readonly #routes: Routes;
   readonly #held: Held;
   readonly #bounds: Bounds;
@@ -40,13 +47,12 @@ export class Snapshot {
   readonly #lifetime = new AbortController();
   #release?: Promise<void>;
 
-  private constructor(routes: Routes, held: Held, bounds: Bounds, created: Created) {
-    this.position = created.position;
-    this.time = new Date(created.time);
+  private constructor(routes: Routes, held: Held, bounds: Bounds, id: string) {
+    this.id = id;
     this.#routes = routes;
     this.#held = held;
     this.#bounds = bounds;
-    this.#id = encodeURIComponent(created.id);
+    this.#id = encodeURIComponent(id);
     this.#era = routes.caller.era;
   }
 
@@ -54,8 +60,7 @@ export class Snapshot {
   static async take(routes: Routes, held: Held, options: SnapshotOptions, era?: number) {
     checkOptions(options, "prefix", "start", "end", "ttl", "signal");
     const { ttl = 60, signal } = options;
-    checkInteger("the ttl of a snapshot (in seconds)", ttl, 3, 86_400);
-    routes.checkSharded("a snapshot");
+    check(routes, ttl);
     toSpan("a snapshot", options);
     const bounds = toBounds(options);
     const body: Record<string, string | number> = { ttl };
@@ -64,8 +69,11 @@ export class Snapshot {
       if (bound.length > 0) body[`${name}_base64`] = bound.toString("base64");
     }
     const request = routes.request("POST", "snapshots", "", "json");
+    request.isLongWork = true;
     const { json } = await routes.callNewRoute(request, body, { signal, era });
-    const snapshot = new Snapshot(routes, held, bounds, json as Created);
+    const { id, position, time } = json as Created;
+    const snapshot = new Snapshot(routes, held, bounds, id);
+    Object.assign(snapshot, { position, time: new Date(time) });
     if (held.isClosed) {
       await snapshot.close();
       throw toError(CLOSED);
@@ -73,6 +81,21 @@ export class Snapshot {
     held.add(snapshot);
     void snapshot.#renew(ttl);
     return snapshot;
+  }
+
+  /**
+   * The result has no bounds of its own, so the nodes fill them in and check them.
+   * @internal
+   */
+  static async open(routes: Routes, held: Held, id: string, options: OpenSnapshotOptions) {
+    checkOptions(options, "ttl", "signal");
+    const { ttl = 60, signal } = options;
+    check(routes, ttl);
+    if (typeof id !== "string" || !/^[\w-]{1,12000}$/.test(id)) {
+      throw invalid("the id of a snapshot must be the unchanged string of its id");
+    }
+    await routes.callNewRoute(routes.request("PATCH", `snapshots/${id}`, ""), { ttl }, { signal });
+    return new Snapshot(routes, held, toBounds({}), id);
   }
 
   /** Returns the item that had this key, or null if there was none. */
@@ -116,6 +139,13 @@ export class Snapshot {
       .catch(() => {})
       .then(() => void this.#held.delete(this));
     return this.#release;
+  }
+
+  /** Closes this object, but leaves the snapshot for `openSnapshot` until its ttl ends. */
+  detach(): void {
+    this.#lifetime.abort();
+    if (!this.#release) this.#held.delete(this);
+    this.#release ??= Promise.resolve();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -181,6 +211,11 @@ export class Snapshot {
     const request = this.#routes.request(method, `snapshots/${this.#id}`, "");
     return this.#routes.callNewRoute(request, body, { ...limits, era: this.#era });
   }
+}
+
+function check(routes: Routes, ttl: number) {
+  checkInteger("the ttl of a snapshot (in seconds)", ttl, 3, 86_400);
+  routes.checkSharded("a snapshot");
 }
 
 const outside = () => invalid("the keys are outside of the snapshot; take one that covers them");

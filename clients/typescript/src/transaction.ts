@@ -3,20 +3,24 @@ import {
   type Bytes, type CallOptions, checkInteger, checkOptions, toKey, toList, typeName,
 } from "./arguments";
 import { type Bounds, contains, isEmpty, keyOf, type Name, nameOf, toBounds } from "./bounds";
+import { Contention, type Wait } from "./contention";
 import { invalid, LockLost, toError, Unavailable, unavailable } from "./errors";
+import { boundsOf, type Footprint, Use } from "./footprint";
 import type { Item } from "./item";
 import { Lock } from "./lock";
 import {
   ITEMS_MAX, type Op, type Operand, type Operation, tooManyItems, toOperation, type TtlOptions,
 } from "./operations";
 import { combined, isRelative, itemAfter } from "./own_writes";
-import { ReadSet } from "./read_set";
+import { readOf, ReadSet } from "./read_set";
+import { canRefresh, refresh, type Refreshed } from "./refresh";
 import type { Limits } from "./request";
 import { LINEARIZABLE, type Routes } from "./routes";
 import { Pages, type ScanOptions, spanOf } from "./scan";
 import { backoffMs, sleep } from "./waiting";
 
-const RESERVE_MS_MAX = 2000;
+const MARGIN_MS_MAX = 2000;
+const VERSION_CHECK_MS_MAX = 1000;
 const CONFLICT = unavailable(
   "conflict",
   "other writes kept changing the keys of the transaction; try it again later. Inside the " +
@@ -34,11 +38,17 @@ export class Transaction {
   readonly #requests: Promise<unknown>[] = [];
   readonly #writes = new Map<Name, Operation>();
   readonly #locks = new Map<Lock, Operand>();
-  #hasReadMany = false;
+  readonly #waits: Wait[] = [];
+  #hasUsedRefreshed = false;
+  #hookMs = 0;
   #refusal?: Error;
   #hasEnded = false;
 
-  private constructor(private readonly routes: Routes, private readonly limits: Limits) {}
+  private constructor(
+    private readonly routes: Routes,
+    private readonly limits: Limits & { deadline: number },
+    private readonly refreshed: Refreshed,
+  ) {}
 
   /** @internal */
   static async run<T>(
@@ -49,35 +59,52 @@ export class Transaction {
     checkOptions(options, "signal");
     const { caller } = routes;
     const { signal } = options;
-    const deadline = performance.now() + caller.timeoutMs;
+    const startedAt = performance.now();
+    const deadline = startedAt + caller.timeoutMs;
     // A commit that the deadline cuts off has an unknown outcome. After a conflict, the next commit
     // is therefore sent only with enough time left, because it would probably just conflict again.
-    const limitMs = Math.min(caller.timeoutMs / 2, RESERVE_MS_MAX);
-    let reserveMs = -Infinity;
-    const isLate = (pauseMs = 0) => performance.now() + pauseMs + reserveMs >= deadline;
-    for (let conflicts = 0; ; conflicts++) {
-      const { era } = caller;
-      const txn = new Transaction(routes, { signal, deadline, era });
-      const result = Promise.resolve(txn).then(body).then((value) => txn.#checkResult(value));
-      const hasReturned = await result.then(() => true, () => false);
-      txn.#hasEnded = true;
-      try {
-        // A failed read prevents the commit, even if the function has caught its error.
-        await Promise.all(txn.#requests);
-        if (txn.#refusal) throw txn.#refusal;
-        if (isLate()) break;
-        const sentAt = performance.now();
-        if (await txn.#commit(hasReturned)) return result;
-        const neededMs = Math.max(reserveMs, 100 + 3 * (performance.now() - sentAt), limitMs / 2);
-        reserveMs = Math.min(neededMs, limitMs);
-      } catch (error) {
-        if (!(error instanceof Unavailable)) throw error;
-        if (error.code === "cancelled" && isLate()) break;
-        // The reads describe a cluster that has been replaced, so the function runs again.
-        if (caller.era === era) throw error;
+    const limitMs = Math.min(caller.timeoutMs / 2, MARGIN_MS_MAX);
+    let marginMs = -Infinity;
+    const isLate = (pauseMs = 0) => performance.now() + pauseMs + marginMs >= deadline;
+    let contention = new Contention(routes, startedAt);
+    try {
+      for (let conflicts = 0; ; conflicts++) {
+        if (contention.era !== caller.era) contention = new Contention(routes, startedAt);
+        const { era, refreshed, reservation } = contention;
+        const limits = { signal, deadline, era, reservation: reservation?.id };
+        const [txn, beganAt] = [new Transaction(routes, limits, refreshed), performance.now()];
+        const result = Promise.resolve(txn).then(body).then((value) => txn.#checkResult(value));
+        const hasReturned = await result.then(() => true, () => false);
+        txn.#hasEnded = true;
+        if (!hasReturned) txn.#writes.clear();
+        try {
+          // A failed read prevents the commit, even if the function has caught its error.
+          await Promise.all(txn.#requests);
+          if (txn.#refusal) throw txn.#refusal;
+          if (isLate()) break;
+          const [sentAt, hasWrites] = [performance.now(), txn.#writes.size > 0];
+          if (await txn.#commit()) {
+            if (reservation && hasWrites) contention.afterWrite(txn.#footprint());
+            return result;
+          }
+          const neededMs = Math.max(marginMs, 100 + 3 * (performance.now() - sentAt), limitMs / 2);
+          marginMs = Math.min(neededMs, limitMs);
+          if (isLate()) break;
+          const ms = sentAt - beganAt + txn.#hookMs;
+          const lost = { used: txn.#footprint(), hasWrites, ms, waits: txn.#waits };
+          const refreshLimits = { signal, deadline: deadline - marginMs, era };
+          if (await contention.afterConflict(lost, refreshLimits)) continue;
+        } catch (error) {
+          if (!(error instanceof Unavailable)) throw error;
+          if (error.code === "cancelled" && isLate()) break;
+          // The reads describe a cluster that has been replaced, so the function runs again.
+          if (caller.era === era) throw error;
+        }
+        const pauseMs = backoffMs(conflicts) / 4;
+        if (isLate(pauseMs) || !(await sleep(pauseMs, [signal, caller.closed]))) break;
       }
-      const pauseMs = backoffMs(conflicts) / 4;
-      if (isLate(pauseMs) || !(await sleep(pauseMs, [signal, caller.closed]))) break;
+    } finally {
+      if (contention.reservation) await contention.release();
     }
     throw toError(caller.interruption(signal) ?? CONFLICT);
   }
@@ -97,7 +124,6 @@ export class Transaction {
     return await this.#read(names, async (unread) => {
       const found = await this.routes.getMany(unread, this.limits);
       for (const [name, item] of found) this.#reads.note(name, item);
-      this.#hasReadMany = true;
     });
   }
 
@@ -151,7 +177,8 @@ export class Transaction {
 
   /** A function that has used the transaction may return a generator like any other value. */
   #checkResult<T>(result: T): T {
-    if (isGeneratorObject(result) && this.#requests.length + this.#writes.size === 0) {
+    const isUsed = this.#requests.length + this.#writes.size > 0 || this.#hasUsedRefreshed;
+    if (isGeneratorObject(result) && !isUsed) {
       throw invalid("transact does not run a generator, so nothing was read or written; " +
         "use a function without yield, and return an array");
     }
@@ -178,13 +205,30 @@ export class Transaction {
     });
     const unread = [...new Set(needed)].filter((name) => !this.#readKeys.get(name));
     this.#checkRoom(unread.filter((name) => !this.#readKeys.has(name)).length);
-    if (unread.length > 0) {
-      const request = fetch(unread);
-      this.#requests.push(request);
-      for (const name of unread) this.#readKeys.set(name, request);
+    const unknown = unread.filter((name) => !this.#takeRefreshed(name));
+    if (unknown.length > 0) {
+      const request = this.#track(fetch(unknown), unknown.map(boundsOf));
+      for (const name of unknown) this.#readKeys.set(name, request);
     }
     await Promise.all(needed.map((name) => this.#readKeys.get(name)!));
     return names.map((name, i) => itemAfter(writes[i], items.get(name)));
+  }
+
+  /** Returns false if the key has to be fetched. */
+  #takeRefreshed(name: Name): boolean {
+    const item = this.refreshed.item(name);
+    if (item === undefined) return false;
+    this.#hasUsedRefreshed = true;
+    this.#reads.note(name, item);
+    this.#readKeys.set(name, Promise.resolve());
+    return true;
+  }
+
+  #track<T>(request: Promise<T>, spans: Bounds[]): Promise<T> {
+    const beganAt = performance.now();
+    this.#requests.push(request);
+    request.then(() => this.#waits.push({ ms: performance.now() - beganAt, spans }), () => {});
+    return request;
   }
 
   /** Merges the stored keys with the writes in `own`, and notes how far it has come. */
@@ -197,19 +241,19 @@ export class Transaction {
     // Each deletion may hide a stored key. With this limit, the pages therefore run out only at the
     // end of the span, or after the limit of the scan or of the transaction is reached.
     const deletions = [...own.values()].filter((write) => write.delete).length;
-    const paging = { limit: Math.min(left + deletions, ITEMS_MAX + 1), reverse, keysOnly };
-    const pages = new Pages(this.routes, spanOf(bounds), paging, this.limits, LINEARIZABLE);
+    const [page, rest] = this.refreshed.scan(bounds, reverse, keysOnly);
+    this.#hasUsedRefreshed ||= rest !== bounds;
+    const limit = isEmpty(rest) ? 0 : Math.min(left + deletions, ITEMS_MAX + 1) - page.length;
+    const paging = { limit, reverse, keysOnly };
+    const pages = new Pages(this.routes, spanOf(rest), paging, this.limits, LINEARIZABLE);
     const written = [...own.keys()].sort();
     if (reverse) written.reverse();
-    const page: Item[] = [];
-    const passed = { start: "", end: "", count: 0 };
+    const passed = { start: "", end: "", count: 0, use: readOf(!keysOnly) };
     this.#reads.scans.push(passed);
     while (left > 0) {
       this.#checkRoom();
       if (page.length === 0 && pages.hasMore) {
-        const request = pages.next();
-        this.#requests.push(request);
-        page.push(...await request);
+        page.push(...await this.#track(pages.next(), [passed]));
         continue;
       }
       const storedName = page[0] && nameOf(page[0].key);
@@ -235,21 +279,57 @@ export class Transaction {
   }
 
   /** Returns false at a conflict. */
-  async #commit(appliesWrites: boolean): Promise<boolean> {
+  async #commit(): Promise<boolean> {
     if ([...this.#locks.keys()].some(({ lost }) => lost.aborted)) throw lockLost();
-    const then = appliesWrites ? [...this.#writes.values()] : [];
     const held = [...this.#locks.values()];
-    // The request of a getMany is a transaction itself.
-    const isConsistent = this.#hasReadMany && this.#requests.length === 1;
-    if (isConsistent && then.length + held.length === 0) return true;
+    if (this.#writes.size + held.length === 0 && this.#hasReadOneState) return true;
     const unchanged = this.#reads.comparisons();
     if (!unchanged) return false;
-    const holders = held.map(({ key_base64 }) => ({ get: { key_base64 } }));
-    const body = { compare: [...unchanged, ...held], then, else: holders };
-    const { succeeded, results } = await this.routes.txn("transact", body, this.limits);
+    const body = { compare: [...unchanged, ...held], then: await this.#operations() };
+    if ((await this.#timedRoutes().txn("transact", body, this.limits)).succeeded) return true;
+    const names = held.map(({ key_base64 }) => nameOf(Buffer.from(key_base64, "base64")));
+    const holders = await this.routes.getMany(names, this.limits);
     const isOurs = ({ value_base64 }: Operand, i: number) =>
-      (results[i] as Item | null)?.value.toString("base64") === value_base64;
-    if (!succeeded && !held.every(isOurs)) throw lockLost();
-    return succeeded;
+      holders.get(names[i]!)?.value.toString("base64") === value_base64;
+    if (!held.every(isOurs)) throw lockLost();
+    return false;
+  }
+
+  get #hasReadOneState(): boolean {
+    if (this.#hasUsedRefreshed) return this.refreshed.isConsistent && this.#requests.length === 0;
+    // A page of a scan does not count, because it may have skipped empty ranges earlier.
+    return this.#requests.length === 1 && this.#reads.scans.length === 0;
+  }
+
+  /** An add to a key that was not read needs no sum, provided that the cluster can leave it out. */
+  async #operations(): Promise<Operation[]> {
+    const writes = [...this.#writes];
+    const isBlind = ([name, { add }]: [Name, Operation]) => add && !this.#readKeys.has(name);
+    const [name] = writes.find(isBlind) ?? [];
+    if (name && !canRefresh(this.routes)) {
+      const now = performance.now();
+      const deadline = now + Math.min((this.limits.deadline - now) / 4, VERSION_CHECK_MS_MAX);
+      const selector = { ...boundsOf(name), use: Use.read, isKey: true };
+      await refresh(this.routes, [selector], { ...this.limits, deadline });
+    }
+    if (!canRefresh(this.routes)) return [...this.#writes.values()];
+    return writes.map((each) => isBlind(each) ? { add: { ...each[1].add!, sum: false } } : each[1]);
+  }
+
+  #timedRoutes(): Routes {
+    const { hook } = this.routes;
+    if (!hook) return this.routes;
+    return this.routes.withHook(async (text) => {
+      const beganAt = performance.now();
+      await hook(text);
+      this.#hookMs = performance.now() - beganAt;
+    });
+  }
+
+  /** It lacks the required locks, because reserving one would delay its renewal. */
+  #footprint(): Footprint {
+    const used = this.#reads.footprint();
+    for (const [name, { add }] of this.#writes) used.note(name, add ? Use.add : Use.write);
+    return used;
   }
 }

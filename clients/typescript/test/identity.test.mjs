@@ -52,7 +52,7 @@ test("a replacement of the cluster is followed, and ends what began before it", 
   await eventually(() => node.requests.some(({ method }) => method === "PUT"));
   let runs = 0;
   await db.transact(async (txn) => {
-    await txn.get("a");
+    await Promise.all([txn.get("a"), txn.get("b")]);
     runs++;
     node.cluster = "restored";
   });

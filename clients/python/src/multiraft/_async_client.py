@@ -170,6 +170,13 @@ class AsyncKeyspace:
         """
         return AsyncSnapshot(View(self._keys, prefix, start, end, ttl))
 
+    async def open_snapshot(self, id: str, *, ttl: int = DEFAULT_TTL) -> AsyncSnapshot:
+        """Opens a snapshot by its `id`, in any process, and extends its life to `ttl` seconds.
+
+        It is not renewed after that, and stays in the cluster unless you close it.
+        """
+        return AsyncSnapshot(await View.by_id(self._keys, id, ttl))
+
     def feed(self, name: str, *, position: str | None = None, checkpoint: float = 5) -> AsyncFeed:
         """Reports each change after `position` once, and a checkpoint every `checkpoint` seconds.
 
@@ -316,6 +323,11 @@ class AsyncSnapshot:
         self._view.abandon()
 
     @property
+    def id(self) -> str:
+        """Names the snapshot for open_snapshot(), HTTP and multiraftctl."""
+        return self._view.id
+
+    @property
     def position(self) -> str:
         """A watch of the same keys can start here, to get exactly the later changes."""
         return self._view.instant[0]
@@ -358,6 +370,10 @@ class AsyncSnapshot:
     async def close(self) -> None:
         """Releases the snapshot. If the cluster is unavailable, the snapshot expires instead."""
         await self._view.close()
+
+    async def detach(self) -> None:
+        """Closes this object, but leaves the snapshot for open_snapshot() until its ttl ends."""
+        await self._view.detach()
 
     def __await__(self) -> Generator[Any, None, AsyncSnapshot]:
         return self.__aenter__().__await__()

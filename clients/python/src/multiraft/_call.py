@@ -22,6 +22,8 @@ RETRY_SECONDS_MIN = 0.1
 SLOW_SECONDS = 0.5
 NODE_HEDGE_SECONDS = 2.0
 PROXY_HEDGE_SECONDS = 0.5
+# A node that answers probes is working on the request, unless the connection has died unnoticed.
+LIVE_NODE_HEDGE_SECONDS = 10
 HEDGE_SECONDS_MIN = 0.01
 LOSS_MEMORY_SECONDS = 30
 LANE_PAUSE_SECONDS_FIRST = 0.1
@@ -209,6 +211,7 @@ class Call:
         if self._open:
             if self._is_upload:
                 until = min(until, time + UPLOAD_CHECK_SECONDS)
+            until = min(until, self._keep_probing(time))
             if current := scope.cluster.current:
                 until = min(until, current.suspect_at)
         own = [attempt.connection for attempt in self._open]
@@ -235,6 +238,16 @@ class Call:
                 if time >= attempt.started_at + patience:
                     self._move_to_spare_slot()
 
+    def _keep_probing(self, time: float) -> float:
+        """Finds out whether the node of a slow attempt still lives. Returns when to do so again."""
+        last = self._open[-1]
+        due_at = max(last.connection.active_at, last.address.heard_at) + SLOW_SECONDS
+        if time < due_at:
+            return due_at
+        if not last.address.is_proxy:
+            self.scope.prober.probe_if_silent(last.address)
+        return math.inf
+
     def _move_to_spare_slot(self) -> None:
         scope = self.scope
         if scope.slots in self._gates and scope.spare_slots.try_enter(self, 1):
@@ -255,12 +268,25 @@ class Call:
             start_at = self._retry_at  # The hedge has failed.
         else:
             start_at = silent_since + self._hedge_delay(last.address, time)
+        start_at = max(start_at, self._trusted_until(last, silent_since, time))
         if self._request.is_urgent:
             return start_at
         # After a stall, the usual response time may exceed what this call has.
         third = (self._deadline - self._started_at) / 3
         overdue_at = silent_since + min(last.address.overdue_seconds, third)
         return max(start_at, overdue_at, self.scope.tokens.available_at)
+
+    def _trusted_until(self, attempt: Exchange, silent_since: float, time: float) -> float:
+        """While a node is heard from, a copy of the request would only repeat its work."""
+        address = attempt.address
+        is_doubtful = address.is_proxy or address.failure or time < address.loses_requests_until
+        if is_doubtful or not attempt.connection.was_sent:
+            return NEVER
+        third = (self._deadline - self._started_at) / 3
+        until = address.heard_at + min(NODE_HEDGE_SECONDS, third)
+        if self._request.is_long_work:
+            return until
+        return min(until, silent_since + min(LIVE_NODE_HEDGE_SECONDS, third))
 
     def _are_addresses_down(self) -> bool:
         return all(attempt.address.failure for attempt in self._open)

@@ -173,6 +173,13 @@ class Keyspace:
         run(view.open())
         return Snapshot(view)
 
+    def open_snapshot(self, id: str, *, ttl: int = DEFAULT_TTL) -> Snapshot:
+        """Opens a snapshot by its `id`, in any process, and extends its life to `ttl` seconds.
+
+        It is not renewed after that, and stays in the cluster unless you close it.
+        """
+        return Snapshot(run(View.by_id(self._keys, id, ttl)))
+
     def feed(self, name: str, *, position: str | None = None, checkpoint: float = 5) -> Feed:
         """Reports each change after `position` once, and a checkpoint every `checkpoint` seconds.
 
@@ -320,6 +327,11 @@ class Snapshot:
         self._view.abandon()
 
     @property
+    def id(self) -> str:
+        """Names the snapshot for open_snapshot(), HTTP and multiraftctl."""
+        return self._view.id
+
+    @property
     def position(self) -> str:
         """A watch of the same keys can start here, to get exactly the later changes."""
         return self._view.instant[0]
@@ -361,6 +373,10 @@ class Snapshot:
     def close(self) -> None:
         """Releases the snapshot. If the cluster is unavailable, the snapshot expires instead."""
         run(self._view.close())
+
+    def detach(self) -> None:
+        """Closes this object, but leaves the snapshot for open_snapshot() until its ttl ends."""
+        run(self._view.detach())
 
     def __enter__(self) -> Snapshot:
         return self

@@ -106,7 +106,7 @@ class Keys:
     ) -> Json:
         """Sends the first request of a snapshot or a feed, whose route an older node lacks."""
         request = self.json_request(method, route, body)
-        request.returns_json = True
+        request.returns_json, request.is_long_work = True, route == "snapshots"
         try:
             return (await self.caller.call(request, deadline)).document
         except InvalidRequest as error:
@@ -144,6 +144,7 @@ class Keys:
             return 0
         target = self.target("kv", {**span.fields(self._bounds), "count_only": "true"})
         request = Request("GET", target, returns_json=True, replacements=self.replacements)
+        request.is_long_work = True
         return int((await self.caller.call(request)).document["count"])
 
     def pages(
@@ -307,7 +308,9 @@ class Keys:
         elif write.condition:
             headers["If-Match"] = f'"{write.condition}"'
         method, body = ("PUT", write.body) if write.call == "put" else ("DELETE", None)
-        return Request(method, self.target("kv", parameters), body, headers, writes=True)
+        request = Request(method, self.target("kv", parameters), body, headers, writes=True)
+        request.is_long_work = write.call == "delete_prefix"
+        return request
 
     def _txn_request(self, body: bytes, writes: bool) -> Request:
         headers = {"Content-Type": "application/json"}
@@ -402,7 +405,8 @@ class Pages:
 
     def take(self, response: Response) -> list[Item]:
         page = response.document
-        self._keys = self._keys.pinned(self._keys.is_urgent)  # All pages must come from one cluster.
+        # All pages must come from one cluster.
+        self._keys = self._keys.pinned(self._keys.is_urgent)
         if token := page.get("next_page_token"):
             self._left -= len(page["items"])
             self._parameters["page_token"] = token

@@ -36,6 +36,7 @@ class Request:
     returns_json: bool = False
     is_stream: bool = False
     is_urgent: bool = False  # It waits for neither a slot nor a token.
+    is_long_work: bool = False  # A healthy node may need any time for it.
     is_optional: bool = False  # It is not retried if the cluster is too old for it.
     replacements: int | None = None  # If set, it fails once Cluster.replacements differs.
     failed_address: Address | None = None  # It prefers any other one.

@@ -144,6 +144,11 @@ class Prober:
     def _probes_of(self, address: Address) -> list[Errand]:
         return [e for e in self._errands if e.is_probe and e.exchange.address is address]
 
+    def probe_if_silent(self, address: Address) -> None:
+        with self._cluster.lock:
+            if not (address.failure or self._probes_of(address)) and now() >= address.next_probe_at:
+                self._probe(address)
+
     def _probe(self, address: Address) -> None:
         self._credentials.check(now())
         exchange = self._pool.send(address, "GET", "/livez", may_reuse=False)

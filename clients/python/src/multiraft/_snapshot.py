@@ -1,10 +1,11 @@
 """Snapshots: their reads, their renewal and their release."""
 
 import os
+import re
 from collections.abc import Awaitable
 from datetime import datetime
 from typing import TypeVar
-from urllib.parse import quote
+from urllib.parse import quote, unquote
 
 from ._keys import Keys, Pages
 from ._repeater import Repeater
@@ -18,6 +19,7 @@ T = TypeVar("T")
 # The snapshots of a killed process and of lost attempts stay for this long.
 DEFAULT_TTL = 60
 RELEASE_SECONDS_MAX = 5
+ID = re.compile(r"[\w-]{1,12000}", re.ASCII)
 
 
 class View:
@@ -37,9 +39,20 @@ class View:
         self._renewals: Repeater | None = None
         self._pid = 0
         self._is_closed = False
+        self._is_borrowed = False  # It was opened by its id, and only close() releases it.
+
+    @staticmethod
+    async def by_id(keys: Keys, snapshot_id: str, ttl: int) -> "View":
+        """The view has no bounds of its own, so the nodes fill them in and check them."""
+        if not (isinstance(snapshot_id, str) and ID.fullmatch(snapshot_id)):
+            raise InvalidRequest("the id of a snapshot must be the unchanged str of its `id`")
+        view = View(keys, None, None, None, ttl)
+        await keys.caller.call(keys.json_request("PATCH", f"snapshots/{snapshot_id}", {"ttl": ttl}))
+        view._keys, view._id, view._is_borrowed = keys.pinned(), snapshot_id, True
+        return view
 
     async def open(self, deadline: float | None = None) -> None:
-        if self._instant:
+        if self._id:
             return
         if self._pid:
             raise InvalidRequest("the snapshot has failed or is not ready: call snapshot() again")
@@ -61,9 +74,17 @@ class View:
     @property
     def instant(self) -> tuple[str, datetime]:
         """The position and the time."""
-        if self._instant is None:
+        if self._instant:
+            return self._instant
+        if self._id:
+            raise InvalidRequest("a snapshot that was opened by its id has no position or time")
+        raise _not_taken()
+
+    @property
+    def id(self) -> str:
+        if not self._id:
             raise _not_taken()
-        return self._instant
+        return unquote(self._id)
 
     def abandon(self) -> None:
         """Ends the renewals without waiting for anything, so that the snapshot expires."""
@@ -72,12 +93,19 @@ class View:
         if self._renewals:
             self._renewals.cancel()
 
-    async def close(self) -> None:
+    async def detach(self) -> bool:
+        """Closes the view, and returns whether this process was responsible for the snapshot."""
         self.abandon()
+        was_borrowed, self._is_borrowed = self._is_borrowed, False
         renewals, self._renewals = self._renewals, None
         # After a fork, the snapshot stays with the parent.
         if renewals and self._pid == os.getpid():
             await renewals.stop()
+            return True
+        return was_borrowed
+
+    async def close(self) -> None:
+        if await self.detach():
             await self._release()
 
     async def _release(self) -> None:
@@ -115,7 +143,7 @@ class View:
     def _check_open(self) -> None:
         if self._is_closed:
             raise InvalidRequest("the snapshot is closed", "closed")
-        if self._instant is None:
+        if not self._id:
             raise _not_taken()
 
     def _reader(self) -> Keys:

@@ -1,0 +1,114 @@
+package multiraft
+
+import (
+	"context"
+	"strconv"
+	"time"
+)
+
+const (
+	reserveFromConflict    = 2
+	reserveAllFromConflict = 8
+	reservationMargin      = 50 * time.Millisecond
+	reservationMax         = 2 * time.Second
+)
+
+// contention decides what a transaction does between a conflict and its next run. It serves one
+// call of Transact with one cluster. clients/README.md has the rule.
+type contention struct {
+	keyspace  *Keyspace // It is pinned.
+	beganAt   instant
+	refreshed refreshed // For the next run.
+
+	// The reservation that may be held, so that it has to be ended. The id is empty if there is none.
+	reservationID string
+	reserved      []selector
+
+	conflicts, reservedConflicts int
+	previous, history            footprint
+}
+
+// readWait is how long a run has waited for one request, and what that request has read.
+type readWait struct {
+	time time.Duration
+	keys []string
+	scan *scanned
+}
+
+// afterConflict prepares the next run, and reports whether it can start without a pause.
+func (c *contention) afterConflict(ctx context.Context, lost *Txn) bool {
+	if c.conflicts++; c.refreshed.isReserved {
+		c.reservedConflicts++
+	}
+	c.refreshed = refreshed{}
+	c.release()
+	hasWrites := len(lost.writes) > 0
+	shouldReserve := c.conflicts >= reserveFromConflict && c.keyspace.canRefresh()
+	selectors := c.choose(lost.footprint(), hasWrites, shouldReserve)
+	if len(selectors) == 0 {
+		return false
+	}
+	var reserve *jsonReserve
+	if shouldReserve {
+		c.reservationID, c.reserved = strconv.FormatUint(randomUint64()>>1|1, 10), selectors
+		reserve = &jsonReserve{c.reservationID, c.reservationTime(lost).Milliseconds(), (clock() - c.beganAt).Milliseconds()}
+	}
+	result := c.keyspace.refresh(ctx, selectors, !hasWrites, reserve)
+	if result == nil {
+		c.release()
+		return false
+	}
+	if !result.isReserved {
+		c.reservationID = ""
+	}
+	isReady := result.isReserved || c.conflicts < reserveFromConflict
+	// A consistent result ends a run without writes, however much it has aged in the pause.
+	if isReady || (result.isConsistent && !hasWrites) {
+		c.refreshed = *result
+	}
+	return isReady
+}
+
+func (c *contention) choose(used footprint, hasWrites, shouldReserve bool) []selector {
+	previous := c.previous
+	if c.previous, c.history = used, c.history.joined(used); !c.history.fitsARefresh() {
+		c.history = used
+	}
+	switch {
+	case !shouldReserve:
+		return used.reads().selectors(footprint{})
+	case !hasWrites:
+		return c.history.reads().selectors(footprint{})
+	case c.conflicts >= reserveAllFromConflict:
+		return c.history.selectors(footprint{})
+	}
+	return used.sharedWith(previous).selectors(c.history)
+}
+
+func (c *contention) reservationTime(lost *Txn) time.Duration {
+	needed, supplied := lost.functionTime, union(c.reserved)
+	for _, wait := range lost.waits {
+		isSupplied := wait.scan == nil || supplied.containsAll(wait.scan.selector)
+		for _, key := range wait.keys {
+			isSupplied = isSupplied && supplied.containsAll(keySelector(key, useRead))
+		}
+		if isSupplied {
+			needed -= wait.time
+		}
+	}
+	return doubled(2*longer(needed, 0)+reservationMargin, c.reservedConflicts, reservationMax)
+}
+
+// afterCommit notes that a write has ended the reservation in the ranges that it has reached.
+func (c *contention) afterCommit(t *Txn) {
+	if c.reservationID != "" && len(t.writes) > 0 && t.footprint().cover().containsAll(c.reserved...) {
+		c.reservationID = ""
+	}
+}
+
+func (c *contention) release() {
+	if id := c.reservationID; id != "" {
+		c.reservationID = ""
+		c.keyspace.releaseReservation(id, c.reserved)
+	}
+}
