@@ -72,7 +72,9 @@ class Message:
         return dataclasses.replace(self, head=head)
 
     def is_for(self, routes: str) -> bool:
-        return bool(re.match(rf"\w+ /v1/(groups/\d+/)?({routes})\b", self.head.decode("latin-1")))
+        """The route "txn" does not include those below it."""
+        pattern = rf"\w+ /v1/(groups/\d+/)?({routes})\b(?!/refresh|/release)"
+        return bool(re.match(pattern, self.head.decode("latin-1")))
 
 
 def as_in_0_3_0(message: Message) -> Message:

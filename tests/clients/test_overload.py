@@ -157,3 +157,41 @@ def test_Retries_After429_ReuseTheirConnection(drivers, cluster, new_proxy, pref
         assert len(connections) <= 3, driver.language
 
     at_once(check, drivers)
+
+
+# The third of the timeout after which other requests are hedged is 3 s for the long work.
+@pytest.mark.parametrize("op, timeout", [("put", 90), ("delete_prefix", 9), ("count", 9)])
+def test_SlowRequest_IsSentOnce_WhileItsNodeAnswersProbes(drivers, cluster, new_proxy, prefix, op,
+                                                          timeout):
+    def is_sent_once(driver):
+        def work(request):
+            if request.is_for("kv"):
+                time.sleep(4.5)
+
+        proxy = new_proxy(cluster.nodes[1], choose=work)
+        arguments = {"key": prefix, "value": b""} if op == "put" else {"prefix": prefix}
+        result = outcome(driver.open([proxy.address], timeout=timeout).begin(op, **arguments))
+        return result == "ok" and len(proxy.plan.key_requests()) == 1
+
+    # On a busy machine, a probe can be late.
+    at_once(lambda each: eventually(lambda: is_sent_once(each), each.language, 60), drivers)
+
+
+def test_LongWork_LeavesANode_ThatFreezesAfterItsFirstProbes(drivers, cluster, new_proxy, prefix):
+    def check(driver):
+        def freeze_later(request):
+            if not proxy.plan.key_requests():
+                return None
+            is_alive = b" /livez " in request.head and next(probes) < 3
+            return None if is_alive else Fault.SILENCE
+
+        probes = itertools.count()
+        proxy = new_proxy(cluster.nodes[1], hides_nodes=False)
+        db = driver.open([proxy.address])
+        proxy.wait_for_discovery(lambda: db.get(prefix))
+        proxy.plan.requests.clear()
+        proxy.plan.choose = freeze_later
+        db.delete_prefix(prefix=db.own(prefix))
+        assert next(probes) > 3, driver.language
+
+    at_once(check, drivers)

@@ -135,6 +135,28 @@ def test_JobOfAKilledWorker_IsTakenOver(db, run_program):
     assert (job.id, job.input) == ("a/b", b"input")
 
 
+@pytest.mark.parametrize("is_sent", [False, True])
+@pytest.mark.parametrize("has_rival", [False, True])
+def test_Payment_OfAKilledProcess_IsAppliedOnce(db, run_program, is_sent, has_rival):
+    program = """
+import multiraft, once, signal, sys
+def pay(txn):
+    txn.get("jobs/limit")
+    txn.add("jobs/paid", 40)
+def die(frame, event, argument):
+    if event == "return" and frame.f_code.co_name == %r:
+        signal.raise_signal(signal.SIGKILL)
+sys.setprofile(die)
+once.transact(multiraft.Client(), once.connect("commits"), "payment", pay)
+"""
+    assert run_program(program % ("commit" if is_sent else "store")).returncode == -9
+    assert db.count("jobs/paid") == is_sent
+    if has_rival:
+        db.put("jobs/limit", "100")
+    assert run_program(program % "no such function").returncode == 0
+    assert db.get("jobs/paid").text == "40"
+
+
 def test_Job_GetsOneResult_DespiteALateWorkerAndRepeatedSubmissions(db):
     jobs.submit(db, "job", "input")
     late = jobs.take(db, lease=0.01)

@@ -181,3 +181,42 @@ def test_SnapshotsAndFeeds_OnANodeOf030_NeedAnUpgrade(db, cluster, prefix):
     cluster.plan.choose = lambda request: unknown if request.is_for("snapshots|feeds") else None
     for error in db.handle().failure("snapshot"), db.handle().failure("feed", feed="billing"):
         assert (error.kind, error.code) == ("Unavailable", "upgrade_needed")
+
+
+def open_by_id(db, snapshot_id, **options):
+    handle = db.handle()
+    handle.call("open_snapshot", text=snapshot_id, **options)
+    return type(db)(db.driver, **handle.fields, snapshot=handle.fields["name"])
+
+
+@pytest.mark.smoke
+def test_DetachedSnapshot_ServesOtherClients_UntilOneClosesIt(drivers, cluster, prefix):
+    keys = [prefix + b"%d" % n for n in range(3)]
+    for number, driver in enumerate(drivers):
+        cluster.put_all(keys, "old")
+        db = driver.open(cluster.endpoints)
+        taken, fields = db.snapshot(prefix=prefix, ttl=600)
+        taken.detach()
+        assert taken.failure("count").code == "closed"
+        taken.release()
+        driver.close_clients()
+        cluster.put_all(keys, "new")
+
+        other = drivers[number - 1]
+        opened = open_by_id(other.open(cluster.endpoints), fields["id"], ttl=600)
+        page = opened.scan(start=keys[1], limit=5)
+        assert [(item["key"], item["value"]) for item in page] == [(k, b"old") for k in keys[1:]]
+        assert (opened.count(), opened.get(keys[0])["value"]) == (3, b"old")
+        assert [item["key"] for item in opened.scan(reverse=True)] == keys[::-1]
+        for op, arguments in ("get", {"key": b"zzz"}), ("scan", {"prefix": b"zzz"}):
+            assert opened.failure(op, **arguments).kind == "InvalidRequest"
+        other.close_clients()
+
+        db = driver.open(cluster.endpoints)
+        open_by_id(db, fields["id"]).release()
+        assert db.handle().failure("open_snapshot", text=fields["id"]).kind == "SnapshotExpired"
+
+
+def test_BadSnapshotId_IsRefused(db):
+    for text in "", "../feeds/x", "a b", "a&b=c", "abc\n", "x" * 20_000, "AAAA":
+        assert db.handle().failure("open_snapshot", text=text).kind == "InvalidRequest", text[:9]

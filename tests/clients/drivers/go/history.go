@@ -50,7 +50,7 @@ func (r *request) snapshot(ctx context.Context) (any, error) {
 		return nil, err
 	}
 	snapshots.Store(r.Name, snapshot)
-	return object{"position": snapshot.Position(), "time": snapshot.Time().UnixMilli()}, nil
+	return object{"id": snapshot.ID(), "position": snapshot.Position(), "time": snapshot.Time().UnixMilli()}, nil
 }
 
 func encodeEvent(event multiraft.Event) object {

@@ -41,7 +41,9 @@ type request struct {
 	Exists                                     bool
 	Count                                      *int
 	Keys                                       [][]byte
-	Text                                       string
+	Text, Journal                              string
+	Crash                                      bool
+	Runs                                       []int
 	Steps, Compare, Then, Otherwise            []request
 }
 
@@ -132,10 +134,14 @@ func (r *request) context() (context.Context, func() bool) {
 
 func (r *request) db() *multiraft.Keyspace {
 	client := load[multiraft.Client](&clients, r.Client)
+	db := &client.Keyspace
 	if r.Group != nil {
-		return client.Group(*r.Group)
+		db = client.Group(*r.Group)
 	}
-	return &client.Keyspace
+	if r.Journal != "" {
+		db = db.WithRetryHook(r.writeJournal)
+	}
+	return db
 }
 
 func (r *request) writeOptions() (options []multiraft.WriteOption) {
@@ -218,6 +224,13 @@ func (r *request) serve(ctx context.Context) (any, error) {
 		return nil, load[multiraft.Feed](&watchers, r.Name).Ack(ctx, r.Position)
 	case "snapshot":
 		return r.snapshot(ctx)
+	case "open_snapshot":
+		snapshot, err := r.db().OpenSnapshot(ctx, r.Text, secondsOrZero(r.TTL))
+		snapshots.Store(r.Name, snapshot)
+		return nil, err
+	case "detach":
+		load[multiraft.Snapshot](&snapshots, r.Name).Detach()
+		return nil, nil
 	case "release":
 		load[multiraft.Snapshot](&snapshots, r.Name).Close()
 		return nil, nil

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 
@@ -106,8 +107,11 @@ func (r *request) transact(ctx context.Context) (any, error) {
 	err := r.db().Transact(ctx, func(txn *multiraft.Txn) error {
 		runs, reads = runs+1, []any{}
 		for _, step := range r.Steps {
+			if !step.isDue(runs) {
+				continue
+			}
 			read, err := step.take(txn)
-			if err == nil && runs == 1 {
+			if err == nil {
 				err = step.disturb(ctx, r.db())
 			}
 			if err != nil && !step.Catch {
@@ -120,6 +124,27 @@ func (r *request) transact(ctx context.Context) (any, error) {
 		return nil
 	})
 	return object{"runs": runs, "reads": reads}, err
+}
+
+func (r *request) isDue(run int) bool {
+	for _, each := range r.Runs {
+		if each == run {
+			return true
+		}
+	}
+	return r.Runs == nil && (run == 1 || (r.Op != "interfere" && r.Op != "abort"))
+}
+
+func (r *request) writeJournal(_ context.Context, text string) error {
+	journal, err := os.OpenFile(r.Journal, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	defer journal.Close()
+	if _, err = fmt.Fprintln(journal, text); err == nil && r.Crash {
+		err = errAborted
+	}
+	return err
 }
 
 func (r *request) take(txn *multiraft.Txn) (read any, err error) {

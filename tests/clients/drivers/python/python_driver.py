@@ -79,6 +79,8 @@ async def run_steps(db: Any, steps: list[Json]) -> Json:
     runs = 0
 
     async def take(txn: Any, reads: list[Any], op: str, catch: bool = False, **given: Any) -> None:
+        if runs not in given.pop("runs", [1] if op in ("interfere", "abort") else [runs]):
+            return
         try:
             match op:
                 case "get":
@@ -92,9 +94,9 @@ async def run_steps(db: Any, steps: list[Json]) -> Json:
                     getattr(txn, op)(**given)
                 case "require":
                     txn.require(named[given["name"]])
-                case "interfere" if runs == 1:
+                case "interfere":
                     await result_of((db.put if "value" in given else db.delete)(**given))
-                case "abort" if runs == 1:
+                case "abort":
                     raise Aborted
         except multiraft.Error:
             if not catch:
@@ -109,6 +111,20 @@ async def run_steps(db: Any, steps: list[Json]) -> Json:
         return {"runs": runs, "reads": reads}
 
     return dict(await transact(db, function))
+
+
+def journal_hook(path: str, crash: bool) -> Callable[[str], Any]:
+    async def hook(text: str) -> None:
+        await asyncio.sleep(0)
+        blocking_hook(text)
+
+    def blocking_hook(text: str) -> None:
+        with open(path, "a") as journal:
+            print(text, file=journal)
+        if crash:
+            raise Aborted
+
+    return hook if IS_ASYNC else blocking_hook
 
 
 async def load(
@@ -155,6 +171,8 @@ async def execute(op: str, client: str, group: Any = None, name: str = "", **giv
         named[client] = (multiraft.AsyncClient if IS_ASYNC else multiraft.Client)(**given)
         return None
     db = named[client] if group is None else named[client].group(group)
+    if "journal" in given:
+        db = db.with_retry_hook(journal_hook(given.pop("journal"), given.pop("crash", False)))
     if "snapshot" in given:
         db = named[given.pop("snapshot")]
     match op:
@@ -184,7 +202,11 @@ async def execute(op: str, client: str, group: Any = None, name: str = "", **giv
             await result_of(named[name].ack(**given))
         case "snapshot":
             snapshot = named[name] = await opened(db.snapshot(**given))
-            return {"position": snapshot.position, "time": snapshot.time}
+            return {"id": snapshot.id, "position": snapshot.position, "time": snapshot.time}
+        case "open_snapshot":
+            named[name] = await result_of(db.open_snapshot(given.pop("text"), **given))
+        case "detach":
+            await result_of(named[name].detach())
         case "load":
             return await load(db, **given)
         case "next" if given.get("wait") is not None:

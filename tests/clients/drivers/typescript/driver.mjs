@@ -1,5 +1,6 @@
 // Lets the scenario suite use the TypeScript client. tests/clients/README.md has the protocol.
 // The process never calls exit, so it ends only if the closed clients have left nothing running.
+import { appendFile } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, MultiraftError } from "../../../../clients/typescript/dist/index.js";
@@ -60,6 +61,8 @@ function toOp({ op, key, value, ttl, keep_ttl, by }) {
 
 async function takeStep(db, txn, step, { runs, reads }) {
   const { op, key, value, ttl } = step;
+  const isDisturbance = op === "interfere" || op === "abort";
+  if (!(step.runs ?? [isDisturbance ? 1 : runs]).includes(runs)) return;
   if (op === "get") reads.push((await txn.get(key))?.value ?? null);
   if (op === "get_many") reads.push(await txn.getMany(step.keys));
   if (op === "scan") reads.push(await scan(txn, step));
@@ -67,8 +70,8 @@ async function takeStep(db, txn, step, { runs, reads }) {
   if (op === "delete") txn.delete(key);
   if (op === "add") txn.add(key, BigInt(step.by), { ttl });
   if (op === "require") txn.require(locks.get(step.name));
-  if (op === "interfere" && runs === 1) await (value ? db.put(key, value) : db.delete(key));
-  if (op === "abort" && runs === 1) throw ABORTED;
+  if (op === "interfere") await (value ? db.put(key, value) : db.delete(key));
+  if (op === "abort") throw ABORTED;
 }
 
 const operations = {
@@ -126,8 +129,12 @@ const operations = {
   async snapshot(db, { name, prefix, start, end, ttl, signal }) {
     const snapshot = await db.snapshot({ prefix, start, end, ttl, signal });
     snapshots.set(name, snapshot);
-    return { position: snapshot.position, time: snapshot.time };
+    return { id: snapshot.id, position: snapshot.position, time: snapshot.time };
   },
+  async open_snapshot(db, { name, text, ttl, signal }) {
+    snapshots.set(name, await db.openSnapshot(text, { ttl, signal }));
+  },
+  detach: (_, { name }) => snapshots.get(name).detach(),
   release: (_, { name }) => snapshots.get(name).close(),
   // A signal would end the whole watch, so an application cancels one wait by limiting it.
   async next(_, { name, wait = Infinity, cancel_after = Infinity }) {
@@ -146,6 +153,11 @@ const operations = {
   unlock: (_, { name }) => locks.get(name).release(),
 };
 
+async function writeJournal({ journal, crash }, text) {
+  await appendFile(journal, `${text}\n`);
+  if (crash) throw ABORTED;
+}
+
 function kindOf(error) {
   if (error === CANCELLED || error.cause === CANCELLED) return "Cancelled";
   if (error === ABORTED) return "Aborted";
@@ -161,7 +173,8 @@ async function serve(request) {
   }
   try {
     const client = clients.get(request.client);
-    const db = request.group === undefined ? client : client.group(request.group);
+    let db = request.group === undefined ? client : client.group(request.group);
+    if (request.journal) db = db.withRetryHook((text) => writeJournal(request, text));
     const source = request.snapshot === undefined ? db : snapshots.get(request.snapshot);
     return { result: (await operations[request.op](source, request)) ?? null };
   } catch (error) {
