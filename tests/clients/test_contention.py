@@ -101,6 +101,14 @@ def test_RandomReads_AfterARefresh_SeeWhatAFirstRunSees(db, cluster, prefix):
         assert result["reads"] == plain["reads"], seed
 
 
+def test_Scan_ContinuesBehindARefreshedSpan_ThatEndsWithTheLongestKey(db, cluster, prefix):
+    longest, last = prefix.ljust(4096, b"a"), prefix + b"b"
+    cluster.put_all([longest, last], "1")
+    steps = [step("scan", prefix=prefix, limit=1), step("interfere", longest)]
+    [items] = db.transact(steps=[*steps, step("put", last, b"")])["reads"]
+    assert [item["key"] for item in items] == [last]
+
+
 @pytest.mark.smoke
 def test_ReadOnlyFunction_EndsWithItsSecondRun_WhileItsKeysKeepChanging(db, cluster, prefix):
     a, b = prefix + b"a", prefix + b"z"
