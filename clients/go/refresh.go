@@ -98,7 +98,7 @@ func (r *refreshed) item(key string) (item *Item, isKnown bool) {
 func (r *refreshed) scan(b bounds, o ScanOptions) (first []Item, rest bounds) {
 	for _, span := range r.spans {
 		hasFirst := span.has(b.start)
-		if rest = (bounds{span.end, b.end}); o.Reverse {
+		if rest = (bounds{firstKeyFrom(span.end), b.end}); o.Reverse {
 			hasFirst, rest = span.start < b.end && b.end <= span.end, bounds{b.start, span.start}
 		}
 		if b.isEmpty() || !hasFirst || !(o.KeysOnly || span.use.has(useValue)) {

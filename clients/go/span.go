@@ -57,6 +57,14 @@ func afterPrefix(prefix string) string {
 	return afterAllKeys
 }
 
+// firstKeyFrom is needed because the end of a span can be longer than any key, but the start of a scan cannot.
+func firstKeyFrom(bound string) string {
+	if len(bound) > keyBytesMax {
+		return afterPrefix(bound[:keyBytesMax])
+	}
+	return bound
+}
+
 func (b bounds) isEmpty() bool { return b.start >= b.end }
 
 func (b bounds) has(key string) bool { return b.start <= key && key < b.end }

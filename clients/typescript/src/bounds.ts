@@ -43,6 +43,10 @@ export function toBounds(options: SpanOptions): Bounds {
   return { start: start || prefix || FIRST_KEY, end: end || afterPrefix(prefix) };
 }
 
+/** The end of a span can be longer than any key, but the start of a scan cannot. */
+export const firstKeyFrom = (bound: Name) =>
+  bound.length < AFTER_ALL_KEYS.length ? bound : afterPrefix(bound.slice(0, -1));
+
 function afterPrefix(prefix: Name): Name {
   let last = prefix.length - 1;
   while (prefix[last] === "\xff") last--;

@@ -1,6 +1,6 @@
 // The current state of what a transaction has read, from which its next run starts.
 import { randomBytes } from "node:crypto";
-import { type Bounds, contains, type Name, nameOf } from "./bounds";
+import { type Bounds, contains, firstKeyFrom, type Name, nameOf } from "./bounds";
 import { MultiraftError } from "./errors";
 import { type Selector, toFields, Use } from "./footprint";
 import { Item, type JsonItem, toItem } from "./item";
@@ -57,7 +57,7 @@ export class Refreshed {
       const found = [...items].filter(([name]) => contains(bounds, name)).map(([, item]) =>
         keysOnly ? new Item(item.key, Buffer.alloc(0), item.etag, item.ttl) : item);
       if (reverse) return [found.reverse(), { start, end: known.start }];
-      return [found, { start: known.end, end }];
+      return [found, { start: firstKeyFrom(known.end), end }];
     }
     return [[], bounds];
   }

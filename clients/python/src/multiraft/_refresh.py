@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from ._addresses import NEVER
 from ._footprint import Selector, Use
 from ._keys import Keys
-from ._span import Span
+from ._span import Span, first_key_from
 from ._system import chance, log, now
 from ._values import Item, Json, decode
 from .errors import Error
@@ -69,7 +69,7 @@ class Refreshed:
                     found = [Item(each.key, b"", each.etag, each.ttl) for each in found]
                 if reverse:
                     return found[::-1], Span(span.start, known.start)
-                return found, Span(known.end, span.end)
+                return found, Span(first_key_from(known.end), span.end)
         return [], span
 
 

@@ -42,6 +42,14 @@ def checked_span(prefix: Data | None, start: Data | None, end: Data | None) -> S
         raise InvalidRequest("end must be greater than start; omit it to include the last key")
     if any(bound and not bound.startswith(common) for bound in (low, high)):
         raise InvalidRequest("start and end are whole keys, so they must begin with the prefix")
-    stem = common.rstrip(b"\xff")
-    after_prefix = stem[:-1] + bytes([stem[-1] + 1]) if stem else AFTER_ALL_KEYS
-    return Span(low or common or FIRST_KEY, high or after_prefix)
+    return Span(low or common or FIRST_KEY, high or _after_prefix(common))
+
+
+def first_key_from(bound: bytes) -> bytes:
+    """The end of a span can be longer than any key, but the start of a scan cannot."""
+    return _after_prefix(bound[:KEY_BYTES_MAX]) if len(bound) > KEY_BYTES_MAX else bound
+
+
+def _after_prefix(prefix: bytes) -> bytes:
+    stem = prefix.rstrip(b"\xff")
+    return stem[:-1] + bytes([stem[-1] + 1]) if stem else AFTER_ALL_KEYS
