@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 from collections.abc import AsyncIterator, Awaitable, Callable, Generator, Iterable
 from datetime import datetime
 from typing import Any, Self, TypeVar
@@ -17,7 +18,8 @@ from ._operations import Compare, Op, TxnResult
 from ._settings import Settings
 from ._snapshot import DEFAULT_TTL, View
 from ._span import checked_span
-from ._transaction import BaseTransaction, Run, Scan, transact
+from ._transact import transact
+from ._transaction import BaseTransaction, Run, Scan
 from ._values import Data, Event, Item, checked_int, watch_parameters
 from ._watch import Watcher
 from .errors import InvalidRequest
@@ -90,6 +92,19 @@ class AsyncKeyspace:
         """
         return await self._keys.retry(text, same_user)
 
+    def with_retry_hook(self, hook: Callable[[str], object]) -> AsyncKeyspace:
+        """Returns these keys with a `hook` that gets the retry text before each write is sent.
+
+        Store the text durably, and pass it to retry() after a crash. In transact(), the text of
+        each commit replaces the one before. If the hook raises an exception, nothing is sent.
+        """
+
+        async def call(text: str) -> None:
+            if inspect.isawaitable(result := hook(text)):
+                await result
+
+        return AsyncKeyspace(self._keys.with_hook(call))
+
     async def count(
         self, prefix: Data | None = None, *, start: Data | None = None, end: Data | None = None
     ) -> int:
@@ -154,6 +169,13 @@ class AsyncKeyspace:
         The snapshot expires if it cannot be renewed for `ttl` seconds.
         """
         return AsyncSnapshot(View(self._keys, prefix, start, end, ttl))
+
+    async def open_snapshot(self, id: str, *, ttl: int = DEFAULT_TTL) -> AsyncSnapshot:
+        """Opens a snapshot by its `id`, in any process, and extends its life to `ttl` seconds.
+
+        It is not renewed after that, and stays in the cluster unless you close it.
+        """
+        return AsyncSnapshot(await View.by_id(self._keys, id, ttl))
 
     def feed(self, name: str, *, position: str | None = None, checkpoint: float = 5) -> AsyncFeed:
         """Reports each change after `position` once, and a checkpoint every `checkpoint` seconds.
@@ -301,6 +323,11 @@ class AsyncSnapshot:
         self._view.abandon()
 
     @property
+    def id(self) -> str:
+        """Names the snapshot for open_snapshot(), HTTP and multiraftctl."""
+        return self._view.id
+
+    @property
     def position(self) -> str:
         """A watch of the same keys can start here, to get exactly the later changes."""
         return self._view.instant[0]
@@ -343,6 +370,10 @@ class AsyncSnapshot:
     async def close(self) -> None:
         """Releases the snapshot. If the cluster is unavailable, the snapshot expires instead."""
         await self._view.close()
+
+    async def detach(self) -> None:
+        """Closes this object, but leaves the snapshot for open_snapshot() until its ttl ends."""
+        await self._view.detach()
 
     def __await__(self) -> Generator[Any, None, AsyncSnapshot]:
         return self.__aenter__().__await__()

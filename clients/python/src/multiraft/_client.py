@@ -18,7 +18,8 @@ from ._operations import Compare, Op, TxnResult
 from ._settings import Settings
 from ._snapshot import DEFAULT_TTL, View
 from ._span import checked_span
-from ._transaction import BaseTransaction, Run, Scan, transact
+from ._transact import transact
+from ._transaction import BaseTransaction, Run, Scan
 from ._values import Data, Event, Item, checked_int, watch_parameters
 from ._watch import Watcher
 from .errors import InvalidRequest
@@ -91,6 +92,20 @@ class Keyspace:
         """
         return run(self._keys.retry(text, same_user))
 
+    def with_retry_hook(self, hook: Callable[[str], object]) -> Keyspace:
+        """Returns these keys with a `hook` that gets the retry text before each write is sent.
+
+        Store the text durably, and pass it to retry() after a crash. In transact(), the text of
+        each commit replaces the one before. If the hook raises an exception, nothing is sent.
+        """
+
+        async def call(text: str) -> None:
+            if inspect.iscoroutine(result := hook(text)):
+                result.close()
+                raise InvalidRequest("an async hook needs AsyncClient.with_retry_hook")
+
+        return Keyspace(self._keys.with_hook(call))
+
     def count(
         self, prefix: Data | None = None, *, start: Data | None = None, end: Data | None = None
     ) -> int:
@@ -157,6 +172,13 @@ class Keyspace:
         view = View(self._keys, prefix, start, end, ttl)
         run(view.open())
         return Snapshot(view)
+
+    def open_snapshot(self, id: str, *, ttl: int = DEFAULT_TTL) -> Snapshot:
+        """Opens a snapshot by its `id`, in any process, and extends its life to `ttl` seconds.
+
+        It is not renewed after that, and stays in the cluster unless you close it.
+        """
+        return Snapshot(run(View.by_id(self._keys, id, ttl)))
 
     def feed(self, name: str, *, position: str | None = None, checkpoint: float = 5) -> Feed:
         """Reports each change after `position` once, and a checkpoint every `checkpoint` seconds.
@@ -305,6 +327,11 @@ class Snapshot:
         self._view.abandon()
 
     @property
+    def id(self) -> str:
+        """Names the snapshot for open_snapshot(), HTTP and multiraftctl."""
+        return self._view.id
+
+    @property
     def position(self) -> str:
         """A watch of the same keys can start here, to get exactly the later changes."""
         return self._view.instant[0]
@@ -346,6 +373,10 @@ class Snapshot:
     def close(self) -> None:
         """Releases the snapshot. If the cluster is unavailable, the snapshot expires instead."""
         run(self._view.close())
+
+    def detach(self) -> None:
+        """Closes this object, but leaves the snapshot for open_snapshot() until its ttl ends."""
+        run(self._view.detach())
 
     def __enter__(self) -> Snapshot:
         return self
