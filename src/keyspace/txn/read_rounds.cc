@@ -137,7 +137,7 @@ class ReadRounds : public std::enable_shared_from_this<ReadRounds> {
 
   void rest_read() {
     if (!std::ranges::all_of(parts_, [](const Part& part) { return part.answer.has_value(); })) {
-      return retry_or_fail(failed_reply(service::range_moved()));
+      return finish(End::kRefused);
     }
     const bool is_one_read =
         parts_.size() == 1 && order_.goal != Goal::kGuess && !order_.reservation;

@@ -35,7 +35,7 @@ struct ReadResult {
     kConsistent,
     kInconsistent,  ///< That was not asked for, or the keys have changed in every round.
     kRefuted,
-    kRefused,  ///< There are no rows. They may be too large, or cover too many ranges.
+    kRefused,  ///< There are no rows. They may be too large, too widely spread, or locked.
     kError,
   };
   End end = End::kError;

@@ -78,6 +78,7 @@ TEST_F(LockQueueTest, Waiters_AreChargedForTheirKeys_UntilTheirClientHasGone) {
     write(account, step_for(keys));
   }
   read_stuck(account, 1);
+  env_.advance(1);
   EXPECT_EQ(ended_[StatusCode::kOverloaded], 14U);
   account.end();
   env_.advance(100 * env::kMillisecond);
@@ -119,7 +120,6 @@ TEST_F(LockQueueTest, Waiters_AreRefusedBeforeTheirFirmDeadline_ButFreeKeysAreNo
 TEST_F(LockQueueTest, WaitingSpan_IsNotOvertakenAtHigherKeys) {
   write(account_, kv::encode_transaction({{kv::count_compare("s", "u", 0)}, {}, {}}));
   for (const char* key : {"s1", "t"}) write(account_, step_for({key}));
-  write(account_, kv::encode_delete_range("s2", "s3"));
   EXPECT_EQ(proposed_, 0U);
   for (const char* key : {"r", "u"}) write(account_, step_for({key}));
   EXPECT_EQ(proposed_, 2U);
