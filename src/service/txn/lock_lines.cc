@@ -72,6 +72,8 @@ void LockLines::join_line(Request& request, std::string key, kv::LockMode mode, 
   const auto first_reservation = std::ranges::find_if(line, is_waiting_reservation);
   const auto stays_ahead = [&](const Waiter& other) {
     if (!waits(other)) return true;
+    // A reservation has the age of all its runs, so each new one could pass a reader or a write.
+    if (request.kind == LineKind::kReservation && !is_waiting_reservation(other)) return true;
     const bool is_passed = request.kind != LineKind::kReservation &&
                            is_waiting_reservation(other) && &other != &*first_reservation;
     return other.request->asked <= request.asked && !is_passed;
