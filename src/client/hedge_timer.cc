@@ -9,6 +9,7 @@ namespace multiraft::client {
 namespace {
 
 constexpr int64_t kProbeAfterNs = 500 * env::kMillisecond;
+constexpr int64_t kProbePauseNs = env::kSecond;
 constexpr int64_t kProbeLimitNs = 1'500 * env::kMillisecond;
 
 }  // namespace
@@ -26,41 +27,54 @@ void HedgeTimer::stop() {
   if (timer_ != 0) context_.executor.cancel(std::exchange(timer_, 0));
   subject_ = {};
   probe_.reset();
-  is_down_ = false;
+  health_ = Health::kUnknown;
+  is_probing_ = false;
 }
 
 void HedgeTimer::reconsider() {
   if (subject_.attempt == nullptr) return;
   const auto since = subject_.attempt->silent_since();
   if (!since) return;
-  check_at(*since + (needs_probe() ? std::min(kProbeAfterNs, patience_ns()) : patience_ns()));
+  const int64_t wait_ns = needs_probe() ? std::min(kProbeAfterNs, patience_ns()) : patience_ns();
+  const bool is_live = health_ == Health::kLive;
+  check_at(is_live ? std::max(*since + wait_ns, probed_at_ + kProbePauseNs) : *since + wait_ns);
 }
 
+/// After this much silence, the attempt is hedged unless its node is ready.
 int64_t HedgeTimer::patience_ns() {
-  if (is_down_) return 0;
+  if (health_ == Health::kDown) return 0;
   const int64_t longest_ns = context_.times.call_ns / 3;
   // The end of an upload waits in the buffers of the kernel, where its progress cannot be seen.
   if (subject_.is_heavy) return longest_ns;
   const auto short_ns =
       context_.state_of(subject_.attempt->address()).hedge_after_ns(context_.env.clock().now());
-  // A live node may still be partitioned, or the connection to it may be dead.
   if (!short_ns || !subject_.attempt->is_connected()) return longest_ns / 2;
   return std::min(std::min(*short_ns, longest_ns / 2) << std::min(subject_.earlier_hedges, 16U),
                   longest_ns);
 }
 
 /// Connecting has a limit of its own. Behind a proxy, a probe may reach any node.
-bool HedgeTimer::needs_probe() {
-  return !probe_ && !subject_.is_heavy && subject_.attempt->is_connected() &&
+bool HedgeTimer::is_at_node() {
+  return subject_.attempt->is_connected() &&
          !context_.state_of(subject_.attempt->address()).hedge_after_ns(context_.env.clock().now());
 }
 
-void HedgeTimer::start_probe() {
+bool HedgeTimer::needs_probe() {
+  const bool may_go_down = health_ == Health::kUnknown || health_ == Health::kLive;
+  return may_go_down && !is_probing_ && !subject_.is_heavy && is_at_node();
+}
+
+void HedgeTimer::start_probe(const char* target) {
+  is_probing_ = true;
   probe_ =
-      std::make_unique<Attempt>(context_, subject_.attempt->address(), make_get("/livez"),
+      std::make_unique<Attempt>(context_, subject_.attempt->address(), make_get(target),
                                 Attempt::Kind::kProbe, context_.env.clock().now() + kProbeLimitNs);
   probe_->start({}, {[this](const Result<Response>& response) {
-                  is_down_ = !response;
+                  is_probing_ = false;
+                  probed_at_ = context_.env.clock().now();
+                  health_ = !response                 ? Health::kDown
+                            : response->status == 200 ? Health::kLive
+                                                      : Health::kNotReady;
                   reconsider();
                 }});
 }
@@ -69,12 +83,18 @@ void HedgeTimer::check() {
   const auto since = subject_.attempt->silent_since();
   if (!since) return;
   const env::MonotonicTime now = context_.env.clock().now();
-  if (now - *since >= patience_ns()) {
-    if (!on_due_(is_down_)) check_at(now + kProbeAfterNs);
-    return;
+  if (now - *since < patience_ns()) {
+    if (now - *since >= kProbeAfterNs && needs_probe()) start_probe("/livez");
+    return reconsider();
   }
-  if (now - *since >= kProbeAfterNs && needs_probe()) start_probe();
-  reconsider();
+  if ((health_ == Health::kUnknown || health_ == Health::kLive) && is_at_node()) {
+    // A live node may be partitioned from the others, and is then not ready.
+    if (!is_probing_) start_probe("/readyz");
+    // With a short timeout, there is no time to wait for the limit of the probe.
+    const env::MonotonicTime limit = probe_->started_at() + patience_ns();
+    if (now < limit) return check_at(limit);
+  }
+  if (!on_due_(health_ == Health::kDown)) check_at(now + kProbeAfterNs);
 }
 
 void HedgeTimer::check_at(env::MonotonicTime when) {

@@ -1,6 +1,7 @@
 #pragma once
 // Decides when a silent attempt is joined by another one. Silence alone does not tell a frozen node
-// from a slow request, so it asks the address with a probe.
+// from a slow request, so it asks the address with probes. A node that stays ready gets no second
+// copy of a request, because that would only add to its work.
 
 #include <cstdint>
 #include <functional>
@@ -35,15 +36,21 @@ class HedgeTimer {
  private:
   int64_t patience_ns();
   bool needs_probe();
-  void start_probe();
+  bool is_at_node();
+  /// `target` is /livez or /readyz.
+  void start_probe(const char* target);
   void check();
   void check_at(env::MonotonicTime when);
 
   AttemptContext& context_;
   const std::function<bool(bool)> on_due_;
   Subject subject_;
-  std::unique_ptr<Attempt> probe_;  ///< It stays after its end, because one probe is enough.
-  bool is_down_ = false;
+  /// What the probes have shown.
+  enum class Health : uint8_t { kUnknown, kLive, kNotReady, kDown };
+  Health health_ = Health::kUnknown;
+  std::unique_ptr<Attempt> probe_;  ///< The last one, which stays after its end.
+  bool is_probing_ = false;
+  env::MonotonicTime probed_at_;  ///< When the last one ended.
   env::TimerId timer_ = 0;
 };
 

@@ -61,6 +61,42 @@ TEST_F(HedgeTest, LiveNodeIsAwaited_ButAFrozenOneIsLeft) {
   EXPECT_LT(last_call_ms_, 10);
 }
 
+TEST_F(HedgeTest, NodeThatIsReady_GetsNoSecondCopy_HoweverLongTheRequestTakes) {
+  ScriptedServer& first = serve_node("a", {answer(200)}, 14 * env::kSecond);
+  ScriptedServer& second = serve_node("b", {answer(200)});
+  Request upload = put_once();
+  upload.body.assign(100'000, 'x');
+  for (const std::vector<std::string>& hosts : {std::vector<std::string>{"a"}, {"a", "b"}}) {
+    for (const Request& request : {get(), put_once(), upload}) {
+      first.requests.clear();
+      connect_to(hosts);
+      ASSERT_TRUE(call(request));
+      scheduler_.advance(20 * env::kSecond);
+      EXPECT_EQ(first.requests.size(), 1U);
+    }
+  }
+  EXPECT_EQ(second.connections, 0U);
+}
+
+TEST_F(HedgeTest, LiveNodeThatIsNotReady_IsLeftAfterASixthOfTheTimeout) {
+  serve_node("a", {answer(200)}, 14 * env::kSecond).is_ready = false;
+  serve_node("b", {answer(200)});
+  connect_to({"a", "b"});
+  EXPECT_EQ(call(put_once())->endpoint, "b:9090");
+  EXPECT_GE(last_call_ms_, 2'500);
+  EXPECT_LT(last_call_ms_, 3'600);
+}
+
+TEST_F(HedgeTest, NodeThatFreezesDuringARequest_IsLeft) {
+  ScriptedServer& first = serve_node("a", {answer(200)}, 100 * env::kSecond);
+  first.probes_before_freezing = 8;
+  serve_node("b", {answer(200)});
+  connect_to({"a", "b"}, {}, with_timeout(600));
+  EXPECT_EQ(call(get())->endpoint, "b:9090");
+  EXPECT_GT(last_call_ms_, 8'000);
+  EXPECT_LT(last_call_ms_, 11'000);
+}
+
 TEST_F(HedgeTest, FrozenNodeBehindAProxy_DelaysOnlyOneCallNoticeably) {
   std::vector<std::string> turns;
   for (int round = 0; round < 20; ++round) {

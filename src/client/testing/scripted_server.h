@@ -73,14 +73,16 @@ class ScriptedServer {
   void close_all() { streams_.clear(); }
 
   std::vector<std::string> requests;
-  size_t probes = 0;         ///< GET /livez, which is not among `requests`.
+  size_t probes = 0;         ///< GET /livez and /readyz, which are not among `requests`.
   std::string probe_fields;  ///< Of the response to it.
   std::string fields;        ///< Added to every response.
   size_t connections = 0;
   int64_t delay_ns = 0;        ///< Before each answer.
   int64_t read_pause_ns = 0;   ///< After each 4 KiB of a request.
   bool heeds_timeout = false;  ///< Multiraft-Timeout limits the delay, and probes have none.
+  bool is_ready = true;        ///< For /readyz.
   bool is_frozen = false;      ///< Does not even respond to probes.
+  size_t probes_before_freezing = SIZE_MAX;
 
  private:
   struct Peer {
@@ -90,7 +92,9 @@ class ScriptedServer {
     std::vector<char> buffer = std::vector<char>(4096);
   };
 
-  static bool is_probe(const std::string& request) { return request.starts_with("GET /livez "); }
+  static bool is_probe(const std::string& request) {
+    return request.starts_with("GET /livez ") || request.starts_with("GET /readyz ");
+  }
 
   static bool is_whole(const std::string& text) {
     const size_t end = text.find("\r\n\r\n");
@@ -129,8 +133,9 @@ class ScriptedServer {
     Peer& peer = streams_[id];
     const std::string request = std::exchange(peer.received, {});
     if (is_probe(request)) {
-      ++probes;
-      peer.sent = answer(200, "", probe_fields);
+      is_frozen |= ++probes > probes_before_freezing;
+      peer.sent =
+          answer(is_ready || request.starts_with("GET /livez ") ? 200 : 503, "", probe_fields);
     } else {
       requests.push_back(request);
       peer.sent = answers_[std::min(requests.size(), answers_.size()) - 1];
