@@ -190,6 +190,9 @@ void kv_command_seeds() {
   command("put_once", kv::encode_put("key", "value", {{}, 60, "token"}));
   command("delete_if", kv::encode_delete("key", {revision, 0, "token"}));
   command("delete_range", kv::encode_delete_range("a", "b"));
+  command("resumed_deletion",
+          kv::with_stamp(kv::encode_delete_range("a", "b", "token"),
+                         {kv::WallTime(1'000), 5, false, false, false, true, true}));
   kv::Transaction transaction;
   transaction.compares = {{kv::Compare::Kind::kExists, "a"},
                           {kv::Compare::Kind::kRevision, "a", kv::Revision(7)},

@@ -43,7 +43,10 @@ class StampedWrite {
     if (request.kind == Kind::kErase) {
       request.stamp = kv::Stamp{first_attempt, request.stamp.value_or(kv::Stamp()).fingerprint};
     } else {
-      request.command = kv::with_stamp(request.command, {first_attempt});
+      const bool keeps_long =
+          has_feature(self.ranges_.peers.cluster_version(), Feature::kLongRetention);
+      request.command = kv::with_stamp(request.command,
+                                       {.first_attempt = first_attempt, .keeps_long = keeps_long});
     }
     self.ranges_.call(self.caller_, request, RangeCaller::repeat_for(self.caller_),
                       [write = std::move(write)](RangeReply reply) mutable {

@@ -104,8 +104,8 @@ void Router::erase(const Caller& caller, std::string start, std::string end, std
     }
     const kv::Outcome& outcome = outcome_of(reply);
     all_replayed = all_replayed && outcome.replayed;
-    // A pinned span is deleted in pieces. And the boundaries may have changed since the first
-    // attempt, which says where its part ended.
+    // A pinned span is deleted in pieces. A retry learns here how far the earlier attempts have
+    // come, even if the boundaries have changed since.
     if (!outcome.results.empty()) {
       const std::string_view part_end = outcome.results.front().value;
       reply.border = part_end == end ? std::string_view() : part_end;

@@ -49,6 +49,8 @@ mr_test(kv_test
 
 mr_test(kv_footprint_test SOURCES footprint_test.cc DEPS mr_kv_testing)
 
+mr_test(kv_retention_test SOURCES retention_test.cc DEPS mr_kv_testing multiraft::rocksdb)
+
 mr_test(kv_pace_test SOURCES rocks/write_limit_test.cc DEPS mr_kv_testing)
 
 mr_test(kv_idempotency_test

@@ -445,11 +445,11 @@ Status check_known(std::string_view payload) {
 uint32_t version_needed(std::string_view payload) {
   // A command that this program does not know must not be proposed.
   if (!check_known(payload)) return std::numeric_limits<uint32_t>::max();
+  const Stamp stamp = stamp_of(payload).value_or(Stamp());
+  if (stamp.keeps_long || stamp.resumes) return version_of(Feature::kLongRetention);
   if (is_extended(payload)) return version_of(Feature::kCounts);
-  if (is_stamped(payload)) {
-    const bool sweeps = stamp_of(payload).value_or(Stamp()).sweeps;
-    return version_of(sweeps ? Feature::kTinyMerges : Feature::kStamps);
-  }
+  if (is_stamped(payload))
+    return version_of(stamp.sweeps ? Feature::kTinyMerges : Feature::kStamps);
   if (has_add(payload)) return version_of(Feature::kCounters);
   const CommandKind kind = encoded_kind(payload);
   if (kind == kKeepingAbsorb) return version_of(Feature::kKeepingAbsorb);

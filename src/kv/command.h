@@ -220,6 +220,9 @@ struct Stamp {
   bool only_looks_up = false;  ///< Returns the stored response, and never executes the command.
   bool saves_memory = false;   ///< The group keeps no more than limits::kIdempotencyKeysMax keys.
   bool sweeps = false;         ///< See encode_sweep().
+  // -- These need Feature::kLongRetention.
+  bool keeps_long = false;  ///< The group keeps more keys for long_retention_ms().
+  bool resumes = false;     ///< A part of a deletion skips all parts that the group has executed.
   friend bool operator==(const Stamp&, const Stamp&) = default;
 };
 
@@ -313,8 +316,9 @@ uint64_t fingerprint_of(std::string_view command);
 /// A command that returns the stored response to a request whose first key is `key`.
 SharedBytes encode_lookup(std::string_view key, std::string_view token, Stamp stamp);
 /// Makes the range that begins at `start` forget some of the idempotency keys that are overdue, or
-/// that merges have added beyond its limits. The result is kApplied if more of them remain.
-SharedBytes encode_sweep(std::string_view start);
+/// that merges have added beyond its limits. With Stamp::keeps_long, it also forgets what a burst
+/// has added. The result is kApplied if more of them remain.
+SharedBytes encode_sweep(std::string_view start, bool keeps_long = false);
 
 /// How many keys a command other than a step reads or writes. nullopt if it deletes a span.
 std::optional<size_t> count_named_keys(std::string_view payload);

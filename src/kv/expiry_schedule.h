@@ -35,6 +35,12 @@ class ExpirySchedule {
     }
     return due;
   }
+  /// The first time after `after` at which a group becomes due; 0 if there is none.
+  WallTime next(WallTime after) const {
+    const MutexLock lock(mutex_);
+    const auto found = order_.lower_bound({after + 1, GroupId()});
+    return found == order_.end() ? WallTime() : found->first;
+  }
   /// A search for the group's first expiring key begins.
   void begin_check(GroupId group) {
     const MutexLock lock(mutex_);

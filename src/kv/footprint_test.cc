@@ -20,7 +20,9 @@ constexpr WallTime kFirstWrite(1'000'000);
 class FootprintTest : public ::testing::TestWithParam<testing::EngineKind> {
  protected:
   Footprint footprint(std::string_view key = "") { return *ranges_[key].reader()->footprint(); }
-  WallTime oldest(std::string_view key = "") { return *ranges_[key].reader()->oldest_request(); }
+  WallTime oldest(std::string_view key = "") {
+    return ranges_[key].reader()->oldest_request()->time;
+  }
 
   /// A transaction that returns the value of the key.
   Outcome read_once(std::string_view key, std::string_view token, WallTime first, WallTime now) {

@@ -22,6 +22,10 @@ size_t keys_max() { return limit_of("idempotency keys", limits::kIdempotencyKeys
 size_t merged_keys_max() {
   return limit_of("merged idempotency keys", IdempotencyIndex::kMergedKeysMax, 4);
 }
+size_t long_keys_max() {
+  return limit_of("long idempotency keys", IdempotencyIndex::kLongKeysMax, 8);
+}
+uint64_t beyond(uint64_t count, uint64_t count_max) { return count - std::min(count, count_max); }
 size_t answer_bytes_max() {
   return limit_of("idempotency answers", limits::kIdempotencyBytesMax, 64);
 }
@@ -109,6 +113,21 @@ uint64_t IdempotencyTotals::surplus_with(uint64_t added) const {
   return is_full ? all.count + added - std::min(keys_max(), merged_keys_max()) : 0;
 }
 
+uint64_t IdempotencyTotals::long_surplus_with(uint64_t added) const {
+  return std::max(
+      beyond(own.count + added, long_keys_max()),
+      beyond(all.count + added, IdempotencyIndex::kLongMergedRangesMax * long_keys_max()));
+}
+
+uint64_t IdempotencyTotals::surplus() const {
+  return std::max(beyond(own.count, keys_max()), beyond(all.count, merged_keys_max()));
+}
+
+uint64_t IdempotencyTotals::surplus_bytes() const {
+  const uint64_t count = surplus();
+  return count == 0 ? 0 : (stored_bytes() - all.large_answer_bytes) / all.count * count;
+}
+
 size_t IdempotencyTotals::answer_bytes_bound() const {
   return std::max<size_t>(all.large_answer_bytes, small_answer_bytes_max());
 }
@@ -130,7 +149,13 @@ bool IdempotencyIndex::displaced_by(size_t answer_bytes) const {
          sum.all.answer_bytes + answer_bytes > kMergedAnswerBytesMax;
 }
 
-bool IdempotencyIndex::has_too_many(WallTime now, bool saves_memory) const {
+bool IdempotencyIndex::is_kept_long(WallTime time, WallTime now, uint64_t added) const {
+  const IdempotencyTotals& sum = totals();
+  return is_request_young(time, now) && sum.long_surplus_with(added) == 0 &&
+         sum.row_bytes + sum.all.answer_bytes - sum.all.large_answer_bytes <= kLongBytesMax;
+}
+
+bool IdempotencyIndex::has_too_many(WallTime now, const Stamp& stamp) const {
   if (empty()) return false;
   const IdempotencyTotals& sum = totals();
   const RememberedRequest first = oldest();
@@ -139,13 +164,19 @@ bool IdempotencyIndex::has_too_many(WallTime now, bool saves_memory) const {
                                                         sum.row_bytes > kMergedRowBytesMax ||
                                                         small_answer_bytes > kMergedAnswerBytesMax);
   if (sum.own.count < keys_max() && !inherits_too_much) return false;
-  return !is_request_recent(first.time, now) || saves_memory ||
+  if (stamp.keeps_long && is_kept_long(first.time, now, 1)) return false;
+  return !is_request_recent(first.time, now) || stamp.saves_memory ||
          sum.row_bytes + small_answer_bytes > kRecentRowBytesMax;
 }
 
-bool IdempotencyIndex::has_inherited_surplus(WallTime now) const {
-  if (empty() || !oldest().is_inherited || is_request_recent(oldest().time, now)) return false;
+bool IdempotencyIndex::has_surplus(WallTime now, const Stamp& stamp) const {
+  if (empty()) return false;
   const IdempotencyTotals& sum = totals();
+  const RememberedRequest first = oldest();
+  if (is_request_recent(first.time, now)) return false;
+  if (stamp.keeps_long && is_kept_long(first.time, now, 0)) return false;
+  if (stamp.keeps_long && sum.own.count > keys_max()) return true;
+  if (!first.is_inherited) return false;
   return sum.all.count > merged_keys_max() || sum.row_bytes > kMergedRowBytesMax ||
          sum.all.answer_bytes > kMergedAnswerBytesMax;
 }
@@ -200,8 +231,11 @@ std::span<const RememberedRequest> IdempotencyLoader::sort() {
   return requests_;
 }
 
-WallTime IdempotencyLoader::oldest_time() {
-  return requests_.empty() ? WallTime() : sort().front().time;
+OldestRequest IdempotencyLoader::oldest() {
+  if (requests_.empty()) return {};
+  IdempotencyTotals totals;
+  for (const RememberedRequest& request : sort()) totals.add(request);
+  return {requests_.front().time, totals.surplus() > 0};
 }
 
 }  // namespace multiraft::kv

@@ -5,7 +5,8 @@
 // snapshots. Those rows are sorted by the request's key. An IdempotencyIndex finds them by their
 // token, and decides which go: the oldest in log order, if there are too many, or if they are an
 // hour older than the new request. If the responses take too many bytes, the oldest large ones lose
-// their results. Before cluster version 4, they take their keys with them.
+// their results. Before cluster version 4, they take their keys with them. Recent requests stay
+// beyond the usual number: those of 12 seconds, or of two minutes if the command's stamp says so.
 //
 // After a merge the rows come from two logs, whose revisions cannot be compared, and there may be
 // twice as many as a range keeps. So the merge leaves a **mark**: one more row, under the range's
@@ -25,6 +26,7 @@
 #include <vector>
 
 #include "base/limits.h"
+#include "kv/kv_engine.h"
 #include "kv/record.h"
 #include "kv/request_retention.h"
 #include "kv/types.h"
@@ -84,6 +86,12 @@ struct IdempotencyTotals {
   void remove(const RememberedRequest& request);
   /// How many requests the limit by count may displace when `added` are added.
   uint64_t surplus_with(uint64_t added) const;
+  /// The same for the limit on the requests that stay for long_retention_ms().
+  uint64_t long_surplus_with(uint64_t added) const;
+  /// How many requests there are beyond the number that may stay for request_retention_ms().
+  uint64_t surplus() const;
+  /// Their share of stored_bytes(), without the large responses, which have their own limit.
+  uint64_t surplus_bytes() const;
   /// No response is larger than this.
   size_t answer_bytes_bound() const;
   /// What the requests take as rows, before compression.
@@ -103,6 +111,11 @@ class IdempotencyIndex {
   static constexpr size_t kMergedKeysMax = 10 * limits::kIdempotencyKeysMax;
   static constexpr size_t kMergedAnswerBytesMax = 4 * limits::kIdempotencyBytesMax;
   static constexpr size_t kMergedRowBytesMax = 96 * limits::kMiB;
+  /// Limits for the requests that stay for long_retention_ms(), which allow for 1,000 writes per
+  /// second. A merge may bring those of several such ranges together.
+  static constexpr size_t kLongKeysMax = 130'000;
+  static constexpr size_t kLongMergedRangesMax = 4;
+  static constexpr size_t kLongBytesMax = 128 * limits::kMiB;
   /// An index that has grown in a burst shrinks by this many keys per command, so that no single
   /// command has to delete all of them.
   static constexpr size_t kDisplacedPerCommandMax = 8;
@@ -140,15 +153,19 @@ class IdempotencyIndex {
   /// True if the oldest request must go before one with a response of `answer_bytes` is added.
   /// This is the rule of groups that have never applied a stamped command.
   bool displaced_by(size_t answer_bytes) const;
-  /// The rule of all other groups. It keeps recent requests, unless `saves_memory` is set.
-  bool has_too_many(WallTime now, bool saves_memory) const;
-  /// True if the oldest request is not recent, and merges have added it beyond the limits.
-  bool has_inherited_surplus(WallTime now) const;
+  /// The rule of all other groups. The flags of the stamp say which recent requests stay.
+  bool has_too_many(WallTime now, const Stamp& stamp) const;
+  /// True if a sweep with this stamp must forget the oldest request although it is not overdue.
+  bool has_surplus(WallTime now, const Stamp& stamp) const;
   /// True if a large response must lose its results before one of `answer_bytes` is added.
   bool has_too_many_results(size_t answer_bytes) const;
   /// True if such a response could only displace one from the last second. The new one is then
   /// stored without its results, so that small commands cannot make a group write without limit.
   Result<bool> is_flooded(size_t answer_bytes, WallTime now);
+
+ private:
+  /// True if Stamp::keeps_long spares a request with this time while `added` more are added.
+  bool is_kept_long(WallTime time, WallTime now, uint64_t added) const;
 };
 
 /// Collects the rows of Space::kIdempotency, to build an index from them.
@@ -157,8 +174,8 @@ class IdempotencyLoader {
   Status add(const Record& record);
   /// The requests in the order of an index. They are valid as long as this object.
   std::span<const RememberedRequest> sort();
-  /// The time of the first one in that order; 0 if there is none.
-  WallTime oldest_time();
+  /// The first one in that order.
+  OldestRequest oldest();
   Revision merged_at() const { return merged_at_; }
 
  private:

@@ -124,10 +124,45 @@ Result<Response> IdempotencyKeeper::find_response(const KeyedRequest& request, R
   return Response(encode_outcome(*outcome, LogIndex()));
 }
 
+Result<std::optional<Outcome>> IdempotencyKeeper::find_newest_part(const KeyedRequest& request,
+                                                                   RowStore& rows) {
+  const Result<std::optional<RememberedRequest>> newest =
+      index_->find(request.command.options.token);
+  if (!newest) return newest.status();
+  if (!*newest) return std::optional<Outcome>();
+  const bool is_inherited = (*newest)->is_inherited;
+  const Result<std::optional<StoredValue>> stored = find_row((*newest)->row, rows, index_);
+  if (!stored) return stored.status();
+  const std::optional<Execution> part = *stored ? decode_execution((*stored)->value) : std::nullopt;
+  if (!part) return damaged_idempotency_row();
+  if (part->fingerprint != whole_fingerprint(request)) return std::optional<Outcome>();
+  Result<Outcome> outcome = decode_outcome(part->answer, LogIndex());
+  if (!outcome) return damaged_idempotency_row();
+  if (outcome->results.empty()) return std::optional<Outcome>();
+  const std::string_view end = outcome->results.front().value;
+  // The other range of a merge may have executed the next part, and forgotten it.
+  const bool is_next = end == request.command.key && !is_inherited;
+  const bool tells = end.empty() || end > request.command.key || is_next;
+  return tells ? std::optional(std::move(*outcome)) : std::nullopt;
+}
+
 Result<Response> IdempotencyKeeper::recall(const KeyedRequest& request, RowStore& rows) {
   MR_RETURN_IF_ERROR(load(request.descriptor, rows));
-  Result<Response> response = find_response(request, rows);
   const CommandView& command = request.command;
+  if (is_part_of_deletion(command) && command.stamp->resumes) {
+    // A part is sent only when the one before it has ended, so all keys before the end of the
+    // newest part are done. The part that begins there is new, whatever the horizon says, because
+    // the group would forget it only after the newest one.
+    const Result<std::optional<Outcome>> newest = find_newest_part(request, rows);
+    if (!newest) return newest.status();
+    if (*newest) {
+      const std::string_view end = (*newest)->results.front().value;
+      if (!end.empty() && end == command.key) return Response();
+      MR_COVERAGE("kv: a deletion skips the parts that are done");
+      return Response(encode_outcome(**newest, LogIndex()));
+    }
+  }
+  Result<Response> response = find_response(request, rows);
   if (!response || *response || !command.stamp) return response;
   const Horizon horizon = horizon_.value_or(Horizon());
   if (!horizon.admits(command.stamp->first_attempt, command.time)) {
@@ -162,7 +197,8 @@ Result<Response> IdempotencyKeeper::begin(const KeyedRequest& request, RowStore&
 
 Result<Response> IdempotencyKeeper::sweep(const KeyedRequest& request, RowStore& rows) {
   const WallTime now = request.command.time;
-  const auto has_more = [&] { return index_->overdue(now) || index_->has_inherited_surplus(now); };
+  const Stamp& stamp = *request.command.stamp;
+  const auto has_more = [&] { return index_->overdue(now) || index_->has_surplus(now, stamp); };
   const size_t swept_max = limit_of("swept idempotency keys", 1'000);
   for (size_t i = 0; i < swept_max && has_more(); ++i) {
     // No writes may follow, so the engine has to free this space on its own.
@@ -189,9 +225,9 @@ Status IdempotencyKeeper::make_room(const KeyedRequest& request, size_t answer_b
     return Status::ok();
   }
   const CommandView& command = request.command;
-  const bool saves_memory = command.stamp && command.stamp->saves_memory;
+  const Stamp stamp = command.stamp.value_or(Stamp());
   for (size_t i = 0; i < IdempotencyIndex::kDisplacedPerCommandMax; ++i) {
-    if (!index_->has_too_many(command.time, saves_memory)) break;
+    if (!index_->has_too_many(command.time, stamp)) break;
     MR_RETURN_IF_ERROR(drop_oldest(request, rows));
   }
   while (index_->has_too_many_results(answer_bytes)) {

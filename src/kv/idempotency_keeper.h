@@ -50,6 +50,8 @@ class IdempotencyKeeper {
   Status load_horizon(const RangeDescriptor& descriptor, RowStore& rows);
   Status load(const RangeDescriptor& descriptor, RowStore& rows);
   Result<std::optional<ApplyResult>> find_response(const KeyedRequest& request, RowStore& rows);
+  /// The newest part of this deletion, if it shows whether the command's part is done or is next.
+  Result<std::optional<Outcome>> find_newest_part(const KeyedRequest& request, RowStore& rows);
   Result<std::optional<ApplyResult>> sweep(const KeyedRequest& request, RowStore& rows);
   Status drop_oldest(const KeyedRequest& request, RowStore& rows);
   Status make_room(const KeyedRequest& request, size_t answer_bytes, RowStore& rows);

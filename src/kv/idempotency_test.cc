@@ -145,7 +145,9 @@ TEST_F(MergedKeys, RequestWithTheTokenOfTheMark_CannotReplaceIt) {
 TEST(IdempotencyIndex, ManyMerges_HaveALimitToo) {
   RememberedRequest inherited = RememberedRequest::of("t", 1, Revision(1), {WallTime(1), 0, {}});
   inherited.is_inherited = true;
-  IdempotencyTable table(std::vector(IdempotencyIndex::kMergedKeysMax, inherited), Revision(2));
+  std::atomic<uint64_t> surplus_bytes = 0;
+  IdempotencyTable table(std::vector(IdempotencyIndex::kMergedKeysMax, inherited), Revision(2),
+                         surplus_bytes);
   EXPECT_TRUE(table.displaced_by(9));
   ASSERT_TRUE(table.drop_oldest().is_ok());
   EXPECT_FALSE(table.displaced_by(9));

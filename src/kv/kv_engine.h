@@ -97,6 +97,12 @@ struct ExpiredKey {
   std::string key;
 };
 
+/// The request that a group will forget next.
+struct OldestRequest {
+  WallTime time;            ///< 0 if the group remembers none.
+  bool is_surplus = false;  ///< The group has more requests than it keeps for the full period.
+};
+
 /// Reads the committed state of one group. Any thread. May outlive the state machine, but not the
 /// engine: once the state machine is gone every read returns kUnavailable. So a reader on another
 /// thread never mistakes a deleted group for an empty one.
@@ -139,9 +145,8 @@ class KvReader {
   /// The same, together with the saved rows and the remembered requests. Footprint::pin_percent is
   /// left to the caller. Cheap; may read the disk.
   virtual Result<Footprint> footprint() const = 0;
-  /// The time of the request that the group will forget next; 0 if it remembers none. It may read
-  /// all remembered requests.
-  virtual Result<WallTime> oldest_request() const = 0;
+  /// It may read all remembered requests.
+  virtual Result<OldestRequest> oldest_request() const = 0;
   /// The best key for a split: about half of the bytes are before it, and it is as short as
   /// possible. nullopt if the range has fewer than two keys. Reads the disk.
   virtual Result<std::optional<std::string>> split_key() const = 0;
@@ -173,6 +178,9 @@ struct IdempotencyMemory {
   size_t used_bytes = 0;  ///< For their hashes.
   /// What a node of 0.3.0 would need for those of the last limits::kIdempotencyRecentSeconds.
   size_t recent_bytes = 0;
+  /// What the groups store beyond the number of requests that each keeps in any case.
+  uint64_t surplus_bytes = 0;
+  uint64_t surplus_bytes_max = UINT64_MAX;  ///< How much of that suits this kind of engine.
 };
 
 /// Counters for metrics; all zero for the memory engine.
@@ -202,6 +210,9 @@ class KvEngine : public StateMachineEngine {
   virtual Status flush() = 0;
   /// Groups in which KvReader::expired() may find keys. Any thread; takes time only for those.
   virtual std::vector<GroupId> groups_with_expired(WallTime now) const = 0;
+  /// The first time after `after` at which groups_with_expired() gains a group; 0: none is known.
+  /// Any thread.
+  virtual WallTime next_expiry(WallTime after) const = 0;
   /// Frees the space of deleted keys, where that is worth its cost. To be called about every two
   /// seconds. `urgent`: the disk is nearly full. May take long, unless `cancelled` is set. Any
   /// thread.

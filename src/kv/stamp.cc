@@ -15,12 +15,20 @@ namespace {
 constexpr uint8_t kOnlyLooksUp = 1;
 constexpr uint8_t kSavesMemory = 2;
 constexpr uint8_t kSweepsKeys = 4;
+constexpr uint8_t kKeepsLong = 8;
+constexpr uint8_t kResumes = 16;
 constexpr size_t kTokenSizeOffset = 3;
 
 /// The bytes between the version and the stamp.
 std::string_view fields_of(std::string_view command) {
   if (is_stamped(command)) command.remove_suffix(kStampBytes);
   return command.substr(1);
+}
+
+bool are_stamp_flags(uint8_t flags) {
+  const int others = flags & ~kKeepsLong;
+  if ((flags & kSavesMemory) != 0) return flags <= (kOnlyLooksUp | kSavesMemory);
+  return others <= kOnlyLooksUp || others == (kOnlyLooksUp | kSweepsKeys) || others == kResumes;
 }
 
 }  // namespace
@@ -45,7 +53,8 @@ SharedBytes with_stamp(std::string_view command, const Stamp& stamp) {
     }
     *out = static_cast<char>((stamp.only_looks_up ? kOnlyLooksUp : 0) |
                              (stamp.saves_memory ? kSavesMemory : 0) |
-                             (stamp.sweeps ? kSweepsKeys : 0));
+                             (stamp.sweeps ? kSweepsKeys : 0) |
+                             (stamp.keeps_long ? kKeepsLong : 0) | (stamp.resumes ? kResumes : 0));
   });
 }
 
@@ -53,12 +62,14 @@ std::optional<Stamp> decode_stamp(std::string_view bytes) {
   Stamp stamp;
   uint8_t flags = 0;
   if (!decode_fields(bytes, stamp.first_attempt, stamp.fingerprint, flags) ||
-      (flags > (kOnlyLooksUp | kSavesMemory) && flags != (kOnlyLooksUp | kSweepsKeys))) {
+      !are_stamp_flags(flags)) {
     return std::nullopt;
   }
   stamp.only_looks_up = (flags & kOnlyLooksUp) != 0;
   stamp.saves_memory = (flags & kSavesMemory) != 0;
   stamp.sweeps = (flags & kSweepsKeys) != 0;
+  stamp.keeps_long = (flags & kKeepsLong) != 0;
+  stamp.resumes = (flags & kResumes) != 0;
   return stamp;
 }
 
@@ -79,8 +90,9 @@ SharedBytes encode_lookup(std::string_view key, std::string_view token, Stamp st
   return with_stamp(encode_delete(key, {.token = token}), stamp);
 }
 
-SharedBytes encode_sweep(std::string_view start) {
-  return encode_lookup(std::max(start, kLowestKey), "sweep", {.first_attempt = {}, .sweeps = true});
+SharedBytes encode_sweep(std::string_view start, bool keeps_long) {
+  return encode_lookup(std::max(start, kLowestKey), "sweep",
+                       {.first_attempt = {}, .sweeps = true, .keeps_long = keeps_long});
 }
 
 }  // namespace multiraft::kv

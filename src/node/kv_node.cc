@@ -91,6 +91,7 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine) 
     report.set_aside_copies = node_.controller().set_aside().count();
     report.initial_group = usage_probe_.usage();
     report.history = pin_keeper_.report();
+    request_space_.describe(report);
   };
   options.cluster.history_bytes_max = history_limit(options_);
   options.serve_keys = std::bind_front(&KvNode::serve_keys, this);
@@ -196,9 +197,17 @@ void KvNode::start_upkeep() {
        &node_.reports(), &node_.cluster_clock(), &env_.event_log()},
       host);
   request_sweeper_ = std::make_unique<upkeep::RequestSweeper>(
-      host, node_.cluster_clock(), [this] { return node_.controller().view()->cluster_version(); });
+      host, node_.cluster_clock(), [this] { return node_.controller().view()->cluster_version(); },
+      std::bind_front(&KvNode::measure_request_space, this));
   comparer_.start(host, env_.clock());
   usage_probe_.start(host, env_.clock(), watch_feed_);
+}
+
+bool KvNode::measure_request_space() {
+  request_space_.update(options_.id, engine_->idempotency_memory(),
+                        node_.host().disk().budget(host::DiskUse::kRequests),
+                        *node_.controller().view(), node_.reports());
+  return request_space_.is_any_node_short();
 }
 
 void KvNode::start_expiry() {
@@ -255,6 +264,10 @@ void KvNode::start_services(uint64_t buffer_bytes) {
       std::bind_front(&upkeep::RangeMeter::see_transaction, &ranges_.meter());
   context_.is_range_full = std::bind_front(&upkeep::RangeMeter::is_full, &ranges_.meter());
   context_.idempotency_memory = std::bind_front(&kv::KvEngine::idempotency_memory, engine_.get());
+  context_.has_request_space = [this](GroupId group) {
+    return !request_space_.is_any_node_short() ||
+           !request_space_.has_short_member(*node_.controller().view(), group);
+  };
   context_.describe_store = [this](service::GroupInfo& group) {
     const std::optional<etcd::StoreUsage> usage = stores_->usage(group.id);
     if (!usage) return;

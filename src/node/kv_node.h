@@ -31,6 +31,7 @@
 #include "upkeep/feed_tap.h"
 #include "upkeep/pins/pin_keeper.h"
 #include "upkeep/range_upkeep.h"
+#include "upkeep/request_space.h"
 #include "upkeep/state_comparer.h"
 
 namespace multiraft::upkeep {
@@ -157,6 +158,8 @@ class KvNode {
   void start_services(uint64_t buffer_bytes);
   void start_pacing();
   void start_expiry();
+  /// Returns true if a node is short of space for remembered requests.
+  bool measure_request_space();
   void serve_keys(NodeId from, const SharedBytes& request, host::PeerPatience patience,
                   Callback<void(Result<SharedBytes>)> done);
   void destroy_host();
@@ -170,6 +173,7 @@ class KvNode {
   upkeep::RangeUpkeep ranges_;
   upkeep::FeedTap feed_tap_{ranges_.meter(), comparer_, watch_feed_};
   upkeep::PinKeeper pin_keeper_;
+  upkeep::RequestSpace request_space_;
   mutable keyspace::Transactions transactions_;
   const std::unique_ptr<etcd::Stores> stores_;
   std::unique_ptr<kv::KvEngine> engine_;  ///< After the objects it reports to.

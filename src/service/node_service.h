@@ -70,6 +70,8 @@ struct NodeServiceContext {
   std::function<kv::IdempotencyMemory()> idempotency_memory = [] {
     return kv::IdempotencyMemory();
   };
+  /// Whether all members of the group have space for kv::Stamp::keeps_long. Any thread.
+  std::function<bool(GroupId)> has_request_space = [](GroupId) { return true; };
   /// Adds what the replica here knows about a store. Any thread.
   std::function<void(GroupInfo&)> describe_store = [](GroupInfo&) {};
   std::vector<std::shared_ptr<LockQueue>> lock_queues;  ///< One per worker of the host.

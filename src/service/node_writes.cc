@@ -46,10 +46,27 @@ bool is_short_of_idempotency_memory(const NodeServiceContext& context, GroupId g
          });
 }
 
-SharedBytes saving_memory(const SharedBytes& command) {
-  kv::Stamp stamp = kv::stamp_of(command).value_or(kv::Stamp());
-  stamp.saves_memory = true;
-  return kv::with_stamp(command, stamp);
+/// Writes into the stamp how many requests the group keeps, so that all replicas decide alike. The
+/// router has already set the usual flags of a plain write, which is therefore not copied.
+SharedBytes with_retention(const NodeServiceContext& context, GroupId group, SharedBytes command) {
+  const std::optional<kv::Stamp> given = kv::stamp_of(command);
+  if (!given) return command;
+  kv::Stamp stamp = *given;
+  if (stamp.keeps_long ||
+      has_feature(context.controller->view()->cluster_version(), Feature::kLongRetention)) {
+    stamp.keeps_long = context.has_request_space(group);
+    stamp.resumes = stamp.fingerprint != 0 && !stamp.only_looks_up;
+    if (!stamp.keeps_long) MR_COVERAGE("service: a member lacks space for remembered requests");
+  } else if (is_short_of_idempotency_memory(context, group)) {
+    stamp.saves_memory = true;
+  }
+  return stamp == *given ? std::move(command) : kv::with_stamp(command, stamp);
+}
+
+/// The cluster version that the router has seen, although this node may not have.
+uint32_t version_of_stamp(const SharedBytes& command) {
+  const bool keeps_long = kv::stamp_of(command).value_or(kv::Stamp()).keeps_long;
+  return version_of(keeps_long ? Feature::kLongRetention : Feature::kStamps);
 }
 
 }  // namespace
@@ -67,8 +84,7 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
     return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
   }
   const bool has_router_stamp = kv::is_stamped(command) && !kv::is_load(command.view());
-  // The router has seen the cluster version for stamps, although this node may not have.
-  const uint32_t certain = has_router_stamp ? version_of(Feature::kStamps) : kFirstClusterVersion;
+  const uint32_t certain = has_router_stamp ? version_of_stamp(command) : kFirstClusterVersion;
   if (const uint32_t needed = kv::version_needed(command.view()); needed > certain) {
     if (const uint32_t version = context_.controller->view()->cluster_version(); needed > version) {
       return done({Error{StatusCode::kUnsupported,
@@ -77,8 +93,7 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
                              ": upgrade all nodes first"}});
     }
   }
-  if (has_router_stamp && is_short_of_idempotency_memory(context_, group))
-    command = saving_memory(command);
+  if (has_router_stamp) command = with_retention(context_, group, std::move(command));
   if (kv::is_load(command.view())) {
     command = stamped_load(*context_.controller->view(), group, std::move(command));
   }

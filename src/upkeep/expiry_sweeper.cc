@@ -19,7 +19,9 @@ constexpr size_t kKeysAtOnce = 1'000;
 /// Every replica reads the values of these keys, and saves those that are pinned.
 constexpr size_t kValueBytesAtOnce = limits::kApplyBytesPerCommit;
 /// Groups processed at the same time.
-constexpr size_t kGroupsAtOnce = 16;
+constexpr size_t kGroupsAtOnce = 64;
+/// A group with a locked key stays due, and each visit reads past all such keys.
+constexpr int64_t kLockedRestNs = 100 * env::kMillisecond;
 
 using Found = Callback<void(ExpirySweeper::Due)>;
 
@@ -35,6 +37,7 @@ ExpirySweeper::Due read_due(const kv::KvReader& reader, kv::WallTime now) {
     Result<std::vector<kv::ExpiredKey>> keys = reader.expired(now, keys_max);
     if (!keys) return {};
     ExpirySweeper::Due due;
+    due.is_led = true;
     for (kv::ExpiredKey& key : *keys) {
       if (locks != nullptr && !locks->empty() && locks->lock_of(key.key)) {
         due.locked.push_back(std::move(key));
@@ -94,28 +97,52 @@ ExpirySweeper::~ExpirySweeper() {
 }
 
 void ExpirySweeper::look() {
-  if (waiting_.empty()) {
-    const std::vector<GroupId> due = engine_.groups_with_expired(wall_time(clock_));
-    for (const GroupId group : due) {
-      if (!under_way_.contains(group)) waiting_.push_back(group);
-    }
-    std::erase_if(queued_, [&](const auto& group) {
-      return group.second.keys.empty() && std::ranges::find(due, group.first) == due.end();
-    });
-    sweep_next();
+  timer_ = 0;
+  looked_at_ = clock_.now();
+  const kv::WallTime now = wall_time(clock_);
+  absl::erase_if(resting_until_, [&](const auto& group) { return group.second <= looked_at_; });
+  const std::vector<GroupId> due = engine_.groups_with_expired(now);
+  for (const GroupId group : due) {
+    if (resting_until_.contains(group) || !visits_.try_emplace(group, now).second) continue;
+    waiting_.push_back(group);
   }
-  executor_.run_at(clock_.now() + kIntervalNs, if_alive(*lifetime_, [this] { look(); }));
+  std::erase_if(queued_, [&](const auto& group) {
+    return group.second.keys.empty() && std::ranges::find(due, group.first) == due.end();
+  });
+  // A group that rests hides its later keys from the engine's schedule.
+  env::MonotonicTime next = looked_at_ + kIntervalNs;
+  for (const auto& group : resting_until_) next = std::min(next, group.second);
+  look_by(next);
+  look_at_next_expiry(now);
+  sweep_next();
+}
+
+void ExpirySweeper::look_by(env::MonotonicTime when) {
+  when = std::max(when, looked_at_ + kPaceNs);
+  if (timer_ != 0 && next_look_ <= when) return;
+  if (timer_ != 0) executor_.cancel(timer_);
+  next_look_ = when;
+  timer_ = executor_.run_at(when, if_alive(*lifetime_, [this] { look(); }));
+}
+
+void ExpirySweeper::look_at_next_expiry(kv::WallTime after) {
+  const kv::WallTime next = engine_.next_expiry(after);
+  if (!next) return;
+  const kv::WallTime now = wall_time(clock_);
+  const uint64_t left_ms = next.value - std::min(next, now).value;
+  if (left_ms > static_cast<uint64_t>(kIntervalNs / env::kMillisecond)) return;
+  look_by(clock_.now() + static_cast<int64_t>(left_ms) * env::kMillisecond);
 }
 
 void ExpirySweeper::sweep_next() {
-  MR_ASSERT(under_way_.size() <= kGroupsAtOnce);
-  while (!waiting_.empty() && under_way_.size() < kGroupsAtOnce) {
+  MR_ASSERT(under_way_ <= kGroupsAtOnce);
+  while (!waiting_.empty() && under_way_ < kGroupsAtOnce) {
     const GroupId group = waiting_.front();
     waiting_.pop_front();
-    under_way_.insert(group);
+    ++under_way_;
     Found found = env::posted_to(executor_, if_alive(*lifetime_, [this, group](const Due& due) {
                                    queue(group, due.locked);
-                                   remove(group, due.free, due.has_more);
+                                   remove(group, due);
                                  }));
     host_.read(group, host::ReadMode::kLocal,
                [&host = host_, &clock = clock_, node = node_,
@@ -125,21 +152,32 @@ void ExpirySweeper::sweep_next() {
   }
 }
 
-void ExpirySweeper::remove(GroupId group, const std::vector<kv::ExpiredKey>& keys, bool more) {
-  if (keys.empty()) return done(group);
+void ExpirySweeper::remove(GroupId group, const Due& due) {
+  if (!due.is_led) return done(group, kIntervalNs);
+  const int64_t rest_ns = due.locked.empty() ? 0 : kLockedRestNs;
+  if (due.free.empty()) return done(group, rest_ns);
   std::vector<kv::ExpiringKey> expiring;
-  expiring.reserve(keys.size());
-  for (const kv::ExpiredKey& key : keys) expiring.push_back({key.at, key.key});
+  expiring.reserve(due.free.size());
+  for (const kv::ExpiredKey& key : due.free) expiring.push_back({key.at, key.key});
+  auto written = [this, group, rest_ns, has_more = due.has_more](const host::WriteResult& write) {
+    if (!write.status || write.result.code != static_cast<uint64_t>(kv::ResultCode::kApplied)) {
+      return done(group, kIntervalNs);
+    }
+    if (has_more) {
+      // A full batch is followed by the next at once, after the groups that are waiting.
+      --under_way_;
+      waiting_.push_back(group);
+      return sweep_next();
+    }
+    // Only the next visit lets the engine learn when the group's next key expires.
+    look_by(clock_.now());
+    done(group, rest_ns);
+  };
   // The keys were read without a lock, and this node may no longer lead. That is safe, because the
   // state machine deletes a key only if it still has this expiry time, and that time has passed
   // according to the log entry.
   host_.write(group, kv::encode_expire(expiring), executor_,
-              if_alive(*lifetime_, [this, group, more](const host::WriteResult& result) {
-                // A full batch is followed by the next at once. After a failure, the next periodic
-                // check finds the remaining keys.
-                if (more && result.status) waiting_.push_front(group);
-                done(group);
-              }));
+              if_alive(*lifetime_, std::move(written)));
 }
 
 // The state machine skips a locked key, and a key that transactions use all the time is hardly ever
@@ -171,8 +209,17 @@ void ExpirySweeper::queue(GroupId group, const std::vector<kv::ExpiredKey>& lock
   }
 }
 
-void ExpirySweeper::done(GroupId group) {
-  under_way_.erase(group);
+void ExpirySweeper::done(GroupId group, int64_t rest_ns) {
+  const auto visit = visits_.extract(group);
+  MR_ASSERT(!visit.empty());
+  --under_way_;
+  if (rest_ns > 0) {
+    resting_until_[group] = clock_.now() + rest_ns;
+    look_by(clock_.now() + rest_ns);
+  } else {
+    // The visit has corrected the schedule, perhaps to a time that has passed meanwhile.
+    look_at_next_expiry(visit.mapped());
+  }
   sweep_next();
 }
 

@@ -1,7 +1,7 @@
 #pragma once
 // Deletes keys that have expired.
 
-#include <absl/container/flat_hash_set.h>
+#include <absl/container/flat_hash_map.h>
 
 #include <deque>
 #include <functional>
@@ -21,11 +21,16 @@
 
 namespace multiraft::upkeep {
 
-/// One per node. Checks all groups of the engine with expired keys, and proposes the deletions in
-/// those that this node leads. Works on one executor of the host and reads on the pool.
+/// One per node. Wakes up when the engine's next key expires, checks the groups with expired keys,
+/// and proposes the deletions in those that this node leads. Works on one executor of the host and
+/// reads on the pool.
 class ExpirySweeper {
  public:
+  /// The longest time between two looks. It is below the shortest time to live, so the sweeper
+  /// learns of a key before that expires.
   static constexpr int64_t kIntervalNs = 500 * env::kMillisecond;
+  /// The shortest time between two looks, so that keys which expire together share an entry.
+  static constexpr int64_t kPaceNs = 20 * env::kMillisecond;
 
   /// Locked keys of one group, and of all groups, that wait for their turn at the same time.
   static constexpr size_t kQueuedPerGroupMax = 1'024;
@@ -39,6 +44,7 @@ class ExpirySweeper {
     std::vector<kv::ExpiredKey> free;
     std::vector<kv::ExpiredKey> locked;
     bool has_more = false;  ///< `free` has only as many keys as one entry deletes.
+    bool is_led = false;    ///< This node leads the group, and has read its keys.
   };
 
   /// All must outlive this object. Starts to work at once.
@@ -51,10 +57,14 @@ class ExpirySweeper {
 
  private:
   void look();
+  /// Makes the next look come at `when`, as far as the pace allows, unless one comes earlier.
+  void look_by(env::MonotonicTime when);
+  void look_at_next_expiry(kv::WallTime after);
   void sweep_next();
-  void remove(GroupId group, const std::vector<kv::ExpiredKey>& keys, bool more);
+  void remove(GroupId group, const Due& due);
   void queue(GroupId group, const std::vector<kv::ExpiredKey>& locked);
-  void done(GroupId group);
+  /// The group is not visited again for `rest_ns`.
+  void done(GroupId group, int64_t rest_ns);
 
   const NodeId node_;
   host::NodeHost& host_;
@@ -71,7 +81,13 @@ class ExpirySweeper {
   std::map<GroupId, Queued> queued_;
   size_t queued_keys_ = 0;
   std::deque<GroupId> waiting_;
-  absl::flat_hash_set<GroupId> under_way_;
+  /// The groups that wait or are being visited, each with the time at which it was found due.
+  absl::flat_hash_map<GroupId, kv::WallTime> visits_;
+  size_t under_way_ = 0;
+  absl::flat_hash_map<GroupId, env::MonotonicTime> resting_until_;
+  env::MonotonicTime looked_at_;
+  env::MonotonicTime next_look_;
+  env::TimerId timer_ = 0;
   std::optional<Lifetime> lifetime_{std::in_place};  ///< Destroyed on the executor.
 };
 

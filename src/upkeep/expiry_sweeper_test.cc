@@ -39,6 +39,17 @@ class SweeperTest : public ::testing::Test {
     return hosts_.get(i, key, host::ReadMode::kLocal) == "value";
   }
 
+  /// Returns the result, which is the sum.
+  std::string add_one(size_t i, const std::string& key) {
+    const SimHosts::Write write = hosts_.start_write(
+        i, kv::encode_transaction({{}, {{kv::Operation::Kind::kAdd, key, {}, 1, 1}}, {}}));
+    if (!hosts_.until([&] { return write->has_value(); })) return "?";
+    return std::string(
+        kv::decode_outcome((*write)->result, (*write)->index)->results.at(0).value.view());
+  }
+
+  /// The manual promises this for a healthy group.
+  static constexpr int64_t kLateNsMax = 50 * env::kMillisecond;
   SimHosts hosts_{1};
   std::array<std::unique_ptr<ExpirySweeper>, SimHosts::kNodes> sweepers_;
 };
@@ -54,6 +65,50 @@ TEST_F(SweeperTest, Key_WrittenThroughAnyNode_GoesInTimeAndNotBefore) {
     hosts_.pass(after + 7 * env::kSecond - hosts_.now());
     for (size_t node = 0; node < SimHosts::kNodes; ++node) EXPECT_FALSE(there(node, key)) << node;
   }
+}
+
+TEST_F(SweeperTest, CounterOfARateLimit_StartsAgainEverySecond) {
+  ASSERT_EQ(add_one(0, "limit"), "1");
+  env::MonotonicTime began = hosts_.now();
+  for (int windows = 0; windows < 20;) {
+    hosts_.pass(3 * env::kMillisecond);
+    const bool is_new = add_one(static_cast<size_t>(windows) % SimHosts::kNodes, "limit") == "1";
+    ASSERT_LT(hosts_.now() - began, env::kSecond + kLateNsMax) << windows;
+    if (!is_new) continue;
+    EXPECT_GT(hosts_.now() - began, env::kSecond - kLateNsMax);
+    began = hosts_.now();
+    ++windows;
+  }
+}
+
+TEST_F(SweeperTest, HibernatingGroup_IsJustAsPrompt) {
+  for (int64_t phase_ms = 0; phase_ms < 500; phase_ms += 70) {
+    hosts_.pass(phase_ms * env::kMillisecond);
+    ASSERT_TRUE(put(0, "k", 60));
+    const env::MonotonicTime expiry = hosts_.now() + 60 * env::kSecond;
+    hosts_.pass(59 * env::kSecond);
+    ASSERT_EQ(hosts_.stats(0).groups_hibernating, 1U);
+    hosts_.pass(expiry + kLateNsMax - hosts_.now());
+    EXPECT_EQ(hosts_.get(0, "k"), "(none)") << phase_ms;
+  }
+}
+
+TEST_F(SweeperTest, StreamOfKeys_SharesEntries_AndNoneIsLate) {
+  constexpr int kKeys = 900;
+  const env::MonotonicTime first_expiry = hosts_.now() + env::kSecond;
+  for (int i = 0; i < kKeys; ++i) {
+    (void)hosts_.start_write(0, kv::encode_put(std::to_string(i), "value", {{}, 1, {}}));
+    hosts_.pass(env::kMillisecond);
+  }
+  hosts_.pass(50 * env::kMillisecond);
+  const LogIndex written = hosts_.status(0).last_index;
+  for (int i = 0; i < kKeys; i += 50) {
+    hosts_.pass(first_expiry + i * env::kMillisecond + kLateNsMax - hosts_.now());
+    EXPECT_FALSE(there(0, std::to_string(i))) << i;
+  }
+  hosts_.pass(env::kSecond);
+  EXPECT_LE(hosts_.status(0).last_index,
+            written + static_cast<uint64_t>(env::kSecond / ExpirySweeper::kPaceNs));
 }
 
 TEST_F(SweeperTest, ManyKeys_AtOnce_AllGo) {

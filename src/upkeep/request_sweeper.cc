@@ -20,8 +20,12 @@ kv::WallTime time_of_day(const env::Clock& clock) {
 }
 
 /// Rounds follow the time of day, so that restarts and changes of leaders do not postpone them.
-uint64_t period_at(kv::WallTime time) {
-  return time.value / (kv::request_retention_ms() / kRoundsPerRetention);
+bool is_round_due(kv::WallTime last, kv::WallTime now, bool is_space_short) {
+  const auto has_passed = [&](uint64_t period_ms) {
+    return last.value / period_ms != now.value / period_ms;
+  };
+  return !last || has_passed(kv::request_retention_ms() / kRoundsPerRetention) ||
+         (is_space_short && has_passed(kv::long_retention_ms()));
 }
 
 /// The command that the group needs, or nothing. On the pool.
@@ -30,19 +34,24 @@ SharedBytes needed_sweep(const kv::KvReader& reader, kv::WallTime now) {
   if (group.kind == kv::RangeDescriptor::Kind::kStore || !group.owns(group.start, group.end)) {
     return {};
   }
-  const Result<kv::WallTime> oldest = reader.oldest_request();
-  if (!oldest || !*oldest || !kv::is_request_overdue(*oldest, now)) return {};
-  return kv::encode_sweep(group.start);
+  const Result<kv::OldestRequest> oldest = reader.oldest_request();
+  if (!oldest || !oldest->time) return {};
+  const bool is_left_by_burst = oldest->is_surplus && !kv::is_request_young(oldest->time, now);
+  if (!is_left_by_burst && !kv::is_request_overdue(oldest->time, now)) return {};
+  static_assert(version_of(Feature::kLongRetention) <= version_of(Feature::kIdleForgetting));
+  return kv::encode_sweep(group.start, /*keeps_long=*/true);
 }
 
 }  // namespace
 
 RequestSweeper::RequestSweeper(host::NodeHost& host, const env::Clock& clock,
-                               std::function<uint64_t()> cluster_version)
+                               std::function<uint64_t()> cluster_version,
+                               std::function<bool()> is_space_short)
     : host_(host),
       clock_(clock),
       executor_(host.executor(0)),
-      cluster_version_(std::move(cluster_version)) {
+      cluster_version_(std::move(cluster_version)),
+      is_space_short_(std::move(is_space_short)) {
   executor_.post(if_alive(*lifetime_, [this] { tick(); }));
 }
 
@@ -52,9 +61,11 @@ RequestSweeper::~RequestSweeper() {
 
 void RequestSweeper::tick() {
   executor_.run_at(clock_.now() + env::kSecond, if_alive(*lifetime_, [this] { tick(); }));
-  if (visits_ > 0 || !has_feature(cluster_version_(), Feature::kIdleForgetting)) return;
-  const uint64_t period = period_at(time_of_day(clock_));
-  if (std::exchange(period_, period) == period) return;
+  if (!has_feature(cluster_version_(), Feature::kIdleForgetting)) return;
+  const bool is_space_short = is_space_short_();
+  const kv::WallTime now = time_of_day(clock_);
+  if (visits_ > 0 || !is_round_due(round_began_at_, now, is_space_short)) return;
+  round_began_at_ = now;
   ++visits_;  // The listing counts as one, so that no second round begins meanwhile.
   host_.list(executor_, if_alive(*lifetime_, [this](const std::vector<host::ReplicaStatus>& all) {
                begin_round(all);
@@ -86,7 +97,7 @@ void RequestSweeper::visit_next() {
   });
 }
 
-// This node may no longer lead. That is safe, because the group forgets only what is overdue at the
+// This node may no longer lead. That is safe, because the group forgets only what is too old at the
 // time in the entry. After a failure, the next round finds the remaining requests.
 void RequestSweeper::sweep(GroupId group, const SharedBytes& command) {
   MR_COVERAGE("upkeep: an idle group forgets its requests");

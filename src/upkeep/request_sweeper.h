@@ -11,6 +11,7 @@
 #include "env/clock.h"
 #include "env/executor.h"
 #include "host/node_host.h"
+#include "kv/types.h"
 #include "multiraft/bytes.h"
 #include "multiraft/types.h"
 
@@ -18,13 +19,15 @@ namespace multiraft::upkeep {
 
 /// One per node. Four times per retention period, it reads the time of the oldest request in each
 /// group that this node leads, which wakes none of them. It proposes sweeps (kv::encode_sweep())
-/// only in those that have an overdue one. Works on the first worker, and reads on the pool.
+/// only in those that have an overdue one, or that still keep the requests of a burst. While a node
+/// is short of space for requests, it looks once per kv::long_retention_ms(). Works on the first
+/// worker, and reads on the pool.
 class RequestSweeper {
  public:
-  /// `clock` tells the cluster's time. It and `host` must outlive this object. `cluster_version` is
-  /// called on the first worker. Starts to work at once.
+  /// `clock` tells the cluster's time. It and `host` must outlive this object. Both functions are
+  /// called on the first worker, every second. Starts to work at once.
   RequestSweeper(host::NodeHost& host, const env::Clock& clock,
-                 std::function<uint64_t()> cluster_version);
+                 std::function<uint64_t()> cluster_version, std::function<bool()> is_space_short);
   /// Destroy it before the host stops, and not on one of the host's threads.
   ~RequestSweeper();
   RequestSweeper(const RequestSweeper&) = delete;
@@ -41,7 +44,8 @@ class RequestSweeper {
   const env::Clock& clock_;
   env::Executor& executor_;
   const std::function<uint64_t()> cluster_version_;
-  uint64_t period_ = 0;  ///< The number of the one in which the last round began.
+  const std::function<bool()> is_space_short_;
+  kv::WallTime round_began_at_;
   std::vector<GroupId> waiting_;
   size_t visits_ = 0;
   std::optional<Lifetime> lifetime_{std::in_place};  ///< Destroyed on the executor.

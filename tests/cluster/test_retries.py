@@ -44,6 +44,7 @@ def node(new_shared_cluster):
     return new_shared_cluster(flags=STEADY).start(1)[1]
 
 
+@pytest.mark.long
 def test_ForgottenWrite_IsNotAppliedAgain_EvenAfterARestart(new_cluster):
     node = new_cluster(flags=STEADY).start(1)[1]
     paid = ("PUT", "/v1/kv/order", b"paid", first_attempt(node, "pay"))
@@ -57,7 +58,7 @@ def test_ForgottenWrite_IsNotAppliedAgain_EvenAfterARestart(new_cluster):
         assert retry.status == 504 or retry.headers["Idempotency-Replayed"] == "true"
         return retry.status == 504
 
-    eventually(is_forgotten, "the group forgets the key")
+    eventually(is_forgotten, "the group forgets the key after two minutes", 200, 1)
     node.kill()
     node.start().wait_ready()
     retry = node.ask(*paid, again=(503,))

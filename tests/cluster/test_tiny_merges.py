@@ -75,8 +75,8 @@ def test_Queue_LeavesNoEmptyRanges_AlsoAfterANodeWasDown(new_cluster: NewCluster
 def test_MergedRange_WithoutWrites_ForgetsIdempotencyKeysBeyondItsLimit(
     new_cluster: NewCluster,
 ) -> None:
-    # No key is forgotten in its first twelve seconds, so the merges wait for longer than that.
-    node = new_cluster(flags=["-election_ms=300", "-split_ops=0", "-merge_after_s=13"]).start(1)[1]
+    # No key is forgotten in its first 125 seconds, so the merges wait for longer than that.
+    node = new_cluster(flags=["-election_ms=300", "-split_ops=0", "-merge_after_s=126"]).start(1)[1]
     split(node, *"bcdefghijkl")
     oldest = ("PUT", "/v1/kv/a", b"v", first_attempt(node, "oldest"))
     assert node.ask(*oldest).status == 204

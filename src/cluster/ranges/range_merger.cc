@@ -59,8 +59,10 @@ void RangeMerger::step(GroupId range, const MergeDuty& duty, const RangeFacts& f
       return report_decision(merge, /*absorbed=*/true,
                              [this, range = merge.left, start = facts.descriptor.start,
                               again = std::move(again)](int64_t pause_ns) mutable {
+                               const bool keeps_long = has_feature(
+                                   context_.view()->cluster_version(), Feature::kLongRetention);
                                // A pause means that the report has failed, and will be retried.
-                               if (pause_ns == 0) sweep(range, kv::encode_sweep(start));
+                               if (pause_ns == 0) sweep(range, kv::encode_sweep(start, keeps_long));
                                again(pause_ns);
                              });
     case MergeDuty::Kind::kReportCancelled:

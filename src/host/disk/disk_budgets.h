@@ -24,6 +24,7 @@ enum class DiskUse : uint8_t {
   kLogs,      ///< The files of the logs of all workers.
   kBacklogs,  ///< Within these, the entries that are kept only because a member lacks them.
   kHistory,   ///< The values that snapshots and feeds have saved, in all replicas.
+  kRequests,  ///< The remembered requests that busy groups keep beyond their usual number.
   kReserve,   ///< The file `reserve`.
 };
 
@@ -47,7 +48,7 @@ struct DiskBudgetRow {
 inline constexpr uint64_t kTightHistoryBytesMax = 64 * limits::kMiB;
 inline constexpr DiskShare kNoDiskShare{.bytes_max = 0};
 
-inline constexpr std::array<DiskBudgetRow, 9> kDiskBudgets = {{
+inline constexpr std::array<DiskBudgetRow, 12> kDiskBudgets = {{
     {DiskUse::kLogs, DiskPressure::kNone, {4}},
     {DiskUse::kLogs, DiskPressure::kShort, kNoDiskShare},
     // Segments can be three times as large as their entries. Backlogs shrink with the logs.
@@ -58,6 +59,9 @@ inline constexpr std::array<DiskBudgetRow, 9> kDiskBudgets = {{
     // leaders that each use all of this cannot take a low disk to the critical state.
     {DiskUse::kHistory, DiskPressure::kTight, {32, kTightHistoryBytesMax}},
     {DiskUse::kHistory, DiskPressure::kLow, {1'000, kTightHistoryBytesMax}},
+    {DiskUse::kRequests, DiskPressure::kNone, {32}},
+    {DiskUse::kRequests, DiskPressure::kTight, {64}},
+    {DiskUse::kRequests, DiskPressure::kLow, kNoDiskShare},
     {DiskUse::kReserve, DiskPressure::kNone, {16, limits::kDiskReserveBytesMax}},
     {DiskUse::kReserve, DiskPressure::kCritical, kNoDiskShare},
 }};

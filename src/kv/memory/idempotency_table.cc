@@ -1,16 +1,24 @@
 #include "kv/memory/idempotency_table.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/assert.h"
 
 namespace multiraft::kv {
 
-IdempotencyTable::IdempotencyTable(std::span<const RememberedRequest> requests,
-                                   Revision merged_at) {
+IdempotencyTable::IdempotencyTable(std::span<const RememberedRequest> requests, Revision merged_at,
+                                   std::atomic<uint64_t>& surplus_bytes)
+    : surplus_bytes_(surplus_bytes) {
   totals_.merged_at = merged_at;
   by_token_.reserve(requests.size());
   for (const RememberedRequest& request : requests) (void)add(request);
+}
+
+void IdempotencyTable::update_charge() {
+  const uint64_t bytes = totals_.surplus_bytes();
+  if (bytes == charged_bytes_) return;
+  surplus_bytes_.fetch_add(bytes - std::exchange(charged_bytes_, bytes), std::memory_order_relaxed);
 }
 
 Result<std::optional<RememberedRequest>> IdempotencyTable::find(std::string_view token) {
@@ -25,6 +33,7 @@ Status IdempotencyTable::add(const RememberedRequest& request) {
   RememberedRequest& added = entry.request;
   added.row = {entry.row.get(), request.row.size()};
   totals_.add(added);
+  update_charge();
   if (added.has_large_answer()) large_.push_back(&added);
   // If a token occurs twice, the key of the map must point into the entry that stays longest.
   if (const auto [older, is_new] = by_token_.emplace(added.token(), &added); !is_new) {
@@ -38,6 +47,7 @@ Status IdempotencyTable::drop_oldest() {
   MR_ASSERT(!entries_.empty());
   const RememberedRequest& first = entries_.front().request;
   totals_.remove(first);
+  update_charge();
   if (first.has_large_answer()) large_.pop_front();
   const auto found = by_token_.find(first.token());
   if (found->second == &first) by_token_.erase(found);

@@ -3,6 +3,7 @@
 
 #include <absl/container/flat_hash_map.h>
 
+#include <atomic>
 #include <deque>
 #include <list>
 #include <memory>
@@ -17,8 +18,11 @@ namespace multiraft::kv {
 /// Keeps all requests in memory, so nothing fails. Not thread-safe.
 class IdempotencyTable final : public IdempotencyIndex {
  public:
-  /// The arguments are the results of an IdempotencyLoader.
-  IdempotencyTable(std::span<const RememberedRequest> requests, Revision merged_at);
+  /// The first two arguments are the results of an IdempotencyLoader. `surplus_bytes` is the
+  /// engine's sum of IdempotencyTotals::surplus_bytes(), and must outlive this object.
+  IdempotencyTable(std::span<const RememberedRequest> requests, Revision merged_at,
+                   std::atomic<uint64_t>& surplus_bytes);
+  ~IdempotencyTable() override { surplus_bytes_ -= charged_bytes_; }
   IdempotencyTable(const IdempotencyTable&) = delete;
   IdempotencyTable& operator=(const IdempotencyTable&) = delete;
 
@@ -36,6 +40,10 @@ class IdempotencyTable final : public IdempotencyIndex {
     std::unique_ptr<char[]> row;  ///< The request's view points into it.
   };
 
+  void update_charge();
+
+  std::atomic<uint64_t>& surplus_bytes_;
+  uint64_t charged_bytes_ = 0;
   IdempotencyTotals totals_;
   std::deque<Entry> entries_;            ///< Elements never move in memory.
   std::list<RememberedRequest*> large_;  ///< Those with large responses, in the same order.

@@ -36,13 +36,15 @@ struct FrozenRange {
 class MemoryRows final : public RowStore {
  public:
   MemoryRows(MemoryState& state, CheckpointSink* sink, const std::optional<FrozenRange>& neighbour,
-             std::optional<IdempotencyTable>& executed) MR_REQUIRES(state.mutex)
+             std::optional<IdempotencyTable>& executed, std::atomic<uint64_t>& surplus_bytes)
+      MR_REQUIRES(state.mutex)
       : state_(state),
         rows_(state.rows),
         store_effects_(state.store_effects),
         sink_(sink),
         neighbour_(neighbour),
-        executed_(executed) {}
+        executed_(executed),
+        surplus_bytes_(surplus_bytes) {}
 
   Result<std::string_view> find(Space space, std::string_view key) override {
     return rows_.find(space, key);
@@ -108,7 +110,7 @@ class MemoryRows final : public RowStore {
     for (auto at = rows_.of(Space::kIdempotency).begin(); !at.at_end(); at.advance()) {
       MR_RETURN_IF_ERROR(loader.add({Space::kIdempotency, at->key.view(), at->value.view()}));
     }
-    return &executed_.emplace(loader.sort(), loader.merged_at());
+    return &executed_.emplace(loader.sort(), loader.merged_at(), surplus_bytes_);
   }
   std::unique_ptr<StoreRows> store_rows() override { return rows_of_store(rows_.of(Space::kData)); }
   void report(std::unique_ptr<StoreEffect> effect) override {
@@ -125,6 +127,7 @@ class MemoryRows final : public RowStore {
   CheckpointSink* const sink_;
   const std::optional<FrozenRange>& neighbour_;
   std::optional<IdempotencyTable>& executed_;
+  std::atomic<uint64_t>& surplus_bytes_;
 };
 
 class MemoryWriter final : public SnapshotWriter {
@@ -203,6 +206,7 @@ class MemoryEngine final : public KvEngine {
   std::vector<GroupId> groups_with_expired(WallTime now) const override {
     return schedule_.due(now);
   }
+  WallTime next_expiry(WallTime after) const override { return schedule_.next(after); }
 
   const KvListeners& listeners() const { return listeners_; }
   /// Call this before commands are applied, so that commit() tells the listeners about them.
@@ -216,8 +220,16 @@ class MemoryEngine final : public KvEngine {
     offspring_[state->group] = std::move(state);
   }
   ExpirySchedule& schedule() { return schedule_; }
+  std::atomic<uint64_t>& surplus_bytes() { return surplus_bytes_; }
+  IdempotencyMemory idempotency_memory() const override {
+    return {.surplus_bytes = surplus_bytes_, .surplus_bytes_max = kSurplusBytesMax};
+  }
 
  private:
+  /// Enough for about 5,000 writes per second. The maps and tables take three times as much.
+  static constexpr uint64_t kSurplusBytesMax = 64 * limits::kMiB;
+
+  std::atomic<uint64_t> surplus_bytes_{0};
   const KvListeners listeners_;
   ExpirySchedule schedule_;
   Mutex mutex_;
@@ -356,7 +368,8 @@ Status MemoryStateMachine::apply(std::span<const Command> commands, LogIndex las
   MR_ASSERT(commands.empty() || (commands.front().index > state_->position.index &&
                                  commands.back().index <= last_index));
   if (std::exchange(restores_, state_->restores) != state_->restores) forget();
-  MemoryRows rows(*state_, engine_.listeners().checkpoints, neighbour, executed_);
+  MemoryRows rows(*state_, engine_.listeners().checkpoints, neighbour, executed_,
+                  engine_.surplus_bytes());
   RangeDescriptor& descriptor = state_->position.descriptor;
   const uint64_t version = descriptor.version;
   if (commands.empty()) drop_pins_if_recovered(state_->position.index, last_index, descriptor);
@@ -405,7 +418,7 @@ Status MemoryStateMachine::apply_split(const Command& command, ReplicaId newborn
     child->position = {kOffspringIndex, kOffspringTerm,
                        offspring_descriptor(descriptor, split, command.index)};
     const std::optional<FrozenRange> no_neighbour;
-    MemoryRows rows(*state_, nullptr, no_neighbour, executed_);
+    MemoryRows rows(*state_, nullptr, no_neighbour, executed_, engine_.surplus_bytes());
     MR_RETURN_IF_ERROR(share_idempotency_marks(descriptor, split.key, rows));
     divide_span_lock(split.key, rows);
     child->rows = state_->rows.split_off(split.key);

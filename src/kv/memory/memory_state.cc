@@ -207,7 +207,7 @@ Result<Footprint> MemoryState::footprint() const {
                    rows.of(Space::kIdempotency).approximate_bytes()};
 }
 
-Result<WallTime> MemoryState::oldest_request() const {
+Result<OldestRequest> MemoryState::oldest_request() const {
   CowMap requests;
   {
     const MutexLock lock(mutex);
@@ -218,7 +218,7 @@ Result<WallTime> MemoryState::oldest_request() const {
   for (auto at = requests.begin(); !at.at_end(); at.advance()) {
     MR_RETURN_IF_ERROR(loader.add({Space::kIdempotency, at->key.view(), at->value.view()}));
   }
-  return loader.oldest_time();
+  return loader.oldest();
 }
 
 Result<std::optional<std::string>> MemoryState::split_key() const {

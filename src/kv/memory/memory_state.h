@@ -80,7 +80,7 @@ class MemoryState final : public KvReader {
   Result<std::vector<ExpiredKey>> expired(WallTime now, size_t keys_max) const override;
   Result<uint64_t> approximate_bytes() const override;
   Result<Footprint> footprint() const override;
-  Result<WallTime> oldest_request() const override;
+  Result<OldestRequest> oldest_request() const override;
   Result<std::optional<std::string>> split_key() const override;
   TxnTable* transactions() const override { return locks.get(); }
   Result<std::unique_ptr<StoreRows>> store_rows(ReadTier tier) const override;

@@ -18,6 +18,7 @@ struct IdempotencyUse {
   uint64_t tokens = 0;
   uint64_t buffered = 0;  ///< Also if not loaded yet, so that the work after a restart is limited.
   uint64_t filter_bytes = 0;
+  uint64_t surplus_bytes = 0;  ///< On disk. See IdempotencyTotals::surplus_bytes().
 };
 
 /// Nothing is ever evicted. With more tokens, groups write their tables more often, and make their
@@ -47,6 +48,7 @@ class IdempotencyBudget {
     add(tokens_, now.tokens - before.tokens);
     add(buffered_, now.buffered - before.buffered);
     add(filter_bytes_, now.filter_bytes - before.filter_bytes);
+    add(surplus_bytes_, now.surplus_bytes - before.surplus_bytes);
   }
 
   /// A group has remembered requests whose rows have keys of this size, the last one at `time`.
@@ -64,12 +66,15 @@ class IdempotencyBudget {
 
   IdempotencyMemory memory() const {
     return {buffered_bytes() + load(filter_bytes_),
-            std::max(period_bytes_.load(), last_period_bytes_.load())};
+            std::max(period_bytes_.load(), last_period_bytes_.load()), load(surplus_bytes_),
+            kSurplusBytesMax};
   }
 
  private:
   /// What a node of 0.3.0 needs for a request, besides the key of its row.
   static constexpr uint64_t kTableBytesPerRequest = 80;
+  /// Enough for about 80,000 writes per second with short keys.
+  static constexpr uint64_t kSurplusBytesMax = 1'024 * limits::kMiB;
   /// Smaller groups get the buffer of one with this many tokens.
   static constexpr size_t kTokensMin = 2'048;
 
@@ -85,6 +90,7 @@ class IdempotencyBudget {
   std::atomic<uint64_t> tokens_{0};
   std::atomic<uint64_t> buffered_{0};
   std::atomic<uint64_t> filter_bytes_{0};
+  std::atomic<uint64_t> surplus_bytes_{0};
   // For IdempotencyMemory::recent_bytes.
   std::atomic<uint64_t> period_{0};
   std::atomic<uint64_t> period_bytes_{0};

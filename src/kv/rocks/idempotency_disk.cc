@@ -300,10 +300,10 @@ Result<BuiltIndex> build_index(const RocksState& state, IndexKeys& keys, PutInde
   return BuiltIndex{std::move(head), {TokenHashes(), std::move(table->filter)}};
 }
 
-Result<WallTime> RocksState::oldest_request() const {
+Result<OldestRequest> RocksState::oldest_request() const {
   RocksView view(*this);
   MR_RETURN_IF_ERROR(view.open(ReadTier::kAny));
-  if (view.at().absorbed) return WallTime();
+  if (view.at().absorbed) return OldestRequest();
   const rocksdb::Snapshot* const snapshot = view.options(ReadTier::kAny).snapshot;
   const Result<std::optional<IndexHead>> stored =
       read_index_head(engine.db(), group, view.at(), snapshot);
@@ -312,17 +312,17 @@ Result<WallTime> RocksState::oldest_request() const {
     IdempotencyLoader loader;
     MR_RETURN_IF_ERROR(for_each_row(*this, Space::kIdempotency,
                                     [&](const Record& record) { return loader.add(record); }));
-    return loader.oldest_time();
+    return loader.oldest();
   }
   const IndexHead& head = **stored;
-  if (head.totals.all.count == 0) return WallTime();
+  if (head.totals.all.count == 0) return OldestRequest();
   IndexKeys keys(view.at().tablet, group);
   PageReader pages(engine.db(), group, keys, head, snapshot);
   const Result<std::string_view> page = pages.read(page_of(head.begin));
   if (!page) return page.status();
   const std::optional<IndexEntry> entry = decode_index_entry(*page, offset_of(head.begin), nullptr);
   if (!entry) return damaged_index(group);
-  return entry->request.time;
+  return OldestRequest{entry->request.time, head.totals.surplus() > 0};
 }
 
 size_t read_ahead_bytes(const RocksState& state, const IndexHead& head) {
@@ -335,8 +335,9 @@ bool OldestPages::pass(std::string_view page) {
     const std::optional<IndexEntry> entry = decode_index_entry(page, offset_of(place), nullptr);
     if (!entry) return false;
     const WallTime time = entry->request.time;
-    const bool is_displaced =
-        passed < displaced_max && !(keeps_recent && is_request_recent(time, now));
+    const bool is_spared = (keeps_recent && is_request_recent(time, now)) ||
+                           (keeps_long && passed >= long_surplus && is_request_young(time, now));
+    const bool is_displaced = passed < displaced_max && !is_spared;
     const bool is_overdue = passed < limits::kIdempotencyKeysMax && is_request_overdue(time, now);
     if (!is_displaced && !is_overdue) return false;
     ++passed;

@@ -91,7 +91,9 @@ struct OldestPages {
   EntryPlace place = 0;
   WallTime now;
   bool keeps_recent = true;
+  bool keeps_long = true;
   uint64_t displaced_max = 0;  ///< By the limit of the count.
+  uint64_t long_surplus = 0;   ///< So many may go although the commands keep requests long.
   uint64_t passed = 0;
 };
 

@@ -87,7 +87,7 @@ class RocksState final : public KvReader {
   Result<std::vector<ExpiredKey>> expired(WallTime now, size_t keys_max) const override;
   Result<uint64_t> approximate_bytes() const override;
   Result<Footprint> footprint() const override;
-  Result<WallTime> oldest_request() const override;
+  Result<OldestRequest> oldest_request() const override;
   Result<std::optional<std::string>> split_key() const override;
   size_t extents() const override { return extent_count; }
   TxnTable* transactions() const override { return locks.get(); }
@@ -266,6 +266,7 @@ class RocksEngine final : public KvEngine {
   std::vector<GroupId> groups_with_expired(WallTime now) const override {
     return schedule_.due(now);
   }
+  WallTime next_expiry(WallTime after) const override { return schedule_.next(after); }
 
   rocksdb::DB& db() { return *db_; }
   const rocksdb::Options& rocks_options() const { return rocks_options_; }

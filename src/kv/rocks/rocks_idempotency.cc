@@ -7,6 +7,7 @@
 #include "base/range_groups.h"
 #include "kv/rocks/inline_responses.h"
 #include "kv/rocks/rocks_rows.h"
+#include "kv/row_keys.h"
 
 namespace multiraft::kv {
 namespace {
@@ -16,8 +17,11 @@ constexpr size_t kPagesOnWorkerMax = 256;
 
 /// A group whose requests take more than this gives new ones their rows. A range waits for the
 /// spill when it is split or merged. An explicit group only has to sort them for a snapshot.
-size_t inline_bytes_max(GroupId group) {
-  return limit_of("inline bytes", (is_range_group(group) ? 12 : 64) * limits::kMiB);
+size_t inline_bytes_max(GroupId group, const IdempotencyTotals& totals) {
+  // The wait depends mostly on the number of responses. Up to the number that a range keeps for
+  // long, longer keys therefore do not make its writes more expensive.
+  const size_t range_mib = totals.long_surplus_with(0) == 0 ? 32 : 12;
+  return limit_of("inline bytes", (is_range_group(group) ? range_mib : 64) * limits::kMiB);
 }
 
 /// What the small responses would take as rows.
@@ -86,6 +90,7 @@ void RocksIdempotency::forget() {
 void RocksIdempotency::update_budget() {
   IdempotencyUse use;
   if (head_) use = {head_->totals.all.count, head_->buffered_count};
+  if (head_) use.surplus_bytes = head_->totals.surplus_bytes();
   if (memory_) use.filter_bytes = memory_->filter.bytes();
   state_.engine.idempotency_budget().change(std::exchange(charged_, use), use);
 }
@@ -206,6 +211,7 @@ void RocksIdempotency::want_token(const CommandView& command, IndexReads& reads,
   ++reads.commands;
   reads.oldest.now = std::max(reads.oldest.now, command.time);
   if (!command.stamp || command.stamp->saves_memory) reads.oldest.keeps_recent = false;
+  if (!command.stamp || !command.stamp->keeps_long) reads.oldest.keeps_long = false;
   if (!head_ || !reads.is_committed) return answers.add_unknown();
   has_pending_rows_ = false;
   const uint32_t hash = hash_of_token(head_->hash_seed, command.options.token);
@@ -229,6 +235,21 @@ void RocksIdempotency::want_token(const CommandView& command, IndexReads& reads,
   if (!entry || is_request_overdue(entry->request.time, command.time)) answers.add_overdue();
 }
 
+bool RocksIdempotency::has_passed(const CommandView& deletion, const IndexReads& reads) {
+  if (!deletion.stamp || !deletion.stamp->resumes || !reads.is_committed || !head_ || !memory_) {
+    return false;
+  }
+  const std::string_view token = deletion.options.token;
+  const Result<EntryPlaces> places =
+      find_places(hash_of_token(head_->hash_seed, token), ReadTier::kCached);
+  if (!places || places->empty()) return false;
+  const EntryPlace newest = *std::ranges::max_element(*places);
+  const Result<std::string*> bytes = page(page_of(newest), ReadTier::kCached);
+  std::string row;
+  const auto entry = bytes ? decode_index_entry(**bytes, offset_of(newest), &row) : std::nullopt;
+  return entry && entry->request.token() == token && row >= idempotency_row(deletion.key, token);
+}
+
 void RocksIdempotency::want_oldest(LogIndex last_index, IndexReads& reads) {
   prefetched_through_ = last_index;
   if (!reads.is_committed) return;
@@ -240,6 +261,7 @@ void RocksIdempotency::want_oldest(LogIndex last_index, IndexReads& reads) {
   oldest.place = head_->begin;
   oldest.displaced_max = std::min<uint64_t>(totals().surplus_with(reads.commands),
                                             reads.commands * kDisplacedPerCommandMax);
+  oldest.long_surplus = totals().long_surplus_with(reads.commands);
   // Usually the pages that were read in advance suffice, even with one request in each.
   const bool has_pages = knows_oldest_ && !overdue(oldest.now) &&
                          (pages_.size() > oldest.displaced_max || oldest.displaced_max == 0);
@@ -383,8 +405,10 @@ Result<std::optional<RememberedRequest>> RocksIdempotency::find(std::string_view
 Result<std::string_view> RocksIdempotency::find_inline(std::string_view row) {
   if (!head_->has_inline_responses()) return std::string_view();
   const uint32_t hash = hash_of_token(head_->hash_seed, token_of_row(row).value_or(""));
-  const Result<EntryPlaces> places = find_places(hash, ReadTier::kAny);
+  Result<EntryPlaces> places = find_places(hash, ReadTier::kAny);
   if (!places) return places.status();
+  // All pieces of a deletion have the same token, and a retry needs the newest one.
+  std::ranges::sort(*places, std::greater<>());
   std::string entry_row;  // The result of find() must stay valid.
   for (const EntryPlace place : *places) {
     const Result<IndexEntry> entry = entry_at(place, entry_row);
@@ -399,7 +423,7 @@ Result<std::string_view> RocksIdempotency::find_inline(std::string_view row) {
 Result<bool> RocksIdempotency::add_inline(const RememberedRequest& request,
                                           const Execution& execution) {
   if (!state_.engine.allows_inline_responses() ||
-      spilled_bytes(totals()) >= inline_bytes_max(state_.group) ||
+      spilled_bytes(totals()) >= inline_bytes_max(state_.group, totals()) ||
       !pack_response(request, execution, response_)) {
     return false;
   }

@@ -35,6 +35,9 @@ class RocksIdempotency final : public IdempotencyIndex {
 
   /// For prefetch(): looks the command's token up, as far as that needs no disk.
   void want_token(const CommandView& command, IndexReads& reads, AnswerBudget& answers);
+  /// Follows want_token(). True if the memory shows that this part of a deletion, or a later one,
+  /// has been executed. Its keys then need no listing, which would step over all their tombstones.
+  bool has_passed(const CommandView& deletion, const IndexReads& reads);
   /// Follows the last want_token(), and finds the pages that the commands may forget.
   void want_oldest(LogIndex last_index, IndexReads& reads);
   /// The last command may call discard(). Lets the pool spill, so that the worker need not.

@@ -201,10 +201,12 @@ class IndexHistory : public ::testing::TestWithParam<uint64_t> {
       return sent_[sent_.size() - 1 - random_.below(std::min<size_t>(sent_.size(), 60))];
     }
     if (random_.chance(0.1)) return encode_put(key, std::string(random_.below(300), 'v'));
-    if (step_ >= kUnstampedSteps && random_.chance(0.05)) return encode_sweep(key);
+    if (step_ >= kUnstampedSteps && random_.chance(0.05))
+      return encode_sweep(key, random_.chance(0.5));
     const std::string token = std::to_string(random_.chance(0.3) ? random_.below(30) : ++tokens_);
     const std::string end = key + "z";
     Stamp stamp{now_, 0, false, random_.chance(0.05)};
+    stamp.keeps_long = !stamp.saves_memory && GetParam() % 4 < 2 && random_.chance(0.9);
     SharedBytes command = encode_put(key, std::string(random_.below(300), 'v'), {.token = token});
     if (random_.chance(0.3)) {
       command = encode_transaction(
@@ -213,6 +215,7 @@ class IndexHistory : public ::testing::TestWithParam<uint64_t> {
       // Parts of one deletion have the same token in one range.
       command = encode_delete_range(key, end, std::to_string(random_.below(3)) + " deletion");
       stamp.fingerprint = 77;
+      stamp.resumes = !stamp.saves_memory && random_.chance(0.5);
     }
     const bool is_stamped = step_ >= kUnstampedSteps && random_.chance(0.9);
     return sent_.emplace_back(is_stamped ? with_stamp(command, stamp) : command);
@@ -290,6 +293,7 @@ class IndexHistory : public ::testing::TestWithParam<uint64_t> {
     if (name == "sorted inline rows") return 1'000;
     if (name == "idempotency keys") return 25;
     if (name == "merged idempotency keys") return 40;
+    if (name == "long idempotency keys") return 60;
     if (name == "large answer") return 100;
     return name == "idempotency answers" ? 600 : usual;
   }};

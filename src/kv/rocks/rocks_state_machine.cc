@@ -392,6 +392,9 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     if (!view.options.token.empty() && !descriptor_.frozen) {
       if (wanted.index.commands == 0) wanted.index.is_committed = !is_pending();
       idempotency_.want_token(view, wanted.index, wanted.answers);
+      if (view.kind == CommandKind::kDeleteRange && idempotency_.has_passed(view, wanted.index)) {
+        break;
+      }
     }
     wanted.answers.add(view, [&](std::string_view key) { return sizes[key]; });
     if (view.kind == CommandKind::kStep) {

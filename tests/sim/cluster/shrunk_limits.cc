@@ -24,7 +24,8 @@ constexpr std::string_view kLimitsOfHistory[] = {"history bytes",
 
 /// A group forgets an idempotency key only if these limits are small, which shrink together.
 std::string_view family_of(std::string_view name) {
-  const bool is_time = name == "recent milliseconds" || name == "retention milliseconds";
+  const bool is_time = name == "recent milliseconds" || name == "long milliseconds" ||
+                       name == "retention milliseconds";
   return is_time ? "idempotency keys" : name;
 }
 

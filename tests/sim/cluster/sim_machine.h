@@ -47,6 +47,12 @@ class SimEngine final : public kv::KvEngine {
   std::vector<GroupId> groups_with_expired(kv::WallTime now) const override {
     return memory_->groups_with_expired(now);
   }
+  kv::WallTime next_expiry(kv::WallTime after) const override {
+    return memory_->next_expiry(after);
+  }
+  kv::IdempotencyMemory idempotency_memory() const override {
+    return memory_->idempotency_memory();
+  }
   kv::KvEngineStats stats() const override;
 
   /// A stalled engine accepts no batches, like RocksDB in a write stall.
