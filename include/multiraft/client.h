@@ -9,7 +9,8 @@
 // write of keys below /v1 with an Idempotency-Key, is also repeated if a server breaks or a proxy
 // answers 5xx. Other writes are then kUnknownOutcome; so is every failure of a write after one
 // attempt of it was in doubt. If a server is silent, a request that may be repeated is sent again
-// while its first attempt stays open, unless probes show that the server is a node that is ready.
+// while its first attempt stays open. The deletion or the count of a span is not sent again while
+// probes show that its node is ready.
 //
 // Such a write also gets an Idempotency-Time, unless it has one, so that no retry is applied twice.
 // The client asks GET /livez for the cluster's time if it has not seen it in the last minute.

@@ -38,6 +38,17 @@ bool needs_cluster_time(const Request& request) {
          !has_field(request, kTimeField);
 }
 
+/// The deletion or the count of a span takes time in proportion to its keys.
+bool is_long_work(const Request& request) {
+  const std::string_view target = request.target;
+  const size_t query = target.find('?');
+  const std::string_view path = target.substr(0, query);
+  // The path of a single key may end with "/kv" too.
+  if (!path.ends_with("/kv") || path.find("/kv/") != path.npos) return false;
+  const auto has = [&](const char* text) { return target.find(text, query) != target.npos; };
+  return request.method == "DELETE" ? !has("key_base64=") : has("count_only=true");
+}
+
 bool asks_for_later(int status) { return status == 429 || status == 503; }
 
 /// True for the answers that a group remembers under an idempotency key: they hold for every
@@ -180,7 +191,8 @@ void Caller::ask(const env::Address& address) {
   const bool has_other_way =
       redirected_ || asked_in_round_ + 1 < endpoints_.size() || is_safe_at_any_time();
   if (is_repeatable_ && has_other_way) {
-    hedge_timer_.watch({attempt, hedges_, sink_ || request_.body.size() > kHeavyBodyBytes});
+    hedge_timer_.watch({attempt, hedges_, sink_ || request_.body.size() > kHeavyBodyBytes,
+                        is_long_work(request_)});
   }
 }
 

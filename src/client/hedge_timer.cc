@@ -36,8 +36,15 @@ void HedgeTimer::reconsider() {
   const auto since = subject_.attempt->silent_since();
   if (!since) return;
   const int64_t wait_ns = needs_probe() ? std::min(kProbeAfterNs, patience_ns()) : patience_ns();
-  const bool is_live = health_ == Health::kLive;
-  check_at(is_live ? std::max(*since + wait_ns, probed_at_ + kProbePauseNs) : *since + wait_ns);
+  env::MonotonicTime when = *since + wait_ns;
+  if (health_ == Health::kLive && is_at_node()) when = std::max(when, probed_at_ + kProbePauseNs);
+  check_at(std::min(when, trusted_until(*since)));
+}
+
+/// No probe shows that the attempt's own connection has died, so a node is not awaited forever for
+/// a request that should be quick.
+env::MonotonicTime HedgeTimer::trusted_until(env::MonotonicTime silent_since) const {
+  return silent_since + (subject_.is_long ? context_.times.call_ns : context_.times.call_ns / 3);
 }
 
 /// After this much silence, the attempt is hedged unless its node is ready.
@@ -87,12 +94,13 @@ void HedgeTimer::check() {
     if (now - *since >= kProbeAfterNs && needs_probe()) start_probe("/livez");
     return reconsider();
   }
-  if ((health_ == Health::kUnknown || health_ == Health::kLive) && is_at_node()) {
+  const bool may_be_working = health_ == Health::kUnknown || health_ == Health::kLive;
+  if (may_be_working && now < trusted_until(*since) && is_at_node()) {
     // A live node may be partitioned from the others, and is then not ready.
     if (!is_probing_) start_probe("/readyz");
     // With a short timeout, there is no time to wait for the limit of the probe.
     const env::MonotonicTime limit = probe_->started_at() + patience_ns();
-    if (now < limit) return check_at(limit);
+    if (now < limit) return check_at(std::min(limit, trusted_until(*since)));
   }
   if (!on_due_(health_ == Health::kDown)) check_at(now + kProbeAfterNs);
 }

@@ -1,7 +1,7 @@
 #pragma once
 // Decides when a silent attempt is joined by another one. Silence alone does not tell a frozen node
-// from a slow request, so it asks the address with probes. A node that stays ready gets no second
-// copy of a request, because that would only add to its work.
+// from a slow request, so it asks the address with probes. A second copy would only add to the work
+// of a node that responds to them.
 
 #include <cstdint>
 #include <functional>
@@ -18,6 +18,7 @@ class HedgeTimer {
     const Attempt* attempt = nullptr;
     uint32_t earlier_hedges = 0;  ///< Of the same call. Each one doubles a short delay.
     bool is_heavy = false;        ///< A second copy is costly, as of an upload or a backup.
+    bool is_long = false;         ///< A healthy node may need any time for it.
   };
 
   /// The argument of `on_due` is true if the address is down. If `on_due` returns false, the timer
@@ -34,6 +35,7 @@ class HedgeTimer {
   void reconsider();
 
  private:
+  env::MonotonicTime trusted_until(env::MonotonicTime silent_since) const;
   int64_t patience_ns();
   bool needs_probe();
   bool is_at_node();

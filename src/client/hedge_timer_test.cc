@@ -61,28 +61,44 @@ TEST_F(HedgeTest, LiveNodeIsAwaited_ButAFrozenOneIsLeft) {
   EXPECT_LT(last_call_ms_, 10);
 }
 
-TEST_F(HedgeTest, NodeThatIsReady_GetsNoSecondCopy_HoweverLongTheRequestTakes) {
+Request span_request(const char* method, const char* target) {
+  return {method, target, {}, {}, {}, true, /*adds_idempotency_key=*/true};
+}
+
+TEST_F(HedgeTest, NodeThatIsReady_GetsNoSecondCopyOfLongWork) {
   ScriptedServer& first = serve_node("a", {answer(200)}, 14 * env::kSecond);
   ScriptedServer& second = serve_node("b", {answer(200)});
-  Request upload = put_once();
-  upload.body.assign(100'000, 'x');
   for (const std::vector<std::string>& hosts : {std::vector<std::string>{"a"}, {"a", "b"}}) {
-    for (const Request& request : {get(), put_once(), upload}) {
+    for (const Request& request : {span_request("DELETE", "/v1/kv?prefix=a"),
+                                   span_request("DELETE", "/v1/groups/1/kv?start=a"),
+                                   span_request("GET", "/v1/kv?prefix=a&count_only=true")}) {
       first.requests.clear();
       connect_to(hosts);
       ASSERT_TRUE(call(request));
       scheduler_.advance(20 * env::kSecond);
-      EXPECT_EQ(first.requests.size(), 1U);
+      EXPECT_EQ(first.requests.size(), 1U) << request.target;
     }
   }
   EXPECT_EQ(second.connections, 0U);
+}
+
+TEST_F(HedgeTest, DeadConnectionToAReadyNode_IsLeftAfterAThirdOfTheTimeout) {
+  serve_node("a", {ScriptedServer::kSilence});
+  serve_node("b", {answer(200)});
+  for (const Request& request : {get(), span_request("DELETE", "/v1/kv?key_base64=YQ"),
+                                 span_request("DELETE", "/v1/kv/a/kv?x")}) {
+    connect_to({"a", "b"});
+    EXPECT_EQ(call(request)->endpoint, "b:9090");
+    EXPECT_GE(last_call_ms_, 5'000);
+    EXPECT_LT(last_call_ms_, 5'100);
+  }
 }
 
 TEST_F(HedgeTest, LiveNodeThatIsNotReady_IsLeftAfterASixthOfTheTimeout) {
   serve_node("a", {answer(200)}, 14 * env::kSecond).is_ready = false;
   serve_node("b", {answer(200)});
   connect_to({"a", "b"});
-  EXPECT_EQ(call(put_once())->endpoint, "b:9090");
+  EXPECT_EQ(call(span_request("DELETE", "/v1/kv?prefix=a"))->endpoint, "b:9090");
   EXPECT_GE(last_call_ms_, 2'500);
   EXPECT_LT(last_call_ms_, 3'600);
 }
