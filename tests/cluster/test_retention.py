@@ -18,7 +18,7 @@ KEYS_PER_PIECE = 1_000
 def test_Write_IsRemembered_BeyondTenThousandOthersAndTwelveSeconds(
     new_cluster: NewCluster, engine: str
 ) -> None:
-    cluster = new_cluster(flags=[*STEADY, f"-engine={engine}"]).start(3)
+    cluster = new_cluster(flags=[*STEADY, f"-engine={engine}", "-compare_every_s=2"]).start(3)
     node = cluster[1]
     assert node.ask("PUT", "/v1/kv/other", b"v").status == 204
     headers = first_attempt(node, "pay")
