@@ -123,6 +123,8 @@ constexpr const char* kRequiredPoints[] = {
     "sim: add returns its sum",
     "sim: backup of several ranges",
     "service: read waits for a lock",
+    "kv: a deletion skips the parts that are done",
+    "service: a member lacks space for remembered requests",
     "service: write meets a lock",
     "sim: range divided through the router",
     "forwarded request follows a redirect",
