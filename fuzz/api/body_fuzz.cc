@@ -11,6 +11,7 @@
 #include "base/assert.h"
 #include "base/limits.h"
 #include "http/chunks.h"
+#include "service/txn/part_reader.h"
 
 using namespace multiraft;
 

@@ -9,7 +9,8 @@
 
 #include "api/problem.h"
 #include "kv/command.h"
-#include "service/txn/part_reader.h"
+#include "kv/txn/part_read.h"
+#include "service/txn/reservation.h"
 
 namespace multiraft::api {
 
