@@ -19,6 +19,7 @@ import { Nodes } from "./screens/nodes";
 import { Operations } from "./screens/operations";
 import { Overview } from "./screens/overview";
 import { Ranges } from "./screens/ranges";
+import { Snapshots } from "./screens/snapshots";
 import { Users } from "./screens/users";
 
 interface Page {
@@ -56,6 +57,9 @@ export function Shell({ signOut }: { signOut?: () => void }) {
       show: () => <Keys parameters={parameters} /> },
     { name: "feeds", title: "Feeds", isAllowed: monitors,
       icon: "M5 19h.010M5 12a7 7 0 0 1 7 7M5 5a14 14 0 0 1 14 14", show: () => <Feeds /> },
+    { name: "snapshots", title: "Snapshots", isAllowed: monitors,
+      icon: "M3 8h4l2-3h6l2 3h4v11H3zM15 13a3 3 0 1 1-6 0 3 3 0 0 1 6 0",
+      show: () => <Snapshots /> },
     { name: "backups", title: "Backups", isAllowed: monitors,
       icon: "M3 4h18v5H3zM5 9v11h14V9M10 13h4", show: () => <Backups /> },
     { name: "operations", title: "Operations", isAllowed: monitors,

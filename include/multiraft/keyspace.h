@@ -158,7 +158,8 @@ class KeyWatch {
 };
 
 /// The state that a span of keys had at one instant. Thread-safe. It is renewed in the background,
-/// and the destructor releases it, which blocks like a call.
+/// and the destructor releases it, which blocks like a call. Neither applies after detach(), or to
+/// a snapshot from Keyspace::open_snapshot().
 ///
 /// kNotFound: it has expired, or the cluster has dropped it to free its space. kInvalidArgument: a
 /// read names keys outside of span().
@@ -175,8 +176,15 @@ class KeySnapshot {
   virtual const KeySpan& span() const = 0;
   /// A watch or a feed of span() that begins here gets exactly the later changes.
   virtual const KeyWatchPosition& position() const = 0;
-  /// The instant in milliseconds since 1970, by the clock of this node.
+  /// The instant in milliseconds since 1970, by the clock of the node that has taken it.
   virtual uint64_t time_ms() const = 0;
+
+  // -- These two are not pure, so that a program's own subclass, such as a mock, needs neither.
+  /// For Keyspace::open_snapshot() on any node, and for the HTTP interface.
+  virtual std::string id() const { return {}; }
+  /// Leaves the snapshot to other processes: it now lasts until it expires or is released by its
+  /// id. This object can still read it.
+  virtual void detach() {}
 };
 
 struct KeySnapshotOptions {
@@ -320,6 +328,13 @@ class Keyspace {
   /// kOverloaded: its ranges have too many snapshots, or have had too many recently.
   Result<std::unique_ptr<KeySnapshot>> snapshot(const KeySpan& span = {},
                                                 const KeySnapshotOptions& options = {}) const;
+  /// Reads an existing snapshot by its KeySnapshot::id(), without renewing or releasing it.
+  /// kNotFound: it is gone. kInvalidArgument: the text is not an id.
+  Result<std::unique_ptr<KeySnapshot>> open_snapshot(std::string_view id) const;
+  /// The snapshot expires this long from now. kNotFound: it is gone.
+  Status renew_snapshot(std::string_view id, uint32_t ttl_seconds) const;
+  /// Also succeeds if the snapshot is gone.
+  Status release_snapshot(std::string_view id) const;
   /// From now on the cluster keeps the changes of the span until they are acknowledged. The name
   /// matches [A-Za-z0-9][A-Za-z0-9._-]{0,63}. May be repeated after any error. kConflict: the name
   /// has another span, or there are too many feeds.

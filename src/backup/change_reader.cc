@@ -23,6 +23,7 @@ client::Request watch_request(const ChangeQuery& query) {
   request.target =
       "/v1/watch?checkpoint=" + std::to_string(query.checkpoint_ns / env::kMillisecond) + "ms" +
       query.span.query();
+  if (query.is_backup) request.fields.push_back({"Multiraft-Purpose", "backup"});
   if (query.position.size() > kHeaderPositionBytesMax) {
     request.method = "POST";
     request.body = json::serialize(json::object{{"position", query.position}});

@@ -51,6 +51,7 @@ struct ChangeQuery {
   int64_t checkpoint_ns = 5 * env::kSecond;
   /// Otherwise an outage before the first event is a failure.
   bool waits_at_start = false;
+  bool is_backup = false;  ///< It claims the share that the cluster keeps for backups.
 };
 
 /// Blocks until a failure that waiting cannot cure, such as is_history_gone(). Delivers each change

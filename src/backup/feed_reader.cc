@@ -71,7 +71,10 @@ Failure FeedReader::run(std::string position) {
     failure = std::move(resumed);
   }
   if (!failure) {
-    failure = read_changes(client_, env_, {span, position, options_.checkpoint_ns, true}, *this);
+    failure = read_changes(
+        client_, env_,
+        {span, position, options_.checkpoint_ns, true, options_.name.starts_with("backup-")},
+        *this);
   }
   return refused_ack_ ? *refused_ack_ : *failure;
 }

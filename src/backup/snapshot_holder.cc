@@ -47,9 +47,10 @@ MaybeFailure take_snapshot(client::Client& client, env::Environment& env, const 
   json::object body{{"ttl", options.ttl_seconds}};
   if (!span.start.empty()) body["start_base64"] = encode_base64(span.start);
   if (!span.end.empty()) body["end_base64"] = encode_base64(span.end);
-  Result<client::Response> response = ask_about_snapshot(
-      client, env, {"POST", "/v1/snapshots", {}, json::serialize(body), "application/json"}, 201,
-      options.patience_ns);
+  client::Request request{"POST", "/v1/snapshots", {}, json::serialize(body), "application/json"};
+  if (options.is_backup) request.fields.push_back({"Multiraft-Purpose", "backup"});
+  Result<client::Response> response =
+      ask_about_snapshot(client, env, std::move(request), 201, options.patience_ns);
   if (response && response->status / 100 != 2) return response;
   if (!response) return status_of(response);
   const json::value document = parse_document(response->body);

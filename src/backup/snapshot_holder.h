@@ -27,6 +27,7 @@ struct SnapshotOptions {
   int64_t renewal_ns = 30 * env::kSecond;
   /// How long an attempt to take or release a snapshot is retried.
   int64_t patience_ns = 15 * env::kSecond;
+  bool is_backup = false;  ///< It claims the share that the cluster keeps for backups.
 };
 
 /// Takes a snapshot that nobody renews.

@@ -120,7 +120,7 @@ Exit run_save(Session& session, const Arguments& arguments) {
       if (!files) return session.refuse_usage(files.status().message());
     }
   }
-  CommandSnapshots snapshots(session);
+  CommandSnapshots snapshots(session, /*is_backup=*/true);
   backup::Saver::Options options;
   if (arguments.has("partial")) options.extent = backup::Saver::Extent::kReachable;
   options.is_packed = is_packed;

@@ -24,18 +24,6 @@ bool has_feed_name(Session& session, const Arguments& arguments) {
   return false;
 }
 
-/// Adds the field "keys", for tables.
-json::value with_keys_text(json::value feed) {
-  if (!feed.is_object()) return feed;
-  const std::string prefix = bytes_in(feed, "prefix");
-  const std::string start = bytes_in(feed, "start");
-  const std::string end = bytes_in(feed, "end");
-  std::string keys = prefix + "*";
-  if (prefix.empty() && !(start + end).empty()) keys = "[" + start + ", " + end + ")";
-  feed.as_object()["keys"] = keys;
-  return feed;
-}
-
 Exit show_feed(Session& session, const Answer& answer) {
   if (!answer || !session.shows_tables()) return session.show_card({}, answer);
   session.show_card({{"name", "name"},

@@ -1,4 +1,4 @@
-// The commands snapshot create, renew and release.
+// The commands snapshot create, list, renew and release.
 
 #include <string>
 #include <utility>
@@ -8,7 +8,8 @@
 namespace multiraft::cli {
 namespace {
 
-const ArgumentSpec kSnapshotArgument = {"ID", "the id that `snapshot create` has printed"};
+const ArgumentSpec kSnapshotArgument = {
+    "ID", "the id that `snapshot create` has printed, or a number from `snapshot list`"};
 const OptionSpec kSnapshotTtl = {"ttl", "SECONDS",
                                  "the snapshot expires after this time (default: 5m, at most 1d)"};
 
@@ -40,19 +41,84 @@ Exit run_snapshot_create(Session& session, const Arguments& arguments) {
   return Exit::kOk;
 }
 
+/// Reads all pages.
+Exit read_snapshot_list(Session& session, json::array& snapshots, bool& is_complete) {
+  is_complete = true;
+  for (std::string token;;) {
+    const Answer answer = session.get("/v1/snapshots?page_token=" + client::percent_encode(token));
+    if (!answer) return answer.exit;
+    json::value page = answer.json();
+    json::array* const items = find_list(page, "snapshots");
+    if (items == nullptr) {
+      return session.fail(Exit::kFailure, "the response is not a list of snapshots");
+    }
+    for (json::value& item : *items) snapshots.push_back(std::move(item));
+    is_complete = is_complete && page.as_object()["complete"] == true;
+    const std::string before = std::exchange(token, bytes_in(page, "next_page_token"));
+    if (token.empty() || token == before) return Exit::kOk;
+  }
+}
+
+Exit run_snapshot_list(Session& session, const Arguments& /*arguments*/) {
+  json::array snapshots;
+  bool is_complete = false;
+  if (const Exit exit = read_snapshot_list(session, snapshots, is_complete); exit != Exit::kOk) {
+    return exit;
+  }
+  if (session.shows_tables()) {
+    for (json::value& snapshot : snapshots) snapshot = with_keys_text(std::move(snapshot));
+  }
+  session.show_rows({{"NUMBER", "number"},
+                     {"KEYS", "keys"},
+                     {"USER", "user"},
+                     {"BACKUP", "backup"},
+                     {"AGE (S)", "age_seconds"},
+                     {"EXPIRES", "expires_at"},
+                     {"HISTORY", "history_bytes"}},
+                    json::object{{"complete", is_complete}, {"snapshots", std::move(snapshots)}},
+                    "snapshots");
+  if (!is_complete) {
+    session.complain(
+        "some ranges have no leader that responds, so the list may be incomplete; see multiraftctl "
+        "health");
+  }
+  return Exit::kOk;
+}
+
+/// The argument ID is an id or a number. No id consists only of digits.
+Exit find_snapshot_id(Session& session, const Arguments& arguments, std::string& id) {
+  const std::string& given = arguments.text("ID");
+  if (given.empty()) return session.refuse_usage("the id cannot be empty");
+  if (given.find_first_not_of("0123456789") != std::string::npos) {
+    id = given;
+    return Exit::kOk;
+  }
+  json::array snapshots;
+  bool is_complete = false;
+  const Exit exit = read_snapshot_list(session, snapshots, is_complete);
+  for (const json::value& snapshot : snapshots) {
+    if (bytes_in(snapshot, "number") == given) id = bytes_in(snapshot, "id");
+  }
+  if (exit != Exit::kOk || !id.empty()) return exit;
+  return session.fail(Exit::kFailure, "no snapshot has the number " + given +
+                                          (is_complete ? "" : " in the ranges that respond") +
+                                          "; it may have ended. See multiraftctl snapshot list");
+}
+
 Exit run_snapshot_renew(Session& session, const Arguments& arguments) {
   const Result<backup::SnapshotOptions> options = options_with_ttl(session, arguments);
   if (!options) return session.refuse_usage(options.status().message());
-  if (arguments.text("ID").empty()) return session.refuse_usage("the id cannot be empty");
-  auto failure =
-      renew_snapshot(session.client(), session.environment(), arguments.text("ID"), *options);
+  std::string id;
+  if (const Exit exit = find_snapshot_id(session, arguments, id); exit != Exit::kOk) return exit;
+  auto failure = renew_snapshot(session.client(), session.environment(), id, *options);
   return failure ? explain_failure(session, std::move(*failure)) : Exit::kOk;
 }
 
 Exit run_snapshot_release(Session& session, const Arguments& arguments) {
-  if (arguments.text("ID").empty()) return session.refuse_usage("the id cannot be empty");
-  auto failure = release_snapshot(session.client(), session.environment(), arguments.text("ID"),
-                                  snapshot_options(session));
+  std::string id;
+  if (const Exit exit = find_snapshot_id(session, arguments, id); exit != Exit::kOk) return exit;
+  auto failure =
+      release_snapshot(session.client(), session.environment(), id, snapshot_options(session));
   return failure ? explain_failure(session, std::move(*failure)) : Exit::kOk;
 }
 
@@ -65,6 +131,11 @@ std::vector<Command> snapshot_commands() {
        {{"PREFIX", "only keys with this prefix", false}},
        {kStartOption, kEndOption, kSnapshotTtl},
        run_snapshot_create},
+      {"snapshot list",
+       "Lists the snapshots with their user, age and space.",
+       {},
+       {},
+       run_snapshot_list},
       {"snapshot renew",
        "Keeps a snapshot from expiring.",
        {kSnapshotArgument},

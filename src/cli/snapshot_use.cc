@@ -16,6 +16,17 @@ Result<backup::KeySpan> span_in(const Arguments& arguments) {
   return backup::KeySpan{arguments.text("start"), arguments.text("end")};
 }
 
+json::value with_keys_text(json::value item) {
+  if (!item.is_object()) return item;
+  const std::string prefix = bytes_in(item, "prefix");
+  const std::string start = bytes_in(item, "start");
+  const std::string end = bytes_in(item, "end");
+  std::string keys = prefix + "*";
+  if (prefix.empty() && !(start + end).empty()) keys = "[" + start + ", " + end + ")";
+  item.as_object()["keys"] = keys;
+  return item;
+}
+
 bool looks_like_snapshot_id(std::string_view text) {
   constexpr size_t kIdBytesMin = 21;
   const std::string bytes = decode_base64(text).value_or("");
@@ -31,8 +42,9 @@ bool require_sharded_keyspace(Session& session, const std::string& what) {
   return false;
 }
 
-backup::SnapshotOptions snapshot_options(const Session& session) {
-  return {.patience_ns = session.options().client.timeout_ms * env::kMillisecond};
+backup::SnapshotOptions snapshot_options(const Session& session, bool is_backup) {
+  return {.patience_ns = session.options().client.timeout_ms * env::kMillisecond,
+          .is_backup = is_backup};
 }
 
 Exit explain_failure(Session& session, backup::Failure failure) {
@@ -46,8 +58,9 @@ Exit explain_failure(Session& session, backup::Failure failure) {
   return session.fail(Exit::kFailure, backup::status_of(answer.response).message());
 }
 
-CommandSnapshots::CommandSnapshots(Session& session)
-    : holder_(session.another_client(), session.environment(), snapshot_options(session)),
+CommandSnapshots::CommandSnapshots(Session& session, bool is_backup)
+    : holder_(session.another_client(), session.environment(),
+              snapshot_options(session, is_backup)),
       cleanup_(session.environment(), [this] { holder_.close(); }) {}
 
 }  // namespace multiraft::cli

@@ -18,16 +18,18 @@ inline const OptionSpec kEndOption = {"end", "KEY", "the end key (exclusive)"};
 Result<backup::KeySpan> span_in(const Arguments& arguments);
 /// True if the text is evidently the id of a snapshot (docs/formats/watch.md), and not a prefix.
 bool looks_like_snapshot_id(std::string_view text);
+/// Adds the field "keys" to a feed or a snapshot, for tables.
+json::value with_keys_text(json::value item);
 /// For `what`, such as "a snapshot". Complains and returns false if there is a --group.
 bool require_sharded_keyspace(Session& session, const std::string& what);
-backup::SnapshotOptions snapshot_options(const Session& session);
+backup::SnapshotOptions snapshot_options(const Session& session, bool is_backup = false);
 /// Prints the failure, and returns its exit status.
 Exit explain_failure(Session& session, backup::Failure failure);
 
 /// Holds the snapshots of a command, and also releases them if a signal or a closed pipe ends it.
 class CommandSnapshots {
  public:
-  explicit CommandSnapshots(Session& session);
+  explicit CommandSnapshots(Session& session, bool is_backup = false);
   ~CommandSnapshots() { holder_.close(); }
 
   backup::SnapshotHolder& holder() { return holder_; }

@@ -43,7 +43,7 @@ Follower::Follower(MakeClients make_clients, storage::Storage& storage, FollowOp
       storage_(storage),
       options_(std::move(options)),
       clients_(make_clients_()),
-      snapshots_(clients_->make(), clients_->environment()) {}
+      snapshots_(clients_->make(), clients_->environment(), {.is_backup = true}) {}
 
 Status Follower::find_identity(ClusterId cluster, Identity& identity, bool& is_stored) {
   // Another follower may be writing the first files, so the identity is read last.

@@ -53,6 +53,7 @@ struct RequestHead {
   std::string_view history;                     ///< Multiraft-History
   std::optional<std::string_view> timeout;      ///< Multiraft-Timeout
   std::optional<std::string_view> leader_wait;  ///< Multiraft-Leader-Wait
+  bool claims_backup = false;                   ///< Multiraft-Purpose: backup
   // -- Set by a node that forwards the request.
   std::string_view on_behalf_of;   ///< Multiraft-User
   std::string_view forwarded_for;  ///< Multiraft-Forwarded-For

@@ -206,6 +206,7 @@ class Parser final : public http::basic_parser<true> {
     if (boost::beast::iequals(name, "Multiraft-History")) head_.history = value;
     if (boost::beast::iequals(name, "Multiraft-Timeout")) head_.timeout = value;
     if (boost::beast::iequals(name, "Multiraft-Leader-Wait")) head_.leader_wait = value;
+    if (boost::beast::iequals(name, "Multiraft-Purpose")) head_.claims_backup = value == "backup";
     if (boost::beast::iequals(name, "Multiraft-Heartbeat")) {
       head_.wants_heartbeats = value == "true";
     }

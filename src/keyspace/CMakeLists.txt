@@ -9,6 +9,8 @@ mr_module(keyspace
           txn/attempt.cc txn/coordinator.cc txn/cut.cc txn/ending.cc txn/questions.cc
           txn/forgets.cc txn/sweeper.cc txn/transactions.cc
           history/cut_messages.cc history/cut_round.cc history/cuts.cc history/feed_pins.cc
+          history/blocker_endings.cc history/checkpoint_stalls.cc history/cut_pace.cc
+          history/snapshot_census.cc history/snapshot_lookup.cc
           history/feeds.cc history/pin_calls.cc history/snapshot_id.cc history/snapshots.cc
           watch/merged_catch_up.cc watch/merged_checkpoints.cc
   DEPS mr_service mr_kv mr_env mr_base)

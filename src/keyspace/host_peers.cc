@@ -10,6 +10,8 @@ namespace multiraft::keyspace {
 
 uint32_t HostPeers::cluster_version() const { return controller_.view()->cluster_version(); }
 
+uint64_t HostPeers::registry_version() const { return controller_.view()->lasting_version(); }
+
 bool HostPeers::is_silent(NodeId node) const { return host_.is_silent(worker_, node); }
 
 std::string HostPeers::host_of(NodeId node) const {

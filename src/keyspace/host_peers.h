@@ -22,6 +22,7 @@ class HostPeers final : public Peers {
       : host_(host), controller_(controller), worker_(worker) {}
 
   uint32_t cluster_version() const override;
+  uint64_t registry_version() const override;
   bool is_silent(NodeId node) const override;
   std::string host_of(NodeId node) const override;
   void ask(NodeId node, SharedBytes request, int64_t timeout_ns,

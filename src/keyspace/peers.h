@@ -20,6 +20,8 @@ class Peers {
   virtual ~Peers() = default;
 
   virtual uint32_t cluster_version() const = 0;
+  /// The lasting version of this node's copy of the registry.
+  virtual uint64_t registry_version() const { return 0; }
   /// True if the node has sent no pulse for an election timeout, so that its groups elect other
   /// leaders. Cheap. A call that waits for a node checks this every kSilenceLookNs.
   virtual bool is_silent(NodeId node) const = 0;

@@ -9,6 +9,7 @@
 
 #include "base/counter.h"
 #include "base/lifetime.h"
+#include "keyspace/history/blocker_endings.h"
 #include "keyspace/route_cache.h"
 #include "keyspace/router.h"
 #include "keyspace/txn/forgets.h"
@@ -53,6 +54,7 @@ class RangeCaller : public RouterContext {
   Counter forwards;
   Counter retries;
   Forgets forgets{*this};
+  BlockerEndings blockers{*this};
   /// For each home range, when the first decide step was sent since it last responded.
   std::map<GroupId, env::MonotonicTime> awaited_homes;
 

@@ -12,6 +12,7 @@
 #include "keyspace/history/cut_round.h"
 #include "keyspace/history/cuts.h"
 #include "keyspace/history/feeds.h"
+#include "keyspace/history/snapshot_census.h"
 #include "keyspace/history/snapshots.h"
 #include "keyspace/peer_server.h"
 #include "keyspace/txn/questions.h"
@@ -89,9 +90,8 @@ void Router::start_sweeper(Task on_look) {
 void Router::serve(NodeId from, const SharedBytes& request,
                    Callback<void(Result<SharedBytes>)> done, host::PeerPatience patience) {
   if (is_poll(request.view())) return watches_->serve(from, request, std::move(done));
-  if (request.view().starts_with(static_cast<char>(kCutOperation))) {
-    return serve_cut_round(service(), request, std::move(done));
-  }
+  if (is_cut_request(request.view())) return serve_cut_round(*ranges_, request, std::move(done));
+  if (is_census_query(request.view())) return serve_census(*ranges_, request, std::move(done));
   if (Transactions* shared = ranges_->options.transactions; shared && is_question(request)) {
     return done(answer_question(*shared, wall_time_of(clock()), request));
   }
@@ -109,5 +109,8 @@ uint64_t Router::forwards() const { return ranges_->forwards.value(); }
 uint64_t Router::retries() const { return ranges_->retries.value(); }
 uint64_t Router::cuts() const { return cuts_->successes.value(); }
 uint64_t Router::failed_cuts() const { return cuts_->failures.value(); }
+void Router::report_stalls(nodes::CutReport& report) const {
+  cuts_->stalls.report(context_.clock.now(), report);
+}
 
 }  // namespace multiraft::keyspace

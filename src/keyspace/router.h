@@ -51,6 +51,10 @@ namespace multiraft::kv {
 struct RangeCut;
 }
 
+namespace multiraft::nodes {
+struct CutReport;
+}
+
 namespace multiraft::keyspace {
 
 class Cuts;
@@ -216,6 +220,8 @@ class Router {
   /// Attempts at a cut for a snapshot or a checkpoint that have succeeded, and that have failed.
   uint64_t cuts() const;
   uint64_t failed_cuts() const;
+  /// Puts its checkpoints that keep failing into the report, unless that has longer stalls.
+  void report_stalls(nodes::CutReport& report) const;
   /// The size of the large responses that are on their way to other nodes. Any thread.
   uint64_t peer_response_bytes() const;
 

@@ -3,6 +3,7 @@ mr_module(kv
          change_feed.h command.h kv_engine.h outcome.h range_descriptor.h range_merge.h
          range_split.h record.h snapshot_format.h state_hash.h types.h rocks/rocks_verify.h
          counter.h refill.h restore_mark.h request_retention.h pins/merge_limits.h
+         pins/snapshot_limits.h
          reader_of.h revision_floor.h store.h txn/backup_reader.h txn/step.h txn/txn_table.h
          stored_value.h store/effect_budget.h store/long_commands.h store/spill_retries.h
          pins/history_reads.h pins/pin.h pins/pin_command.h pins/pin_sink.h txn/scan_backup.h
@@ -22,6 +23,7 @@ mr_module(kv
           txn/backup_reader.cc txn/step.cc txn/step_runner.cc txn/txn_rows.cc txn/txn_table.cc
           transaction_limits.cc transaction_reads.cc txn/dry_run.cc rocks/rocks_counts.cc
           rocks/sorted_keys.cc rocks/sorted_runs.cc rocks/staged_tables.cc pins/merge_limits.cc
+          pins/snapshot_limits.cc
           rocks/level0_compactor.cc rocks/level0_plan.cc rocks/table_cuts.cc
           pins/change_reads.cc pins/history_inspection.cc pins/pin.cc pins/pin_command.cc
           pins/pin_runner.cc pins/saving_rows.cc pins/snapshot_reads.cc memory/memory_history.cc

@@ -1,10 +1,11 @@
-// Implements Keyspace::snapshot().
+// Implements the snapshots of Keyspace.
 
 #include <algorithm>
 #include <memory>
 #include <utility>
 
 #include "base/lifetime.h"
+#include "base/mutex.h"
 #include "keyspace/history/snapshots.h"
 #include "library/key_calls.h"
 #include "library/key_reads.h"
@@ -61,27 +62,41 @@ class SnapshotRenewer : public std::enable_shared_from_this<SnapshotRenewer> {
   bool has_expired_ = false;
 };
 
-class RenewedSnapshot final : public KeySnapshot {
+Status release_by_id(const Gate& gate, const keyspace::SnapshotId& id) {
+  const auto released =
+      route<service::Done>(gate, kReads, [&](keyspace::Router& router, auto done) {
+        router.snapshots().release(router.local_caller(), id, std::move(done));
+      });
+  return released ? Status::ok() : released.status();
+}
+
+Result<keyspace::SnapshotId> snapshot_id_from(std::string_view text) {
+  std::optional<keyspace::SnapshotId> id = keyspace::parse_snapshot_id(text);
+  if (!id)
+    return invalid("the text is not the id of a snapshot: use what KeySnapshot::id() returns");
+  return std::move(*id);
+}
+
+class ClusterSnapshot final : public KeySnapshot {
  public:
-  RenewedSnapshot(Gate gate, const keyspace::Snapshot& snapshot, uint32_t ttl_seconds)
+  /// Only a snapshot that `is_owned` is renewed and released.
+  ClusterSnapshot(Gate gate, const keyspace::Snapshot& snapshot, bool is_owned)
       : gate_(std::move(gate)),
         id_(snapshot.id),
         span_{id_.start, id_.end},
         position_(public_position(snapshot.position)),
-        time_ms_(snapshot.time.value),
-        renewer_(std::make_shared<SnapshotRenewer>(id_, ttl_seconds)) {
+        time_ms_(snapshot.time.value) {
+    if (!is_owned) return;
+    renewer_ = std::make_shared<SnapshotRenewer>(id_, snapshot.ttl_seconds);
     gate_->post(gate_->next_worker(), [renewer = renewer_](node::KvNode& node, uint32_t worker) {
       renewer->start(node.router(worker));
     });
   }
-  RenewedSnapshot(const RenewedSnapshot&) = delete;
-  RenewedSnapshot& operator=(const RenewedSnapshot&) = delete;
+  ClusterSnapshot(const ClusterSnapshot&) = delete;
+  ClusterSnapshot& operator=(const ClusterSnapshot&) = delete;
   /// If the release fails, the snapshot expires.
-  ~RenewedSnapshot() override {
-    renewer_.reset();
-    (void)route<service::Done>(gate_, kWrites, [this](keyspace::Router& router, auto done) {
-      router.snapshots().release(router.local_caller(), id_, std::move(done));
-    });
+  ~ClusterSnapshot() override {
+    if (stop_renewing()) (void)release_by_id(gate_, id_);
   }
 
   Result<std::optional<KeyValue>> get(std::string_view key) const override {
@@ -97,8 +112,16 @@ class RenewedSnapshot final : public KeySnapshot {
   const KeySpan& span() const override { return span_; }
   const KeyWatchPosition& position() const override { return position_; }
   uint64_t time_ms() const override { return time_ms_; }
+  std::string id() const override { return keyspace::snapshot_id_text(id_); }
+  void detach() override { stop_renewing(); }
 
  private:
+  /// Returns true if this object has owned the snapshot until now.
+  bool stop_renewing() {
+    const MutexLock lock(mutex_);
+    return std::exchange(renewer_, nullptr) != nullptr;
+  }
+
   KeySpan completed(const KeySpan& span) const {
     return {span.start.empty() ? span_.start : span.start, span.end.empty() ? span_.end : span.end};
   }
@@ -108,7 +131,8 @@ class RenewedSnapshot final : public KeySnapshot {
   const KeySpan span_;
   const KeyWatchPosition position_;
   const uint64_t time_ms_;
-  std::shared_ptr<SnapshotRenewer> renewer_;
+  Mutex mutex_;
+  std::shared_ptr<SnapshotRenewer> renewer_ MR_GUARDED_BY(mutex_);
 };
 
 }  // namespace
@@ -129,7 +153,34 @@ Result<std::unique_ptr<KeySnapshot>> Keyspace::snapshot(const KeySpan& span,
       });
   if (!created) return created.status();
   return std::unique_ptr<KeySnapshot>(
-      std::make_unique<library::RenewedSnapshot>(gate_, *created, ttl_seconds));
+      std::make_unique<library::ClusterSnapshot>(gate_, *created, /*is_owned=*/true));
+}
+
+Result<std::unique_ptr<KeySnapshot>> Keyspace::open_snapshot(std::string_view id) const {
+  const Result<keyspace::SnapshotId> parsed = library::snapshot_id_from(id);
+  if (!parsed) return parsed.status();
+  const auto found = library::route<keyspace::Snapshot>(
+      gate_, library::kReads, [&](keyspace::Router& router, auto done) {
+        router.snapshots().find(router.local_caller(), *parsed, std::move(done));
+      });
+  if (!found) return found.status();
+  return std::unique_ptr<KeySnapshot>(
+      std::make_unique<library::ClusterSnapshot>(gate_, *found, /*is_owned=*/false));
+}
+
+Status Keyspace::renew_snapshot(std::string_view id, uint32_t ttl_seconds) const {
+  const Result<keyspace::SnapshotId> parsed = library::snapshot_id_from(id);
+  if (!parsed) return parsed.status();
+  const auto renewed = library::route<service::Done>(
+      gate_, library::kReads, [&](keyspace::Router& router, auto done) {
+        router.snapshots().renew(router.local_caller(), *parsed, ttl_seconds, std::move(done));
+      });
+  return renewed ? Status::ok() : renewed.status();
+}
+
+Status Keyspace::release_snapshot(std::string_view id) const {
+  const Result<keyspace::SnapshotId> parsed = library::snapshot_id_from(id);
+  return parsed ? library::release_by_id(gate_, *parsed) : parsed.status();
 }
 
 }  // namespace multiraft

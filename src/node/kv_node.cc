@@ -91,6 +91,9 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine) 
     report.set_aside_copies = node_.controller().set_aside().count();
     report.initial_group = usage_probe_.usage();
     report.history = pin_keeper_.report();
+    report.cuts.full_ranges = pin_keeper_.full_ranges();
+    if (!serves_keys_) return;
+    for (const auto& router : routers_) router->report_stalls(report.cuts);
   };
   options.cluster.history_bytes_max = history_limit(options_);
   options.serve_keys = std::bind_front(&KvNode::serve_keys, this);
@@ -263,6 +266,7 @@ void KvNode::start_services(uint64_t buffer_bytes) {
     group.store_calls = usage->calls;
     group.store_refusals = std::reduce(usage->refusals.begin(), usage->refusals.end());
   };
+  context_.snapshot_bytes = std::bind_front(&upkeep::PinKeeper::snapshot_bytes, &pin_keeper_);
   context_.kept_views = std::make_shared<service::KeptViews>(env_.clock());
   const auto budgets = make_worker_budgets(host.workers(), options_.held_bytes_per_worker_max,
                                            options_.held_bytes_max);

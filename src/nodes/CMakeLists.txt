@@ -3,7 +3,7 @@ mr_module(nodes COLD
   PUBLIC boot_table.h contact_table.h leader_table.h member_state.h node_facts.h node_table.h gossip/agent.h gossip/messages.h gossip/packet.h
          gossip/suspicion.h gossip/swim.h gossip/update_queue.h liveness/pulse_board.h
          liveness/pulse_watch.h cluster_clock.h report_table.h peer_versions.h port_problems.h self_report.h replication_report.h
-         history_report.h
+         cut_report.h history_report.h
   SOURCES boot_table.cc contact_table.cc gossip/agent.cc gossip/messages.cc gossip/packet.cc gossip/swim.cc
           gossip/swim_gossip.cc gossip/swim_probe.cc gossip/update_queue.cc leader_table.cc
           liveness/pulse_board.cc liveness/pulse_watch.cc node_facts.cc node_table.cc

@@ -40,7 +40,8 @@ std::string encode(const SelfReport& report) {
     io(report.port_problems[i].substr(0, SelfReport::kStoreProblemBytesMax));
   }
   // An optional field is written if it, or any later one, has a value.
-  const bool has_usage = !report.history.empty() || report.initial_group != GroupUsage::kUnknown;
+  const bool has_history = !report.cuts.empty() || !report.history.empty();
+  const bool has_usage = has_history || report.initial_group != GroupUsage::kUnknown;
   const bool has_replication = has_usage || report.replication_revision != 0;
   const bool has_copies = has_replication || report.set_aside_copies != 0;
   const bool has_security = has_copies || report.has_security_problems;
@@ -51,7 +52,8 @@ std::string encode(const SelfReport& report) {
   if (has_copies) io(report.set_aside_copies);
   if (has_replication) io(report.replication_revision, report.stopping);
   if (has_usage) io(report.initial_group);
-  if (!report.history.empty()) io(report.history);
+  if (has_history) io(report.history);
+  if (!report.cuts.empty()) io(report.cuts);
   return bytes;
 }
 
@@ -79,6 +81,7 @@ std::optional<SelfReport> decode_self_report(std::string_view bytes) {
       io(report.replication_revision, report.stopping);
       if (in.remaining() > 0) io(report.initial_group);
       if (in.remaining() > 0) io(report.history);
+      if (in.remaining() > 0) io(report.cuts);
     }
   }
   io.require(report.full_stores.size() <= SelfReport::kStoreProblemsMax);

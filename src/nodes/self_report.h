@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "multiraft/types.h"
+#include "nodes/cut_report.h"
 #include "nodes/history_report.h"
 
 namespace multiraft::nodes {
@@ -52,6 +53,7 @@ struct SelfReport {
   bool stopping = false;                            ///< The process is shutting down.
   GroupUsage initial_group = GroupUsage::kUnknown;  ///< Of its replica of group 1.
   HistoryReport history = {};
+  CutReport cuts = {};
 
   /// Whether its replica of the group knows a leader. nullopt: the report does not say.
   std::optional<bool> knows_leader(GroupId group) const;

@@ -71,6 +71,8 @@ void run_batch(Call& call);
 
 // -- Snapshots of the keyspace (history/snapshot_handlers.cc).
 void create_snapshot(Call& call);
+void list_snapshots(Call& call);
+void show_snapshot(Call& call);
 void renew_snapshot(Call& call);
 void release_snapshot(Call& call);
 

@@ -178,7 +178,8 @@ void cut_at_snapshot(Context& context, const Caller& caller, http::ExchangePtr r
           cut_at_snapshot(context, caller, std::move(waiting), pauses_left - 1);
         });
   };
-  context.router.snapshots().create(caller, "", "", SnapshotCuts::kTtlSeconds, std::move(done));
+  context.router.snapshots().create(caller, "", "", SnapshotCuts::kTtlSeconds, std::move(done),
+                                    /*claims_backup=*/true);
 }
 
 /// Adds the field "locks" to the object of a range.

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "auth/user_table.h"
-#include "kv/snapshot_format.h"
+#include "kv/pins/pin.h"
 
 namespace multiraft::service {
 namespace {
@@ -105,8 +105,14 @@ auth::Role role_for_feed(const Caller& caller, std::string_view name, auth::Role
   return name.starts_with("backup-") && is_backup_user(caller) ? auth::Role::kBackup : usual;
 }
 
+bool acts_as_backup(const Caller& caller, bool claims_it) {
+  if (!caller.user) return claims_it && caller.is_unrestricted;
+  const bool is_admin = !auth::missing_role(caller.user->grants, {auth::Role::kAdmin});
+  return is_admin ? claims_it : is_backup_user(caller);
+}
+
 uint64_t snapshot_owner_of(const Caller& caller) {
-  return caller.user && is_restricted(caller) ? kv::crc64(caller.user->name) | 1 : 0;
+  return caller.user && is_restricted(caller) ? kv::pin_owner_of(caller.user->name) : 0;
 }
 
 Caller authorized(Caller caller) {

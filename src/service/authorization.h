@@ -38,6 +38,10 @@ bool is_backup_user(const Caller& caller);
 /// and the name begins with "backup-".
 auth::Role role_for_feed(const Caller& caller, std::string_view name, auth::Role usual);
 
+/// True if the caller's snapshots and checkpoints get the share of backups. The role `backup`
+/// always gets it. Administrators, and all clients of a cluster without users, get it if they claim
+/// it.
+bool acts_as_backup(const Caller& caller, bool claims_it);
 /// The kv::Pin::owner of the snapshots that this caller creates; 0 for an administrator.
 uint64_t snapshot_owner_of(const Caller& caller);
 

@@ -72,6 +72,8 @@ struct NodeServiceContext {
   };
   /// Adds what the replica here knows about a store. Any thread.
   std::function<void(GroupInfo&)> describe_store = [](GroupInfo&) {};
+  /// See RangeHistory::snapshot_bytes(). Any thread.
+  std::function<uint64_t(uint64_t)> snapshot_bytes = [](uint64_t) { return uint64_t{0}; };
   std::vector<std::shared_ptr<LockQueue>> lock_queues;  ///< One per worker of the host.
   std::shared_ptr<KeptViews> kept_views;
   std::shared_ptr<WriteHolds> holds;  ///< The host's WriteGate. Null: the node makes no cuts.
@@ -145,6 +147,9 @@ class NodeService final : public Service, RangeHistory {
   enum class Effort : uint8_t { kOneKey, kSomeKeys, kPoolOnly };
 
   void take_part(CutRequest request, Callback<void(std::vector<RangeReport>)> done) override;
+  uint64_t snapshot_bytes(uint64_t number) const override {
+    return context_.snapshot_bytes(number);
+  }
   void read_changes(const Caller& caller, GroupId range, kv::ChangesRequest request,
                     const ReadOptions& options, Callback<void(Reply<ChangesAnswer>)> done) override;
 

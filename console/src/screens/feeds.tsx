@@ -1,29 +1,18 @@
 // The change feeds, with how far their consumers are behind and the space that this takes.
 
 import { type Api, get } from "../lib/api";
-import { fromJson, printable } from "../lib/bytes";
 import { duration, size } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { Badge, Card, Empty, Loaded, Notice, Screen, Table } from "../parts/basics";
+import { Span } from "../parts/span";
 
 type Feed = Api["Feed"];
-
-function Span({ feed }: { feed: Feed }) {
-  const prefix = printable(fromJson(feed.prefix, feed.prefix_base64));
-  const start = printable(fromJson(feed.start, feed.start_base64));
-  const end = printable(fromJson(feed.end, feed.end_base64));
-  if (prefix) return <>prefix <code>{prefix}</code></>;
-  if (!start && !end) return <>all keys</>;
-  return <>
-    {start && <>from <code>{start}</code> </>}{end && <>before <code>{end}</code></>}
-  </>;
-}
 
 function FeedTable({ feeds }: { feeds: Feed[] }) {
   return <Table label="feeds" titles={["Name", "Keys", "User", "State", "#Lag", "#Space"]}>
     {feeds.map((feed) => <tr key={feed.name}>
       <td>{feed.name}</td>
-      <td><Span feed={feed} /></td>
+      <td><Span of={feed} /></td>
       <td>{feed.user || <span class="muted">none</span>}</td>
       <td><Badge state={feed.state} /></td>
       <td class="number">{duration(feed.lag_seconds * 1_000)}</td>

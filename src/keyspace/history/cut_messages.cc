@@ -14,13 +14,23 @@ void fields(Io& io, T& range) {
   io(range.id, range.leads, range.version, range.since);
 }
 
+/// A request has the older form whenever that can express it.
+static uint8_t operation_of(const CutRequest& request) {
+  const bool is_winning =
+      request.is_backup || request.grace_ns != 0 || request.hold_ns > keyspace::kHoldNsMax;
+  return is_winning ? keyspace::kWinningCutOperation : keyspace::kCutOperation;
+}
+
 template <class Io, MaybeConst<CutRequest> T>
 void fields(Io& io, T& request) {
-  uint8_t operation = keyspace::kCutOperation;
+  uint8_t operation = operation_of(request);
   io(operation, request.stage, request.attempt, request.start, request.end, request.tenant,
      request.is_checkpoint, request.hold_ns, request.feed, request.ranges);
-  io.require(operation == keyspace::kCutOperation);
-  io.require(request.hold_ns >= 0 && request.hold_ns <= keyspace::kHoldNsMax);
+  if (operation == keyspace::kWinningCutOperation) io(request.is_backup, request.grace_ns);
+  io.require(operation == operation_of(request));
+  for (const int64_t ns : {request.hold_ns, request.grace_ns}) {
+    io.require(ns >= 0 && ns <= keyspace::kWinningStageNsMax);
+  }
 }
 
 template <class Io, MaybeConst<RangeReport> T>

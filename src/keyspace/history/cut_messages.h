@@ -14,8 +14,16 @@ namespace multiraft::keyspace {
 
 /// The first byte of a request.
 inline constexpr uint8_t kCutOperation = 29;
-/// The longest hold, which only the roles `admin` and `backup` get.
+/// The longest stage of such a request.
 inline constexpr int64_t kHoldNsMax = 2 * env::kSecond;
+/// The first byte of a request that needs Feature::kWinningCuts, and its longest stage.
+inline constexpr uint8_t kWinningCutOperation = 44;
+inline constexpr int64_t kWinningStageNsMax = 8 * env::kSecond;
+
+inline bool is_cut_request(std::string_view request) {
+  return request.starts_with(static_cast<char>(kCutOperation)) ||
+         request.starts_with(static_cast<char>(kWinningCutOperation));
+}
 
 SharedBytes encode_cut_request(const service::CutRequest& request);
 /// nullopt if it is malformed.

@@ -40,6 +40,15 @@ class Gathering {
   RangeReports reports_;
 };
 
+/// The leaders end the transactions themselves, which saves a round trip to the cut's coordinator.
+void take_part_here(RangeCaller& ranges, service::CutRequest request,
+                    Callback<void(RangeReports)> done) {
+  request.end_blockers = [&ranges](std::vector<service::Blocker> blockers) {
+    ranges.blockers.end(std::move(blockers));
+  };
+  ranges.service.range_history()->take_part(std::move(request), std::move(done));
+}
+
 }  // namespace
 
 std::vector<service::KeyRange> ranges_of_span(const service::RangeDirectory& directory,
@@ -112,7 +121,8 @@ void run_cut_round(RangeCaller& ranges, const service::CutRequest& request, Rang
     service::CutRequest part = request;
     part.ranges = std::move(node.second);
     if (node.first == ranges.service.node()) {
-      here->take_part(std::move(part), [all](RangeReports own) { all->take(std::move(own)); });
+      take_part_here(ranges, std::move(part),
+                     [all](RangeReports own) { all->take(std::move(own)); });
       continue;
     }
     ranges.peers.ask(node.first, encode_cut_request(part), timeout_ns,
@@ -124,16 +134,16 @@ void run_cut_round(RangeCaller& ranges, const service::CutRequest& request, Rang
   }
 }
 
-void serve_cut_round(service::Service& service, const SharedBytes& request,
+void serve_cut_round(RangeCaller& ranges, const SharedBytes& request,
                      Callback<void(Result<SharedBytes>)> done) {
   std::optional<service::CutRequest> decoded = decode_cut_request(request.view());
-  if (!decoded || service.range_history() == nullptr) {
+  if (!decoded || ranges.service.range_history() == nullptr) {
     return done(Status(StatusCode::kInvalidArgument, "the request for a cut is malformed"));
   }
-  service.range_history()->take_part(std::move(*decoded),
-                                     [done = std::move(done)](const RangeReports& reports) mutable {
-                                       done(encode_cut_reports(reports));
-                                     });
+  take_part_here(ranges, std::move(*decoded),
+                 [done = std::move(done)](const RangeReports& reports) mutable {
+                   done(encode_cut_reports(reports));
+                 });
 }
 
 }  // namespace multiraft::keyspace

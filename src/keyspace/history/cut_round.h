@@ -36,7 +36,7 @@ void run_cut_round(RangeCaller& ranges, const service::CutRequest& request, Rang
                    Callback<void(RangeReports)> done);
 
 /// Answers a round that another node has sent.
-void serve_cut_round(service::Service& service, const SharedBytes& request,
+void serve_cut_round(RangeCaller& ranges, const SharedBytes& request,
                      Callback<void(Result<SharedBytes>)> done);
 
 }  // namespace multiraft::keyspace

@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/cluster_version.h"
 #include "base/coverage.h"
-#include "base/small_limits.h"
 #include "keyspace/history/cut_round.h"
 #include "keyspace/txn/questions.h"
 
@@ -17,17 +17,7 @@ namespace {
 using Stage = service::CutRequest::Stage;
 using ReportState = service::RangeReport::State;
 
-/// Beyond this many failures, the limit for holds has reached every maximum.
-constexpr int kHoldDoublingsMax = 12;
 constexpr size_t kAttemptsPerTenantMax = 4;
-
-int64_t hold_limit_ns(const Cuts& cuts, const CutPlan& plan) {
-  constexpr size_t kShortestHoldNs = 250'000;
-  const size_t first_ns = limit_of("nanoseconds of a first hold",
-                                   static_cast<size_t>(cuts.first_hold_ns), kShortestHoldNs);
-  return std::min(plan.hold_ns_max, static_cast<int64_t>(first_ns)
-                                        << std::min(plan.failures, kHoldDoublingsMax));
-}
 
 std::optional<service::Error> unreachable_leader_error(const RangeCaller& ranges,
                                                        const RangeReports& reports) {
@@ -59,20 +49,21 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
         ranges_(cuts.ranges),
         plan_(std::move(plan)),
         done_(std::move(done)),
-        hold_ns_(hold_limit_ns(cuts, *plan_)) {
+        has_winning_cuts_(has_feature(ranges_.peers.cluster_version(), Feature::kWinningCuts)) {
     request_.attempt = ranges_.new_number();
     request_.start = plan_->start;
     request_.end = plan_->end;
     request_.tenant = tenant;
     request_.is_checkpoint = plan_->is_checkpoint;
+    request_.is_backup = plan_->is_backup && has_winning_cuts_;
   }
 
   /// Nothing is held before every range is known to have a leader.
   void start() {
     replicas_ = replicas_of_span(ranges_.service, plan_->start, plan_->end);
     // After a failure all nodes are heard, because a former leader may always respond first.
-    auto is_enough = [plan = plan_](const RangeReports& reports) {
-      return plan->failures == 0 && !first_gap(leaders_among(reports), plan->start, plan->end);
+    auto is_enough = [self = shared_from_this()](const RangeReports& reports) {
+      return self->measure(reports) && self->plan_->failures == 0;
     };
     send(Stage::kSurvey, replicas_, std::move(is_enough), &CutAttempt::surveyed);
   }
@@ -87,17 +78,33 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
   void send(Stage stage, RangesByNode nodes, Callback<bool(const RangeReports&)> is_enough,
             Continuation then) {
     request_.stage = stage;
+    round_began_ = ranges_.clock.now();
     run_cut_round(ranges_, request_, std::move(nodes), std::move(is_enough),
                   [self = shared_from_this(), then](const RangeReports& reports) {
                     ((*self).*then)(reports);
                   });
   }
 
+  /// The survey has taken a round trip once all leaders and another node have responded. A node
+  /// that is slower than that delays no later round. Returns true if all leaders have responded.
+  bool measure(const RangeReports& reports) {
+    if (first_gap(leaders_among(reports), plan_->start, plan_->end)) return false;
+    const auto is_remote = [here = ranges_.service.node()](const service::RangeReport& report) {
+      return report.replica.node() != here;
+    };
+    if (std::ranges::any_of(reports, is_remote) && !std::exchange(has_measured_, true)) {
+      cuts_.pace.note_round_trip(ranges_.clock.now() - round_began_);
+    }
+    return true;
+  }
+
   void surveyed(const RangeReports& reports) {
+    measure(reports);
     const std::vector<const service::RangeReport*> leaders = leaders_among(reports);
     if (const std::optional<std::string> gap = first_gap(leaders, plan_->start, plan_->end)) {
       if (std::optional<service::Error> error = unreachable_leader_error(ranges_, reports)) {
         plan_->needs_other_node = true;
+        plan_->cause = error->detail;
         return fail(std::move(*error));
       }
       const service::KeyRange range =
@@ -117,7 +124,10 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
       leaders_.front().report.revision = {};
       leaders_.front().is_held = false;
     }
-    holds_began_ = ranges_.clock.now();
+    limits_ = cuts_.pace.limits_for({.ends_transactions = plan_->is_checkpoint || plan_->is_backup,
+                                     .may_hold_long = plan_->may_hold_long || plan_->is_backup,
+                                     .failures = plan_->failures,
+                                     .has_winning_cuts = has_winning_cuts_});
     if (std::ranges::none_of(leaders_, &Leader::is_held)) return check();
     hold(has_locks ? Stage::kDrain : Stage::kHold);
   }
@@ -131,9 +141,11 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
   }
 
   void hold(Stage stage) {
-    has_drained_ |= stage == Stage::kDrain;
-    request_.hold_ns = hold_ns_ - (ranges_.clock.now() - holds_began_);
-    if (request_.hold_ns <= 0) return fail({}, "the ranges respond too slowly");
+    const bool drains = stage == Stage::kDrain;
+    has_drained_ |= drains;
+    request_.hold_ns = drains ? limits_.drain_ns : limits_.hold_ns;
+    request_.grace_ns = drains ? limits_.grace_ns : 0;
+    if (!drains) hold_began_ = ranges_.clock.now();
     has_held_ = true;
     send(stage, held_ranges(), nullptr, &CutAttempt::held);
   }
@@ -143,18 +155,19 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
     for (const service::RangeReport& report : reports) {
       Leader* const leader = leader_of(report);
       if (leader == nullptr) return fail(report.range, "has changed its leader or its boundaries");
-      if (report.state > ReportState::kLocked) return fail(report);
-      has_locks |= report.state == ReportState::kLocked;
+      const bool is_locked = report.state == ReportState::kLocked;
+      if (report.state > ReportState::kLocked || (is_locked && has_drained_)) return fail(report);
+      has_locks |= is_locked;
       leader->report = report;
     }
     if (std::cmp_not_equal(reports.size(), std::ranges::count_if(leaders_, &Leader::is_held))) {
       return fail({}, "the leader of a range does not respond");
     }
-    // Decide steps have passed during a drain, so its revisions are outdated.
+    // Writes have continued during a drain, so its revisions are outdated.
     if (request_.stage == Stage::kDrain) return hold(Stage::kHold);
     if (!has_locks) return check();
     MR_COVERAGE("cut: a hold finds locks");
-    has_drained_ ? fail({}, "transactions keep its keys locked") : hold(Stage::kDrain);
+    hold(Stage::kDrain);
   }
 
   /// Null unless the report is from the replica that led in the survey, and it still leads the same
@@ -178,7 +191,7 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
           range = {range.id, true, report.version, report.revision};
       }
     }
-    request_.hold_ns = hold_ns_;
+    request_.hold_ns = limits_.hold_ns;
     time_ = wall_time_of(ranges_.clock);
     if (plan_->on_last_round) plan_->on_last_round();
     auto is_enough = [self = shared_from_this()](const RangeReports& reports) {
@@ -225,48 +238,50 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
     for (const Leader& each : leaders_) {
       cut.position.emplace_hint(cut.position.end(), each.report.start, each.report.revision);
     }
-    if (std::ranges::any_of(leaders_, &Leader::is_held)) {
-      const int64_t took_ns = ranges_.clock.now() - holds_began_;
-      cuts_.first_hold_ns = std::clamp(std::max(2 * took_ns, cuts_.first_hold_ns * 3 / 4),
-                                       kFirstHoldNs, kUserHoldNsMax);
-    }
+    // The survey measures nothing if this node leads all ranges, but the check needs a majority.
+    const env::MonotonicTime now = ranges_.clock.now();
+    if (!has_measured_) cuts_.pace.note_round_trip(now - round_began_);
+    if (hold_began_) cuts_.pace.note_hold(now - *hold_began_);
+    if (has_drained_ && !plan_->is_checkpoint && !plan_->is_backup) cuts_.pace.note_snapshot();
     cuts_.successes.add();
     done_({{std::move(cut)}});
   }
 
   void fail(const service::RangeReport& report) {
     if (report.state == ReportState::kNoBudget) {
+      plan_->cause = "snapshots and checkpoints have delayed the writes of range " +
+                     to_string(report.range) + " for as long as they may";
       return fail({StatusCode::kOverloaded,
-                   "snapshots and checkpoints have delayed the writes of range " +
-                       to_string(report.range) +
-                       " for as long as they may: take snapshots less often, or of fewer keys",
+                   plan_->cause + ": take snapshots less often, or of fewer keys",
                    {},
                    service::kTooManyHolds});
     }
     std::string_view why = "keeps changing, or a majority of its voters does not respond";
     if (report.state == ReportState::kClosed) why = "is being restored from a backup";
-    if (report.state == ReportState::kLocked || report.state == ReportState::kStuck) {
-      why = "has keys that transactions keep locked";
+    if (report.state == ReportState::kLocked) why = "has keys that transactions keep locked";
+    if (report.state == ReportState::kStuck) {
+      why = "has keys locked by a transaction that cannot end while another range is unavailable";
     }
     fail(report.range, why);
   }
 
   void fail(GroupId range, std::string_view why) {
     const std::string subject = range ? "range " + to_string(range) + " " : std::string();
-    fail({StatusCode::kUnavailable, "no consistent state of the keys was found, because " +
-                                        subject + std::string(why) + ": try again"});
+    plan_->cause = subject + std::string(why);
+    fail({StatusCode::kUnavailable,
+          "no consistent state of the keys was found, because " + plan_->cause + ": try again"});
   }
 
   void fail(service::Error error) {
     MR_COVERAGE("cut: an attempt fails");
-    // A caller whose share of holds is nearly used up gets only one attempt, so the next caller
-    // must not begin with the same limit.
-    if (request_.stage != Stage::kSurvey && ranges_.clock.now() - holds_began_ >= hold_ns_) {
-      cuts_.first_hold_ns = std::clamp(2 * hold_ns_, cuts_.first_hold_ns, kUserHoldNsMax);
+    const env::MonotonicTime now = ranges_.clock.now();
+    if (has_drained_) cuts_.pace.note_short_drain(limits_);
+    if (request_.stage != Stage::kDrain && hold_began_ && now - *hold_began_ >= limits_.hold_ns) {
+      cuts_.pace.note_short_hold(limits_);
     }
     if (has_held_) {
       request_.stage = Stage::kRelease;
-      request_.hold_ns = 0;
+      request_.hold_ns = request_.grace_ns = 0;
       run_cut_round(ranges_, request_, held_ranges(), nullptr, [](const RangeReports&) {});
     }
     cuts_.failures.add();
@@ -277,12 +292,15 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
   RangeCaller& ranges_;
   const std::shared_ptr<CutPlan> plan_;
   Router::Done<Cut> done_;
-  const int64_t hold_ns_;
+  const bool has_winning_cuts_;
+  CutLimits limits_;
   service::CutRequest request_;
   RangesByNode replicas_;
   std::vector<Leader> leaders_;  ///< Sorted by key.
   absl::flat_hash_map<GroupId, size_t> index_of_;
-  env::MonotonicTime holds_began_;
+  env::MonotonicTime round_began_;
+  std::optional<env::MonotonicTime> hold_began_;
+  bool has_measured_ = false;
   bool has_held_ = false;
   bool has_drained_ = false;
   // -- The check.
@@ -294,15 +312,15 @@ class CutAttempt : public std::enable_shared_from_this<CutAttempt> {
 }  // namespace
 
 void Cuts::attempt(const Caller& caller, std::shared_ptr<CutPlan> plan, Router::Done<Cut> done) {
-  const std::string tenant(ranges.accounts->name_for_peer(caller.account));
-  Queue& queue = queues_[tenant];
-  const auto [span, is_new] =
-      queue.spans.try_emplace({plan->start, plan->end, plan->is_checkpoint});
+  const Lane lane(ranges.accounts->name_for_peer(caller.account), plan->is_checkpoint,
+                  plan->is_backup);
+  Queue& queue = queues_[lane];
+  const auto [span, is_new] = queue.spans.try_emplace({plan->start, plan->end});
   // An attempt that is running may have begun too early for this caller.
   span->second.push_back({std::move(plan), std::move(done)});
   if (!is_new) return;
   queue.waiting.push_back(span->first);
-  start_waiting(tenant);
+  start_waiting(lane);
 }
 
 void Cuts::check_reach(const CutPlan& plan, Callback<void(std::optional<service::Error>)> done) {
@@ -325,16 +343,16 @@ void Cuts::check_reach(const CutPlan& plan, Callback<void(std::optional<service:
       });
 }
 
-void Cuts::start_waiting(const std::string& tenant) {
-  Queue& queue = queues_.at(tenant);
+void Cuts::start_waiting(const Lane& lane) {
+  Queue& queue = queues_.at(lane);
   if (queue.running >= kAttemptsPerTenantMax || queue.waiting.empty()) return;
   ++queue.running;
-  Kind kind = std::move(queue.waiting.front());
+  Span span = std::move(queue.waiting.front());
   queue.waiting.pop_front();
-  const auto all = std::make_shared<std::vector<Waiter>>(std::exchange(queue.spans.at(kind), {}));
+  const auto all = std::make_shared<std::vector<Waiter>>(std::exchange(queue.spans.at(span), {}));
   const CutPlan& first = *all->front().plan;
   auto plan = std::make_shared<CutPlan>(
-      CutPlan{first.start, first.end, first.is_checkpoint, first.hold_ns_max});
+      CutPlan{first.start, first.end, first.is_checkpoint, first.is_backup, first.may_hold_long});
   for (const Waiter& each : *all) plan->failures = std::max(plan->failures, each.plan->failures);
   if (all->size() > 1) MR_COVERAGE("cut: an attempt is shared");
   plan->on_last_round = [all] {
@@ -342,29 +360,39 @@ void Cuts::start_waiting(const std::string& tenant) {
       if (each.plan->on_last_round) each.plan->on_last_round();
     }
   };
-  auto share = [this, tenant, kind = std::move(kind), all, plan](const Routed<Cut>& reply) {
+  const std::string& tenant = std::get<std::string>(lane);
+  auto share = [this, lane, span = std::move(span), all, plan](const Routed<Cut>& reply) {
+    note_outcome(std::get<std::string>(lane), *plan, reply);
     for (Waiter& each : *all) {
       each.plan->failures = reply.is_ok() ? 0 : each.plan->failures + 1;
       each.plan->needs_other_node = plan->needs_other_node;
       each.done(reply);
     }
-    finish(tenant, kind);
+    finish(lane, span);
   };
   std::make_shared<CutAttempt>(*this, tenant, std::move(plan), std::move(share))->start();
 }
 
-void Cuts::finish(const std::string& tenant, const Kind& kind) {
-  Queue& queue = queues_.at(tenant);
+void Cuts::note_outcome(const std::string& tenant, const CutPlan& plan, const Routed<Cut>& reply) {
+  if (!plan.is_checkpoint) return;
+  const CheckpointStalls::Subject subject(plan.is_backup, tenant, plan.start, plan.end);
+  if (reply.is_ok()) return stalls.note_success(subject);
+  stalls.note_failure(subject, plan.cause, reply.error().reason == service::kTooManyHolds,
+                      ranges.clock.now());
+}
+
+void Cuts::finish(const Lane& lane, const Span& span) {
+  Queue& queue = queues_.at(lane);
   --queue.running;
-  if (queue.spans.at(kind).empty()) {
-    queue.spans.erase(kind);
+  if (queue.spans.at(span).empty()) {
+    queue.spans.erase(span);
   } else {
-    queue.waiting.push_back(kind);
+    queue.waiting.push_back(span);
   }
   if (queue.spans.empty()) {
-    queues_.erase(tenant);
+    queues_.erase(lane);
   } else {
-    start_waiting(tenant);
+    start_waiting(lane);
   }
 }
 

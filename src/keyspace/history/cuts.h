@@ -8,16 +8,16 @@
 #include <optional>
 #include <string>
 #include <tuple>
+#include <utility>
 #include <vector>
 
 #include "base/counter.h"
+#include "keyspace/history/checkpoint_stalls.h"
+#include "keyspace/history/cut_pace.h"
 #include "keyspace/range_caller.h"
 #include "keyspace/watch/watches.h"
 
 namespace multiraft::keyspace {
-
-inline constexpr int64_t kFirstHoldNs = 20 * env::kMillisecond;
-inline constexpr int64_t kUserHoldNsMax = 320 * env::kMillisecond;
 
 struct Cut {
   WatchPosition position;
@@ -29,13 +29,15 @@ struct CutPlan {
   std::string start;
   std::string end;  ///< Empty: the end of the keyspace.
   bool is_checkpoint = false;
-  int64_t hold_ns_max = kUserHoldNsMax;
-  int failures = 0;  ///< Since the last success.
+  bool is_backup = false;      ///< It uses the share of backups.
+  bool may_hold_long = false;  ///< For an administrator. A backup always may.
+  int failures = 0;            ///< Since the last success.
   /// Called just before the last round of an attempt. The position will include everything that
   /// any replica has applied until then. May be null.
   Task on_last_round = nullptr;
   /// The last attempt has failed because a range has a leader that this node cannot reach.
   bool needs_other_node = false;
+  std::string cause{};  ///< Of the last failure. It completes "... because".
 };
 
 class Cuts {
@@ -47,7 +49,7 @@ class Cuts {
   /// service::kTooManyHolds.
   ///
   /// A tenant has only a few attempts in progress. Its other calls wait, and those for the same
-  /// span share an attempt.
+  /// span share an attempt. Its snapshots, checkpoints and backups do not wait for each other.
   void attempt(const Caller& caller, std::shared_ptr<CutPlan> plan, Router::Done<Cut> done);
   /// Reports an error if a range of the span has a leader that this node cannot reach, so that only
   /// other nodes can make cuts. A range without any leader is no error. While all replicas are
@@ -57,28 +59,29 @@ class Cuts {
   RangeCaller& ranges;
   Counter successes;
   Counter failures;
-  /// The limit for the first hold of a cut. It follows the time that recent cuts have needed, so
-  /// that distant nodes do not fail the same short attempts every time.
-  int64_t first_hold_ns = kFirstHoldNs;
+  CutPace pace;
+  CheckpointStalls stalls;
 
  private:
   struct Waiter {
     std::shared_ptr<CutPlan> plan;
     Router::Done<Cut> done;
   };
-  /// The start and end of a span, and CutPlan::is_checkpoint.
-  using Kind = std::tuple<std::string, std::string, bool>;
+  using Span = std::pair<std::string, std::string>;
+  /// A tenant, CutPlan::is_checkpoint and CutPlan::is_backup.
+  using Lane = std::tuple<std::string, bool, bool>;
   struct Queue {
     /// A span is listed while its attempt runs or waits. These waiters get its next one.
-    std::map<Kind, std::vector<Waiter>> spans;
-    std::deque<Kind> waiting;
+    std::map<Span, std::vector<Waiter>> spans;
+    std::deque<Span> waiting;
     size_t running = 0;
   };
 
-  void start_waiting(const std::string& tenant);
-  void finish(const std::string& tenant, const Kind& kind);
+  void start_waiting(const Lane& lane);
+  void note_outcome(const std::string& tenant, const CutPlan& plan, const Routed<Cut>& reply);
+  void finish(const Lane& lane, const Span& span);
 
-  std::map<std::string, Queue> queues_;  ///< By tenant.
+  std::map<Lane, Queue> queues_;
 };
 
 }  // namespace multiraft::keyspace

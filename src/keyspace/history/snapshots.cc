@@ -5,8 +5,9 @@
 #include <memory>
 #include <utility>
 
+#include "auth/user_table.h"
+#include "base/cluster_version.h"
 #include "base/small_limits.h"
-#include "keyspace/history/cut_messages.h"
 #include "keyspace/history/cuts.h"
 #include "keyspace/history/pin_calls.h"
 #include "keyspace/span_walk.h"
@@ -62,21 +63,34 @@ service::Refusal check_read(const Peers& peers, const Caller& caller, const Snap
                         kOutsideSnapshot};
 }
 
+std::optional<kv::SnapshotFacts> new_snapshot_facts(RangeCaller& ranges, const Caller& caller,
+                                                    uint32_t ttl_seconds, bool is_backup) {
+  if (!has_feature(ranges.peers.cluster_version(), Feature::kListedSnapshots)) return std::nullopt;
+  kv::SnapshotFacts facts{wall_time_of(ranges.clock), ttl_seconds, 0, 0, is_backup};
+  if (caller.user && caller.user->name != auth::kAdminName) {
+    facts.creator = kv::pin_owner_of(caller.user->name);
+    // The user was authenticated by this node's registry, so it is not newer than this version.
+    facts.registry_version = ranges.peers.registry_version();
+  }
+  return facts;
+}
+
 /// Pins the span, makes a cut, and then fixes the pins at its position. The pins come first, so
 /// that no write is held while a log is written, and a failed attempt at the cut costs no entry.
 class SnapshotMaker : public std::enable_shared_from_this<SnapshotMaker> {
  public:
   SnapshotMaker(Cuts& cuts, const Caller& caller, SnapshotId id, uint32_t ttl_seconds,
-                Router::Done<Snapshot> done)
+                bool is_backup, Router::Done<Snapshot> done)
       : cuts_(cuts),
         ranges_(cuts.ranges),
         caller_(caller),
-        snapshot_{std::move(id), {}, {}},
-        ttl_seconds_(ttl_seconds),
+        snapshot_{std::move(id), {}, {}, ttl_seconds},
+        facts_(new_snapshot_facts(ranges_, caller, ttl_seconds, is_backup)),
         done_(std::move(done)),
         retry_(ranges_.retry_for(caller.account)),
         plan_(std::make_shared<CutPlan>(CutPlan{snapshot_.id.start, snapshot_.id.end})) {
-    if (snapshot_.id.owner == 0 || service::is_backup_user(caller)) plan_->hold_ns_max = kHoldNsMax;
+    plan_->is_backup = is_backup;
+    plan_->may_hold_long = snapshot_.id.owner == 0;
   }
 
   /// For a snapshot that has waited for its turn.
@@ -92,8 +106,8 @@ class SnapshotMaker : public std::enable_shared_from_this<SnapshotMaker> {
 
   void start() {
     const size_t seconds = limit_of("seconds of an open snapshot", kOpenSnapshotSeconds, 2);
-    const kv::Pin pin =
-        pin_of(snapshot_.id, time_after(ranges_.clock, static_cast<uint32_t>(seconds)));
+    kv::Pin pin = pin_of(snapshot_.id, time_after(ranges_.clock, static_cast<uint32_t>(seconds)));
+    pin.facts = facts_;
     send_to_span(ranges_, caller_, {PinAction::kAdd, pin},
                  [self = shared_from_this()](const Routed<kv::ResultCode>& reply) {
                    if (self->has_succeeded(reply)) self->cut();
@@ -113,7 +127,9 @@ class SnapshotMaker : public std::enable_shared_from_this<SnapshotMaker> {
   }
 
   void fix(Cut cut) {
-    kv::Pin part = pin_of(snapshot_.id, time_after(ranges_.clock, ttl_seconds_));
+    kv::Pin part = pin_of(snapshot_.id, time_after(ranges_.clock, snapshot_.ttl_seconds));
+    part.facts = facts_;
+    if (part.facts) part.facts->taken_at = cut.time;
     std::vector<kv::PinCommand> commands;
     for (auto at = cut.position.begin(); at != cut.position.end(); ++at) {
       const auto next = std::next(at);
@@ -133,12 +149,16 @@ class SnapshotMaker : public std::enable_shared_from_this<SnapshotMaker> {
   bool has_succeeded(const Routed<kv::ResultCode>& reply) {
     if (reply.is_ok() && reply.value() == kv::ResultCode::kApplied) return true;
     const std::string range = "range " + to_string(reply.range.id);
-    if (!reply.is_ok()) {
+    if (!reply.is_ok() && reply.error().code == StatusCode::kUnsupported && facts_) {
+      // The other node has not heard yet that the cluster version has risen.
+      fail({StatusCode::kUnavailable, "the cluster is being upgraded: try again"});
+    } else if (!reply.is_ok()) {
       fail(reply.error(), reply.range);
     } else if (reply.value() == kv::ResultCode::kTooLarge) {
       fail({StatusCode::kOverloaded,
             range + " has as many snapshots as it or this user may have: release snapshots when "
-                    "they have been read, or wait until they expire",
+                    "they have been read, or wait until they expire. `multiraftctl snapshot list` "
+                    "shows them",
             {},
             service::kTooManyPins});
     } else {
@@ -159,7 +179,7 @@ class SnapshotMaker : public std::enable_shared_from_this<SnapshotMaker> {
   RangeCaller& ranges_;
   const Caller caller_;
   Snapshot snapshot_;
-  const uint32_t ttl_seconds_;
+  const std::optional<kv::SnapshotFacts> facts_;
   Router::Done<Snapshot> done_;
   Retry retry_;
   const std::shared_ptr<CutPlan> plan_;
@@ -176,7 +196,7 @@ Router::Done<kv::ResultCode> as_snapshot_result(Router::Done<service::Done> done
 }  // namespace
 
 void Snapshots::create(const Caller& caller, std::string start, std::string end,
-                       uint32_t ttl_seconds, Router::Done<Snapshot> done) {
+                       uint32_t ttl_seconds, Router::Done<Snapshot> done, bool claims_backup) {
   const auth::Interval keys{auth::Role::kReader, start, end};
   if (auto refused = service::authorize(caller, kFirstRangeGroup, keys)) return done({{*refused}});
   if (auto refused = pins_upgrade_error(ranges_.peers)) return done({{*refused}});
@@ -190,14 +210,15 @@ void Snapshots::create(const Caller& caller, std::string start, std::string end,
   }
   SnapshotId id{std::max<uint64_t>(ranges_.new_number(), 1), service::snapshot_owner_of(caller),
                 std::move(start), std::move(end)};
-  const auto [turn, is_first] = turns_.try_emplace({id.owner, id.start, id.end});
+  const bool is_backup = service::acts_as_backup(caller, claims_backup);
+  const auto [turn, is_first] = turns_.try_emplace({id.owner, is_backup, id.start, id.end});
   auto ended = [this, subject = turn->first,
                 done = std::move(done)](Routed<Snapshot> reply) mutable {
     done(std::move(reply));
     ranges_.later(0, [this, subject] { begin_next(subject); });
   };
-  const auto maker =
-      std::make_shared<SnapshotMaker>(cuts_, caller, std::move(id), ttl_seconds, std::move(ended));
+  const auto maker = std::make_shared<SnapshotMaker>(cuts_, caller, std::move(id), ttl_seconds,
+                                                     is_backup, std::move(ended));
   if (is_first) return maker->start();
   turn->second.push_back(
       [maker, until = caller.account.wait_until(ranges_.clock.now())] { maker->start_by(until); });

@@ -11,6 +11,7 @@
 #include <string>
 #include <string_view>
 #include <tuple>
+#include <vector>
 
 #include "keyspace/router.h"
 #include "keyspace/watch/watches.h"
@@ -38,8 +39,25 @@ std::optional<SnapshotId> parse_snapshot_id(std::string_view text);
 
 struct Snapshot {
   SnapshotId id;
-  WatchPosition position;  ///< A watch of the same span from here gets exactly the later changes.
-  kv::WallTime time;       ///< The instant, by the clock of this node.
+  WatchPosition position;    ///< A watch of the same span from here gets exactly the later changes.
+  kv::WallTime time;         ///< The instant, by the clock of the node that has taken it.
+  uint32_t ttl_seconds = 0;  ///< As requested at its creation.
+};
+
+/// An item of the list for operators.
+struct SnapshotStatus {
+  SnapshotId id;     ///< If some ranges have lost the snapshot, its span may be narrower.
+  std::string user;  ///< Empty: the built-in administrator, or a cluster without users.
+  bool is_backup = false;
+  std::optional<uint64_t> age_seconds;  ///< Unknown if it is older than Feature::kListedSnapshots.
+  kv::WallTime expires_at;
+  uint64_t history_bytes = 0;  ///< The saved rows that it needs, in one replica of each range.
+};
+
+struct SnapshotPage {
+  std::vector<SnapshotStatus> snapshots;  ///< Sorted by number.
+  uint64_t next = 0;                      ///< Where the next page begins; 0: there is none.
+  bool is_complete = true;                ///< False if the leader of a range has not responded.
 };
 
 class Snapshots {
@@ -48,9 +66,17 @@ class Snapshots {
 
   /// The snapshot contains every write that was acknowledged before the call. `start` must be below
   /// `end`. kOverloaded with service::kTooManyPins or service::kTooManyHolds. kUnavailable: a range
-  /// has no majority, or its keys stay locked.
+  /// has no majority, or its keys stay locked. For `claims_backup`, see service::acts_as_backup().
   void create(const Caller& caller, std::string start, std::string end, uint32_t ttl_seconds,
-              Router::Done<Snapshot> done);
+              Router::Done<Snapshot> done, bool claims_backup = false);
+
+  // -- These two need Feature::kListedSnapshots.
+  /// For any reader of its span. kNotFound with service::kSnapshotExpired. The time of a snapshot
+  /// from before that feature is 0.
+  void find(const Caller& caller, const SnapshotId& id, Router::Done<Snapshot> done);
+  /// For a monitor: a page of the snapshots with numbers from `from` on. `limit` is not 0.
+  void list(const Caller& caller, uint64_t from, size_t limit, Router::Done<SnapshotPage> done);
+
   /// For its creator or an operator. kNotFound with service::kSnapshotExpired.
   void renew(const Caller& caller, const SnapshotId& id, uint32_t ttl_seconds,
              Router::Done<service::Done> done);
@@ -64,8 +90,8 @@ class Snapshots {
             Router::Done<service::ScanAnswer> done);
 
  private:
-  /// An owner, and the start and end of a span.
-  using Subject = std::tuple<uint64_t, std::string, std::string>;
+  /// An owner, whether it is a backup, and the start and end of a span.
+  using Subject = std::tuple<uint64_t, bool, std::string, std::string>;
 
   void begin_next(const Subject& subject);
 
@@ -74,6 +100,7 @@ class Snapshots {
   /// Snapshots of one subject are made in turn. Otherwise each of many could get the last pin of
   /// another range, and all would fail. A subject is listed while one of its snapshots is made.
   std::map<Subject, std::deque<Task>> turns_;
+  size_t listings_ = 0;
 };
 
 }  // namespace multiraft::keyspace

@@ -98,6 +98,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   void retry_or_fail(Attempt::End end, const service::Error& error = {}) {
     if (end == Attempt::End::kTooLarge) return refuse_size();
     if (end == Attempt::End::kFenced) {
+      forgive_cut();
       return again({StatusCode::kUnavailable, "transactions are paused for a backup: try again"});
     }
     // The first attempt locks all ranges at once, and cannot wait because that could deadlock.
@@ -278,6 +279,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     // There is no record. If an earlier copy of the commit got no response, it may have been
     // applied, and a sweeper may have completed and forgotten the transaction. A new attempt could
     // then apply it twice.
+    forgive_cut();
     is_unsure_ ? fail(given_up()) : again(given_up());
   }
 
@@ -337,6 +339,15 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
             "the transaction took so long that other nodes have aborted it"};
   }
 
+  /// A cut has refused or ended the attempt. The time that the transaction has waited in queues
+  /// since an earlier cut must not count against its retries, or its client would get an error.
+  void forgive_cut() {
+    constexpr int kCutsMax = 8;
+    const env::MonotonicTime now = ranges_.clock.now();
+    const bool is_new_cut = now - std::exchange(last_cut_, now) > 4 * Retry::kLongestPauseNs;
+    if (is_new_cut && ++cuts_ <= kCutsMax) retry_.progress();
+  }
+
   /// Starts a new attempt after a pause. The client gets `why` if there is no time for one.
   void again(service::Error why) {
     if (!ranges_.pause(retry_, [self = shared_from_this()] { self->start(); })) {
@@ -386,6 +397,8 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   kv::Outcome outcome_;
   SharedBytes commit_;
   Retry commit_retry_;
+  env::MonotonicTime last_cut_;
+  int cuts_ = 0;
   service::KeyRange failed_range_;  ///< The last one that has returned an error.
   bool is_unsure_ = false;          ///< A commit has got no answer.
   bool may_have_decided_ = false;   ///< A decide step has got no response.

@@ -53,6 +53,7 @@ void MergedWatch::start(WatchSpec spec) {
   group_ = spec.group;
   ranges_max_ = spec.ranges_max;
   if (spec.checkpoint_ns != 0) make_checkpoints(spec.checkpoint_ns, spec.start, spec.end);
+  if (checkpoints_) checkpoints_->plan->is_backup = spec.is_backup;
   if (spec.from.empty()) add_part(spec.start, spec.end, std::nullopt, false);
   for (auto from = spec.from.begin(); from != spec.from.end() && !error_; ++from) {
     const auto next = std::next(from);

@@ -50,6 +50,8 @@ struct WatchSpec {
   /// have changed. It also reads the changes that a feed has kept. Only for the sharded keyspace,
   /// and with Feature::kPins.
   int64_t checkpoint_ns = 0;
+  /// The checkpoints use the share of backups. The caller must check service::acts_as_backup().
+  bool is_backup = false;
 };
 
 struct ChangeBatch {

@@ -7,7 +7,9 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/field_codec.h"
 #include "base/limits.h"
+#include "kv/snapshot_format.h"
 
 namespace multiraft::kv {
 namespace {
@@ -15,6 +17,11 @@ namespace {
 using PinIdentity = std::tuple<bool, uint64_t, uint64_t>;
 
 PinIdentity identity_of(const Pin& pin) { return {pin.is_feed(), pin.id, pin.owner}; }
+
+template <class Io, class Facts>
+void snapshot_facts_fields(Io& io, Facts& facts) {
+  io(facts.taken_at, facts.ttl_seconds, facts.creator, facts.registry_version, facts.is_backup);
+}
 
 bool is_part_before(const Pin& a, const Pin& b) {
   return a.belongs_with(b) ? a.start < b.start : identity_of(a) < identity_of(b);
@@ -128,12 +135,17 @@ bool operator==(const Pins& a, const Pins& b) {
   return a.parts_ == b.parts_ || std::ranges::equal(a.parts(), b.parts());
 }
 
+uint64_t pin_owner_of(std::string_view user) { return crc64(user) | 1; }
+
 size_t encoded_bytes(const Pin& pin) {
-  return 1 + 4 * sizeof(uint64_t) + 2 * sizeof(uint16_t) + pin.start.size() + pin.end.size();
+  constexpr size_t kFactsBytes = 3 * sizeof(uint64_t) + sizeof(uint32_t) + 1;
+  return 1 + 4 * sizeof(uint64_t) + 2 * sizeof(uint16_t) + pin.start.size() + pin.end.size() +
+         (pin.facts ? kFactsBytes : 0);
 }
 
 void encode_pin(const Pin& pin, ByteWriter& out) {
-  out.u8(static_cast<uint8_t>(pin.kind));
+  out.u8(
+      static_cast<uint8_t>(static_cast<uint8_t>(pin.kind) | (pin.facts ? kSnapshotFactsFlag : 0)));
   out.u64(pin.id);
   out.u64(pin.owner);
   out.u64(pin.revision.value);
@@ -142,16 +154,26 @@ void encode_pin(const Pin& pin, ByteWriter& out) {
     out.u16(static_cast<uint16_t>(key->size()));
     out.bytes(*key);
   }
+  if (!pin.facts) return;
+  FieldEncoder io(out);
+  snapshot_facts_fields(io, *pin.facts);
 }
 
 bool decode_pin(ByteReader& in, Pin& out) {
-  out.kind = static_cast<Pin::Kind>(in.u8());
+  const uint8_t kind = in.u8();
+  out.kind = static_cast<Pin::Kind>(kind & ~kSnapshotFactsFlag);
   out.id = in.u64();
   out.owner = in.u64();
   out.revision = Revision(in.u64());
   out.expires_at = WallTime(in.u64());
   out.start = in.bytes(in.u16());
   out.end = in.bytes(in.u16());
+  out.facts.reset();
+  if ((kind & kSnapshotFactsFlag) != 0) {
+    FieldDecoder io(in);
+    snapshot_facts_fields(io, out.facts.emplace());
+    io.require(!out.is_feed());
+  }
   // A bound may be the key after the longest one.
   const bool has_bounds = std::max(out.start.size(), out.end.size()) <= limits::kKeyBytesMax + 1 &&
                           (out.end.empty() || out.start < out.end);

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -14,6 +15,20 @@
 #include "kv/types.h"
 
 namespace multiraft::kv {
+
+/// What each part of a snapshot records about the whole. It needs Feature::kListedSnapshots.
+struct SnapshotFacts {
+  WallTime taken_at{};       ///< Its instant. While it is open, the time of its request.
+  uint32_t ttl_seconds = 0;  ///< As requested at its creation.
+  /// Identifies its user like Pin::owner, but also an administrator. 0: the registry has no record
+  /// of the user.
+  uint64_t creator = 0;
+  uint64_t registry_version = 0;  ///< A lasting version of the registry that had this user.
+  bool is_backup = false;         ///< It may take one of the places that are kept for backups.
+  friend bool operator==(const SnapshotFacts&, const SnapshotFacts&) = default;
+};
+/// Added to the encoded kind of a pin that has SnapshotFacts.
+inline constexpr uint8_t kSnapshotFactsFlag = 0x80;
 
 /// One part of the pin of a snapshot or a feed. It lies within its range. Merges keep the parts of
 /// both ranges, so a range may have several parts with the same id, which never overlap.
@@ -32,7 +47,10 @@ struct Pin {
   WallTime expires_at{};  ///< For a snapshot.
   std::string start{};
   std::string end{};  ///< Empty: the end of the keyspace.
+  std::optional<SnapshotFacts> facts{};
 
+  /// Identifies the user with whom a snapshot ends; 0: there is none.
+  uint64_t user() const { return facts ? facts->creator : owner; }
   bool is_feed() const { return kind == Kind::kFeed; }
   /// True if both are parts of the same snapshot or feed.
   bool belongs_with(const Pin& other) const {
@@ -48,6 +66,8 @@ struct Pin {
 /// Per range. Feeds are limited by the registry instead.
 inline constexpr size_t kSnapshotsMax = 64;
 inline constexpr size_t kSnapshotsPerOwnerMax = 16;
+/// So many snapshots of backups count towards neither kSnapshotsMax nor kSnapshotBytesMax.
+inline constexpr size_t kBackupSnapshotsMax = 8;
 /// Every commit of a range writes its pins, so their encoded size is limited too.
 inline constexpr size_t kSnapshotBytesMax = size_t{64} << 10;
 inline constexpr size_t kSnapshotBytesPerOwnerMax = size_t{20} << 10;
@@ -86,6 +106,9 @@ class Pins {
  private:
   std::shared_ptr<const std::vector<Pin>> parts_;
 };
+
+/// The number that stands for a user in Pin::owner and SnapshotFacts::creator. Never 0.
+uint64_t pin_owner_of(std::string_view user);
 
 size_t encoded_bytes(const Pin& pin);
 void encode_pin(const Pin& pin, ByteWriter& out);

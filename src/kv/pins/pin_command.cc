@@ -73,6 +73,12 @@ bool adds_pin(std::string_view payload) {
          payload[kActionAt] == static_cast<char>(PinCommand::Action::kAdd);
 }
 
+bool has_snapshot_facts(std::string_view payload) {
+  constexpr size_t kKindAt = kActionAt + 1;
+  return is_pin_command(payload) && payload.size() > kKindAt &&
+         (static_cast<uint8_t>(payload[kKindAt]) & kSnapshotFactsFlag) != 0;
+}
+
 bool sets_saving_limit(std::string_view payload) {
   return is_pin_command(payload) && payload.size() > kFlagsAt &&
          payload[kFlagsAt] == static_cast<char>(kSavingLimitFlag);

@@ -49,9 +49,10 @@ std::optional<PinCommand> decode_pin_command(std::string_view payload);
 
 /// The same command, which also sets the range's saving limit.
 SharedBytes with_saving_limit(PinCommand command);
-/// True for PinCommand::Action::kAdd. Like the next function, it reads only the command's head.
+/// True for PinCommand::Action::kAdd. Like the next functions, it reads only the command's head.
 bool adds_pin(std::string_view payload);
 bool sets_saving_limit(std::string_view payload);
+bool has_snapshot_facts(std::string_view payload);
 
 inline bool is_pin_command(std::string_view payload) {
   return payload.size() > 1 && payload[0] == kCommandVersion &&

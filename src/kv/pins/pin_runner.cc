@@ -1,13 +1,12 @@
 #include "kv/pins/pin_runner.h"
 
 #include <algorithm>
-#include <set>
 #include <utility>
 #include <vector>
 
 #include "base/assert.h"
 #include "base/coverage.h"
-#include "base/small_limits.h"
+#include "kv/pins/snapshot_limits.h"
 
 namespace multiraft::kv {
 namespace {
@@ -34,27 +33,9 @@ PinParts gaps_of(const Pin& wanted, const PinParts& parts) {
 }
 
 bool has_too_many(const Pin& added, const PinParts& parts) {
-  struct Use {
-    std::set<uint64_t> snapshots;
-    size_t bytes = 0;
-  };
-  Use all;
-  Use own;
   size_t bytes = 0;
-  for (const Pin& part : parts) {
-    bytes += encoded_bytes(part);
-    if (part.is_feed()) continue;
-    for (Use* use : {&all, &own}) {
-      if (use == &own && (part.owner != added.owner || part.owner == 0)) continue;
-      use->snapshots.insert(part.id);
-      use->bytes += encoded_bytes(part);
-    }
-  }
-  if (bytes > kPinBytesMax) return true;
-  return !added.is_feed() &&
-         (all.snapshots.size() > limit_of("snapshots per range", kSnapshotsMax) ||
-          all.bytes > kSnapshotBytesMax || own.snapshots.size() > kSnapshotsPerOwnerMax ||
-          own.bytes > kSnapshotBytesPerOwnerMax);
+  for (const Pin& part : parts) bytes += encoded_bytes(part);
+  return bytes > kPinBytesMax || (!added.is_feed() && exceeds_snapshot_limits(added, parts));
 }
 
 ResultCode add_pin(Pin pin, Revision revision, PinParts& parts) {
@@ -111,6 +92,7 @@ ResultCode fix_snapshot(const Pin& at, PinParts& parts) {
     part.kind = Pin::Kind::kSnapshot;
     part.revision = at.revision;
     part.expires_at = at.expires_at;
+    if (part.facts && at.facts) part.facts->taken_at = at.facts->taken_at;
   }
   return ResultCode::kApplied;
 }

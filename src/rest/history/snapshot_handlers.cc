@@ -16,6 +16,9 @@
 namespace multiraft::rest {
 namespace {
 
+/// As in other lists. A page may have fewer items.
+constexpr uint64_t kListedSnapshotsMax = 10'000;
+
 std::string take_snapshot_ttl(std::optional<uint64_t> given, uint32_t& seconds) {
   const uint64_t wanted = given.value_or(keyspace::kSnapshotTtlSecondsDefault);
   if (wanted < 1 || wanted > keyspace::kSnapshotTtlSecondsMax) {
@@ -34,7 +37,7 @@ std::string take_snapshot_in_path(const Call& call, keyspace::SnapshotId& id) {
 
 /// Returns false if the client has got an error instead.
 bool send_snapshot(http::Exchange& exchange, const keyspace::Snapshot& snapshot,
-                   std::string_view history, uint32_t ttl_seconds) {
+                   std::string_view history, uint16_t status) {
   IdFormat format = IdFormat::of_span(snapshot.id.start, snapshot.id.end);
   format.prefix = history_prefix(history);
   const std::optional<std::string> position = format.id_of(snapshot.position);
@@ -49,13 +52,31 @@ bool send_snapshot(http::Exchange& exchange, const keyspace::Snapshot& snapshot,
     writer.append_bytes("position", *position);
     api::append_quoted(out += ",\"time\":", api::time_text(snapshot.time.value));
     append_span(out, snapshot.id.start, snapshot.id.end);
-    out += ",\"ttl\":" + std::to_string(ttl_seconds) + "}\n";
+    out += ",\"ttl\":" + std::to_string(snapshot.ttl_seconds) + "}\n";
   };
   fill_charged_json(exchange, write, /*only_read=*/true);
   const bool is_filled = exchange.response.status == 200;
-  if (is_filled) exchange.response.status = 201;
+  if (is_filled) exchange.response.status = status;
   exchange.finish();
   return is_filled;
+}
+
+void append_snapshot_page(std::string& out, const keyspace::SnapshotPage& page) {
+  out += std::string("{\"complete\":") + (page.is_complete ? "true" : "false") + ",\"snapshots\":[";
+  for (const keyspace::SnapshotStatus& each : page.snapshots) {
+    if (out.back() != '[') out += ',';
+    api::append_quoted(out += "{\"number\":", std::to_string(each.id.number));
+    api::append_quoted(out += ",\"id\":", keyspace::snapshot_id_text(each.id));
+    append_span(out, each.id.start, each.id.end);
+    api::append_quoted(out += ",\"user\":", each.user);
+    out += each.is_backup ? ",\"backup\":true" : ",\"backup\":false";
+    if (each.age_seconds) out += ",\"age_seconds\":" + std::to_string(*each.age_seconds);
+    api::append_quoted(out += ",\"expires_at\":", api::time_text(each.expires_at.value));
+    out += ",\"history_bytes\":" + std::to_string(each.history_bytes) + "}";
+  }
+  out += ']';
+  if (page.next != 0) api::append_quoted(out += ",\"next_page_token\":", std::to_string(page.next));
+  out += "}\n";
 }
 
 }  // namespace
@@ -73,7 +94,7 @@ void create_snapshot(Call& call) {
   // A client or a proxy that gives up only closes its connection.
   call.exchange->abandon_when_client_closes();
   keyspace::Router& router = call.context.router;
-  auto done = [&router, ttl_seconds, history = std::move(*history),
+  auto done = [&router, history = std::move(*history),
                exchange = std::move(call.exchange)](keyspace::Routed<keyspace::Snapshot> reply) {
     if (!reply.is_ok()) {
       if (exchange->is_abandoned()) return;
@@ -84,7 +105,7 @@ void create_snapshot(Call& call) {
       return send_history_error(*exchange, error);
     }
     const keyspace::Snapshot& snapshot = reply.value();
-    if (!exchange->is_abandoned() && send_snapshot(*exchange, snapshot, history, ttl_seconds)) {
+    if (!exchange->is_abandoned() && send_snapshot(*exchange, snapshot, history, 201)) {
       return;
     }
     // Nobody knows the id, so the snapshot would count against its user's limit until it expires.
@@ -94,7 +115,45 @@ void create_snapshot(Call& call) {
                                [](const keyspace::Routed<service::Done>&) {});
   };
   router.snapshots().create(call.caller, std::move(span.start), std::move(span.end), ttl_seconds,
-                            std::move(done));
+                            std::move(done), call.head.claims_backup);
+}
+
+void list_snapshots(Call& call) {
+  uint64_t limit = kListedSnapshotsMax;
+  if (std::string wrong = call.query.take_number("limit", 1, kListedSnapshotsMax, limit);
+      !wrong.empty()) {
+    return send_problem(*call.exchange, std::move(wrong));
+  }
+  uint64_t from = 0;
+  if (!call.query.take_number("page_token", 0, UINT64_MAX, from).empty()) {
+    return send_problem(*call.exchange,
+                        "\"page_token\" must be the next_page_token of a list of snapshots");
+  }
+  auto done = [exchange = std::move(call.exchange)](
+                  const keyspace::Routed<keyspace::SnapshotPage>& reply) {
+    if (exchange->is_abandoned()) return;
+    if (!reply.is_ok()) return send_history_error(*exchange, reply.error());
+    const auto write = [&](TextWriter& out) { append_snapshot_page(out.text(), reply.value()); };
+    fill_charged_json(*exchange, write, /*only_read=*/true);
+    exchange->finish();
+  };
+  call.context.router.snapshots().list(call.caller, from, limit, std::move(done));
+}
+
+void show_snapshot(Call& call) {
+  keyspace::SnapshotId id;
+  if (std::string wrong = take_snapshot_in_path(call, id); !wrong.empty()) {
+    return send_problem(*call.exchange, std::move(wrong));
+  }
+  std::optional<std::string> history = keyspace_history(*call.exchange);
+  if (!history) return;
+  auto done = [history = std::move(*history), exchange = std::move(call.exchange)](
+                  const keyspace::Routed<keyspace::Snapshot>& reply) {
+    if (exchange->is_abandoned()) return;
+    if (!reply.is_ok()) return send_history_error(*exchange, reply.error());
+    send_snapshot(*exchange, reply.value(), history, 200);
+  };
+  call.context.router.snapshots().find(call.caller, id, std::move(done));
 }
 
 void renew_snapshot(Call& call) {

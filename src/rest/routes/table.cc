@@ -106,6 +106,10 @@ std::span<const Route> all_routes() {
 
       {kPost, "/v1/snapshots", kReader, kHistory, Body::kJson, "", Body::kJson, "201 409",
        "Takes a snapshot: the state of some keys at one instant", create_snapshot, Guard::kRead},
+      {kGet, "/v1/snapshots", kMonitor, kLists, Body::kNone, "limit page_token", Body::kJson, "200",
+       "Lists the snapshots, with their users, ages and sizes", list_snapshots},
+      {kGet, "/v1/snapshots/{snapshot}", kReader, kHistory, Body::kNone, "", Body::kJson, "200 410",
+       "Shows a snapshot as its creation did", show_snapshot},
       {kPatch, "/v1/snapshots/{snapshot}", kUser, kHistory, Body::kJson, "", Body::kNone, "204 410",
        "Renews a snapshot", renew_snapshot},
       {kDelete, "/v1/snapshots/{snapshot}", kUser, kHistory, Body::kNone, "", Body::kNone, "204",

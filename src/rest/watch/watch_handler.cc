@@ -186,6 +186,7 @@ void WatchHandler::keys(Call& call) {
   }
   if (spec.checkpoint_ns > 0) {
     history.in_ids = true;
+    spec.is_backup = service::acts_as_backup(call.caller, call.head.claims_backup);
     // A checkpoint needs the leaders of all ranges, even if the client accepts redirects.
     call.caller.forwarded = false;
     return watch_anywhere(std::move(call.exchange), call.caller, std::move(spec),

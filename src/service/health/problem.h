@@ -36,6 +36,8 @@ inline constexpr std::string_view kProblemCodes[] = {
     "zone_confined",
     "copies_set_aside",
     "old_locks",
+    "checkpoints_stalled",
+    "snapshots_full",
     "feed_lost",
     "feed_lagging",
     "backup_stale",

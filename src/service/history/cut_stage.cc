@@ -1,5 +1,7 @@
 #include "service/history/cut_stage.h"
 
+#include <absl/container/flat_hash_map.h>
+
 #include <algorithm>
 #include <iterator>
 #include <map>
@@ -20,25 +22,36 @@ namespace {
 using CutStage = CutRequest::Stage;
 using CutState = RangeReport::State;
 
-/// A cut does not hold writes for a transaction that has had its locks for longer than this.
-constexpr uint64_t kStuckLockMs = 500;
 /// Ranges that must wait are looked at again after this time, which then grows by a quarter.
 constexpr int64_t kFirstLookNs = 200'000;
+constexpr int64_t kLookNsMax = 4 * env::kMillisecond;
+/// For one range at a time. The others get their turn when these have ended.
+constexpr size_t kBlockersMax = 256;
 
 bool has_changing_lock(const kv::KvReader& reader, const RangeReport& span) {
   const kv::TxnTable* const locks = reader.transactions();
   return locks != nullptr && !locks->empty() && locks->newest_change(span.start, span.end);
 }
 
-bool has_stuck_lock(const kv::TxnTable& locks, const RangeReport& span, uint64_t now_ms) {
-  bool is_stuck = false;
-  locks.inspect([&](const kv::TxnRows& rows) {
+/// The transactions whose locks may change keys of the span, or only the one with this id.
+std::vector<Blocker> blockers_of(const kv::KvReader& reader, const RangeReport& span,
+                                 const std::optional<kv::TxnId>& only = std::nullopt) {
+  std::vector<Blocker> blockers;
+  reader.transactions()->inspect([&](const kv::TxnRows& rows) {
+    absl::flat_hash_map<const kv::Holder*, size_t> index_of;
     for (auto at = rows.locks.lower_bound(span.start);
-         !is_stuck && at != rows.locks.end() && (span.end.empty() || at->first < span.end); ++at) {
-      is_stuck = at->second.changes && at->second.holder->since.value + kStuckLockMs < now_ms;
+         at != rows.locks.end() && (span.end.empty() || at->first < span.end); ++at) {
+      const kv::Holder* const holder = at->second.holder.get();
+      if (!at->second.changes || (only && holder->id != *only)) continue;
+      if (!index_of.contains(holder)) {
+        if (blockers.size() == kBlockersMax) continue;
+        index_of[holder] = blockers.size();
+        blockers.push_back({holder->id, {at->first, {}}});
+      }
+      blockers[index_of[holder]].locks.end = kv::key_after(at->first);
     }
   });
-  return is_stuck;
+  return blockers;
 }
 
 /// A gap in the history counts as a change.
@@ -65,29 +78,38 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
  public:
   using Done = Callback<void(std::vector<RangeReport>)>;
 
-  WorkerStage(const NodeServiceContext& context, env::Executor& executor,
+  /// `origin` is the thread of take_part().
+  WorkerStage(const NodeServiceContext& context, env::Executor& executor, env::Executor& origin,
               std::shared_ptr<const CutRequest> request, Done done)
       : context_(context),
         executor_(executor),
+        origin_(origin),
         request_(std::move(request)),
+        payer_{request_->tenant, request_->is_checkpoint, request_->is_backup},
         done_(std::move(done)) {}
 
   void start(const std::vector<CutRequest::Range>& ranges) {
     deadline_ = context_.clock->now() + request_->hold_ns;
-    for (const CutRequest::Range& range : ranges) open_.push_back({range, std::nullopt});
+    const env::MonotonicTime grace_ends = context_.clock->now() + request_->grace_ns;
+    for (const CutRequest::Range& range : ranges) open_.push_back({range, grace_ends});
     look();
     if (held_.empty()) return;
     // The coordinator may be gone, or its next request may be lost.
     executor_.run_at(deadline_,
                      [&context = context_, attempt = request_->attempt, held = std::move(held_)] {
-                       for (const GroupId range : held) release(context, range, attempt);
+                       for (const GroupId range : held) {
+                         if (context.holds->expire(range, attempt))
+                           context.host->resume_writes(range);
+                       }
                      });
   }
 
  private:
   struct Open {
     CutRequest::Range asked;
-    std::optional<LogIndex> awaited;  ///< The stage continues once this index is applied.
+    env::MonotonicTime ends_blockers_at;
+    std::optional<LogIndex> awaited{};       ///< The stage continues once this index is applied.
+    std::optional<kv::TxnId> first_ended{};  ///< Of the transactions that were last handed over.
   };
 
   static void release(const NodeServiceContext& context, GroupId range, uint64_t attempt) {
@@ -104,7 +126,7 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
     if (open_.empty()) return done_(std::move(reports_));
     executor_.run_at(context_.clock->now() + look_ns_,
                      [self = shared_from_this()] { self->look(); });
-    look_ns_ += look_ns_ / 4;
+    look_ns_ = std::min(look_ns_ + look_ns_ / 4, kLookNsMax);
   }
 
   /// Returns false if the range must be looked at again.
@@ -127,6 +149,7 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
           !range.end.empty() && (request_->end.empty() || range.end < request_->end);
       report.end = ends_first ? range.end : request_->end;
       report.revision = range.revision_at(replica->applied);
+      report.pins = range.pins;
       const bool has_keys = report.end.empty() || report.start < report.end;
       if (!has_keys || !range.owns(report.start, report.end)) return true;
       const std::optional<CutState> state = state_of(open, *replica, *reader, range, report);
@@ -151,7 +174,31 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
     }
     if (replica.applied < *open.awaited) return std::nullopt;
     if (!has_changing_lock(reader, report)) return CutState::kReady;
-    return request_->stage == CutStage::kDrain ? std::nullopt : std::optional(CutState::kLocked);
+    return request_->stage == CutStage::kDrain ? drain(open, reader, report) : CutState::kLocked;
+  }
+
+  /// For a range that still has locks.
+  std::optional<CutState> drain(Open& open, const kv::KvReader& reader, const RangeReport& span) {
+    if (is_late_) {
+      if (open.first_ended) context_.holds->note_stuck(span.range, *open.first_ended);
+      return CutState::kLocked;
+    }
+    const env::MonotonicTime now = context_.clock->now();
+    if (request_->grace_ns == 0 || now < open.ends_blockers_at) return std::nullopt;
+    open.ends_blockers_at = now + request_->grace_ns;
+    std::vector<Blocker> blockers = blockers_of(reader, span);
+    if (blockers.empty()) return std::nullopt;
+    open.first_ended = blockers.front().id;
+    context_.holds->count_delay(span.range, request_->attempt);
+    hand_over(std::move(blockers));
+    return std::nullopt;
+  }
+
+  void hand_over(std::vector<Blocker> blockers) const {
+    if (!request_->end_blockers) return;
+    origin_.post([request = request_, blockers = std::move(blockers)]() mutable {
+      request->end_blockers(std::move(blockers));
+    });
   }
 
   void describe_feed(const kv::KvReader& reader, const kv::RangeDescriptor& range,
@@ -165,26 +212,42 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
 
   CutState survey(const host::ReplicaGlance& replica, const kv::KvReader& reader,
                   const RangeReport& report) const {
-    if (has_changing_lock(reader, report)) {
-      const auto now_ms = static_cast<uint64_t>(context_.clock->wall_ns() / env::kMillisecond);
-      const bool is_stuck = has_stuck_lock(*reader.transactions(), report, now_ms);
-      return is_stuck ? CutState::kStuck : CutState::kLocked;
-    }
-    const bool is_idle = replica.hibernates && replica.applied == replica.last;
-    return is_idle ? CutState::kIdle : CutState::kReady;
+    const bool is_locked = has_changing_lock(reader, report);
+    if (!is_locked && replica.hibernates && replica.applied == replica.last) return CutState::kIdle;
+    const CutState usual = is_locked ? CutState::kLocked : CutState::kReady;
+    if (request_->attempt == 0) return usual;  // No hold will follow.
+    if (is_locked && has_stuck_lock(reader, report)) return CutState::kStuck;
+    // If only the hold found this out, the other ranges would use up their shares in vain.
+    const bool is_alone = report.start == request_->start && report.end == request_->end;
+    const bool needs_hold = is_locked || !is_alone;
+    return needs_hold && !has_time(report.range) ? CutState::kNoBudget : usual;
+  }
+
+  /// Such a lock waits for its home, so a further drain would only delay other transactions. The
+  /// home is asked again, because it may have got its majority back.
+  bool has_stuck_lock(const kv::KvReader& reader, const RangeReport& span) const {
+    const std::optional<kv::TxnId> noted = context_.holds->stuck_in(span.range);
+    if (!noted) return false;
+    std::vector<Blocker> stuck = blockers_of(reader, span, noted);
+    if (stuck.empty()) return false;
+    MR_COVERAGE("cut: a lock is stuck");
+    hand_over(std::move(stuck));
+    return true;
+  }
+
+  bool has_time(GroupId range) const {
+    if (context_.holds->has_time(range, payer_, request_->attempt)) return true;
+    MR_COVERAGE("cut: no time for a hold");
+    return false;
   }
 
   bool begin_hold(const RangeReport& span) {
-    WriteHolds& holds = *context_.holds;
-    if (!holds.has_time(span.range, request_->tenant, request_->is_checkpoint)) {
-      MR_COVERAGE("cut: no time for a hold");
-      return false;
-    }
+    if (!has_time(span.range)) return false;
     const bool drains = request_->stage == CutStage::kDrain;
-    holds.hold(span.range,
-               {request_->attempt, span.start, span.end, request_->tenant, deadline_, drains});
+    context_.holds->hold(span.range,
+                         {request_->attempt, span.start, span.end, payer_, deadline_, drains});
     held_.push_back(span.range);
-    if (drains) context_.host->resume_writes(span.range);  // Decide steps may be waiting.
+    if (drains) context_.host->resume_writes(span.range);  // The earlier hold has ended.
     return true;
   }
 
@@ -207,7 +270,9 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
 
   const NodeServiceContext& context_;
   env::Executor& executor_;
+  env::Executor& origin_;
   const std::shared_ptr<const CutRequest> request_;
+  const WriteHolds::Payer payer_;
   Done done_;
   env::MonotonicTime deadline_;
   bool is_late_ = false;
@@ -245,7 +310,7 @@ void run_cut_stage(const NodeServiceContext& context, env::Executor& executor, C
       std::ranges::move(reports, std::back_inserter(all->reports));
       if (--all->open_workers == 0) std::exchange(all->done, nullptr)(std::move(all->reports));
     };
-    auto stage = std::make_shared<WorkerStage>(context, worker, shared,
+    auto stage = std::make_shared<WorkerStage>(context, worker, executor, shared,
                                                env::posted_to(executor, std::move(take)));
     // A task of its own, because the caller may be in the middle of a replica's turn.
     worker.post(

@@ -3,20 +3,29 @@
 // follows the rules of Service for threads and callbacks.
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
 
+#include "kv/pins/pin.h"
+#include "kv/txn/step.h"
 #include "service/service.h"
 
 namespace multiraft::service {
+
+/// A transaction that has locks in the span of a cut, and the keys in one range that contain them.
+struct Blocker {
+  kv::TxnId id;
+  kv::TxnPart locks;
+};
 
 /// One round of a cut, for all ranges of a span that have a replica on a node.
 struct CutRequest {
   /// The numbers are sent between nodes.
   enum class Stage : uint8_t {
     kSurvey,  ///< Only describes the ranges. It delays nothing and does not wait.
-    /// Holds writes, except those that end transactions, and waits until no lock is left.
+    /// Refuses new locks, and waits until no lock is left. Other writes continue.
     kDrain,
     kHold,  ///< Holds all writes, and waits until the earlier ones are applied.
     /// Confirms that the span has not changed after Range::since, and ends the hold.
@@ -37,10 +46,17 @@ struct CutRequest {
   std::string start;
   std::string end;             ///< Empty: the end of the keyspace.
   std::string tenant{};        ///< Whose share of the time for holds is used.
-  bool is_checkpoint = false;  ///< It leaves half of that share to snapshots.
+  bool is_checkpoint = false;  ///< See WriteHolds::Payer.
   int64_t hold_ns = 0;         ///< How long a hold lasts at most, and how long a stage may wait.
   uint64_t feed = 0;           ///< For kSurvey: also describes the pins of this feed.
   std::vector<Range> ranges{};
+  // -- These need Feature::kWinningCuts.
+  bool is_backup = false;
+  /// For kDrain: the transactions that still have locks after this time are ended. 0: none is.
+  int64_t grace_ns = 0;
+  /// Ends such transactions. It is not sent: each node sets its own. It is called on the thread of
+  /// take_part(), and gets the same transactions again for as long as they have locks.
+  std::function<void(std::vector<Blocker>)> end_blockers = nullptr;
 };
 
 struct RangeReport {
@@ -51,7 +67,7 @@ struct RangeReport {
     kIdle,     ///< It hibernates without locks, so it needs no hold.
     kReady,
     kLocked,    ///< Transactions are changing keys of the span.
-    kStuck,     ///< One of them has held its locks for too long.
+    kStuck,     ///< An earlier cut has tried in vain to end one of them.
     kClosed,    ///< A restore has closed keys of the span.
     kNoBudget,  ///< Holds have delayed its writes for as long as they may.
     kChanged,   ///< The span or the range has changed, or the stage took too long.
@@ -71,6 +87,7 @@ struct RangeReport {
   // -- For CutRequest::feed.
   kv::Revision pinned_at{};  ///< The lowest revision of its parts; 0: the feed is lost.
   bool may_release = false;  ///< An acknowledgement could free saved rows, or join parts.
+  kv::Pins pins{};           ///< All pins of the range. They are not sent.
   // -- Only with kFollows.
   NodeId leader{};  ///< 0 if the replica hears from none.
 };
@@ -89,6 +106,8 @@ class RangeHistory {
 
   /// Ranges without a usable replica here get no report.
   virtual void take_part(CutRequest request, Callback<void(std::vector<RangeReport>)> done) = 0;
+  /// The saved rows that a snapshot needs in the ranges led here. It lags by a few seconds.
+  virtual uint64_t snapshot_bytes(uint64_t number) const = 0;
   /// Reads one page of the changes that a feed has kept. kSnapshotExpired if none has.
   virtual void read_changes(const Caller& caller, GroupId range, kv::ChangesRequest request,
                             const ReadOptions& options,

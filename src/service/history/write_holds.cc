@@ -1,7 +1,9 @@
 #include "service/history/write_holds.h"
 
 #include <algorithm>
+#include <utility>
 
+#include "base/assert.h"
 #include "base/coverage.h"
 #include "kv/command.h"
 #include "kv/txn/step.h"
@@ -32,26 +34,78 @@ bool would_change(const kv::CommandView& command, const WriteHolds::Hold& span) 
 
 }  // namespace
 
-int64_t WriteHolds::debt_ns(const DebtKey& key, env::MonotonicTime now) const {
-  const auto found = paid_at_.find(key);
-  return found == paid_at_.end() ? 0 : std::max<int64_t>(found->second - now, 0);
+int64_t WriteHolds::share_of(Account account) {
+  switch (account) {
+    case Account::kBackupCheckpoints:
+      return kBackupCheckpointShare;
+    case Account::kBackupSnapshots:
+      return kBackupSnapshotShare;
+    case Account::kCheckpoints:
+    case Account::kAll:
+      return kRangeShare;
+    case Account::kTenantCheckpoints:
+    case Account::kTenantAll:
+      return kTenantShare;
+    case Account::kSnapshots:
+      return kLeastSnapshotShare;
+  }
+  MR_UNREACHABLE("account of holds");
 }
 
-bool WriteHolds::has_time(GroupId range, std::string_view tenant, bool is_checkpoint) const {
-  const MutexLock lock(mutex_);
-  if (paid_at_.empty()) return true;
-  const env::MonotonicTime now = clock_.now();
-  int64_t of_range_ns = debt_ns({range, std::nullopt}, now);
-  int64_t of_tenant_ns = debt_ns({range, std::string(tenant)}, now);
-  // Holds that have not ended yet count too, or many concurrent cuts could all begin.
-  if (const auto found = holds_.find(range); found != holds_.end()) {
-    for (const Standing& each : found->second) {
-      const int64_t delay_ns = now - each.delays_since.value_or(now);
-      of_range_ns += kRangeShare * delay_ns;
-      if (each.hold.tenant == tenant) of_tenant_ns += kTenantShare * delay_ns;
-    }
+WriteHolds::DebtKey WriteHolds::key_of(GroupId range, Account account, const Payer& payer) {
+  const bool is_own = account == Account::kTenantCheckpoints || account == Account::kTenantAll;
+  return {range, account, is_own ? payer.tenant : std::string()};
+}
+
+std::vector<WriteHolds::DebtKey> WriteHolds::charged_for(GroupId range, const Payer& payer) {
+  const auto key = [&](Account account) { return key_of(range, account, payer); };
+  if (payer.is_backup) {
+    return {key(payer.is_checkpoint ? Account::kBackupCheckpoints : Account::kBackupSnapshots)};
   }
-  return std::max(of_range_ns, of_tenant_ns) < (is_checkpoint ? kWindowNs / 2 : kWindowNs);
+  if (payer.is_checkpoint) {
+    return {key(Account::kAll), key(Account::kTenantAll), key(Account::kCheckpoints),
+            key(Account::kTenantCheckpoints)};
+  }
+  return {key(Account::kAll), key(Account::kTenantAll), key(Account::kSnapshots)};
+}
+
+const WriteHolds::Standing* WriteHolds::find(GroupId range, uint64_t attempt) const {
+  const auto found = holds_.find(range);
+  if (found == holds_.end()) return nullptr;
+  for (const Standing& each : found->second) {
+    if (each.hold.attempt == attempt) return &each;
+  }
+  return nullptr;
+}
+
+int64_t WriteHolds::debt_ns(const DebtKey& key, env::MonotonicTime now) const {
+  const auto paid = paid_at_.find(key);
+  int64_t ns = paid == paid_at_.end() ? 0 : std::max<int64_t>(paid->second - now, 0);
+  // Holds that have not ended yet count too, or many concurrent cuts could all begin.
+  const auto found = holds_.find(std::get<GroupId>(key));
+  if (found == holds_.end()) return ns;
+  for (const Standing& each : found->second) {
+    if (each.delays_since &&
+        std::ranges::count(charged_for(found->first, each.hold.payer), key) > 0)
+      ns += share_of(std::get<Account>(key)) * (now - *each.delays_since);
+  }
+  return ns;
+}
+
+bool WriteHolds::has_time(GroupId range, const Payer& payer, uint64_t attempt) const {
+  const MutexLock lock(mutex_);
+  if (paid_at_.empty() || find(range, attempt) != nullptr) return true;
+  const env::MonotonicTime now = clock_.now();
+  if (payer.is_backup) return debt_ns(charged_for(range, payer).front(), now) < kWindowNs;
+  const Account of_range = payer.is_checkpoint ? Account::kCheckpoints : Account::kAll;
+  const Account of_tenant = payer.is_checkpoint ? Account::kTenantCheckpoints : Account::kTenantAll;
+  if (debt_ns(key_of(range, of_range, payer), now) < kWindowNs &&
+      debt_ns(key_of(range, of_tenant, payer), now) < kWindowNs) {
+    return true;
+  }
+  // A new consumer of a feed needs a snapshot, so checkpoints must not take all of the time.
+  return !payer.is_checkpoint &&
+         debt_ns(key_of(range, Account::kSnapshots, payer), now) < kWindowNs / 2;
 }
 
 void WriteHolds::hold(GroupId range, Hold hold) {
@@ -64,6 +118,25 @@ void WriteHolds::hold(GroupId range, Hold hold) {
     return;
   }
   all.push_back({std::move(hold)});
+}
+
+void WriteHolds::count_delay(GroupId range, uint64_t attempt) {
+  const MutexLock lock(mutex_);
+  const auto found = holds_.find(range);
+  if (found == holds_.end()) return;
+  for (Standing& each : found->second) {
+    if (each.hold.attempt == attempt && !each.delays_since) each.delays_since = clock_.now();
+  }
+}
+
+bool WriteHolds::expire(GroupId range, uint64_t attempt) {
+  if (is_empty_) return false;
+  {
+    const MutexLock lock(mutex_);
+    const Standing* const standing = find(range, attempt);
+    if (standing == nullptr || clock_.now() < standing->hold.until) return false;
+  }
+  return release(range, attempt);
 }
 
 bool WriteHolds::release(GroupId range, uint64_t attempt) {
@@ -86,14 +159,30 @@ bool WriteHolds::release(GroupId range, uint64_t attempt) {
 void WriteHolds::charge(GroupId range, const Standing& standing) {
   const env::MonotonicTime now = clock_.now();
   const int64_t delay_ns = std::min(now, standing.hold.until) - standing.delays_since.value_or(now);
-  const auto add = [&](env::MonotonicTime& paid_at, int64_t share) {
-    paid_at = std::max(paid_at, now) + share * delay_ns;
-  };
-  add(paid_at_.try_emplace({range, std::nullopt}, now).first->second, kRangeShare);
-  add(paid_at_.try_emplace({range, standing.hold.tenant}, now).first->second, kTenantShare);
+  for (const DebtKey& key : charged_for(range, standing.hold.payer)) {
+    // Some accounts are charged for holds that they have not admitted. Without a limit, their debts
+    // would outlast the load by hours.
+    const Account account = std::get<Account>(key);
+    const int64_t debt_ns_max = account == Account::kSnapshots ? kWindowNs : 2 * kWindowNs;
+    env::MonotonicTime& paid_at = paid_at_.try_emplace(key, now).first->second;
+    paid_at = std::min(std::max(paid_at, now) + share_of(account) * delay_ns, now + debt_ns_max);
+  }
   if (paid_at_.size() <= sweep_at_) return;
   std::erase_if(paid_at_, [now](const auto& debt) { return debt.second <= now; });
   sweep_at_ = 2 * paid_at_.size();
+}
+
+void WriteHolds::note_stuck(GroupId range, kv::TxnId id) {
+  const MutexLock lock(mutex_);
+  const env::MonotonicTime now = clock_.now();
+  std::erase_if(stuck_, [now](const auto& each) { return now - each.second.noted > kWindowNs; });
+  stuck_.insert_or_assign(range, Stuck{std::move(id), now});
+}
+
+std::optional<kv::TxnId> WriteHolds::stuck_in(GroupId range) const {
+  const MutexLock lock(mutex_);
+  const auto found = stuck_.find(range);
+  return found == stuck_.end() ? std::nullopt : std::optional(found->second.id);
 }
 
 bool WriteHolds::is_guarding(GroupId group) const {
@@ -116,17 +205,18 @@ host::WriteGate::Verdict WriteHolds::judge(GroupId group, std::string_view comma
   const MutexLock lock(mutex_);
   const auto found = holds_.find(group);
   if (found == holds_.end()) return {};
+  const bool takes_locks = step == kv::Step::Kind::kBegin || step == kv::Step::Kind::kLock;
   bool is_held = false;
   for (Standing& each : found->second) {
     if (now >= each.hold.until || !would_change(view, each.hold)) continue;
-    if (step == kv::Step::Kind::kDecide && each.hold.drains) continue;
+    if (each.hold.drains && !takes_locks) continue;
     if (!each.delays_since) each.delays_since = now;
     is_held = true;
   }
   if (!is_held) return {};
   // Its transaction may have locks in other ranges of the span, which would wait for it. A decide
   // step must not be refused in this way, because only the log can void its ticket.
-  if (step == kv::Step::Kind::kBegin || step == kv::Step::Kind::kLock) {
+  if (takes_locks) {
     MR_COVERAGE("cut: a hold refuses a lock");
     return {.refusal = static_cast<uint64_t>(kv::ResultCode::kFenced)};
   }

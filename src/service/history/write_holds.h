@@ -9,42 +9,64 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
+#include <tuple>
 #include <vector>
 
 #include "base/mutex.h"
 #include "env/clock.h"
 #include "host/write_gate.h"
+#include "kv/txn/step.h"
 
 namespace multiraft::service {
 
 class WriteHolds final : public host::WriteGate {
  public:
-  /// On average over this time, holds delay the writes of a range for at most a twentieth of it.
-  /// One tenant can cause half of that.
+  /// On average over this time, holds delay the writes of a range for at most one part in so many.
   static constexpr int64_t kWindowNs = 60 * env::kSecond;
   static constexpr int64_t kRangeShare = 20;
   static constexpr int64_t kTenantShare = 40;
+  static constexpr int64_t kLeastSnapshotShare = 100;
+  static constexpr int64_t kBackupCheckpointShare = 20;
+  static constexpr int64_t kBackupSnapshotShare = 40;
+
+  /// Decides which shares a hold uses.
+  /// - The checkpoints of backups have a share of their own, and so have their snapshots.
+  /// - Other checkpoints get kRangeShare, and those of one tenant kTenantShare.
+  /// - Other snapshots get what the checkpoints leave of these, but at least kLeastSnapshotShare.
+  struct Payer {
+    std::string tenant;
+    bool is_checkpoint = false;
+    bool is_backup = false;
+  };
 
   struct Hold {
     uint64_t attempt = 0;
     std::string start;
     std::string end;  ///< Empty: the end of the keyspace.
-    std::string tenant;
+    Payer payer;
     env::MonotonicTime until;
-    /// Decide steps pass, because they lead to the release of locks in other ranges.
-    bool drains = false;
+    bool drains = false;  ///< It only refuses new locks.
   };
 
   /// `clock` must outlive this object.
   explicit WriteHolds(const env::Clock& clock) : clock_(clock) {}
 
-  /// False if no further hold may begin. A checkpoint gets only half of the time.
-  bool has_time(GroupId range, std::string_view tenant, bool is_checkpoint) const;
-  /// Replaces an earlier hold of the same attempt. The caller must call release() by `until`.
+  /// False if no further hold may begin. An attempt that has a hold may always continue, because
+  /// its delay would otherwise have been in vain.
+  bool has_time(GroupId range, const Payer& payer, uint64_t attempt = 0) const;
+  /// Replaces an earlier hold of the same attempt. The caller must call expire() at `until`.
   void hold(GroupId range, Hold hold);
-  /// Returns true if writes have been waiting.
+  /// From now on the hold counts as a delay, even if it stops no write.
+  void count_delay(GroupId range, uint64_t attempt);
+  /// Returns true if writes may have been waiting.
   bool release(GroupId range, uint64_t attempt);
+  /// Like release(), unless the hold was replaced by one that lasts longer.
+  bool expire(GroupId range, uint64_t attempt);
+
+  /// A drain has run out although this transaction was being ended.
+  void note_stuck(GroupId range, kv::TxnId id);
+  /// The last transaction that was noted, for at least kWindowNs. It may have ended since.
+  std::optional<kv::TxnId> stuck_in(GroupId range) const;
 
   bool is_guarding(GroupId group) const override;
   Verdict judge(GroupId group, std::string_view command) override;
@@ -54,9 +76,27 @@ class WriteHolds final : public host::WriteGate {
     Hold hold;
     std::optional<env::MonotonicTime> delays_since{};
   };
-  /// For a range and a tenant, or without one for all tenants.
-  using DebtKey = std::pair<GroupId, std::optional<std::string>>;
+  enum class Account : uint8_t {
+    kBackupCheckpoints,
+    kBackupSnapshots,
+    kCheckpoints,
+    kTenantCheckpoints,
+    kAll,  ///< Snapshots and checkpoints, except those of backups.
+    kTenantAll,
+    kSnapshots,
+  };
+  /// The tenant is empty unless the account is that of one tenant.
+  using DebtKey = std::tuple<GroupId, Account, std::string>;
+  struct Stuck {
+    kv::TxnId id;
+    env::MonotonicTime noted;
+  };
 
+  static int64_t share_of(Account account);
+  static std::vector<DebtKey> charged_for(GroupId range, const Payer& payer);
+  static DebtKey key_of(GroupId range, Account account, const Payer& payer);
+  /// Null if the attempt has no hold.
+  const Standing* find(GroupId range, uint64_t attempt) const MR_REQUIRES(mutex_);
   int64_t debt_ns(const DebtKey& key, env::MonotonicTime now) const MR_REQUIRES(mutex_);
   void charge(GroupId range, const Standing& standing) MR_REQUIRES(mutex_);
 
@@ -66,6 +106,7 @@ class WriteHolds final : public host::WriteGate {
   std::map<GroupId, std::vector<Standing>> holds_ MR_GUARDED_BY(mutex_);
   /// When the delays so far will be within the share.
   std::map<DebtKey, env::MonotonicTime> paid_at_ MR_GUARDED_BY(mutex_);
+  std::map<GroupId, Stuck> stuck_ MR_GUARDED_BY(mutex_);
   size_t sweep_at_ MR_GUARDED_BY(mutex_) = 0;  ///< Doubles, so that sweeps are not quadratic.
 };
 

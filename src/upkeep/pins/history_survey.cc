@@ -5,12 +5,17 @@
 #include <utility>
 
 #include "base/sorted_ids.h"
+#include "kv/pins/snapshot_limits.h"
 
 namespace multiraft::upkeep {
 
 void HistorySurvey::add(GroupId id, const PinnedRange& range) {
   for (const kv::Pin& pin : range.descriptor.pins.parts()) {
     if (!pin.is_feed()) snapshots_.insert(PinName::of(pin));
+  }
+  if (full_ranges_.size() < nodes::CutReport::kFullRangesMax &&
+      kv::has_no_room_for_snapshots(range.descriptor)) {
+    full_ranges_.push_back(id);
   }
   for (const auto& [number, pinnings] : range.lost) {
     std::optional<uint64_t>& lost_after = feeds_[number].lost_after;
@@ -30,7 +35,10 @@ void HistorySurvey::add(GroupId id, const PinnedRange& range) {
   for (const auto& [pin, held] : range.use.holders()) {
     const kv::WallTime since = range.times.time_of(kv::Revision(held.oldest), now_);
     history.holders[pin] = {held.bytes, since.value};
-    if (!pin.is_feed) continue;
+    if (!pin.is_feed) {
+      snapshot_bytes_[pin.id] += held.bytes;
+      continue;
+    }
     nodes::HistoryReport::Feed& feed = feeds_[pin.id];
     feed.bytes += held.bytes;
     feed.lag_seconds = std::max(feed.lag_seconds, (now_.value - since.value) / 1'000);
@@ -43,6 +51,8 @@ HistorySurvey::Result HistorySurvey::finish(uint64_t node_bytes_max) {
   Result result;
   result.report.node_bytes_max = node_bytes_max;
   result.snapshots = snapshots_.size();
+  result.snapshot_bytes = std::move(snapshot_bytes_);
+  result.full_ranges = std::move(full_ranges_);
   std::vector<std::shared_ptr<const nodes::ReportTable::Entry>> entries;  // They own the reports.
   std::map<NodeId, const nodes::HistoryReport*> reports{{options_.node, &result.report}};
   for (const registry::NodeRecord& node : view_.nodes()) {

@@ -19,6 +19,8 @@ class HistorySurvey {
     nodes::HistoryReport report;
     SpaceVerdict space;
     uint64_t snapshots = 0;
+    std::map<uint64_t, uint64_t> snapshot_bytes;  ///< By number. Only those that hold rows.
+    std::vector<GroupId> full_ranges;             ///< As in nodes::CutReport.
   };
 
   HistorySurvey(const PinKeeperOptions& options, const registry::RegistryView& view,
@@ -34,6 +36,8 @@ class HistorySurvey {
   const kv::WallTime now_;
   std::map<uint64_t, nodes::HistoryReport::Feed> feeds_;
   std::set<PinName> snapshots_;
+  std::map<uint64_t, uint64_t> snapshot_bytes_;
+  std::vector<GroupId> full_ranges_;
   std::vector<LedHistory> histories_;
 };
 

@@ -120,6 +120,15 @@ class PinKeeper::Work {
     const MutexLock lock(mutex_);
     return metrics_;
   }
+  std::vector<GroupId> full_ranges() const {
+    const MutexLock lock(mutex_);
+    return full_ranges_;
+  }
+  uint64_t snapshot_bytes(uint64_t number) const {
+    const MutexLock lock(mutex_);
+    const auto found = snapshot_bytes_.find(number);
+    return found == snapshot_bytes_.end() ? 0 : found->second;
+  }
 
  private:
   struct Range : PinnedRange {
@@ -247,6 +256,8 @@ class PinKeeper::Work {
     report_ = std::move(result.report);
     metrics_.saved_bytes = result.space.own_bytes;
     metrics_.snapshots = result.snapshots;
+    full_ranges_ = std::move(result.full_ranges);
+    snapshot_bytes_ = std::move(result.snapshot_bytes);
   }
 
   // -- One visit.
@@ -460,6 +471,8 @@ class PinKeeper::Work {
   mutable Mutex mutex_;
   nodes::HistoryReport report_ MR_GUARDED_BY(mutex_);
   PinMetrics metrics_ MR_GUARDED_BY(mutex_);
+  std::vector<GroupId> full_ranges_ MR_GUARDED_BY(mutex_);
+  std::map<uint64_t, uint64_t> snapshot_bytes_ MR_GUARDED_BY(mutex_);
   std::vector<std::pair<GroupId, PinName>> dropped_by_entries_ MR_GUARDED_BY(mutex_);
 };
 
@@ -479,5 +492,7 @@ void PinKeeper::on_dropped(GroupId group, const kv::Pin& pin) { work_->on_droppe
 KeptHistory PinKeeper::kept_history(GroupId range) const { return work_->kept_history(range); }
 nodes::HistoryReport PinKeeper::report() const { return work_->report(); }
 PinMetrics PinKeeper::metrics() const { return work_->metrics(); }
+std::vector<GroupId> PinKeeper::full_ranges() const { return work_->full_ranges(); }
+uint64_t PinKeeper::snapshot_bytes(uint64_t number) const { return work_->snapshot_bytes(number); }
 
 }  // namespace multiraft::upkeep

@@ -1,11 +1,12 @@
 #pragma once
 // Looks after the pins and saved rows of the ranges that this node leads (upkeep/README.md). It
-// drops the pins of expired snapshots and deleted feeds, trims the rows that no pin needs, drops
-// pins that hold too much, and reports on the feeds. It keeps nothing on disk.
+// drops the pins of expired snapshots, removed users and deleted feeds, trims the rows that no pin
+// needs, drops pins that hold too much, and reports on them. It keeps nothing on disk.
 
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <vector>
 
 #include "env/env.h"
 #include "host/node_host.h"
@@ -64,6 +65,10 @@ class PinKeeper final : public kv::PinSink {
   void on_dropped(GroupId group, const kv::Pin& pin) override;
   nodes::HistoryReport report() const;
   PinMetrics metrics() const;
+  /// For nodes::CutReport::full_ranges.
+  std::vector<GroupId> full_ranges() const;
+  /// The saved rows that a snapshot needs in the ranges that this node leads, when last measured.
+  uint64_t snapshot_bytes(uint64_t number) const;
 
  private:
   class Work;

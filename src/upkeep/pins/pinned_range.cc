@@ -4,6 +4,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/cluster_version.h"
+
 namespace multiraft::upkeep {
 
 KnownFeeds KnownFeeds::of(const registry::RegistryView& view, kv::WallTime now) {
@@ -12,7 +14,17 @@ KnownFeeds KnownFeeds::of(const registry::RegistryView& view, kv::WallTime now) 
     feeds.all[feed.number] = feed.pinnings;
     if (!feed.is_being_created(now.value)) feeds.created[feed.number] = feed.pinnings;
   }
+  if (has_feature(view.cluster_version(), Feature::kListedSnapshots)) {
+    std::set<uint64_t>& users = feeds.users.emplace();
+    for (const auto& user : view.users()->users()) users.insert(kv::pin_owner_of(user->name));
+  }
   return feeds;
+}
+
+bool KnownFeeds::has_removed_user_of(const kv::Pin& snapshot) const {
+  // The registry here may not have heard of a new user yet.
+  if (!users || (snapshot.facts && snapshot.facts->registry_version > passed)) return false;
+  return snapshot.user() != 0 && !users->contains(snapshot.user());
 }
 
 FeedPinnings KnownFeeds::missing_in(const kv::RangeDescriptor& range) const {
@@ -57,6 +69,9 @@ std::optional<PinDrop> PinnedRange::next_drop(const KnownFeeds& feeds, kv::WallT
   for (const kv::Pin& pin : descriptor.pins.parts()) {
     if (!pin.is_feed() && pin.expires_at <= now) {
       return PinDrop{PinName::of(pin), PinDrop::Reason::kExpired};
+    }
+    if (!pin.is_feed() && feeds.has_removed_user_of(pin)) {
+      return PinDrop{PinName::of(pin), PinDrop::Reason::kDeleted};
     }
     // A higher number belongs to a feed of which the registry here has not heard yet.
     if (pin.is_feed() && pin.id <= feeds.passed && !feeds.all.contains(pin.id)) {

@@ -5,6 +5,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 
 #include "kv/range_descriptor.h"
 #include "registry/view.h"
@@ -23,10 +24,13 @@ struct KnownFeeds {
   uint64_t passed = 0;  ///< A feed with a number up to this one is in `all`, or was deleted.
   FeedPinnings all;
   FeedPinnings created;  ///< Those whose pins should be in all of their ranges.
+  /// The kv::Pin::user() of each user in the same state. nullopt: snapshots outlive their users.
+  std::optional<std::set<uint64_t>> users{};
 
   static KnownFeeds of(const registry::RegistryView& view, kv::WallTime now);
   /// The created feeds that have keys in the range, and no pin for some of these.
   FeedPinnings missing_in(const kv::RangeDescriptor& range) const;
+  bool has_removed_user_of(const kv::Pin& snapshot) const;
 };
 
 struct PinDrop {
