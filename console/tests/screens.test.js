@@ -197,6 +197,17 @@ describe("an open cluster", () => {
     await eventually(async () => await page.locator(".events li").count() === 1, "one event");
   });
 
+  test("snapshots are listed, and can be released", async () => {
+    await page.getByRole("link", { name: "Snapshots" }).click();
+    await tab.sees("No snapshots");
+    await node.ask("POST", "/v1/snapshots", { start: "m", end: "p" });
+    await tab.sees("from m before p");
+    await tab.inspect("snapshots");
+    const { snapshots: [{ number }] } = await node.ask("GET", "/v1/snapshots");
+    await tab.act(`Release ${number}`);
+    await tab.sees("No snapshots");
+  });
+
   test("feeds show their state, lag and space", async () => {
     await page.getByRole("link", { name: "Feeds" }).click();
     await tab.sees("No feeds yet");

@@ -1,4 +1,4 @@
-// A round of a cut or its reports, if they are accepted, are encoded to the same bytes.
+// The messages of cuts and of a census, if they are accepted, are encoded to the same bytes.
 
 #include <cstddef>
 #include <cstdint>
@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "keyspace/history/cut_messages.h"
+#include "keyspace/history/snapshot_census.h"
 
 using namespace multiraft;
 
@@ -16,6 +17,12 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   }
   if (const auto reports = keyspace::decode_cut_reports(bytes)) {
     MR_ASSERT(keyspace::encode_cut_reports(*reports).view() == bytes);
+  }
+  if (const auto query = keyspace::decode_census_query(bytes)) {
+    MR_ASSERT(keyspace::encode_census_query(*query) == bytes);
+  }
+  if (const auto census = keyspace::decode_census(bytes)) {
+    MR_ASSERT(keyspace::encode_census(*census) == bytes);
   }
   return 0;
 }

@@ -68,5 +68,6 @@ mr_test(kv_txn_test SOURCES txn/formats_test.cc txn/steps_test.cc apply_cost_tes
   counter_test.cc txn/scan_backup_test.cc DEPS mr_kv_testing)
 
 mr_test(kv_pins_test
-  SOURCES pins/pins_test.cc pins/saving_limit_test.cc rocks/deferred_copies_test.cc
+  SOURCES pins/pins_test.cc pins/saving_limit_test.cc
+          pins/snapshot_limits_test.cc rocks/deferred_copies_test.cc
   DEPS mr_kv_testing)

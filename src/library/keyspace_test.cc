@@ -231,6 +231,30 @@ TEST_F(KeyspaceTest, Snapshot_KeepsItsState_AndStartsAWatch) {
   EXPECT_THAT(changes_of(*watch, 3), ElementsAre("b=new", "c=new", "x erased"));
 }
 
+TEST_F(KeyspaceTest, DetachedSnapshot_IsOpenedByItsId_UntilItIsReleased) {
+  Keyspace keys = start_with_outsider();
+  value_of(keys.put("x", "old"));
+  std::unique_ptr<KeySnapshot> taken = value_of(keys.snapshot({"b", "y"}));
+  const std::string id = taken->id();
+  const KeyWatchPosition position = taken->position();
+  const uint64_t time_ms = taken->time_ms();
+  taken->detach();
+  taken.reset();
+  value_of(keys.put("x", "new"));
+  for (int page = 0; page < 2; ++page) {
+    const std::unique_ptr<KeySnapshot> opened = value_of(keys.open_snapshot(id));
+    EXPECT_EQ(value_of(opened->get("x")).value_or(KeyValue()).value, "old");
+    EXPECT_EQ(opened->span().end, "y");
+    EXPECT_TRUE(opened->position() == position);
+    EXPECT_EQ(opened->time_ms(), time_ms);
+    EXPECT_TRUE(keys.renew_snapshot(id, 60).is_ok());
+  }
+  EXPECT_TRUE(keys.release_snapshot(id).is_ok());
+  EXPECT_EQ(keys.open_snapshot(id).status().code(), StatusCode::kNotFound);
+  EXPECT_EQ(keys.renew_snapshot(id, 60).code(), StatusCode::kNotFound);
+  EXPECT_EQ(keys.open_snapshot("x").status().code(), StatusCode::kInvalidArgument);
+}
+
 TEST_F(KeyspaceTest, Snapshot_OutlivesItsTimeToLive_ButNotItsNode) {
   Keyspace keys = start_in_memory(1);
   value_of(keys.put("clock", "v", {.ttl_seconds = 8}));

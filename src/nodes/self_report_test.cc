@@ -73,6 +73,17 @@ TEST(SelfReport, History_FollowsAllFieldsThatOlderNodesRead) {
   }
 }
 
+TEST(SelfReport, CutReport_HasTheDocumentedBytes_AfterAnEmptyHistory) {
+  using std::string_literals::operator""s;
+  SelfReport report = sample_report();
+  report.cuts = {{1, "a"}, {}, {GroupId(2)}};
+  const std::string golden =
+      "\1\0\0\0\0\0\0\0\1\0\0\0a"s + std::string(12, '\0') + "\1\0\0\0\2\0\0\0\0\0\0\0"s;
+  const std::string bytes = encode(sample_report()) + std::string(35 + 16, '\0') + golden;
+  EXPECT_EQ(encode(report), bytes);
+  EXPECT_EQ(decode_self_report(bytes), report);
+}
+
 TEST(SelfReport, FullList_SaysNothingOfLaterGroups) {
   SelfReport report;
   for (uint64_t i = 1; i <= SelfReport::kLeaderlessMax; ++i) report.leaderless.emplace_back(2 * i);

@@ -20,6 +20,7 @@ import raft_wire
 from certificates import Pair
 from credentials import Company, connect, send, showing
 from harness import PORTS, ROOT, eventually
+from history import take_through_checkpoint, watch_from
 from preload import preload
 from scratch import small_disk
 from stores import b64, etcd_host
@@ -379,6 +380,24 @@ def old_locks(site: Site) -> None:
 
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         eventually(is_stuck, "a lock stays", 120)
+
+
+@state()
+def checkpoints_stalled(site: Site) -> None:
+    """The watch wants a checkpoint for its change, and the other range has lost its only member."""
+    site.start()
+    site.place_range(1, [2])
+    events = site.stack.enter_context(watch_from(site.first, None, prefix=""))
+    take_through_checkpoint(events, 0)
+    site.second.kill()
+    site.change("PUT", "/v1/kv/a", b"v")
+
+
+@state()
+def snapshots_full(site: Site) -> None:
+    site.start()
+    for _ in range(64):
+        site.change("POST", "/v1/snapshots", {"ttl": 3600})
 
 
 def fill_feed(site: Site, writes: int) -> None:

@@ -95,6 +95,10 @@ def roles_for(method, path):
         return ["operator", "admin"]  # For the feeds of backups, see test_backup_records.py.
     if re.search(r"/(backup|renew|cut)$", path) or ("/backups/" in path and method != "GET"):
         return ["backup", "admin"]
+    if (method, path) == ("GET", "/v1/snapshots"):
+        return ["monitor", "operator", "backup", "admin"]
+    if (method, path) == ("GET", "/v1/snapshots/{snapshot}"):
+        return ["reader", "writer", "backup", "admin"]
     # Snapshots and feeds have owners, which test_keyspace_snapshots.py and test_feeds.py check.
     if path == "/v1/auth/whoami" or path.startswith(("/v1/snapshots/", "/v1/feeds")):
         return ["nothing", *ROLES]

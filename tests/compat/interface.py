@@ -83,7 +83,7 @@ LATER_REQUESTS: list[Request] = [
             "/v1/placement/rules/r /v1/groups/1/members /v1/cluster /v1/nodes/1 /v1/operations "
             "/v1/health /v1/events?limit=1 /readyz?caught_up /v1/nodes/2/ok-to-stop /v1/restores "
             "/v1/nodes/1/set-aside /v1/nodes/1/set-aside/1-1 /v1/feeds /v1/feeds/f /v1/feeds/gone "
-            "/v1/backups /v1/backups/b /v1/backups/gone /v1/zones/none/ok-to-stop"
+            "/v1/backups /v1/backups/b /v1/backups/gone /v1/zones/none/ok-to-stop /v1/snapshots"
         ).split()
     ),
 ]

@@ -16,6 +16,8 @@ STEADY_S = 3
 HEALTHY_LIMIT_S = 180
 WRITABLE_LIMIT_S = 30
 CALL_LIMIT_S = 60
+# Twice the goal for distant nodes, because a fault also costs the follower its connection.
+RESTORE_POINT_LIMIT_S = 40
 
 
 @dataclasses.dataclass
@@ -175,3 +177,11 @@ class Outages:
                 raise Finding(
                     f"{call.application} sees an error although health tolerates the fault: "
                     f"`{call.name}` after {waited_s:.1f} s: {call.error or 'no result'}")
+
+    def check_restore_point(self, newest: float) -> float:
+        """Rejects a restore point that is too old. Returns its age, counted from the last outage."""
+        age_s = self.now() - max([newest, *(ended for _, ended in self.periods)])
+        if age_s > RESTORE_POINT_LIMIT_S:
+            raise Finding(f"the backup has had no restore point for {age_s:.0f} s, although health "
+                          "tolerates all faults of that time; see follower.log")
+        return max(age_s, 0)

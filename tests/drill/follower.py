@@ -15,6 +15,7 @@ from harness import Cluster, Node, launch
 from zoned_cluster import EXPLICIT_GROUP, ZonedCluster
 
 INTERVALS = ("--every", "2s", "--base-every", "2m", "--groups-every", "10s", "--keep", "5m")
+INSPECTION_S = 3
 
 
 def time_text(seconds: float) -> str:
@@ -30,6 +31,7 @@ class Follower:
         self.location = (str(cluster.directory / "continuous"), "--key-file", str(key))
         command = [str(cluster.binaries / "multiraftctl"), "backup", "follow", *self.location]
         self.process = launch([*command, *INTERVALS], cluster.directory / "follower.log", settings)
+        self.newest = self.inspected = time.monotonic()
 
     def require_running(self) -> None:
         if (status := self.process.poll()) is not None:
@@ -39,12 +41,25 @@ class Follower:
         self.process.kill()
         self.process.wait()
 
+    def newest_restore_point(self) -> float:
+        """On the monotonic clock. Until the first one, it is the start of the follower."""
+        if time.monotonic() - self.inspected >= INSPECTION_S:
+            if times := self.restorable():
+                age_s = time.time() - datetime.datetime.fromisoformat(times["keys"]).timestamp()
+                self.newest = time.monotonic() - age_s
+            self.inspected = time.monotonic()
+        return self.newest
+
+    def restorable(self) -> dict[str, str]:
+        """The times that a restore to the present would return to; empty if there are none."""
+        status, output = self.cluster.attempt(
+            "--output", "json", "backup", "inspect", *self.location, "--at", time_text(time.time()))
+        return {} if status else {key: json.loads(output)[key] for key in ("keys", "groups_from")}
+
     def covers(self, moment: float) -> bool:
         """True if keys and groups of a restore to the present would both be from after `moment`."""
         self.require_running()
-        status, output = self.cluster.attempt(
-            "--output", "json", "backup", "inspect", *self.location, "--at", time_text(time.time()))
-        times = [json.loads(output)[name] for name in ("keys", "groups_from")] if not status else []
+        times = self.restorable().values()
         return bool(times) and datetime.datetime.fromisoformat(min(times)).timestamp() > moment
 
     @contextlib.contextmanager

@@ -66,6 +66,7 @@ class Rig:
         self.follower: Follower | None = None
         self.zone_losses = self.chance.randrange(len(ZONES))
         self.waits: dict[str, float] = {}  # The longest one of each application in this phase.
+        self.restore_point_age_s = 0.0  # The highest one in this phase.
         self.longest_waits: dict[str, dict[str, float]] = {}  # Of each phase.
 
     def say(self, text: str) -> None:
@@ -122,6 +123,8 @@ class Rig:
         self.proxy.require_running()
         if self.follower:
             self.follower.require_running()
+            age_s = self.outages.check_restore_point(self.follower.newest_restore_point())
+            self.restore_point_age_s = max(self.restore_point_age_s, age_s)
         if self.delay_line and self.delay_line.poll() is not None:
             raise Finding("the delay line has exited; see delay.log")
         for application in self.applications:
@@ -159,6 +162,7 @@ class Rig:
         self.say(f"--- {name}")
         self.check()
         self.waits = {}
+        self.restore_point_age_s = 0
         yield
         self.wait_for_applications()
         self.check()
@@ -166,6 +170,8 @@ class Rig:
         for application, wait_s in self.waits.items():
             longest[application] = max(longest.get(application, 0), wait_s)
         self.say("longest waits: " + ", ".join(f"{n} {s:.1f} s" for n, s in self.waits.items()))
+        if self.follower:
+            self.say(f"the newest restore point was at most {self.restore_point_age_s:.0f} s old")
 
     @contextlib.contextmanager
     def fault(self, nodes: list[Node], at_least_s: float = 0) -> Iterator[None]:

@@ -2,7 +2,8 @@
 
 import pytest
 from checks import (
-    CALL_LIMIT_S, STEADY_S, Call, Group, Outages, check_zone_loss, tolerates, weakest_zone)
+    CALL_LIMIT_S, RESTORE_POINT_LIMIT_S, STEADY_S, Call, Group, Outages, check_zone_loss, tolerates,
+    weakest_zone)
 from deployment import Finding
 
 OK = {"status": "ok", "failure_tolerance": 1, "zone_failure_tolerance": 1}
@@ -142,3 +143,20 @@ def test_Errors_AreExcusedOnlyForCallsThatOverlapAnOutage():
 def test_Errors_CallThatHangs_IsRejected():
     with pytest.raises(Finding, match="no result"):
         Outages(lambda: CALL_LIMIT_S + 2).check([Call("cache", "write and follow", 1)])
+
+
+def test_OldRestorePoint_IsExcusedOnlyByAnOutage() -> None:
+    clock = FakeCluster()
+    outages = Outages(lambda: clock.time)
+    assert outages.begin_fault([OK], ["a"])
+    clock.time = RESTORE_POINT_LIMIT_S + 1
+    assert outages.check_restore_point(2) == RESTORE_POINT_LIMIT_S - 1
+    with pytest.raises(Finding, match="no restore point"):
+        outages.check_restore_point(0)
+    assert not outages.begin_fault([OK], ["a", "b"])
+    clock.time += 100
+    assert outages.check_restore_point(0) == 0
+    outages.end()
+    clock.time += RESTORE_POINT_LIMIT_S + 1
+    with pytest.raises(Finding, match="no restore point"):
+        outages.check_restore_point(0)

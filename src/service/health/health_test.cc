@@ -103,6 +103,17 @@ TEST_F(HealthTest, Feed_AddsUpTheReportsOfAllLeaders) {
   EXPECT_THAT(reasons(), ElementsAre(HasSubstr("billing (9 s behind)")));
 }
 
+TEST_F(HealthTest, StalledCheckpoints_NameTheirCause_AndDegradeOnlyForABackup) {
+  said_[2].cuts.of_others = {50, "range 9 keeps changing"};
+  EXPECT_TRUE(assess().problems.at(0).is_notice);
+  said_[1].cuts.of_backups = {46, "range 8 has no leader"};
+  said_[2].cuts.of_backups = {70, "range 9 has no leader"};
+  const Problem problem = assess().problems.at(0);
+  EXPECT_EQ(problem.code.name(), "checkpoints_stalled");
+  EXPECT_FALSE(problem.is_notice);
+  EXPECT_THAT(problem.summary, HasSubstr("node 2 for 70 s, because range 9 has no leader"));
+}
+
 TEST_F(HealthTest, LostFeed_IsReportedUntilItIsPinnedAgain_EvenByAnOldReport) {
   apply_(registry::PutFeed{"billing"});
   const registry::FeedPinned pinned{apply_.view().feeds()->at(0).number};

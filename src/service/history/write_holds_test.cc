@@ -13,21 +13,41 @@ class WriteHoldsTest : public ::testing::Test {
   static constexpr GroupId kRange{7};
   static constexpr int64_t kHoldNs = 100 * env::kMillisecond;
 
+  using Payer = WriteHolds::Payer;
+  const Payer snapshots_{"a"};
+  const Payer checkpoints_{"a", /*is_checkpoint=*/true};
+  const Payer backup_checkpoints_{"a", /*is_checkpoint=*/true, /*is_backup=*/true};
+  const Payer backup_snapshots_{"a", /*is_checkpoint=*/false, /*is_backup=*/true};
+
   /// Holds the keys from "b" up to "d".
-  void hold(const std::string& tenant = "a", bool drains = false) {
-    holds_.hold(kRange, {1, "b", "d", tenant, env_.clock().now() + kHoldNs, drains});
+  void hold(const Payer& payer = {"a"}, bool drains = false) {
+    holds_.hold(kRange, {1, "b", "d", payer, env_.clock().now() + kHoldNs, drains});
   }
   bool waits(const SharedBytes& command) { return holds_.judge(kRange, command).waits; }
-  /// Delays a write as often as the tenant may, and returns the total time.
-  int64_t use_up(const std::string& tenant, bool is_checkpoint = false) {
+  /// Delays a write as often as the payer may, and returns the total time.
+  int64_t use_up(const Payer& payer) {
     int64_t delayed_ns = 0;
-    for (; holds_.has_time(kRange, tenant, is_checkpoint); delayed_ns += kHoldNs) {
-      hold(tenant);
+    for (; holds_.has_time(kRange, payer); delayed_ns += kHoldNs) {
+      hold(payer);
       EXPECT_TRUE(waits(kv::encode_put("b", "v")));
       env_.advance(kHoldNs);
       EXPECT_TRUE(holds_.release(kRange, 1));
     }
     return delayed_ns;
+  }
+  /// All payers take what they can. Returns each one's part of the time, after the first bursts.
+  std::vector<double> compete(const std::vector<Payer>& payers) {
+    constexpr int64_t kRunNs = 30 * WriteHolds::kWindowNs;
+    std::vector<double> parts(payers.size());
+    const env::MonotonicTime counted_from = env_.clock().now() + 3 * WriteHolds::kWindowNs;
+    while (env_.clock().now() < counted_from + kRunNs) {
+      for (size_t i = 0; i < payers.size(); ++i) {
+        const auto used_ns = static_cast<double>(use_up(payers[i]));
+        if (env_.clock().now() >= counted_from) parts[i] += used_ns / static_cast<double>(kRunNs);
+      }
+      env_.advance(kHoldNs);
+    }
+    return parts;
   }
 
   env::SimEnvironment env_;
@@ -59,11 +79,12 @@ TEST_F(WriteHoldsTest, NewLocksAreRefused_AndTransactionsCanEnd) {
                                               .answer = others,
                                               .stamp = kv::Stamp{kv::WallTime(1)},
                                               .places = "T"});
-  hold("a", /*drains=*/true);
+  hold(snapshots_, /*drains=*/true);
   const SharedBytes lock = kv::encode_step({.kind = kv::Step::Kind::kLock, .id = id, .part = part});
   EXPECT_EQ(holds_.judge(kRange, lock).refusal, static_cast<uint64_t>(kv::ResultCode::kFenced));
   EXPECT_FALSE(waits(kv::encode_step({.kind = kv::Step::Kind::kAbort, .id = id})));
   EXPECT_FALSE(waits(decide));
+  EXPECT_FALSE(waits(kv::encode_put("c", "v")));
   hold();
   EXPECT_TRUE(waits(decide));
 }
@@ -74,20 +95,54 @@ TEST_F(WriteHoldsTest, HoldsThatDelayNobody_AreFree) {
     env_.advance(kHoldNs);
     EXPECT_FALSE(holds_.release(kRange, 1));
   }
-  EXPECT_TRUE(holds_.has_time(kRange, "a", true));
+  EXPECT_TRUE(holds_.has_time(kRange, checkpoints_));
 }
 
-TEST_F(WriteHoldsTest, Share_IsLimitedForCheckpointsTenantsAndTheRange) {
-  int64_t delayed_ns = use_up("a", /*is_checkpoint=*/true);
-  EXPECT_TRUE(holds_.has_time(kRange, "a", false));
-  delayed_ns += use_up("a");
+TEST_F(WriteHoldsTest, Share_IsLimitedForTenantsAndTheRange) {
+  int64_t delayed_ns = use_up({"a"});
   EXPECT_LE(delayed_ns, WriteHolds::kWindowNs / WriteHolds::kTenantShare + kHoldNs);
-  EXPECT_TRUE(holds_.has_time(kRange, "b", false));
-  delayed_ns += use_up("b") + use_up("c");
+  EXPECT_TRUE(holds_.has_time(kRange, {"b"}));
+  delayed_ns += use_up({"b"}) + use_up({"c"});
   EXPECT_LE(delayed_ns, WriteHolds::kWindowNs / WriteHolds::kRangeShare + 2 * kHoldNs);
-  EXPECT_TRUE(holds_.has_time(GroupId(8), "a", false));
+  EXPECT_TRUE(holds_.has_time(GroupId(8), {"a"}));
   env_.advance(WriteHolds::kWindowNs / 4);
-  EXPECT_TRUE(holds_.has_time(kRange, "a", false));
+  EXPECT_TRUE(holds_.has_time(kRange, {"a"}));
+}
+
+TEST_F(WriteHoldsTest, UnderCompetition_BackupsAndCheckpointsKeepTheirShares) {
+  const std::vector<double> parts =
+      compete({snapshots_, checkpoints_, backup_snapshots_, backup_checkpoints_});
+  EXPECT_NEAR(parts[0], 1.0 / WriteHolds::kLeastSnapshotShare, 0.001);
+  EXPECT_NEAR(parts[1], 1.0 / WriteHolds::kTenantShare, 0.001);
+  EXPECT_NEAR(parts[2], 1.0 / WriteHolds::kBackupSnapshotShare, 0.001);
+  EXPECT_NEAR(parts[3], 1.0 / WriteHolds::kBackupCheckpointShare, 0.001);
+  env_.advance(WriteHolds::kWindowNs);
+  EXPECT_GT(use_up(snapshots_), 0);
+}
+
+TEST_F(WriteHoldsTest, Attempt_ThatHasUsedUpTheShareInItsDrain_MayStillHold) {
+  use_up(checkpoints_);
+  hold(checkpoints_, /*drains=*/true);
+  EXPECT_TRUE(holds_.has_time(kRange, checkpoints_, 1));
+  EXPECT_FALSE(holds_.has_time(kRange, checkpoints_, 2));
+}
+
+TEST_F(WriteHoldsTest, EndingTransactions_CountsAsADelay) {
+  hold(checkpoints_, /*drains=*/true);
+  holds_.count_delay(kRange, 1);
+  EXPECT_TRUE(holds_.release(kRange, 1));
+}
+
+TEST_F(WriteHoldsTest, TimerOfADrain_DoesNotEndTheHoldAfterIt) {
+  hold(snapshots_, /*drains=*/true);
+  env_.advance(kHoldNs / 2);
+  hold();
+  env_.advance(kHoldNs / 2);
+  EXPECT_FALSE(holds_.expire(kRange, 1));
+  EXPECT_TRUE(waits(kv::encode_put("c", "v")));
+  env_.advance(kHoldNs / 2);
+  EXPECT_TRUE(holds_.expire(kRange, 1));
+  EXPECT_FALSE(holds_.is_guarding(kRange));
 }
 
 }  // namespace

@@ -9,6 +9,7 @@
 #include "upkeep/pins/history_use.h"
 #include "upkeep/pins/node_space.h"
 #include "upkeep/pins/pass_pace.h"
+#include "upkeep/pins/pinned_range.h"
 #include "upkeep/pins/save_times.h"
 
 namespace multiraft::upkeep {
@@ -41,6 +42,24 @@ TEST(SaveTimes, DayOfSamples_StaysSmall_ExactForADeadConsumer_AndCloseOtherwise)
     EXPECT_LE(found, age);
     EXPECT_GE(found, age / 2);
   }
+}
+
+TEST(KnownFeeds, Snapshot_EndsWithItsUser_ButNotBeforeTheRegistryHasHeardOfThatUser) {
+  KnownFeeds known;
+  known.passed = 10;
+  known.users = std::set<uint64_t>{5};
+  const auto ends = [&](uint64_t creator, uint64_t registry_version) {
+    const kv::SnapshotFacts facts{.creator = creator, .registry_version = registry_version};
+    return known.has_removed_user_of({.kind = kv::Pin::Kind::kSnapshot, .id = 1, .facts = facts});
+  };
+  EXPECT_TRUE(ends(7, 10));
+  EXPECT_FALSE(ends(7, 11));
+  EXPECT_FALSE(ends(5, 10));
+  EXPECT_FALSE(ends(0, 0));
+  const kv::Pin without_facts{kv::Pin::Kind::kSnapshot, 1, 7};
+  EXPECT_TRUE(known.has_removed_user_of(without_facts));
+  known.users.reset();
+  EXPECT_FALSE(known.has_removed_user_of(without_facts));
 }
 
 TEST(SaveTimes, HalfOfASplit_KnowsTheTimesOfItsParent) {

@@ -143,6 +143,13 @@ CASES: dict[str, Case] = {
         Shape("many at once", take_snapshot(prefix=LOCKED_KEY[0]), 200, 8,
               modes=Mode.FORWARDED | Mode.LOCKED),
     ],
+    "GET /v1/snapshots": [
+        Shape("many ranges", lambda c: Http("GET", "/v1/snapshots"), 100, needs=(many_ranges,)),
+    ],
+    "GET /v1/snapshots/{snapshot}": [
+        Shape("many ranges", lambda c: Http("GET", f"/v1/snapshots/{snapshot(c)['id']}"), 100,
+              needs=(many_ranges,), expected=GONE),
+    ],
     "PATCH /v1/snapshots/{snapshot}": [
         Shape("many ranges",
               lambda c: Http("PATCH", f"/v1/snapshots/{snapshot(c)['id']}", {"ttl": DAY_S}), 100,

@@ -82,14 +82,15 @@ void HistoryScene::transact_with(const std::string& first) {
   if (provokes_writes_ && first != second) write_at(0, {first, second});
 }
 
-void HistoryScene::write_at(uint64_t node, const std::vector<std::string>& keys) {
+void HistoryScene::write_at(uint64_t node, const std::vector<std::string>& keys,
+                            std::function<void()> done) {
   std::vector<std::string> values(keys.size());
   kv::Transaction transaction;
   for (size_t i = 0; i < keys.size(); ++i) {
     values[i] = "u" + std::to_string(++writes_);
     transaction.then.push_back({kv::Operation::Kind::kPut, keys[i], values[i], /*ttl_seconds=*/1});
   }
-  send(transaction, node);
+  send(transaction, node, std::move(done));
 }
 
 void HistoryScene::write_unusually() {
@@ -106,14 +107,19 @@ void HistoryScene::write_unusually() {
   send(transaction);
 }
 
-void HistoryScene::send(const kv::Transaction& transaction, uint64_t node) {
+void HistoryScene::send(const kv::Transaction& transaction, uint64_t node,
+                        std::function<void()> done) {
   ++open_writes_;
   calls_.call<service::WriteAnswer>(
-      [bytes = kv::encode_transaction(transaction)](keyspace::Router& router, auto done) {
+      [bytes = kv::encode_transaction(transaction)](keyspace::Router& router, auto written) {
         const keyspace::ClientCommand command(bytes);
-        router.transact(router.local_caller(), command.view()->transaction, std::move(done));
+        router.transact(router.local_caller(), command.view()->transaction, std::move(written));
       },
-      [this](const auto&) { --open_writes_; }, node);
+      [this, then = std::move(done)](const auto&) {
+        --open_writes_;
+        if (then) then();
+      },
+      node);
 }
 
 bool HistoryScene::have_writes_ended(std::string& missing) const {
@@ -134,11 +140,11 @@ void HistoryScene::take_snapshot(const Span& span, uint32_t ttl_seconds, Snapsho
 }
 
 void HistoryScene::take_snapshot_at(uint64_t node, const Span& span, uint32_t ttl_seconds,
-                                    SnapshotDone done) {
+                                    SnapshotDone done, bool is_backup) {
   calls_.call<keyspace::Snapshot>(
-      [span, ttl_seconds](keyspace::Router& router, auto created) {
+      [span, ttl_seconds, is_backup](keyspace::Router& router, auto created) {
         router.snapshots().create(router.local_caller(), span.start, span.end, ttl_seconds,
-                                  std::move(created));
+                                  std::move(created), is_backup);
       },
       [this, span, ttl_seconds, done = std::move(done),
        called = truth().moment()](const auto& reply) {

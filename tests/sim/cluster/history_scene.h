@@ -60,7 +60,8 @@ class HistoryScene {
   /// Writes a value of this size to this unusual key, also after end_writes().
   void write_sized(const std::string& key, uint64_t bytes);
   /// Writes these unusual keys in one transaction through this node, also after end_writes().
-  void write_at(uint64_t node, const std::vector<std::string>& keys);
+  void write_at(uint64_t node, const std::vector<std::string>& keys,
+                std::function<void()> done = nullptr);
   void end_writes() { provokes_writes_ = false; }
   /// True once every key with a TTL has expired and no write of this class is in progress.
   bool have_writes_ended(std::string& missing) const;
@@ -68,12 +69,14 @@ class HistoryScene {
   /// Creates a snapshot while keys are written, and judges its position.
   void take_snapshot(const Span& span, uint32_t ttl_seconds, SnapshotDone done);
   /// The same at once, through this node (0: any), and without writes.
-  void take_snapshot_at(uint64_t node, const Span& span, uint32_t ttl_seconds, SnapshotDone done);
+  void take_snapshot_at(uint64_t node, const Span& span, uint32_t ttl_seconds, SnapshotDone done,
+                        bool is_backup = false);
 
  private:
   /// The other clients neither let keys expire, nor write a key twice in one entry.
   void write_unusually();
-  void send(const kv::Transaction& transaction, uint64_t node = 0);
+  void send(const kv::Transaction& transaction, uint64_t node = 0,
+            std::function<void()> done = nullptr);
   void check_expiry(const keyspace::Snapshot& snapshot, uint32_t ttl_seconds);
 
   Machines& machines_;

@@ -15,6 +15,7 @@
 #include "operators.h"
 #include "placement/types.h"
 #include "placement_drill.h"
+#include "progress_drill.h"
 #include "range_clients.h"
 #include "range_judge.h"
 #include "shrunk_limits.h"
@@ -89,6 +90,7 @@ class World {
       if (settings_.history) {
         cut_drill_.emplace(history_clients_.scene(), operators_, wiretap_).run(recovery_ns());
         run_merge_drill(history_clients_.scene(), operators_, recovery_ns());
+        run_progress_drill(history_clients_.scene(), operators_, recovery_ns());
       } else {
         drill();
         log_space_judge_.run_drill(recovery_ns());

@@ -1,0 +1,148 @@
+#include "progress_drill.h"
+
+#include <algorithm>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "base/coverage.h"
+#include "range_orders.h"
+
+namespace multiraft::sim {
+namespace {
+
+constexpr int kQueueingClients = 16;
+constexpr int kBackupCheckpoints = 3;
+constexpr int64_t kBackupProgressNs = 20 * env::kSecond;
+/// The earlier clients of the run may have used up the share of an application for a minute.
+constexpr int64_t kOtherProgressNs = 90 * env::kSecond;
+constexpr int64_t kCheckpointPollNs = 10 * env::kMillisecond;
+
+using CheckpointDone = std::function<void(keyspace::Routed<service::Done>)>;
+
+void await_checkpoint(keyspace::Router& router, std::shared_ptr<keyspace::ChangeStream> stream,
+                      CheckpointDone done) {
+  for (bool has_more = true; has_more;) {
+    keyspace::ChangeBatch batch;
+    if (std::optional<service::Error> error = stream->next(SIZE_MAX, batch))
+      return done({{*error}});
+    if (batch.checkpoint) return done({{service::Done()}});
+    has_more = !batch.changes.empty() || batch.progress;
+  }
+  router.executor().run_at(router.clock().now() + kCheckpointPollNs,
+                           [&router, stream, done] { await_checkpoint(router, stream, done); });
+}
+
+class ProgressDrill : public std::enable_shared_from_this<ProgressDrill> {
+ public:
+  ProgressDrill(HistoryScene& scene, std::string low, std::string hot)
+      : scene_(scene), machines_(scene.machines()), low_(std::move(low)), hot_(std::move(hot)) {}
+
+  void run() {
+    const int64_t one_way_ns = machines_.settings().election_ns() / 20;
+    machines_.network().set_delay({one_way_ns * 9 / 10, one_way_ns});
+    for (int client = 0; client < kQueueingClients; ++client) write(client);
+    // The queue must be older than any patience of a cut.
+    machines_.pass(2 * env::kSecond);
+    for (int i = 0; i < kBackupCheckpoints; ++i) {
+      require("a backup gets no checkpoint", kBackupProgressNs, [this] { watch(true); });
+    }
+    // A range with room for a few values drops any pin under this load.
+    if (!machines_.settings().saved_limits.is_range_small()) {
+      require("a backup gets no snapshot", kBackupProgressNs, [this] { take_snapshot(); });
+    }
+    require("a watch gets no checkpoint", kOtherProgressNs, [this] { watch(false); });
+    is_writing_ = false;
+    machines_.network().set_delay({});
+  }
+
+ private:
+  enum class Call : uint8_t { kOpen, kFailed, kSucceeded };
+
+  /// Like an order that is counted, it keeps the lock of its own key while it waits for the other.
+  void write(int client) {
+    if (!is_writing_) return;
+    scene_.write_at(
+        0, {low_ + std::to_string(client) + low_, hot_}, [self = shared_from_this(), client] {
+          self->machines_.later(env::kMillisecond, [self, client] { self->write(client); });
+        });
+  }
+
+  void require(const std::string& failure, int64_t limit_ns, const std::function<void()>& begin) {
+    if (!machines_.violation().empty()) return;
+    call_ = Call::kFailed;
+    last_error_ = "its attempts fail";
+    const auto has_succeeded = [&] {
+      if (call_ == Call::kFailed) {
+        call_ = Call::kOpen;
+        begin();
+      }
+      return call_ == Call::kSucceeded;
+    };
+    if (machines_.wait(has_succeeded, limit_ns)) {
+      MR_COVERAGE("sim: a cut succeeds beside a queue of transactions");
+    } else {
+      machines_.violate("STUCK: " + failure + " beside a queue of transactions: " + last_error_);
+    }
+  }
+
+  auto on_reply() {
+    return [self = shared_from_this()](const auto& reply) {
+      self->call_ = reply.is_ok() ? Call::kSucceeded : Call::kFailed;
+      if (!reply.is_ok()) self->last_error_ = reply.error().detail;
+    };
+  }
+
+  void take_snapshot() {
+    scene_.take_snapshot_at(0, {}, /*ttl_seconds=*/1, on_reply(), /*is_backup=*/true);
+  }
+
+  void watch(bool is_backup) {
+    keyspace::WatchSpec spec;
+    spec.checkpoint_ns = keyspace::kCheckpointNsMin;
+    spec.is_backup = is_backup;
+    const auto open = [spec](keyspace::Router& router, const CheckpointDone& done) {
+      router.watches().open(
+          router.local_caller(), spec, [] {},
+          [&router, done](keyspace::Routed<std::unique_ptr<keyspace::ChangeStream>> reply) {
+            if (!reply.is_ok()) return done({{reply.error()}});
+            await_checkpoint(router, std::get<0>(std::move(reply.result)), done);
+          });
+    };
+    scene_.calls().call<service::Done>(open, on_reply());
+  }
+
+  HistoryScene& scene_;
+  Machines& machines_;
+  const std::string low_;
+  const std::string hot_;
+  bool is_writing_ = true;
+  Call call_ = Call::kFailed;
+  std::string last_error_;
+};
+
+}  // namespace
+
+void run_progress_drill(HistoryScene& scene, Operators& operators, int64_t limit_ns) {
+  Machines& machines = scene.machines();
+  const Settings& settings = machines.settings();
+  if (!machines.violation().empty()) return;
+  // With one digit, the keys are in the order of their numbers.
+  const uint64_t border = scene.random().between(1, std::min<uint64_t>(settings.range_keys - 1, 9));
+  const std::string low = HistoryScene::unusual_key(border - 1);
+  const std::string hot = HistoryScene::unusual_key(border);
+  RangeOrders orders(machines, operators, settings);
+  if (orders.range_of(low) == orders.range_of(hot) &&
+      !orders.split_and_wait(hot, 3 * settings.election_ns())) {
+    return;
+  }
+  std::make_shared<ProgressDrill>(scene, low, hot)->run();
+  std::string missing;
+  if (!machines.wait([&] { return scene.have_writes_ended(missing); }, limit_ns)) {
+    machines.violate("STUCK: the queue of transactions does not end: " + missing);
+  }
+}
+
+}  // namespace multiraft::sim
