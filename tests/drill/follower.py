@@ -52,9 +52,13 @@ class Follower:
 
     def restorable(self) -> dict[str, str]:
         """The times that a restore to the present would return to; empty if there are none."""
-        status, output = self.cluster.attempt(
-            "--output", "json", "backup", "inspect", *self.location, "--at", time_text(time.time()))
-        return {} if status else {key: json.loads(output)[key] for key in ("keys", "groups_from")}
+        done = subprocess.run(
+            [str(self.cluster.binaries / "multiraftctl"), "--output", "json", "backup", "inspect",
+             *self.location, "--at", time_text(time.time())],
+            capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+        if done.returncode:
+            return {}
+        return {key: json.loads(done.stdout)[key] for key in ("keys", "groups_from")}
 
     def covers(self, moment: float) -> bool:
         """True if keys and groups of a restore to the present would both be from after `moment`."""

@@ -95,13 +95,12 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
     look();
     if (held_.empty()) return;
     // The coordinator may be gone, or its next request may be lost.
-    executor_.run_at(deadline_,
-                     [&context = context_, attempt = request_->attempt, held = std::move(held_)] {
-                       for (const GroupId range : held) {
-                         if (context.holds->expire(range, attempt))
-                           context.host->resume_writes(range);
-                       }
-                     });
+    executor_.run_at(deadline_, [&context = context_, attempt = request_->attempt,
+                                 until = deadline_, held = std::move(held_)] {
+      for (const GroupId range : held) {
+        if (context.holds->expire(range, attempt, until)) context.host->resume_writes(range);
+      }
+    });
   }
 
  private:

@@ -129,12 +129,12 @@ void WriteHolds::count_delay(GroupId range, uint64_t attempt) {
   }
 }
 
-bool WriteHolds::expire(GroupId range, uint64_t attempt) {
+bool WriteHolds::expire(GroupId range, uint64_t attempt, env::MonotonicTime until) {
   if (is_empty_) return false;
   {
     const MutexLock lock(mutex_);
     const Standing* const standing = find(range, attempt);
-    if (standing == nullptr || clock_.now() < standing->hold.until) return false;
+    if (standing == nullptr || until < standing->hold.until) return false;
   }
   return release(range, attempt);
 }

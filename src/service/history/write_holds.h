@@ -60,8 +60,8 @@ class WriteHolds final : public host::WriteGate {
   void count_delay(GroupId range, uint64_t attempt);
   /// Returns true if writes may have been waiting.
   bool release(GroupId range, uint64_t attempt);
-  /// Like release(), unless the hold was replaced by one that lasts longer.
-  bool expire(GroupId range, uint64_t attempt);
+  /// Like release(), unless the hold was replaced by one that lasts longer than `until`.
+  bool expire(GroupId range, uint64_t attempt, env::MonotonicTime until);
 
   /// A drain has run out although this transaction was being ended.
   void note_stuck(GroupId range, kv::TxnId id);

@@ -138,10 +138,10 @@ TEST_F(WriteHoldsTest, TimerOfADrain_DoesNotEndTheHoldAfterIt) {
   env_.advance(kHoldNs / 2);
   hold();
   env_.advance(kHoldNs / 2);
-  EXPECT_FALSE(holds_.expire(kRange, 1));
+  EXPECT_FALSE(holds_.expire(kRange, 1, env_.clock().now()));
   EXPECT_TRUE(waits(kv::encode_put("c", "v")));
   env_.advance(kHoldNs / 2);
-  EXPECT_TRUE(holds_.expire(kRange, 1));
+  EXPECT_TRUE(holds_.expire(kRange, 1, env_.clock().now()));
   EXPECT_FALSE(holds_.is_guarding(kRange));
 }
 
