@@ -179,7 +179,7 @@ class Outages:
                     f"`{call.name}` after {waited_s:.1f} s: {call.error or 'no result'}")
 
     def check_restore_point(self, newest: float) -> float:
-        """Rejects a restore point that is too old. Returns its age, counted from the last outage."""
+        """Rejects a restore point that is too old. Returns its age since the last outage."""
         age_s = self.now() - max([newest, *(ended for _, ended in self.periods)])
         if age_s > RESTORE_POINT_LIMIT_S:
             raise Finding(f"the backup has had no restore point for {age_s:.0f} s, although health "
