@@ -136,7 +136,9 @@ void Snapshots::find(const Caller& caller, const SnapshotId& id, Router::Done<Sn
 
 void Snapshots::list(const Caller& caller, uint64_t from, size_t limit,
                      Router::Done<SnapshotPage> done) {
-  if (auto refused = service::authorize(caller, auth::Role::kMonitor)) return done({{*refused}});
+  const auth::Role role =
+      service::is_backup_user(caller) ? auth::Role::kBackup : auth::Role::kMonitor;
+  if (auto refused = service::authorize(caller, role)) return done({{*refused}});
   if (auto refused = lookup_upgrade_error(ranges_.peers)) return done({{*refused}});
   if (listings_ >= kListingsMax) {
     return done({{service::Error{StatusCode::kOverloaded,

@@ -103,6 +103,8 @@ class ProgressDrill : public std::enable_shared_from_this<ProgressDrill> {
     keyspace::WatchSpec spec;
     spec.checkpoint_ns = keyspace::kCheckpointNsMin;
     spec.is_backup = is_backup;
+    // The queue is then outside of the span, so it does not empty when new locks are refused.
+    if (!is_backup) spec.end = hot_;
     const auto open = [spec](keyspace::Router& router, const CheckpointDone& done) {
       router.watches().open(
           router.local_caller(), spec, [] {},
