@@ -55,7 +55,8 @@ TEST(CutMessages, RequestAndReports_HaveTheDocumentedBytes) {
 
 TEST(CutMessages, RequestOfABackup_HasTheLongerForm) {
   using namespace std::string_literals;
-  const CutRequest request{.stage = CutRequest::Stage::kDrain, .is_backup = true, .grace_ns = 7};
+  const CutRequest request{
+      .stage = CutRequest::Stage::kDrain, .start = "", .end = "", .is_backup = true, .grace_ns = 7};
   const std::string head = "\x2c\1"s + std::string(8 + 12 + 1 + 16 + 4, '\0');
   EXPECT_EQ(encode_cut_request(request).view(), head + "\1" + u64s({7}));
   EXPECT_EQ(decode_cut_request(head + "\1" + u64s({7})).value_or(CutRequest()).grace_ns, 7);
