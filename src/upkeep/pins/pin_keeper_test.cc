@@ -107,7 +107,7 @@ class PinKeeperTest : public ::testing::Test {
     apply(kv::encode_pin_command({PinAction::kAdvance, feed}));
   }
   kv::Pin create_snapshot(uint64_t ttl_seconds) {
-    kv::Pin pin{kv::Pin::Kind::kOpenSnapshot, 5, 9, {}, now() + 1'000 * ttl_seconds};
+    kv::Pin pin{kv::Pin::Kind::kOpenSnapshot, 5, 0, {}, now() + 1'000 * ttl_seconds};
     pin.revision = apply(kv::encode_pin_command({PinAction::kAdd, pin}));
     pin.kind = kv::Pin::Kind::kSnapshot;
     apply(kv::encode_pin_command({PinAction::kAdvance, pin}));
