@@ -18,7 +18,7 @@ TEST(SelfReport, Bytes_AreGolden) {
       "\1\0\0\0\0\0\0\0\2\0\0\0\0\0\0\0\1\0\1\0\3\0\0\0\0\0\0\0\1\0\0\0\7\0\0\0\0\0\0\0"
       "\0\0"s;
   EXPECT_EQ(encode(sample_report()), golden);
-  EXPECT_EQ(decode_self_report(golden + std::string(51, '\0') + "a later field"), sample_report());
+  EXPECT_EQ(decode_self_report(golden + std::string(79, '\0') + "a later field"), sample_report());
   for (size_t size = 0; size < golden.size(); ++size) {
     EXPECT_FALSE(decode_self_report(golden.substr(0, size))) << size;
   }
@@ -71,6 +71,17 @@ TEST(SelfReport, History_FollowsAllFieldsThatOlderNodesRead) {
   for (size_t size = 1; size < golden.size(); ++size) {
     EXPECT_FALSE(decode_self_report(older_fields + golden.substr(0, size))) << size;
   }
+}
+
+TEST(SelfReport, CutReport_HasTheDocumentedBytes_AfterAnEmptyHistory) {
+  using std::string_literals::operator""s;
+  SelfReport report = sample_report();
+  report.cuts = {{1, "a"}, {}, {GroupId(2)}};
+  const std::string golden =
+      "\1\0\0\0\0\0\0\0\1\0\0\0a"s + std::string(12, '\0') + "\1\0\0\0\2\0\0\0\0\0\0\0"s;
+  const std::string bytes = encode(sample_report()) + std::string(35 + 16, '\0') + golden;
+  EXPECT_EQ(encode(report), bytes);
+  EXPECT_EQ(decode_self_report(bytes), report);
 }
 
 TEST(SelfReport, FullList_SaysNothingOfLaterGroups) {
