@@ -60,6 +60,13 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     MR_ASSERT(is_utf8(feed.user));
     check_span(feed.span);
   }
+  using enum api::ConsumerCall;
+  for (const api::ConsumerCall call : {kOpen, kRead, kAcknowledge}) {
+    if (api::ConsumerBody body; is_accepted(api::parse_consumer_body(input, call, body))) {
+      MR_ASSERT(body.position.size() + body.session.size() <= input.size());
+      MR_ASSERT(call == kOpen || !body.takes_over);
+    }
+  }
   if (std::string position; is_accepted(api::parse_position_body(input, position))) {
     MR_ASSERT(position.size() <= input.size());
   }

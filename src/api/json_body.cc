@@ -32,13 +32,14 @@ void append_up_to(std::string& out, JsonView text, size_t bytes_max) {
   out.append(text.data(), std::min(text.size(), bytes_max - std::min(bytes_max, out.size())));
 }
 
-/// A known field of an object. It has one of the three places for its value.
+/// A known field of an object. It has one of the four places for its value.
 struct Field {
   std::string_view name;
   std::string_view type;  ///< For messages, like "a string".
   std::string* text = nullptr;
   uint64_t* number = nullptr;
   std::vector<NodeId>* nodes = nullptr;
+  bool* flag = nullptr;
   bool required = true;
   bool seen = false;
 };
@@ -126,7 +127,11 @@ class ObjectHandler {
     return true;
   }
   bool on_double(double, JsonView, Error& error) { return on_other(error); }
-  bool on_bool(bool, Error& error) { return on_other(error); }
+  bool on_bool(bool value, Error& error) {
+    if (depth_ != 1 || field_ == nullptr || field_->flag == nullptr) return on_other(error);
+    *field_->flag = value;
+    return true;
+  }
   bool on_null(Error& error) { return on_other(error); }
   bool on_comment_part(JsonView, Error&) { return true; }
   bool on_comment(JsonView, Error&) { return true; }
@@ -211,24 +216,28 @@ std::string take_key_field(const Field& plain, const Field& encoded,
   return key || !encoded.seen ? "" : "the field " + in_quotes(encoded.name) + " is not base64";
 }
 
-/// Parses an object that may have a span and the field `other`.
-std::string parse_object_with_span(std::string_view body, SpanFields& span, Field& other) {
+Field optional_text(std::string_view name, std::string& text) {
+  return {.name = name, .type = "a string", .text = &text, .required = false};
+}
+
+Field optional_flag(std::string_view name, bool& flag) {
+  return {.name = name, .type = "true or false", .flag = &flag, .required = false};
+}
+
+/// Parses an object that may have a span and the fields `others`.
+std::string parse_object_with_span(std::string_view body, SpanFields& span,
+                                   std::span<Field> others) {
   std::string prefix, start, end;
-  const auto key = [](std::string_view name, std::string& text) {
-    return Field{.name = name, .type = "a string", .text = &text, .required = false};
-  };
-  Field fields[] = {key("prefix", prefix),
-                    key("prefix_base64", prefix),
-                    key("start", start),
-                    key("start_base64", start),
-                    key("end", end),
-                    key("end_base64", end),
-                    other};
+  std::vector<Field> fields = {
+      optional_text("prefix", prefix), optional_text("prefix_base64", prefix),
+      optional_text("start", start),   optional_text("start_base64", start),
+      optional_text("end", end),       optional_text("end_base64", end)};
+  const auto first_other = fields.insert(fields.end(), others.begin(), others.end());
   std::string wrong = parse_flat_object(body, fields, /*skips_unknown=*/false);
   if (wrong.empty()) wrong = take_key_field(fields[0], fields[1], span.prefix);
   if (wrong.empty()) wrong = take_key_field(fields[2], fields[3], span.start);
   if (wrong.empty()) wrong = take_key_field(fields[4], fields[5], span.end);
-  other = fields[6];
+  std::copy(first_other, fields.end(), others.begin());
   return wrong;
 }
 
@@ -296,7 +305,7 @@ std::string parse_leader_body(std::string_view text, NodeId& node) {
 std::string parse_snapshot_body(std::string_view text, SnapshotBody& out) {
   uint64_t seconds = 0;
   Field ttl = ttl_field(seconds);
-  std::string wrong = parse_object_with_span(object_or_empty(text), out.span, ttl);
+  std::string wrong = parse_object_with_span(object_or_empty(text), out.span, {&ttl, 1});
   out.ttl_seconds = ttl.seen ? std::optional(seconds) : std::nullopt;
   return wrong;
 }
@@ -311,8 +320,32 @@ std::string parse_renewal_body(std::string_view text, std::optional<uint64_t>& t
 
 std::string parse_feed_body(std::string_view text, FeedBody& out) {
   out.user.clear();
-  Field user{.name = "user", .type = "a string", .text = &out.user, .required = false};
-  return parse_object_with_span(object_or_empty(text), out.span, user);
+  bool compact = false;
+  Field fields[] = {optional_text("user", out.user), optional_flag("compact", compact)};
+  std::string wrong = parse_object_with_span(object_or_empty(text), out.span, fields);
+  out.compact = fields[1].seen ? std::optional(compact) : std::nullopt;
+  return wrong;
+}
+
+std::string parse_consumer_body(std::string_view text, ConsumerCall call, ConsumerBody& out) {
+  out = {};
+  std::vector<Field> fields = {optional_text("position", out.position),
+                               call == ConsumerCall::kOpen
+                                   ? optional_flag("take_over", out.takes_over)
+                                   : optional_text("session", out.session)};
+  if (call == ConsumerCall::kOpen) fields.push_back(optional_text("instance", out.instance));
+  if (call == ConsumerCall::kRead) {
+    fields.push_back(optional_text("checkpoint", out.checkpoint));
+    fields.push_back(optional_flag("idle", out.reports_idle));
+  }
+  std::string wrong = parse_flat_object(object_or_empty(text), fields, /*skips_unknown=*/false);
+  // A client that has lost its position by mistake must not silently start again.
+  for (const Field& field : fields) {
+    if (wrong.empty() && field.seen && field.text != nullptr && field.text->empty()) {
+      wrong = "the field " + in_quotes(field.name) + " is empty";
+    }
+  }
+  return wrong;
 }
 
 std::string parse_position_body(std::string_view text, std::string& position) {

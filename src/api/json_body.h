@@ -47,6 +47,20 @@ struct SnapshotBody {
 struct FeedBody {
   SpanFields span;
   std::string user;  ///< May be empty.
+  std::optional<bool> compact;
+};
+
+enum class ConsumerCall : uint8_t { kOpen, kRead, kAcknowledge };
+/// {"position":"...","session":"7"}, or an empty body. A text is empty if its field is absent.
+struct ConsumerBody {
+  std::string position;
+  std::string session;  ///< Not for kOpen.
+  // -- Only for kOpen.
+  bool takes_over = false;
+  std::string instance;
+  // -- Only for kRead.
+  std::string checkpoint;
+  bool reports_idle = false;
 };
 
 /// All functions return what is wrong, naming the field, or an empty string. The text must be one
@@ -64,6 +78,7 @@ std::string parse_snapshot_body(std::string_view text, SnapshotBody& out);
 /// {"ttl":300}, or an empty body.
 std::string parse_renewal_body(std::string_view text, std::optional<uint64_t>& ttl_seconds);
 std::string parse_feed_body(std::string_view text, FeedBody& out);
+std::string parse_consumer_body(std::string_view text, ConsumerCall call, ConsumerBody& out);
 /// {"position":"..."}. An empty body or object gives an empty position; an empty string is an
 /// error.
 std::string parse_position_body(std::string_view text, std::string& position);

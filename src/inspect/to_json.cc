@@ -76,21 +76,21 @@ std::string_view entry_type_name(raft::EntryType type) {
 
 constexpr std::array<std::string_view, std::variant_size_v<registry::CommandVariant>>
     kRegistryCommands = {
-        "Bootstrap",        "RegisterNode",      "CreateGroup",      "AddMember",
-        "RemoveMember",     "ReplicaRemoved",    "SetRole",          "UpdateNode",
-        "MarkNodeLeaving",  "SetRegistryVoters", "MemberConfirmed",  "RaiseClusterVersion",
-        "RestoreRegistry",  "CreateGroups",      "DeleteGroup",      "ReplicasDestroyed",
-        "ChangeMembers",    "RemoveNode",        "DrainNode",        "NodeDrained",
-        "CancelOperation",  "EnableRanges",      "ReserveSplit",     "SplitDone",
-        "DropReservation",  "RecoverGroups",     "LearnGroups",      "PutRule",
-        "DeleteRule",       "PausePlacement",    "PlaceReplicas",    "MergeRanges",
-        "MergeDecided",     "RangeThawed",       "ResumeMerge",      "KeepBorders",
-        "RecordComparison", "RecordCopy",        "GiveUpNodes",      "FillGap",
-        "PutUser",          "DeleteUser",        "AddToken",         "RevokeToken",
-        "ChangeStore",      "SetEtcdHost",       "RevokeKey",        "ReinstateKey",
-        "SetNodeKey",       "UpdateRestore",     "SetNodeLabels",    "CheckedCommand",
-        "PutFeed",          "DeleteFeed",        "FeedPinned",       "ReportBackup",
-        "DeleteBackup",     "VoteMoved",         "AbandonSuccessors"};
+        "Bootstrap",        "RegisterNode",      "CreateGroup",       "AddMember",
+        "RemoveMember",     "ReplicaRemoved",    "SetRole",           "UpdateNode",
+        "MarkNodeLeaving",  "SetRegistryVoters", "MemberConfirmed",   "RaiseClusterVersion",
+        "RestoreRegistry",  "CreateGroups",      "DeleteGroup",       "ReplicasDestroyed",
+        "ChangeMembers",    "RemoveNode",        "DrainNode",         "NodeDrained",
+        "CancelOperation",  "EnableRanges",      "ReserveSplit",      "SplitDone",
+        "DropReservation",  "RecoverGroups",     "LearnGroups",       "PutRule",
+        "DeleteRule",       "PausePlacement",    "PlaceReplicas",     "MergeRanges",
+        "MergeDecided",     "RangeThawed",       "ResumeMerge",       "KeepBorders",
+        "RecordComparison", "RecordCopy",        "GiveUpNodes",       "FillGap",
+        "PutUser",          "DeleteUser",        "AddToken",          "RevokeToken",
+        "ChangeStore",      "SetEtcdHost",       "RevokeKey",         "ReinstateKey",
+        "SetNodeKey",       "UpdateRestore",     "SetNodeLabels",     "CheckedCommand",
+        "PutFeed",          "DeleteFeed",        "FeedPinned",        "ReportBackup",
+        "DeleteBackup",     "VoteMoved",         "AbandonSuccessors", "SetFeedConsumer"};
 // Fails to compile if a command has no name.
 static_assert(!kRegistryCommands.back().empty());
 
@@ -165,9 +165,11 @@ object key_value_command(std::string_view data) {
       break;
     }
     case kv::CommandKind::kPin: {
-      static constexpr std::string_view kActions[] = {"add", "advance", "renew", "drop", "trim"};
+      static constexpr std::string_view kActions[] = {
+          "add", "advance", "renew", "drop", "trim", "", "", "advance_keys", "extend"};
       const kv::PinCommand pin = *kv::decode_pin_command(command.value);
       out["pin"] = kActions[static_cast<size_t>(pin.action) - 1];
+      if (pin.pin.is_compact()) out["compact"] = true;
       if (pin.saving_limit_bytes != 0) out["saving_limit_bytes"] = pin.saving_limit_bytes;
       if (pin.action == kv::PinCommand::Action::kTrim) {
         out["rows"] = pin.rows.size();

@@ -10,11 +10,12 @@ mr_module(keyspace
           txn/forgets.cc txn/sweeper.cc txn/transactions.cc
           history/cut_messages.cc history/cut_round.cc history/cuts.cc history/feed_pins.cc
           history/feeds.cc history/pin_calls.cc history/snapshot_id.cc history/snapshots.cc
-          watch/merged_catch_up.cc watch/merged_checkpoints.cc
+          watch/merged_catch_up.cc watch/merged_checkpoints.cc watch/merged_feeds.cc
+          watch/merged_scan.cc history/feed_consumers.cc history/feed_lookup.cc
   DEPS mr_service mr_kv mr_env mr_base)
 
 mr_test(keyspace_test
   SOURCES range_codec_test.cc router_test.cc watch/poll_messages_test.cc watch/watches_test.cc
-          history/cut_messages_test.cc
+          history/cut_messages_test.cc history/feed_messages_test.cc
   DEPS mr_keyspace mr_rest_testing mr_env_sim)
 mr_test(keyspace_txn_test SOURCES txn/model_test.cc DEPS mr_keyspace mr_kv_testing mr_env_sim)

@@ -150,7 +150,7 @@ void read_changes_within(service::Service& service, const Caller& caller,
   const RangeRequest::Changes& changes = request.changes;
   history->read_changes(caller, range.id,
                         {std::move(part.start), std::move(part.end), changes.after, changes.through,
-                         changes.first_key_after, changes.bytes_max},
+                         changes.first_key_after, changes.bytes_max, changes.mode, changes.feeds},
                         request.options, std::move(done));
 }
 

@@ -29,6 +29,8 @@ constexpr size_t kUsualHeadBytes = 128;
 constexpr uint8_t kEnvelopeOperation = 25;
 /// Precedes the envelope of a read at a snapshot, and is followed by the snapshot's number.
 constexpr uint8_t kSnapshotOperation = 28;
+/// Precedes the envelope of a request for changes, and is followed by its mode and its feeds.
+constexpr uint8_t kFeedsOperation = 40;
 constexpr size_t kTenantBytesMax = 256;
 
 /// Returns the end of the copy. With g++ 12, std::ranges::copy would copy one byte at a time.
@@ -214,6 +216,9 @@ SharedBytes with_changes(std::string& head, const kv::ChangesPage& page) {
   ByteWriter out(head);
   FieldEncoder io(out);
   io(page.through, page.next, page.next_after);
+  for (const kv::DeletedSpan& span : page.deleted_spans) {
+    io(std::string_view(), span.revision, span.start, span.end);  // No change has an empty key.
+  }
   for (const kv::SavedChange& each : page.changes) {
     io(each.key, each.revision, each.etag, each.expires_at, each.value.view());
   }
@@ -223,10 +228,19 @@ SharedBytes with_changes(std::string& head, const kv::ChangesPage& page) {
 service::ChangesAnswer read_saved_changes(FieldDecoder& io, const SharedBytes& bytes) {
   kv::ChangesPage page;
   io(page.through, page.next, page.next_after);
-  io.require(!page.next || kv::valid_key(*page.next));
+  io.require(!page.next || page.next->size() <= kCursorBytesMax);
   while (io.in.remaining() > 0) {
+    std::string key;
+    io(key);
+    if (key.empty()) {
+      kv::DeletedSpan& span = page.deleted_spans.emplace_back();
+      io(span.revision, span.start, span.end);
+      io.require(page.changes.empty() && (span.end.empty() || span.start < span.end));
+      continue;
+    }
     kv::SavedChange& each = page.changes.emplace_back();
-    io(each.key, each.revision, each.etag, each.expires_at);
+    each.key = std::move(key);
+    io(each.revision, each.etag, each.expires_at);
     io.require(kv::valid_key(each.key));
     each.value = shared_part(bytes, io.in.sized());
   }
@@ -276,6 +290,8 @@ SharedBytes encode_request(const RangeRequest& request, std::string_view tenant)
   const kv::Stamp stamp = request.stamp.value_or(kv::Stamp());
   const Envelope envelope{request.group, tenant, stamp.first_attempt, stamp.fingerprint};
   if (request.options.snapshot != 0) io(kSnapshotOperation, request.options.snapshot);
+  if (request.changes.names_feeds())
+    io(kFeedsOperation, request.changes.mode, request.changes.feeds);
   if (!envelope.is_empty()) {
     io(kEnvelopeOperation);
     envelope_fields(io, envelope);
@@ -296,6 +312,10 @@ Result<RangeRequest> decode_request(const SharedBytes& bytes) {
     io(request.options.snapshot, operation);
     io.require(request.options.snapshot != 0);
   }
+  if (operation == kFeedsOperation) {
+    io(request.changes.mode, request.changes.feeds, operation);
+    io.require(request.changes.names_feeds());
+  }
   if (operation == kEnvelopeOperation) {
     envelope_fields(io, envelope);
     operation = in.u8();
@@ -303,6 +323,7 @@ Result<RangeRequest> decode_request(const SharedBytes& bytes) {
   request.kind = static_cast<Kind>(operation);
   io.require(request.options.snapshot == 0 || request.kind == Kind::kRead ||
              request.kind == Kind::kScan);
+  io.require(!request.changes.names_feeds() || request.kind == Kind::kChanges);
   request_fields(io, request);
   if (ends_with_command(request.kind)) {
     read_command(in, bytes, request);

@@ -78,6 +78,11 @@ struct RangeRequest {
     kv::Revision through{};
     kv::Revision first_key_after{};
     uint64_t bytes_max = 0;
+    // -- These need Feature::kCompactFeeds.
+    kv::ChangesMode mode = kv::ChangesMode::kEveryChange;
+    std::vector<uint64_t> feeds{};
+
+    bool names_feeds() const { return mode != kv::ChangesMode::kEveryChange || !feeds.empty(); }
   };
   Changes changes{};
 

@@ -32,7 +32,7 @@ Router::Router(service::Service& service, Peers& peers, env::Executor& executor,
       cuts_(std::make_unique<Cuts>(*ranges_)),
       watches_(std::make_unique<Watches>(context_, options.random, ranges_.get(), cuts_.get())),
       snapshots_(std::make_unique<Snapshots>(*ranges_, *cuts_)),
-      feeds_(std::make_unique<Feeds>(*ranges_)),
+      feeds_(std::make_unique<Feeds>(*ranges_, *watches_)),
       own_scheduler_(options.scheduler == nullptr
                          ? std::make_unique<admission::Scheduler>(executor, clock)
                          : nullptr) {}

@@ -5,6 +5,7 @@ mr_module(kv
          counter.h refill.h restore_mark.h request_retention.h pins/merge_limits.h
          reader_of.h revision_floor.h store.h txn/backup_reader.h txn/step.h txn/txn_table.h
          stored_value.h store/effect_budget.h store/long_commands.h store/spill_retries.h
+         pins/change_marks.h
          pins/history_reads.h pins/pin.h pins/pin_command.h pins/pin_sink.h txn/scan_backup.h
   SOURCES applier.cc command.cc command_decode.cc idempotency.cc kv_engine.cc outcome.cc
           range_merge.cc snapshot_format.cc snapshot_stream.cc memory/cow_map.cc
@@ -23,6 +24,7 @@ mr_module(kv
           transaction_limits.cc transaction_reads.cc txn/dry_run.cc rocks/rocks_counts.cc
           rocks/sorted_keys.cc rocks/sorted_runs.cc rocks/staged_tables.cc pins/merge_limits.cc
           rocks/level0_compactor.cc rocks/level0_plan.cc rocks/table_cuts.cc
+          pins/change_marks.cc pins/changed_keys.cc
           pins/change_reads.cc pins/history_inspection.cc pins/pin.cc pins/pin_command.cc
           pins/pin_runner.cc pins/saving_rows.cc pins/snapshot_reads.cc memory/memory_history.cc
           rocks/rocks_history.cc rocks/inline_responses.cc txn/scan_backup.cc
@@ -66,5 +68,6 @@ mr_test(kv_txn_test SOURCES txn/formats_test.cc txn/steps_test.cc apply_cost_tes
   counter_test.cc txn/scan_backup_test.cc DEPS mr_kv_testing)
 
 mr_test(kv_pins_test
-  SOURCES pins/pins_test.cc pins/saving_limit_test.cc rocks/deferred_copies_test.cc
+  SOURCES pins/compact_feeds_test.cc
+          pins/pins_test.cc pins/saving_limit_test.cc rocks/deferred_copies_test.cc
   DEPS mr_kv_testing)

@@ -419,6 +419,7 @@ void drop_pins_if_recovered(LogIndex from, LogIndex to, RangeDescriptor& descrip
   if (to.value - from.value < kSkippedEntriesMin || descriptor.pins.empty()) return;
   MR_COVERAGE("kv: a recovery drops pins");
   descriptor.pins = {};
+  descriptor.marks = {};
 }
 
 Status not_owned_status(GroupId group) {
@@ -632,10 +633,7 @@ Status Applier::apply(std::span<const Command> commands, RangeDescriptor& descri
       continue;
     }
     if (!saving && !descriptor.pins.empty()) saving.emplace(rows, descriptor);
-    if (saving) {
-      saving->begin_entry(command.index, view.kind == CommandKind::kDeleteRange ||
-                                             view.kind == CommandKind::kExpire);
-    }
+    if (saving) saving->begin_entry(command.index, view.kind);
     Result<ApplyResult> result = apply_one(command, view, descriptor, saving ? *saving : rows);
     if (!result) return result.status();
     results[i] = std::move(*result);

@@ -453,6 +453,7 @@ uint32_t version_needed(std::string_view payload) {
   if (has_add(payload)) return version_of(Feature::kCounters);
   const CommandKind kind = encoded_kind(payload);
   if (kind == kKeepingAbsorb) return version_of(Feature::kKeepingAbsorb);
+  if (needs_compact_feeds(payload)) return version_of(Feature::kCompactFeeds);
   if (sets_saving_limit(payload)) return version_of(Feature::kSavingLimits);
   if (kind == CommandKind::kPin) return version_of(Feature::kPins);
   if (kind == CommandKind::kStore) return version_of(Feature::kStores);

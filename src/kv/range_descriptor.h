@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
+#include "kv/pins/change_marks.h"
 #include "kv/pins/pin.h"
 #include "kv/restore_mark.h"
 #include "kv/types.h"
@@ -54,6 +55,8 @@ struct RangeDescriptor {
   /// An entry that would save more than this drops the pins that need it (pins/README.md). 0: the
   /// range has no limit yet, because replicas of 0.4.0 know none.
   uint32_t saving_limit_bytes = 0;
+  /// For compact feeds. They change often, so KvReader::descriptor() may have older ones.
+  ChangeMarks marks{};
 
   /// The descriptor of a new group.
   static RangeDescriptor initial(GroupId group) {
@@ -89,11 +92,17 @@ inline constexpr uint8_t kRestoreMarkTag = 0x80;
 inline constexpr uint8_t kTicketFloorTag = 0x81;
 /// Begins `saved_through` and the pins, which precede all of these unless both are empty.
 inline constexpr uint8_t kPinsTag = 0x82;
-/// Begins the saving limit, which comes first unless it is 0.
+/// Begins the saving limit, which precedes the pins unless it is 0.
 inline constexpr uint8_t kSavingLimitTag = 0x83;
+/// Begins the marks, which precede the saving limit unless they are empty.
+inline constexpr uint8_t kChangeMarksTag = 0x84;
 
 inline void encode_descriptor(const RangeDescriptor& descriptor, std::string& bytes) {
   ByteWriter out(bytes);
+  if (!descriptor.marks.empty()) {
+    out.u8(kChangeMarksTag);
+    descriptor.marks.encode(out);
+  }
   if (descriptor.saving_limit_bytes != 0) {
     out.u8(kSavingLimitTag);
     out.u32(descriptor.saving_limit_bytes);
@@ -133,6 +142,11 @@ inline void encode_descriptor(const RangeDescriptor& descriptor, std::string& by
 /// Returns false if malformed.
 inline bool decode_descriptor(ByteReader& in, RangeDescriptor& out) {
   uint8_t tag = in.u8();
+  out.marks = {};
+  if (tag == kChangeMarksTag) {
+    if (!out.marks.decode(in)) return false;
+    tag = in.u8();
+  }
   out.saving_limit_bytes = 0;
   if (tag == kSavingLimitTag) {
     out.saving_limit_bytes = in.u32();

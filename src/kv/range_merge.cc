@@ -62,6 +62,7 @@ void absorb(const RangeDescriptor& right, LogIndex index, RangeDescriptor& left)
   left.restore.extend(right.restore);
   left.ticket_floor = std::max(left.ticket_floor, right.ticket_floor);
   left.pins = left.pins.joined_with(right.pins);
+  left.marks.absorb(right.marks);
   left.saved_through = std::max(left.saved_through, right.saved_through);
   left.saving_limit_bytes = std::max(left.saving_limit_bytes, right.saving_limit_bytes);
   left.last_child = {};

@@ -24,6 +24,7 @@ inline RangeDescriptor offspring_descriptor(const RangeDescriptor& parent, const
   child.restore = parent.restore.within(child.start, child.end);
   child.ticket_floor = parent.ticket_floor;
   child.pins = parent.pins.within(child.start, child.end);
+  child.marks = parent.marks.within(child.start, child.end, child.pins);
   child.saved_through = parent.saved_through;
   child.saving_limit_bytes = parent.saving_limit_bytes;
   return child;
@@ -35,6 +36,7 @@ inline void divide(const SplitRange& split, RangeDescriptor& parent) {
   parent.end = split.key;
   parent.restore = parent.restore.within(parent.start, parent.end);
   parent.pins = parent.pins.within(parent.start, parent.end);
+  parent.marks = parent.marks.within(parent.start, parent.end, parent.pins);
   parent.last_child = split.child.group;
 }
 

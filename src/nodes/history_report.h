@@ -12,6 +12,10 @@
 
 namespace multiraft::nodes {
 
+/// Why a feed was lost. The numbers are sent between nodes.
+enum class FeedLoss : uint8_t { kUnknown, kHistoryLimit, kDiskSpace, kLargeWrite };
+constexpr FeedLoss last_of(FeedLoss) { return FeedLoss::kLargeWrite; }
+
 struct HistoryReport {
   struct Feed {
     uint64_t number = 0;
@@ -33,13 +37,25 @@ struct HistoryReport {
     static constexpr size_t kEncodedBytesMin = 24;
     friend bool operator==(const Share&, const Share&) = default;
   };
+  /// The reporting node has dropped a pin of this feed while it had this count of pinnings.
+  struct Loss {
+    uint64_t number = 0;
+    uint64_t pinnings = 0;
+    FeedLoss cause = FeedLoss::kUnknown;
+
+    static constexpr size_t kEncodedBytesMin = 17;
+    friend bool operator==(const Loss&, const Loss&) = default;
+  };
 
   /// The saved rows for which the reporting node has room, in all its replicas. 0: no limit.
   uint64_t node_bytes_max = 0;
   std::vector<Feed> feeds = {};    ///< Only those that hold rows or are lost.
   std::vector<Share> shares = {};  ///< Only those that are not empty.
+  std::vector<Loss> losses = {};   ///< SelfReport encodes them apart from the other fields.
 
-  bool empty() const { return node_bytes_max == 0 && feeds.empty() && shares.empty(); }
+  bool empty() const {
+    return node_bytes_max == 0 && feeds.empty() && shares.empty() && losses.empty();
+  }
   friend bool operator==(const HistoryReport&, const HistoryReport&) = default;
 };
 
@@ -51,6 +67,11 @@ void fields(Io& io, T& feed) {
 template <class Io, MaybeConst<HistoryReport::Share> T>
 void fields(Io& io, T& share) {
   io(share.node, share.bytes, share.oldest_ms);
+}
+
+template <class Io, MaybeConst<HistoryReport::Loss> T>
+void fields(Io& io, T& loss) {
+  io(loss.number, loss.pinnings, loss.cause);
 }
 
 template <class Io, MaybeConst<HistoryReport> T>

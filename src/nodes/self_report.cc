@@ -52,6 +52,7 @@ std::string encode(const SelfReport& report) {
   if (has_replication) io(report.replication_revision, report.stopping);
   if (has_usage) io(report.initial_group);
   if (!report.history.empty()) io(report.history);
+  if (!report.history.losses.empty()) io(report.history.losses);
   return bytes;
 }
 
@@ -79,6 +80,7 @@ std::optional<SelfReport> decode_self_report(std::string_view bytes) {
       io(report.replication_revision, report.stopping);
       if (in.remaining() > 0) io(report.initial_group);
       if (in.remaining() > 0) io(report.history);
+      if (in.remaining() >= sizeof(uint32_t)) io(report.history.losses);
     }
   }
   io.require(report.full_stores.size() <= SelfReport::kStoreProblemsMax);

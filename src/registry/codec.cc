@@ -260,7 +260,10 @@ RegistryWriter::RegistryWriter(std::shared_ptr<const RegistryView> view, Purpose
     : view_(std::move(view)),
       version_(version_to_write(*view_, purpose)),
       groups_(view_->groups()),
-      lacks_backups_(purpose == Purpose::kSnapshot && !view_->backups()->empty()),
+      lacks_consumers_(purpose == Purpose::kSnapshot &&
+                       std::ranges::any_of(*view_->feeds(), &FeedRecord::has_later_fields)),
+      lacks_backups_(lacks_consumers_ ||
+                     (purpose == Purpose::kSnapshot && !view_->backups()->empty())),
       lacks_feeds_(lacks_backups_ || (purpose == Purpose::kSnapshot && !view_->feeds()->empty())) {}
 
 void RegistryWriter::next(size_t bytes_target, std::string& piece) {
@@ -307,6 +310,8 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   if (!std::exchange(marks_written_, true)) view_->recovery_marks_->write(out);
   if (std::exchange(lacks_feeds_, false)) io(*view_->feeds());
   if (std::exchange(lacks_backups_, false)) io(*view_->backups());
+  if (!std::exchange(lacks_consumers_, false)) return;
+  for (const FeedRecord& feed : *view_->feeds()) io(feed.is_compact, feed.consumer);
 }
 
 bool RegistryReader::read_users(ByteReader& in, RegistryView& view) {
@@ -341,9 +346,18 @@ bool RegistryReader::read_feeds(ByteReader& in, RegistryView& view) {
 bool RegistryReader::read_backups(ByteReader& in, RegistryView& view) {
   BackupTable backups;
   FieldDecoder{in}(backups);
-  if (in.failed() || backups.empty() || !are_valid(backups)) return false;
+  // An empty section is written only to precede the consumers.
+  if (in.failed() || (backups.empty() && in.remaining() == 0) || !are_valid(backups)) return false;
   view.backups_ = std::make_shared<const BackupTable>(std::move(backups));
   return true;
+}
+
+bool RegistryReader::read_consumers(ByteReader& in, RegistryView& view) {
+  FeedTable feeds = *view.feeds();
+  for (FeedRecord& feed : feeds) FieldDecoder{in}(feed.is_compact, feed.consumer);
+  if (in.failed() || std::ranges::none_of(feeds, &FeedRecord::has_later_fields)) return false;
+  view.feeds_ = std::make_shared<const FeedTable>(std::move(feeds));
+  return has_feature(view.cluster_version(), Feature::kFeedConsumers);
 }
 
 bool RegistryReader::read_restores(ByteReader& in, RegistryView& view) {
@@ -451,6 +465,9 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   }
   if (version >= kZonesVersion && in.remaining() > 0 && !read_backups(in, view)) {
     return corrupt("malformed records of backups");
+  }
+  if (version >= kZonesVersion && in.remaining() > 0 && !read_consumers(in, view)) {
+    return corrupt("malformed consumers of feeds");
   }
   if (!in.complete()) return corrupt("its length is wrong");
   if (version != version_to_write(view, RegistryWriter::Purpose::kSnapshot) &&

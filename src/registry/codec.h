@@ -43,7 +43,9 @@ class RegistryWriter {
   bool placement_written_ = false;
   bool targets_written_ = false;
   bool keys_written_ = false;
-  bool lacks_backups_;  ///< Their section is still to be written.
+  // -- These sections are still to be written.
+  bool lacks_consumers_;
+  bool lacks_backups_;
   bool lacks_feeds_;
 };
 
@@ -68,6 +70,7 @@ class RegistryReader {
   static bool read_keys(ByteReader& in, RegistryView& view);
   static bool read_feeds(ByteReader& in, RegistryView& view);
   static bool read_backups(ByteReader& in, RegistryView& view);
+  static bool read_consumers(ByteReader& in, RegistryView& view);
   static bool read_users(ByteReader& in, RegistryView& view);
   static bool read_targets(ByteReader& in, RegistryView& view);
 };

@@ -149,7 +149,11 @@ struct CommandFields {
   void operator()(SetNodeKey& c) { io(c.node, c.uuid, c.fingerprint); }
   void operator()(UpdateRestore& c) { io(c); }
   void operator()(SetNodeLabels& c) { io(c.node, c.uuid, c.labels); }
-  void operator()(PutFeed& c) { io(c.name, c.start, c.end, c.user, c.now_ms); }
+  void operator()(PutFeed& c) {
+    io(c.name, c.start, c.end, c.user, c.now_ms);
+    unless_default(c.makes_compact);
+  }
+  void operator()(SetFeedConsumer& c) { io(c.number, c.expected, c.wanted); }
   void operator()(DeleteFeed& c) { io(c.name); }
   void operator()(FeedPinned& c) { io(c.number); }
   void operator()(ReportBackup& c) {
@@ -185,6 +189,7 @@ constexpr Addition kAdditions[] = {
     {55, version_of(Feature::kPins)},              // FeedPinned.
     {57, version_of(Feature::kBackups)},           // DeleteBackup.
     {59, version_of(Feature::kKeptVoters)},        // AbandonSuccessors.
+    {60, version_of(Feature::kFeedConsumers)},     // SetFeedConsumer.
 };
 static_assert(std::end(kAdditions)[-1].last_number == std::variant_size_v<CommandVariant>);
 
@@ -257,6 +262,9 @@ uint32_t version_needed(const RegistryCommand& command) {
   if (const auto* recovery = std::get_if<RecoverGroups>(&command);
       recovery && recovery->keeps_takeovers) {
     return version_of(Feature::kSingleTakeovers);
+  }
+  if (const auto* feed = std::get_if<PutFeed>(&command); feed && feed->makes_compact) {
+    return version_of(Feature::kCompactFeeds);
   }
   if (concerns_automatic_boundaries(command)) return version_of(Feature::kTinyMerges);
   if (const auto* user = std::get_if<PutUser>(&command);

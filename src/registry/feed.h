@@ -19,6 +19,24 @@ inline constexpr size_t kFeedSpanBytesMax = size_t{128} << 10;
 /// A creation that has not pinned all ranges after this time counts as interrupted.
 inline constexpr uint64_t kFeedCreationMsMax = 60'000;
 
+/// Stands for a consumer that has not opened the feed, such as a program written for 0.4.0.
+inline constexpr uint64_t kUnnamedConsumer = 1;
+
+/// A consumer has a number, which its positions contain, so that it is recognized after a restart.
+struct FeedConsumer {
+  /// Rises with each opening, from the feed's number on. A new consumer takes it as its number.
+  uint64_t session = 0;
+  uint64_t reader = 0;    ///< The consumer that has this session.
+  uint64_t owner = 0;     ///< The one that has acknowledged the feed, or has taken it over.
+  uint64_t instance = 0;  ///< Identifies the request that has begun this session; may be 0.
+  friend bool operator==(const FeedConsumer&, const FeedConsumer&) = default;
+};
+
+template <class Io, MaybeConst<FeedConsumer> T>
+void fields(Io& io, T& consumer) {
+  io(consumer.session, consumer.reader, consumer.owner, consumer.instance);
+}
+
 struct FeedRecord {
   std::string name;
   /// The RegistryView::lasting_version() that created the feed, so no other feed ever has it.
@@ -30,7 +48,11 @@ struct FeedRecord {
   /// How often all of its ranges have been pinned: by its creation, and by restarts after a loss.
   /// A report of a missing pin names this count, so that a restart outdates the report.
   uint64_t pinnings = 0;
+  // -- From cluster version 6 on. A snapshot has them in a section of its own.
+  bool is_compact = false;
+  FeedConsumer consumer = {};
 
+  bool has_later_fields() const { return is_compact || consumer != FeedConsumer(); }
   /// While this is true, a range without the pin has not lost it.
   bool is_being_created(uint64_t now_ms) const {
     return pinnings == 0 && (now_ms < created_ms || now_ms - created_ms < kFeedCreationMsMax);
@@ -63,6 +85,7 @@ struct PutFeed {
   std::string end = {};
   std::string user = {};
   uint64_t now_ms = 0;
+  bool makes_compact = false;  ///< Otherwise an existing feed keeps its kind.
   friend bool operator==(const PutFeed&, const PutFeed&) = default;
 };
 
@@ -75,6 +98,14 @@ struct DeleteFeed {
 struct FeedPinned {
   uint64_t number = 0;
   friend bool operator==(const FeedPinned&, const FeedPinned&) = default;
+};
+
+/// kStaleDecision unless the feed has the expected consumer.
+struct SetFeedConsumer {
+  uint64_t number = 0;
+  FeedConsumer expected = {};
+  FeedConsumer wanted = {};
+  friend bool operator==(const SetFeedConsumer&, const SetFeedConsumer&) = default;
 };
 
 }  // namespace multiraft::registry

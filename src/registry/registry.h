@@ -155,6 +155,7 @@ class Registry {
   RegistryOutcome run(const PutFeed& command);
   RegistryOutcome run(const DeleteFeed& command);
   RegistryOutcome run(const FeedPinned& command);
+  RegistryOutcome run(const SetFeedConsumer& command);
   RegistryOutcome store_feeds(FeedTable feeds);
 
   // -- registry_backups.cc

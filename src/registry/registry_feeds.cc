@@ -74,6 +74,7 @@ RegistryOutcome Registry::store_feeds(FeedTable feeds) {
 RegistryOutcome Registry::run(const PutFeed& c) {
   if (view_->empty()) return no_cluster();
   FeedRecord feed{c.name, new_lasting_version(), c.start, c.end, c.user, c.now_ms};
+  feed.is_compact = c.makes_compact;
   if (std::string fault = fault_of(feed); !fault.empty()) return invalid(std::move(fault));
   FeedTable feeds = *view_->feeds();
   const auto place = std::ranges::lower_bound(feeds, c.name, {}, &FeedRecord::name);
@@ -82,7 +83,8 @@ RegistryOutcome Registry::run(const PutFeed& c) {
       return conflict("feed " + c.name +
                       " exists for other keys: choose another name, or delete that feed first");
     }
-    if (place->user == c.user) return nothing_to_do();
+    if (place->user == c.user && (place->is_compact || !c.makes_compact)) return nothing_to_do();
+    place->is_compact |= c.makes_compact;
     place->user = c.user;
     return store_feeds(std::move(feeds));
   }
@@ -113,6 +115,18 @@ RegistryOutcome Registry::run(const FeedPinned& c) {
   const auto feed = std::ranges::find(feeds, c.number, &FeedRecord::number);
   if (feed == feeds.end()) return not_found("the feed has been deleted");
   ++feed->pinnings;
+  return store_feeds(std::move(feeds));
+}
+
+RegistryOutcome Registry::run(const SetFeedConsumer& c) {
+  FeedTable feeds = *view_->feeds();
+  const auto feed = std::ranges::find(feeds, c.number, &FeedRecord::number);
+  if (feed == feeds.end()) return not_found("the feed has been deleted");
+  // Two processes that open the feed at once ask for the same session, and only one may get it.
+  const bool opens = c.wanted.session != c.expected.session;
+  if (!opens && feed->consumer == c.wanted) return nothing_to_do();
+  if (feed->consumer != c.expected) return stale("the consumer of the feed has just changed");
+  feed->consumer = c.wanted;
   return store_feeds(std::move(feeds));
 }
 

@@ -135,6 +135,40 @@ TEST_F(RegistryFeeds, Snapshot_EndsWithTheFeeds_AndABackupHasNone) {
   EXPECT_TRUE(RegistryReader::read(state(RegistryWriter::Purpose::kBackup))->feeds()->empty());
 }
 
+TEST_F(RegistryFeeds, Feed_BecomesCompact_AndStaysSo) {
+  apply_(PutFeed{"f"});
+  const uint64_t number = feed("f").number;
+  EXPECT_TRUE(apply_(PutFeed{.name = "f", .makes_compact = true}).changed);
+  EXPECT_FALSE(apply_(PutFeed{"f"}).changed);
+  EXPECT_TRUE(feed("f").is_compact);
+  EXPECT_EQ(feed("f").number, number);
+}
+
+TEST_F(RegistryFeeds, Session_GoesToOneOfTwoOpenings_WhileAClaimMayBeRepeated) {
+  apply_(PutFeed{"f"});
+  const SetFeedConsumer opening{feed("f").number, {}, {9, 9, 0}};
+  EXPECT_TRUE(apply_(opening).changed);
+  EXPECT_EQ(apply_(opening).code, RegistryCode::kStaleDecision);
+  const SetFeedConsumer claim{opening.number, opening.wanted, {9, 9, 9}};
+  EXPECT_TRUE(apply_(claim).changed);
+  EXPECT_TRUE(apply_(claim).is_ok());
+}
+
+TEST_F(RegistryFeeds, KindAndConsumer_HaveTheDocumentedBytes) {
+  const PutFeed compact{.name = "f", .makes_compact = true};
+  EXPECT_EQ(hex_of(compact), hex_of(PutFeed{"f"}) + "01");
+  EXPECT_EQ(version_needed(compact), 6u);
+  apply_(PutFeed{"f"});
+  const size_t bytes_without = state().size();
+  const SetFeedConsumer opening{3, {}, {4, 5, 6, 7}};
+  const std::string consumer = "0400000000000000050000000000000006000000000000000700000000000000";
+  EXPECT_EQ(hex_of(opening), "013c0300000000000000" + std::string(64, '0') + consumer);
+  apply_(compact);
+  apply_(opening);
+  EXPECT_EQ(absl::BytesToHexString(state().substr(bytes_without)), "0000000001" + consumer);
+  EXPECT_EQ(*RegistryReader::read(state())->feeds(), *apply_.view().feeds());
+}
+
 TEST_F(RegistryFeeds, SnapshotWithImpossibleFeeds_IsRefused) {
   for (const FeedTable& feeds : {FeedTable{}, FeedTable{{"f", 0}}, FeedTable{{"/", 1}},
                                  FeedTable{{"b", 1}, {"a", 2}}, FeedTable{{"a", 1}, {"b", 1}}}) {

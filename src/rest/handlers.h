@@ -79,6 +79,8 @@ void list_feeds(Call& call);
 void show_feed(Call& call);
 void put_feed(Call& call);
 void delete_feed(Call& call);
+void open_feed(Call& call);
+void read_feed(Call& call);
 void acknowledge_feed(Call& call);
 void restart_feed(Call& call);
 

@@ -36,6 +36,7 @@ using registry::CancelOperation;
 using registry::ChangeMembers;
 using registry::ChangeStore;
 using registry::CreateGroups;
+using registry::DeleteFeed;
 using registry::DeleteGroup;
 using registry::DeleteRule;
 using registry::DeleteUser;
@@ -59,6 +60,7 @@ using registry::RemoveNode;
 using registry::Revocation;
 using registry::RevokeKey;
 using registry::RevokeToken;
+using registry::SetFeedConsumer;
 using registry::status_of;
 using registry::StoreChange;
 using registry::StoreRecord;
@@ -68,7 +70,8 @@ using Change =
                  PutRule, DeleteRule, PausePlacement, MoveReplica, MergeRanges, KeepBorders,
                  PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, RevokeKey, ReinstateKey,
                  registry::UpdateRestore, registry::PutFeed, registry::DeleteFeed,
-                 registry::FeedPinned, registry::ReportBackup, registry::DeleteBackup>;
+                 registry::FeedPinned, registry::SetFeedConsumer, registry::ReportBackup,
+                 registry::DeleteBackup>;
 
 using Users = std::shared_ptr<const auth::UserTable>;
 using CertificateKeys = std::shared_ptr<const KeyTable>;

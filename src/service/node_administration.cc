@@ -79,7 +79,7 @@ std::string_view not_found_reason(const Change& change) {
   if (is_one_of<ReinstateKey>(change)) return "no_such_revocation";
   if (is_one_of<CancelOperation>(change)) return "no_such_operation";
   if (is_one_of<DeleteRule>(change)) return "no_such_rule";
-  if (is_one_of<registry::DeleteFeed, registry::FeedPinned>(change)) return "no_such_feed";
+  if (is_one_of<DeleteFeed, registry::FeedPinned, SetFeedConsumer>(change)) return "no_such_feed";
   if (is_one_of<registry::DeleteBackup>(change)) return "no_such_backup";
   return is_one_of<RemoveNode, DrainNode>(change) ? "no_such_node" : "";
 }

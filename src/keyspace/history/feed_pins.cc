@@ -1,17 +1,21 @@
 #include "keyspace/history/feed_pins.h"
 
+#include <algorithm>
+#include <iterator>
 #include <utility>
 #include <vector>
 
+#include "base/cluster_version.h"
 #include "keyspace/history/cut_round.h"
 #include "keyspace/history/pin_calls.h"
-#include "keyspace/watch/position_span.h"
 
 namespace multiraft::keyspace {
 namespace {
 
 /// How long an acknowledgement waits for ranges without a leader, which is enough for a split.
 constexpr int64_t kAcknowledgementPatienceNs = env::kSecond;
+/// Each takes a log entry.
+constexpr size_t kAcknowledgedPartsMax = 4;
 
 kv::Pin pin_of(const FeedSpan& feed) {
   return {kv::Pin::Kind::kFeed, feed.number, 0, {}, {}, feed.start, feed.end};
@@ -19,8 +23,8 @@ kv::Pin pin_of(const FeedSpan& feed) {
 
 service::Error feed_is_lost() {
   return {StatusCode::kNotFound,
-          "the feed has lost changes, or the position is not one of this cluster: restart the "
-          "feed, and read its keys again from a snapshot",
+          "the feed has lost changes, or the position is not one of this cluster: discard the "
+          "copy, and start again without a position",
           {},
           kCompacted};
 }
@@ -70,17 +74,40 @@ class Acknowledgement : public std::enable_shared_from_this<Acknowledgement> {
     if (has_gap && ranges_.pause(retry_, [self = shared_from_this()] { self->survey(); })) return;
     std::vector<kv::PinCommand> commands;
     for (const service::RangeReport* range : leaders) {
-      kv::Pin part = pin_of({feed_.number, range->start, range->end});
-      part.revision = revisions_within(position_, part.start, part.end).lowest;
       // A new leader may not have applied the pin yet, so only the log may say that it is missing.
-      if (!range->pinned_at || (range->may_release && part.revision > range->pinned_at)) {
-        commands.push_back({kv::PinCommand::Action::kAdvance, std::move(part)});
+      if (range->pinned_at && !range->may_release) continue;
+      const std::vector<kv::Pin> parts = parts_within(*range);
+      const auto action = parts.size() > 1 ? kv::PinCommand::Action::kAdvanceKeys
+                                           : kv::PinCommand::Action::kAdvance;
+      for (const kv::Pin& part : parts) {
+        if (!range->pinned_at || part.revision > range->pinned_at)
+          commands.push_back({action, part});
       }
     }
     send_pin_commands(ranges_, caller_, std::move(commands),
                       [self = shared_from_this(), has_gap](Routed<kv::ResultCode> reply) {
                         self->finish(std::move(reply), has_gap);
                       });
+  }
+
+  /// In the middle of a backlog, the keys of one range have different revisions. The last parts
+  /// stay apart, because the earlier ones have been read, and have similar revisions.
+  std::vector<kv::Pin> parts_within(const service::RangeReport& range) const {
+    const bool may_divide = has_feature(ranges_.peers.cluster_version(), Feature::kCompactFeeds);
+    std::vector<kv::Pin> parts;
+    for (auto at = std::prev(position_.upper_bound(range.start));
+         at != position_.end() && (range.end.empty() || at->first < range.end); ++at) {
+      const kv::Revision revision = without_mark(at->second);
+      if (!parts.empty() && parts.back().revision == revision) continue;
+      if (!parts.empty()) parts.back().end = at->first;
+      parts.push_back(pin_of({feed_.number, std::max(at->first, range.start), range.end}));
+      parts.back().revision = revision;
+      if (parts.size() <= (may_divide ? kAcknowledgedPartsMax : 1)) continue;
+      parts[1].start = std::move(parts[0].start);
+      parts[1].revision = std::min(parts[0].revision, parts[1].revision);
+      parts.erase(parts.begin());
+    }
+    return parts;
   }
 
   void finish(Routed<kv::ResultCode> reply, bool has_gap) {
@@ -105,7 +132,9 @@ class Acknowledgement : public std::enable_shared_from_this<Acknowledgement> {
 
 void pin_feed(RangeCaller& ranges, const Caller& caller, const FeedSpan& feed,
               Router::Done<service::Done> done) {
-  send_to_feed(ranges, caller, {kv::PinCommand::Action::kAdd, pin_of(feed)}, std::move(done));
+  kv::Pin pin = pin_of(feed);
+  if (feed.is_compact) pin.compact_from = kv::Revision(1);  // Each range puts in its own revision.
+  send_to_feed(ranges, caller, {kv::PinCommand::Action::kAdd, std::move(pin)}, std::move(done));
 }
 
 void advance_feed(RangeCaller& ranges, const Caller& caller, const FeedSpan& feed,

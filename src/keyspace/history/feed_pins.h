@@ -14,9 +14,11 @@ struct FeedSpan {
   uint64_t number = 0;
   std::string start;
   std::string end;  ///< Empty: the end of the keyspace.
+  bool is_compact = false;
 };
 
-/// Pins the keys that are not pinned. Existing parts keep their revisions.
+/// Pins the keys that are not pinned. Existing parts keep their revisions, even if they
+/// become compact.
 void pin_feed(RangeCaller& ranges, const Caller& caller, const FeedSpan& feed,
               Router::Done<service::Done> done);
 /// Moves the pins forward to the position, in the ranges that have saved rows to release. The first

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "keyspace/history/feed_lookup.h"
 #include "keyspace/history/feed_pins.h"
 #include "keyspace/history/pin_calls.h"
 #include "keyspace/range_caller.h"
@@ -13,30 +14,22 @@
 namespace multiraft::keyspace {
 namespace {
 
-using ChangeReply = service::Reply<service::ChangeAnswer>;
-
-struct FoundFeed {
-  registry::FeedRecord record;
-  service::FeedHealth health;
-  bool is_current = false;  ///< Otherwise the name may have been given to a new feed since.
-};
-
-service::Error outdated_feeds_error() {
-  return {StatusCode::kUnavailable,
-          "this node cannot read the registry (group 0), so it may not know the current feed of "
-          "this name; try again, or try another node"};
+FeedDefinition definition_of(const RangeCaller& ranges, const registry::FeedRecord& feed) {
+  FeedDefinition definition{feed.name, feed.start, feed.end, feed.user};
+  if (!consumers_upgrade_error(ranges.peers)) definition.compact = feed.is_compact;
+  return definition;
 }
 
-FeedDefinition definition_of(const registry::FeedRecord& feed) {
-  return {feed.name, feed.start, feed.end, feed.user};
+FeedStatus feed_status_of(const RangeCaller& ranges, const registry::FeedRecord& feed,
+                          const service::FeedHealth& health) {
+  return {definition_of(ranges, feed), health.is_lost,           health.history_bytes,
+          health.lag_seconds,          feed.consumer.owner != 0, health.loss};
 }
 
-FeedSpan feed_span_of(const registry::FeedRecord& feed) {
-  return {feed.number, feed.start, feed.end};
-}
-
-FeedStatus feed_status_of(const registry::FeedRecord& feed, const service::FeedHealth& health) {
-  return {definition_of(feed), health.is_lost, health.history_bytes, health.lag_seconds};
+service::Error compact_feed_conflict(const std::string& name) {
+  return {StatusCode::kConflict, "feed " + name +
+                                     " is compact, and cannot keep every change again: choose "
+                                     "another name, or delete it first"};
 }
 
 service::Refusal check_feed_operator(const RangeCaller& ranges, const Caller& caller,
@@ -47,66 +40,6 @@ service::Refusal check_feed_operator(const RangeCaller& ranges, const Caller& ca
     refused->detail = "the name of the feed does not begin with \"backup-\", so " + refused->detail;
   }
   return refused ? refused : pins_upgrade_error(ranges.peers);
-}
-
-/// The feed's own user needs no role.
-service::Refusal authorize_for_feed(const Caller& caller, const registry::FeedRecord& feed,
-                                    auth::Role role) {
-  if (caller.user && caller.user->name == feed.user) return std::nullopt;
-  service::Refusal refused =
-      service::authorize(caller, service::role_for_feed(caller, feed.name, role));
-  if (refused && caller.user) {
-    const std::string& user = caller.user->name;
-    refused->detail = "the feed does not belong to user " + user +
-                      ": if it should, repeat its `multiraftctl feed create` with --user " + user +
-                      ". Otherwise " + refused->detail;
-  }
-  return refused;
-}
-
-/// Brings the registry of this node up to date first.
-void look_up_feed(RangeCaller& ranges, const Caller& caller, std::string name, auth::Role role,
-                  Router::Done<FoundFeed> done) {
-  // A user must be able to learn that its feed is gone, so any user may ask for any name.
-  if (!caller.user) {
-    if (service::Refusal refused = service::authorize(caller, role)) return done({{*refused}});
-  }
-  if (service::Refusal refused = pins_upgrade_error(ranges.peers)) return done({{*refused}});
-  ranges.service.administration().list_feeds(
-      [caller, role, name = std::move(name),
-       done = std::move(done)](const service::FeedList& list) mutable {
-        const registry::FeedRecord* const feed = registry::find_feed(*list.feeds, name);
-        // A 404 stops the consumer permanently, so only a current registry may cause one.
-        if (feed == nullptr && !list.is_current) return done({{outdated_feeds_error()}});
-        if (feed == nullptr) {
-          return done({{service::Error{StatusCode::kNotFound,
-                                       "there is no feed with this name; GET /v1/feeds or "
-                                       "`multiraftctl feed list` shows the feeds",
-                                       {},
-                                       kNoSuchFeed}}});
-        }
-        if (auto refused = authorize_for_feed(caller, *feed, role)) return done({{*refused}});
-        done({{FoundFeed{*feed, list.health.at(static_cast<size_t>(feed - list.feeds->data())),
-                         list.is_current}}});
-      });
-}
-
-/// For the frequent calls of a consumer, which do not wait for the registry if they need not.
-void look_up_own_feed(RangeCaller& ranges, const Caller& caller, std::string name,
-                      Router::Done<FoundFeed> done) {
-  const auto known = ranges.service.administration().known_feeds();
-  const registry::FeedRecord* const feed = registry::find_feed(*known, name);
-  if (feed != nullptr && !authorize_for_feed(caller, *feed, auth::Role::kAdmin)) {
-    return done({{FoundFeed{*feed, {}}}});
-  }
-  look_up_feed(ranges, caller, std::move(name), auth::Role::kAdmin, std::move(done));
-}
-
-/// The node vouches for this itself, so the registry checks no user.
-void record_pinning(RangeCaller& ranges, const Caller& caller, uint64_t number,
-                    Callback<void(ChangeReply)> done) {
-  ranges.service.administration().change(Caller::unrestricted(caller.account),
-                                         registry::FeedPinned{number}, {}, std::move(done));
 }
 
 service::Error unfinished_feed_error(service::Error cause) {
@@ -125,7 +58,7 @@ service::Error unfinished_feed_error(service::Error cause) {
 
 void finish_feed(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
                  Router::Done<FeedStatus> done) {
-  FeedStatus status = feed_status_of(feed.record, feed.health);
+  FeedStatus status = feed_status_of(ranges, feed.record, feed.health);
   status.is_lost = false;
   pin_feed(ranges, caller, feed_span_of(feed.record),
            [&ranges, caller, number = feed.record.number, status = std::move(status),
@@ -140,12 +73,25 @@ void finish_feed(RangeCaller& ranges, const Caller& caller, const FoundFeed& fee
            });
 }
 
-bool is_position_of(const registry::FeedRecord& feed, const WatchPosition& position) {
-  return !position.empty() && position.begin()->first == feed.start &&
-         (feed.end.empty() || position.rbegin()->first < feed.end);
-}
-
 }  // namespace
+
+std::string_view explain_loss(nodes::FeedLoss loss) {
+  switch (loss) {
+    case nodes::FeedLoss::kHistoryLimit:
+      return "its unacknowledged changes exceeded -history_max_mb in one range; read it sooner, "
+             "raise that limit, or use a compact feed";
+    case nodes::FeedLoss::kDiskSpace:
+      return "a node had no disk space for its unacknowledged changes; read it sooner, or free or "
+             "enlarge the disks";
+    case nodes::FeedLoss::kLargeWrite:
+      return "one write replaced more than 64 MiB of values in one range; write smaller batches, "
+             "or use a compact feed";
+    case nodes::FeedLoss::kUnknown:
+      break;
+  }
+  return "the cause is not known, for example after a recovery or a restart; search the logs of "
+         "the nodes for `history dropped`";
+}
 
 // The record comes before the pins, because leaders drop the pins of a number without a record.
 void Feeds::create(const Caller& caller, FeedDefinition definition, Router::Done<FeedStatus> done) {
@@ -157,17 +103,30 @@ void Feeds::create(const Caller& caller, FeedDefinition definition, Router::Done
   if (std::string fault = registry::fault_of(wanted); !fault.empty()) {
     return done({{service::Error{StatusCode::kInvalidArgument, std::move(fault)}}});
   }
-  const registry::PutFeed command{wanted.name, wanted.start, wanted.end, wanted.user};
+  const registry::PutFeed command{
+      wanted.name, wanted.start, wanted.end, wanted.user, 0, definition.compact.value_or(false)};
+  if (command.makes_compact) {
+    if (service::Refusal refused = consumers_upgrade_error(ranges_.peers))
+      return done({{*refused}});
+  }
+  const bool refuses_compact = definition.compact == false;
+  const auto known = ranges_.service.administration().known_feeds();
+  if (const auto* feed = registry::find_feed(*known, command.name);
+      refuses_compact && feed && feed->is_compact) {
+    return done({{compact_feed_conflict(command.name)}});
+  }
   auto recorded = [&ranges = ranges_, allowed = service::authorized(caller), command,
-                   done = std::move(done)](const ChangeReply& reply) mutable {
+                   refuses_compact, done = std::move(done)](const ChangeReply& reply) mutable {
     if (!reply.is_ok()) return done({{reply.error()}});
-    auto found = [&ranges, allowed, command,
+    auto found = [&ranges, allowed, command, refuses_compact,
                   done = std::move(done)](const Routed<FoundFeed>& feed) mutable {
       if (!feed.is_ok()) return done({{unfinished_feed_error(feed.error())}});
       const registry::FeedRecord& record = feed.value().record;
-      if (record.start != command.start || record.end != command.end) {
+      if (record.start != command.start || record.end != command.end ||
+          (command.makes_compact && !record.is_compact)) {
         return done({{unfinished_feed_error({StatusCode::kNotFound, {}, {}, kNoSuchFeed})}});
       }
+      if (refuses_compact && record.is_compact) return done({{compact_feed_conflict(record.name)}});
       finish_feed(ranges, allowed, feed.value(), std::move(done));
     };
     look_up_feed(ranges, allowed, command.name, auth::Role::kOperator, std::move(found));
@@ -199,12 +158,12 @@ void Feeds::list(const Caller& caller, Router::Done<std::vector<FeedStatus>> don
     if (auto refused = service::authorize(caller, auth::Role::kMonitor)) return done({{*refused}});
   }
   ranges_.service.administration().list_feeds(
-      [caller, done = std::move(done)](const service::FeedList& list) mutable {
+      [&ranges = ranges_, caller, done = std::move(done)](const service::FeedList& list) mutable {
         std::vector<FeedStatus> visible;
         for (size_t i = 0; i < list.feeds->size(); ++i) {
           const registry::FeedRecord& feed = (*list.feeds)[i];
           if (authorize_for_feed(caller, feed, auth::Role::kMonitor)) continue;
-          visible.push_back(feed_status_of(feed, list.health.at(i)));
+          visible.push_back(feed_status_of(ranges, feed, list.health.at(i)));
         }
         done({{std::move(visible)}});
       });
@@ -212,69 +171,19 @@ void Feeds::list(const Caller& caller, Router::Done<std::vector<FeedStatus>> don
 
 void Feeds::status(const Caller& caller, std::string name, Router::Done<FeedStatus> done) {
   look_up_feed(ranges_, caller, std::move(name), auth::Role::kMonitor,
-               [done = std::move(done)](const Routed<FoundFeed>& feed) mutable {
+               [&ranges = ranges_, done = std::move(done)](const Routed<FoundFeed>& feed) mutable {
                  if (!feed.is_ok()) return done({{feed.error()}});
-                 done({{feed_status_of(feed.value().record, feed.value().health)}});
+                 done({{feed_status_of(ranges, feed.value().record, feed.value().health)}});
                });
 }
 
 void Feeds::definition(const Caller& caller, std::string name, Router::Done<FeedDefinition> done) {
-  look_up_own_feed(ranges_, caller, std::move(name),
-                   [done = std::move(done)](const Routed<FoundFeed>& feed) mutable {
-                     if (!feed.is_ok()) return done({{feed.error()}});
-                     done({{definition_of(feed.value().record)}});
-                   });
-}
-
-void Feeds::acknowledge(const Caller& caller, std::string name, WatchPosition position,
-                        Router::Done<service::Done> done) {
-  auto advance = [&ranges = ranges_, allowed = service::authorized(caller),
-                  position = std::move(position),
-                  done = std::move(done)](const Routed<FoundFeed>& feed) mutable {
-    if (!feed.is_ok()) return done({{feed.error()}});
-    const registry::FeedRecord& record = feed.value().record;
-    if (!is_position_of(record, position)) {
-      return done({{service::Error{StatusCode::kInvalidArgument,
-                                   "the position belongs to other keys than those of feed " +
-                                       record.name + ": watch exactly the keys of the feed"}}});
-    }
-    auto advanced = [&ranges, allowed, name = record.name, number = record.number,
-                     done = std::move(done)](Routed<service::Done> reply) mutable {
-      if (reply.is_ok() || reply.error().reason != kCompacted) return done(std::move(reply));
-      // The pins of a deleted feed are gone too, and a consumer that hears of a loss starts afresh.
-      look_up_feed(ranges, allowed, std::move(name), auth::Role::kAdmin,
-                   [number, reply = std::move(reply),
-                    done = std::move(done)](const Routed<FoundFeed>& now) mutable {
-                     if (!now.is_ok()) return done({{now.error()}});
-                     const bool is_same =
-                         now.value().is_current && now.value().record.number == number;
-                     is_same ? done(std::move(reply)) : done({{outdated_feeds_error()}});
-                   });
-    };
-    advance_feed(ranges, allowed, feed_span_of(record), std::move(position), std::move(advanced));
-  };
-  look_up_own_feed(ranges_, caller, std::move(name), std::move(advance));
-}
-
-// The ranges are pinned whatever the reports say, because those may not show a loss yet.
-void Feeds::restart(const Caller& caller, std::string name, Router::Done<service::Done> done) {
-  auto pin = [&ranges = ranges_, allowed = service::authorized(caller),
-              done = std::move(done)](const Routed<FoundFeed>& found) mutable {
-    if (!found.is_ok()) return done({{found.error()}});
-    const FoundFeed& feed = found.value();
-    if (!feed.is_current) return done({{outdated_feeds_error()}});
-    auto pinned = [&ranges, allowed, number = feed.record.number,
-                   is_news = feed.health.is_lost || feed.health.is_unfinished,
-                   done = std::move(done)](Routed<service::Done> reply) mutable {
-      if (!reply.is_ok() || !is_news) return done(std::move(reply));
-      // The feed works even if this fails. Its state then follows with the next reports.
-      record_pinning(ranges, allowed, number, [done = std::move(done)](const ChangeReply&) mutable {
-        done({{service::Done{}}});
+  look_up_own_feed(
+      ranges_, caller, std::move(name),
+      [&ranges = ranges_, done = std::move(done)](const Routed<FoundFeed>& feed) mutable {
+        if (!feed.is_ok()) return done({{feed.error()}});
+        done({{definition_of(ranges, feed.value().record)}});
       });
-    };
-    pin_feed(ranges, allowed, feed_span_of(feed.record), std::move(pinned));
-  };
-  look_up_feed(ranges_, caller, std::move(name), auth::Role::kAdmin, std::move(pin));
 }
 
 }  // namespace multiraft::keyspace

@@ -1,14 +1,18 @@
 // The part of MergedWatch that reads the changes that a feed has kept, if a member no longer has
 // them in memory. They come in the order of their keys, so a part that has read some of its keys
 // has a position with several revisions. After the last page it continues from memory.
+// merged_scan.cc has what differs for a first copy and for a compact feed.
 
 #include <utility>
 
 #include "base/assert.h"
+#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "keyspace/history/pin_calls.h"
 #include "keyspace/watch/merged_watch.h"
 #include "keyspace/watch/position_span.h"
+#include "service/administration.h"
+#include "service/authorization.h"
 
 namespace multiraft::keyspace {
 namespace {
@@ -16,6 +20,8 @@ namespace {
 constexpr size_t kCatchUpPageBytes = 512 * limits::kKiB;
 /// Pages that a watch has asked for, and that its client has not taken yet.
 constexpr size_t kCatchUpPagesMax = 4;
+/// Before the watch is open, its pages are empty.
+constexpr size_t kEmptyPagesMax = 64;
 
 }  // namespace
 
@@ -25,13 +31,13 @@ void MergedWatch::want_page(PartAt at) {
 }
 
 void MergedWatch::ask_for_pages(bool with_changes) {
-  for (size_t turns = catch_ups_.size(); turns > 0 && open_pages_ < kCatchUpPagesMax && !error_;
-       --turns) {
+  const size_t pages_max = with_changes ? kCatchUpPagesMax : kEmptyPagesMax;
+  for (size_t turns = catch_ups_.size(); turns > 0 && open_pages_ < pages_max && !error_; --turns) {
     const PartAt at = catch_ups_.front();
     catch_ups_.pop_front();
     const Part& part = at->second;
     const std::optional<RevisionRange> target = target_of(at);
-    if (!with_changes && part.was_open) {
+    if (with_changes ? must_scan_wait(at) : part.was_open) {
       catch_ups_.push_back(at);
     } else if (target && part.position >= target->highest && !part.progress) {
       checkpoints_->closed.push_back(at);
@@ -47,7 +53,10 @@ void MergedWatch::ask_for_page(PartAt at, size_t bytes_max) {
   const Part& part = at->second;
   RangeRequest request{.kind = RangeRequest::Kind::kChanges, .span = {at->first, part.end}};
   request.changes = {.after = part.position.value_or(kv::Revision()), .bytes_max = bytes_max};
-  if (part.progress) {
+  if (scans(part)) {
+    request.changes.mode =
+        part.is_uncopied ? kv::ChangesMode::kAllKeys : kv::ChangesMode::kChangedKeys;
+  } else if (part.progress) {
     request.span.start = part.progress->key;
     request.changes.first_key_after = part.progress->key_through;
     request.changes.through = part.progress->through;
@@ -55,10 +64,35 @@ void MergedWatch::ask_for_page(PartAt at, size_t bytes_max) {
     request.changes.through = target->lowest;
   }
   ++open_pages_;
-  RangeCaller::Done keep = if_alive(lifetime_, [this, at](RangeReply reply) {
-    pages_.emplace_back(at, std::move(reply));
-    if (!hub_->is_stopped) wake_soon();
-  });
+  if (feed_ || !service::authorize(user_, auth::Role::kAdmin) || !readable_feeds(at).empty()) {
+    return send_page_request(at, std::move(request));
+  }
+  // The registry on this node may not know the user's feed yet.
+  hub_->service.administration().list_feeds(if_alive(
+      lifetime_, [this, at, request = std::move(request)](const service::FeedList& list) mutable {
+        if (hub_->is_stopped) return;
+        if (!readable_feeds(at).empty()) return send_page_request(at, std::move(request));
+        RangeReply refusal;
+        refusal.result = list.is_current
+                             ? service::snapshot_expired()
+                             : service::Error{StatusCode::kUnavailable,
+                                              "this node cannot read the registry (group 0)"};
+        keep_page(at, std::move(refusal));
+      }));
+}
+
+void MergedWatch::keep_page(PartAt at, RangeReply reply) {
+  pages_.emplace_back(at, std::move(reply));
+  if (!hub_->is_stopped) wake_soon();
+}
+
+void MergedWatch::send_page_request(PartAt at, RangeRequest request) {
+  const bool may_read_all = !feed_ && !service::authorize(user_, auth::Role::kAdmin);
+  if (!may_read_all && has_feature(hub_->peers.cluster_version(), Feature::kCompactFeeds)) {
+    request.changes.feeds = readable_feeds(at);
+  }
+  RangeCaller::Done keep =
+      if_alive(lifetime_, [this, at](RangeReply reply) { keep_page(at, std::move(reply)); });
   // A replica that is cut off would offer the same old revision for ever.
   if (request.changes.through)
     return read_pinned(*hub_->ranges, caller_, std::move(request), std::move(keep));
@@ -80,13 +114,17 @@ size_t MergedWatch::take_page(ChangeBatch& batch) {
   const kv::ChangesPage& page = answer->page;
   if (!part.progress && !reply.border.empty()) {
     // The revision of the page says nothing about the keys of another range.
-    const auto rest = add_part(reply.border, part.end, part.position, part.was_open);
+    const auto rest = add_part(reply.border, part.end, part.marked_position(), part.was_open);
     if (error_) return 0;
     part.end = std::exchange(reply.border, {});
     later(0, &MergedWatch::look_up, rest);
   }
   if (const auto target = target_of(at); target && page.through > target->lowest) {
-    if (!part.progress && (target->lowest == target->highest || part.position >= target->highest)) {
+    if (scans(part)) {
+      MR_COVERAGE("checkpoint: a scan passes the cut");
+      checkpoints_->cut_at = hub_->clock.now();
+    } else if (!part.progress &&
+               (target->lowest == target->highest || part.position >= target->highest)) {
       want_page(at);  // The page was requested before the cut, and goes too far.
       return 0;
     }
@@ -103,7 +141,11 @@ size_t MergedWatch::take_page(ChangeBatch& batch) {
   if (!page.changes.empty()) batch.owners.push_back(answer);
   has_unreported_updates_ = true;
   checkpoints_->advanced_at = hub_->clock.now();
-  if (page.next || !reply.border.empty()) {
+  batch.deleted_spans = page.deleted_spans;
+  note_backlog(at, service::bytes_of(page));
+  if (scans(part)) {
+    move_past_scanned_keys(at, page);
+  } else if (page.next || !reply.border.empty()) {
     part.retry.progress();
     part.progress = {page.next.value_or(reply.border), page.next_after, page.through};
     want_page(at);
@@ -120,7 +162,7 @@ size_t MergedWatch::take_page(ChangeBatch& batch) {
 void MergedWatch::page_failed(PartAt at, const service::Error& error) {
   Part& part = at->second;
   const bool is_gone = error.reason == service::kSnapshotExpired;
-  if (!part.progress) {
+  if (!part.progress && !part.is_scanning) {
     // Other members may still have the changes in memory. If it is not known whether a feed has
     // them, the history must not count as gone.
     if (!is_gone) part.without_history = 0;
@@ -134,7 +176,9 @@ void MergedWatch::page_failed(PartAt at, const service::Error& error) {
 void MergedWatch::add_position(const std::string& start, const Part& part,
                                WatchPosition& position) {
   const kv::Revision before = part.position.value_or(kv::Revision());
-  position.emplace_hint(position.end(), start, part.progress ? part.progress->through : before);
+  position.emplace_hint(
+      position.end(), start,
+      part.progress ? part.progress->through : part.marked_position().value_or(before));
   if (!part.progress) return;
   const std::string& key = part.progress->key;
   position[key] = std::max(before, part.progress->key_through);

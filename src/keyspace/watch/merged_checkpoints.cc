@@ -20,13 +20,15 @@ constexpr int64_t kNudgeNsMax = 250 * env::kMillisecond;
 constexpr int64_t kTargetPatienceNs = 3 * env::kSecond;
 /// This node may notice the failure of a leader a little earlier than its followers do.
 constexpr int64_t kOutOfReachNs = env::kSecond;
+constexpr int64_t kIdleCutNsMin = env::kSecond;
 
 }  // namespace
 
-void MergedWatch::make_checkpoints(int64_t interval_ns, std::string start, std::string end) {
+void MergedWatch::make_checkpoints(const WatchSpec& spec) {
   checkpoints_ = Checkpoints();
-  checkpoints_->interval_ns = std::max(interval_ns, kCheckpointNsMin);
-  checkpoints_->plan = std::make_shared<CutPlan>(CutPlan{std::move(start), std::move(end), true});
+  checkpoints_->interval_ns = std::max(spec.checkpoint_ns, kCheckpointNsMin);
+  checkpoints_->reports_idle = spec.reports_idle;
+  checkpoints_->plan = std::make_shared<CutPlan>(CutPlan{spec.start, spec.end, true});
   // The position of the cut covers what was read until now, but perhaps not what is read later.
   checkpoints_->plan->on_last_round =
       if_alive(lifetime_, [this] { checkpoints_->is_frozen = true; });
@@ -52,13 +54,12 @@ void MergedWatch::wake_at(env::MonotonicTime time) {
 void MergedWatch::advance_checkpoint(ChangeBatch& batch) {
   Checkpoints& state = *checkpoints_;
   const env::MonotonicTime now = hub_->clock.now();
-  if (!batch.changes.empty()) {
-    state.is_wanted = true;
-    state.advanced_at = now;
-  }
+  const bool has_changes = !batch.changes.empty() || !batch.deleted_spans.empty();
+  state.is_wanted |= has_changes;
+  if (std::exchange(state.had_changes, has_changes) || has_changes) state.advanced_at = now;
   if (state.target && has_reached_target()) {
     batch.checkpoint = state.target->time;
-    state.is_wanted = false;
+    batch.is_idle = !std::exchange(state.is_wanted, false);
     end_target();
   } else if (state.target && now - state.advanced_at > kTargetPatienceNs) {
     MR_COVERAGE("checkpoint: a part does not reach its target");
@@ -67,9 +68,19 @@ void MergedWatch::advance_checkpoint(ChangeBatch& batch) {
   if (state.target) {
     if (now >= state.nudge_at) nudge_parts(now);
     wake_at(state.nudge_at);
-  } else if (state.is_wanted && !state.is_cutting) {
-    now >= state.cut_at ? begin_cut() : wake_at(state.cut_at);
+  } else if (!state.is_cutting && (state.is_wanted || state.reports_idle)) {
+    begin_cut_if_due(now);
   }
+}
+
+void MergedWatch::begin_cut_if_due(env::MonotonicTime now) {
+  const Checkpoints& state = *checkpoints_;
+  const env::MonotonicTime due =
+      state.is_wanted ? state.cut_at : std::max(state.cut_at, state.cut_began_at + kIdleCutNsMin);
+  if (now < due) return wake_at(due);
+  // A scan reads the present, so its next page would lie beyond the cut.
+  const auto is_scanning = [](const auto& part) { return part.second.is_scanning; };
+  if (std::ranges::none_of(parts_, is_scanning)) begin_cut();
 }
 
 void MergedWatch::begin_cut() {
@@ -86,6 +97,7 @@ void MergedWatch::begin_cut() {
                           state.target = std::get<Cut>(std::move(reply.result));
                           state.reached_until = state.plan->start;
                           state.cut_at = began + state.interval_ns;
+                          state.cut_began_at = began;
                           state.advanced_at = state.nudge_at = now;
                           state.nudge_ns = kFirstNudgeNs;
                         } else {

@@ -9,6 +9,7 @@
 #include "base/assert.h"
 #include "base/coverage.h"
 #include "keyspace/range_caller.h"
+#include "service/authorization.h"
 
 namespace multiraft::keyspace {
 namespace {
@@ -20,6 +21,8 @@ constexpr int64_t kReportIntervalNs = 100 * env::kMillisecond;
 /// A feed delivers the changes of its other ranges while one cannot be watched. After using up its
 /// patience this often it ends, because another node may be able to reach that range.
 constexpr int kOutagesMax = 12;
+/// A client that needs longer than this to reach a cut is reading a backlog.
+constexpr int64_t kBacklogNs = 500 * env::kMillisecond;
 /// The interval is longer by that much for each so many parts.
 constexpr size_t kPartsPerReportInterval = 1'024;
 
@@ -37,7 +40,8 @@ MergedWatch::MergedWatch(std::shared_ptr<WatchHub> hub, const Caller& caller, Ta
                          Watches::Done done)
     : hub_(std::move(hub)),
       number_(hub_->next_number++),
-      caller_(caller),
+      user_(caller),
+      caller_(service::authorized(caller)),
       wake_(std::move(wake)),
       done_(std::move(done)) {
   hub_->watches[number_] = this;
@@ -52,7 +56,8 @@ void MergedWatch::start(WatchSpec spec) {
   if (hub_->is_stopped) return stop();
   group_ = spec.group;
   ranges_max_ = spec.ranges_max;
-  if (spec.checkpoint_ns != 0) make_checkpoints(spec.checkpoint_ns, spec.start, spec.end);
+  feed_ = spec.feed;
+  if (spec.checkpoint_ns != 0) make_checkpoints(spec);
   if (spec.from.empty()) add_part(spec.start, spec.end, std::nullopt, false);
   for (auto from = spec.from.begin(); from != spec.from.end() && !error_; ++from) {
     const auto next = std::next(from);
@@ -111,7 +116,8 @@ MergedWatch::PartAt MergedWatch::add_part(const std::string& start, std::string 
   const auto [at, is_new] = parts_.try_emplace(start);
   MR_ASSERT_MSG(is_new, "two parts begin at the same key");
   at->second.end = std::move(end);
-  at->second.position = position;
+  at->second.position = position ? std::optional(without_mark(*position)) : std::nullopt;
+  at->second.is_scanning = at->second.is_uncopied = position && is_uncopied(*position);
   at->second.was_open = was_open;
   at->second.charge = std::move(charge);
   if (!was_open) ++never_open_;
@@ -145,7 +151,7 @@ void MergedWatch::look_up(PartAt at) {
     if (!range->end.empty() && (part.end.empty() || range->end < part.end)) {
       // Both halves of a split continue the revisions of the original range, so the position of the
       // part is valid for both.
-      rest = add_part(range->end, part.end, part.position, part.was_open);
+      rest = add_part(range->end, part.end, part.marked_position(), part.was_open);
       if (error_) return;
       part.end = range->end;
     }
@@ -157,6 +163,7 @@ void MergedWatch::look_up(PartAt at) {
 
 void MergedWatch::begin_round(PartAt at) {
   Part& part = at->second;
+  if (part.is_uncopied) return want_page(at);
   std::vector<service::MemberAddress> members = hub_->service.members_of(part.range);
   part.members = members.size();
   part.without_history = 0;
@@ -276,6 +283,7 @@ void MergedWatch::interrupted(PartAt at) {
 // -- Reading.
 
 std::optional<service::Error> MergedWatch::next(size_t bytes_max, ChangeBatch& batch) {
+  if (!error_ && feed_) follow_feed();
   if (!error_ && checkpoints_ && checkpoints_->is_frozen) return std::nullopt;
   read_sources(std::max<size_t>(bytes_max, 1), batch);
   if (error_) take_last_positions();
@@ -383,6 +391,10 @@ size_t MergedWatch::take(PartUpdate& update, ChangeBatch& batch) {
   size_t bytes = 0;
   for (const kv::Change& change : update.changes) bytes += change.key.size() + change.value.size();
   batch.changes.insert(batch.changes.end(), update.changes.begin(), update.changes.end());
+  if (checkpoints_ && checkpoints_->target &&
+      hub_->clock.now() - checkpoints_->cut_began_at > kBacklogNs) {
+    note_backlog(at, bytes);
+  }
   // A member that lags may report an older revision, and the position must not move back.
   const bool advances = update.through > part.position;
   if (advances) part.position = update.through;

@@ -9,7 +9,7 @@
 //
 // A part is always opened at its position, so no change is lost or repeated on the way.
 //
-// merged_checkpoints.cc and merged_catch_up.cc have what only a watch with checkpoints does.
+// The other files merged_*.cc have what only a watch with checkpoints does.
 
 #include <cstdint>
 #include <deque>
@@ -61,6 +61,9 @@ class MergedWatch final : public ChangeStream {
     bool was_open = false;
     bool is_mid_entry = false;  ///< Some changes of the entry after `position` were delivered.
     std::optional<Progress> progress;
+    bool is_scanning =
+        false;  ///< Its changes come from pages of current rows, and not from memory.
+    bool is_uncopied = false;  ///< The consumer has none of its keys; see kUncopied.
     std::shared_ptr<const MemoryCharge> charge;
     // -- The current round over the members of its range.
     GroupId range;
@@ -74,6 +77,11 @@ class MergedWatch final : public ChangeStream {
     NodeId node;
     bool is_open = false;
     bool is_caught_up = false;
+
+    /// As it appears in a WatchPosition.
+    std::optional<kv::Revision> marked_position() const {
+      return is_uncopied ? kv::Revision(position->value | kUncopied) : position;
+    }
   };
   using Parts = std::map<std::string, Part>;  ///< By their first keys.
   using PartAt = Parts::iterator;
@@ -90,6 +98,8 @@ class MergedWatch final : public ChangeStream {
     std::optional<env::MonotonicTime> out_of_reach_since;
     bool is_wanted = true;  ///< There was none yet, or changes have followed the last one.
     env::MonotonicTime cut_at{INT64_MIN};
+    env::MonotonicTime cut_began_at{INT64_MIN};  ///< Of the last one that has succeeded.
+    bool reports_idle = false;
     std::optional<env::MonotonicTime> alarm;
     bool is_cutting = false;
     bool is_frozen = false;  ///< Nothing is read until the attempt at a cut ends.
@@ -98,8 +108,15 @@ class MergedWatch final : public ChangeStream {
     std::string reached_until;   ///< The parts before the one with this key have reached it.
     std::vector<PartAt> closed;  ///< Their next changes are beyond it.
     env::MonotonicTime advanced_at;
+    bool had_changes = false;  ///< In the previous batch, which the client may have read slowly.
     env::MonotonicTime nudge_at;
     int64_t nudge_ns = 0;
+  };
+
+  /// What has been delivered from the backlog of one range.
+  struct Backlog {
+    size_t bytes = 0;
+    env::MonotonicTime extend_at{INT64_MIN};
   };
 
   static service::Error history_is_gone();
@@ -132,8 +149,9 @@ class MergedWatch final : public ChangeStream {
   void answer_if_open();
 
   // -- Checkpoints.
-  void make_checkpoints(int64_t interval_ns, std::string start, std::string end);
+  void make_checkpoints(const WatchSpec& spec);
   void advance_checkpoint(ChangeBatch& batch);
+  void begin_cut_if_due(env::MonotonicTime now);
   void begin_cut();
   void cut_failed(const service::Error& error);
   void wake_at(env::MonotonicTime time);
@@ -151,11 +169,26 @@ class MergedWatch final : public ChangeStream {
   void ask_for_page(PartAt at, size_t bytes_max);
   /// Returns the size of the changes.
   size_t take_page(ChangeBatch& batch);
+  void send_page_request(PartAt at, RangeRequest request);
+  void keep_page(PartAt at, RangeReply reply);
   void page_failed(PartAt at, const service::Error& error);
   static void add_position(const std::string& start, const Part& part, WatchPosition& position);
 
+  // -- Scanning current rows.
+  bool scans(const Part& part) const { return part.is_uncopied || (feed_ && feed_->is_compact); }
+  /// True while the parts that earlier pages have left behind are too many.
+  bool must_scan_wait(PartAt at);
+  void move_past_scanned_keys(PartAt at, const kv::ChangesPage& page);
+
+  // -- The feeds.
+  /// Those whose saved rows it may read for these keys.
+  std::vector<uint64_t> readable_feeds(PartAt at) const;
+  void follow_feed();
+  void note_backlog(PartAt at, size_t bytes);
+
   const std::shared_ptr<WatchHub> hub_;
   const uint64_t number_;
+  const Caller user_;  ///< As it has asked.
   const Caller caller_;
   Task wake_;
   Watches::Done done_;  ///< Null once it was called.
@@ -176,6 +209,9 @@ class MergedWatch final : public ChangeStream {
   bool will_wake_ = false;
   bool is_checking_leader_ = false;
   std::optional<Checkpoints> checkpoints_;
+  std::optional<WatchedFeed> feed_;
+  std::map<GroupId, Backlog> backlogs_;
+  env::MonotonicTime scan_nudge_at_{INT64_MIN};
   std::deque<PartAt> catch_ups_;  ///< They want their next page.
   std::deque<std::pair<PartAt, RangeReply>> pages_;
   size_t open_pages_ = 0;  ///< Requested, or in `pages_`.

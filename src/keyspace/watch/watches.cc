@@ -1,5 +1,6 @@
 #include "keyspace/watch/watches.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/lifetime.h"
@@ -71,8 +72,13 @@ void Watches::open(const Caller& caller, WatchSpec spec, Task wake, Done done) {
                                    "below its end"}}});
     }
   }
-  auto watch = std::make_unique<MergedWatch>(hub_, service::authorized(caller), std::move(wake),
-                                             std::move(done));
+  const auto has_mark = [](const auto& entry) { return is_uncopied(entry.second); };
+  if (!spec.feed && std::ranges::any_of(spec.from, has_mark)) {
+    return done({{service::Error{StatusCode::kInvalidArgument,
+                                 "the position lies within the first copy of a feed: continue with "
+                                 "POST /v1/feeds/NAME/read, or with a newer client"}}});
+  }
+  auto watch = std::make_unique<MergedWatch>(hub_, caller, std::move(wake), std::move(done));
   watch->start(std::move(spec));
   const uint64_t number = watch->number();
   hub_->opening[number] = std::move(watch);

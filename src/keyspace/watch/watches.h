@@ -17,6 +17,7 @@
 
 #include "keyspace/router.h"
 #include "kv/change_feed.h"
+#include "kv/pins/history_reads.h"
 
 namespace multiraft::keyspace {
 
@@ -28,6 +29,14 @@ struct WatchHub;
 /// delivered. It names no range, and revisions continue across splits and merges, so it outlasts
 /// them and works on every node.
 using WatchPosition = std::map<std::string, kv::Revision>;
+/// Set in the revision of keys that the first copy of a feed has not reached yet. The other bits
+/// are a revision at or after which they will be read, so the feed need not keep their earlier
+/// changes.
+inline constexpr uint64_t kUncopied = uint64_t{1} << 63;
+inline bool is_uncopied(kv::Revision revision) { return (revision.value & kUncopied) != 0; }
+inline kv::Revision without_mark(kv::Revision revision) {
+  return kv::Revision(revision.value & ~kUncopied);
+}
 
 // -- Values of service::Error::reason.
 /// kNotFound: no member has the changes after the position any more, or the position is from
@@ -38,6 +47,13 @@ inline constexpr std::string_view kTooManyRanges = "too_many_ranges";
 
 inline constexpr int64_t kCheckpointNsMin = 100 * env::kMillisecond;
 
+/// The feed that a watch reads. The watch ends when the registry says something else about it.
+struct WatchedFeed {
+  uint64_t number = 0;
+  bool is_compact = false;
+  uint64_t session = 0;  ///< 0: any.
+};
+
 struct WatchSpec {
   /// The keys in [start, end). An empty `end` is the end of the keyspace.
   std::string start;
@@ -47,10 +63,15 @@ struct WatchSpec {
   size_t ranges_max = SIZE_MAX;
   GroupId group;  ///< An explicit group, instead of the sharded keyspace.
   /// If set, the stream has a checkpoint soon after its start, and then at this interval if keys
-  /// have changed. It also reads the changes that a feed has kept. Only for the sharded keyspace,
-  /// and with Feature::kPins.
+  /// have changed. It also reads the changes that a feed of the caller has kept. Only for the
+  /// sharded keyspace, and with Feature::kPins.
   int64_t checkpoint_ns = 0;
+  // -- For Feeds::read().
+  std::optional<WatchedFeed> feed = {};  ///< Only then may `from` have uncopied keys.
+  bool reports_idle = false;
 };
+
+using kv::DeletedSpan;
 
 struct ChangeBatch {
   /// Those of one key are in order; those of different ranges are not. A very large log entry is
@@ -63,6 +84,8 @@ struct ChangeBatch {
   /// Set, together with `progress`, if the changes so far lead to the state that the keys had at
   /// one instant. This is its time, by the clock of this node.
   std::optional<kv::WallTime> checkpoint;
+  bool is_idle = false;  ///< Nothing has changed between the previous checkpoint and this one.
+  std::vector<DeletedSpan> deleted_spans;  ///< Only for a compact feed. They precede `changes`.
 };
 
 /// Reads only as fast as next() is called. A slow reader costs no memory, and keeps its stream for

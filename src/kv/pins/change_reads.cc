@@ -43,14 +43,25 @@ class CurrentRows {
   int misses_ = 0;
 };
 
+bool keeps_changes(const Pins& pins, const ChangesRequest& request, std::string_view start,
+                   std::string_view end, Revision after) {
+  return pins.has_feed(start, end, [&](const Pin& part) {
+    if (!request.feeds.empty() && std::ranges::count(request.feeds, part.id) == 0) return false;
+    if (request.mode == ChangesMode::kAllKeys) return true;
+    return part.revision <= after &&
+           (request.mode == ChangesMode::kChangedKeys || !part.is_compact());
+  });
+}
+
 /// The consumer may have acknowledged the changes of the first key that earlier pages had.
 bool are_changes_kept(const Pins& pins, const ChangesRequest& request) {
-  if (request.first_key_after <= request.after) {
-    return pins.keeps_changes(request.start, request.end, request.after);
+  if (request.first_key_after <= request.after || request.mode != ChangesMode::kEveryChange) {
+    return keeps_changes(pins, request, request.start, request.end, request.after);
   }
   const std::string second = request.start + '\0';
-  return pins.keeps_changes(request.start, second, request.first_key_after) &&
-         (second == request.end || pins.keeps_changes(second, request.end, request.after));
+  return keeps_changes(pins, request, request.start, second, request.first_key_after) &&
+         (second == request.end ||
+          keeps_changes(pins, request, second, request.end, request.after));
 }
 
 }  // namespace
@@ -62,6 +73,7 @@ Result<ChangesPage> read_changes(HistoryView& view, GroupId group, const Changes
       !are_changes_kept(range.pins, request)) {
     return pin_missing();
   }
+  if (request.mode != ChangesMode::kEveryChange) return scan_changed_keys(view, request);
   ChangesPage page{{}, request.through ? request.through : view.revision()};
   if (range.saved_through <= request.after) return page;
   SavedCursor saved(view, request.start, request.end);
@@ -93,7 +105,7 @@ Result<ChangesPage> read_changes(HistoryView& view, GroupId group, const Changes
     }
     saved.step();
     if (!saved.valid()) MR_RETURN_IF_ERROR(saved.status());
-    const bool changes_again = saved.valid() && saved.key() == key;
+    const bool changes_again = saved.is_at_value_of(key);
     const Result<std::optional<StoredValue>> value = value_in(
         changes_again ? Result<std::string_view>(saved.rows().stored()) : current.find(key));
     if (!value) return value.status();

@@ -16,9 +16,12 @@ constexpr size_t kInspectedBytesMax = 16 * limits::kMiB;
 /// The garbage of a page becomes one command.
 constexpr size_t kGarbageBytesMax = 256 * limits::kKiB;
 
-/// `before` is the revision of the key's previous saved row; 0 if it has none.
-bool needs_row(const Pin& pin, Revision before, Revision replaced_at) {
-  if (replaced_at <= pin.revision) return false;
+/// `before` is the SavedCursor::replaced_at() of the key's previous row; 0 if it has none.
+bool needs_row(const Pin& pin, Revision before, const SavedCursor& row) {
+  if (row.revision() <= pin.revision) return false;
+  // Only the newest tombstone of a key is needed, and that one comes first.
+  if (row.is_tombstone()) return pin.is_compact() && before <= kBeforeTombstones;
+  if (pin.is_compact()) return row.revision() <= pin.compact_from;
   return pin.kind != Pin::Kind::kSnapshot || before <= pin.revision;
 }
 
@@ -60,7 +63,7 @@ Result<HistoryPage> inspect_saved_rows(HistoryView& view, GroupId group, std::st
       return page;
     }
     // The entry of this row is not committed yet (RowStore::save_at_commit()).
-    if (saved.replaced_at() > view.revision()) continue;
+    if (saved.revision() > view.revision()) continue;
     const size_t row_bytes = row.size() + saved.rows().stored().size();
     bytes += row_bytes;
     if (!allowance.take(row_bytes)) return allowance.status();
@@ -68,11 +71,11 @@ Result<HistoryPage> inspect_saved_rows(HistoryView& view, GroupId group, std::st
     key = saved.key();
     bool is_needed = false;
     for (size_t i = 0; i < pins.size(); ++i) {
-      if (!needs_row(pins[i], before, saved.replaced_at()) || !pins[i].contains(key)) continue;
+      if (!needs_row(pins[i], before, saved) || !pins[i].contains(key)) continue;
       is_needed = true;
       HistoryPage::Held& held = page.held[i];
       held.bytes += row_bytes;
-      if (!held.oldest || saved.replaced_at() < held.oldest) held.oldest = saved.replaced_at();
+      if (!held.oldest || saved.revision() < held.oldest) held.oldest = saved.revision();
     }
     before = saved.replaced_at();
     if (is_needed) {

@@ -21,6 +21,16 @@ inline bool is_pin_missing(const Status& status) {
   return status.code() == StatusCode::kNotFound && status.message() == pin_missing().message();
 }
 
+/// The numbers are sent between nodes.
+enum class ChangesMode : uint8_t {
+  kEveryChange,
+  /// The keys that have changed after `after`, as they are in the state that is read. A key that
+  /// has not changed may be among them. This is all that a compact feed can provide.
+  kChangedKeys,
+  kAllKeys,  ///< The keys that exist in the state that is read, for a first copy.
+};
+constexpr ChangesMode last_of(ChangesMode) { return ChangesMode::kAllKeys; }
+
 /// Requests the changes of [start, end) in (after, through], by key and then by revision.
 struct ChangesRequest {
   std::string start;
@@ -30,6 +40,17 @@ struct ChangesRequest {
   /// If set, the changes of the key `start` up to here are skipped too.
   Revision first_key_after{};
   size_t bytes_max = limits::kMiB;
+  /// `through` and `first_key_after` are only for kEveryChange.
+  ChangesMode mode = ChangesMode::kEveryChange;
+  std::vector<uint64_t> feeds{};  ///< One of these must have kept the changes. Empty: any feed.
+};
+
+/// The keys in [start, end) were removed, except for those that the following changes put.
+struct DeletedSpan {
+  std::string start;
+  std::string end;  ///< Empty: the end of the keyspace.
+  Revision revision;
+  friend bool operator==(const DeletedSpan&, const DeletedSpan&) = default;
 };
 
 struct SavedChange {
@@ -47,6 +68,7 @@ struct ChangesPage {
   /// Set if there is more: `start` and `first_key_after` of the next request.
   std::optional<std::string> next{};
   Revision next_after{};
+  std::vector<DeletedSpan> deleted_spans{};  ///< Only with kChangedKeys. They precede `changes`.
 };
 
 /// One step of a walk over all saved rows of a range.

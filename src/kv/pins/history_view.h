@@ -45,6 +45,8 @@ Result<std::optional<KvValue>> get_at_snapshot(HistoryView& view, GroupId group,
                                                std::string_view key);
 Result<ScanPage> scan_at_snapshot(HistoryView& view, GroupId group, const ScanRequest& request);
 Result<ChangesPage> read_changes(HistoryView& view, GroupId group, const ChangesRequest& request);
+/// The part of read_changes() for the modes that scan the current rows.
+Result<ChangesPage> scan_changed_keys(HistoryView& view, const ChangesRequest& request);
 Result<HistoryPage> inspect_saved_rows(HistoryView& view, GroupId group, std::string_view from);
 
 }  // namespace multiraft::kv

@@ -12,6 +12,9 @@
 namespace multiraft::kv {
 namespace {
 
+/// Takes the place of Pin::Kind::kFeed in the encoding of a compact feed.
+constexpr uint8_t kCompactFeedKind = 0x11;
+
 using PinIdentity = std::tuple<bool, uint64_t, uint64_t>;
 
 PinIdentity identity_of(const Pin& pin) { return {pin.is_feed(), pin.id, pin.owner}; }
@@ -53,23 +56,35 @@ std::span<const Pin> Pins::covering(Pin::Kind kind, uint64_t id, std::string_vie
   return {};
 }
 
-bool Pins::keeps_changes(std::string_view start, std::string_view end, Revision after) const {
+bool Pins::has_feed(std::string_view start, std::string_view end,
+                    absl::FunctionRef<bool(const Pin&)> accepts) const {
   const std::span<const Pin> all = parts();
-  const auto is_early_enough = [after](const Pin& part) { return part.revision <= after; };
   for (size_t i = 0; i < all.size(); ++i) {
     if (!all[i].is_feed() || !all[i].contains(start)) continue;
     const std::span<const Pin> feed = parts_covering(all, i, end);
-    if (!feed.empty() && std::ranges::all_of(feed, is_early_enough)) return true;
+    if (!feed.empty() && std::ranges::all_of(feed, accepts)) return true;
   }
   return false;
 }
 
 bool Pins::overlaps(std::string_view start, std::string_view end) const {
-  return std::ranges::any_of(parts(), [&](const Pin& part) { return part.overlaps(start, end); });
+  return std::ranges::any_of(
+      parts(), [&](const Pin& part) { return !part.is_compact() && part.overlaps(start, end); });
 }
 
 bool Pins::contains(std::string_view key) const {
-  return std::ranges::any_of(parts(), [&](const Pin& part) { return part.contains(key); });
+  return std::ranges::any_of(
+      parts(), [&](const Pin& part) { return !part.is_compact() && part.contains(key); });
+}
+
+bool Pins::tracks(std::string_view start, std::string_view end) const {
+  return std::ranges::any_of(
+      parts(), [&](const Pin& part) { return part.is_compact() && part.overlaps(start, end); });
+}
+
+bool Pins::tracks(std::string_view key) const {
+  return std::ranges::any_of(
+      parts(), [&](const Pin& part) { return part.is_compact() && part.contains(key); });
 }
 
 Pins Pins::within(std::string_view start, std::string_view end) const {
@@ -129,11 +144,13 @@ bool operator==(const Pins& a, const Pins& b) {
 }
 
 size_t encoded_bytes(const Pin& pin) {
-  return 1 + 4 * sizeof(uint64_t) + 2 * sizeof(uint16_t) + pin.start.size() + pin.end.size();
+  const size_t numbers = pin.is_compact() ? 5 : 4;
+  return 1 + numbers * sizeof(uint64_t) + 2 * sizeof(uint16_t) + pin.start.size() + pin.end.size();
 }
 
 void encode_pin(const Pin& pin, ByteWriter& out) {
-  out.u8(static_cast<uint8_t>(pin.kind));
+  out.u8(pin.is_compact() ? kCompactFeedKind : static_cast<uint8_t>(pin.kind));
+  if (pin.is_compact()) out.u64(pin.compact_from.value);
   out.u64(pin.id);
   out.u64(pin.owner);
   out.u64(pin.revision.value);
@@ -145,7 +162,9 @@ void encode_pin(const Pin& pin, ByteWriter& out) {
 }
 
 bool decode_pin(ByteReader& in, Pin& out) {
-  out.kind = static_cast<Pin::Kind>(in.u8());
+  const uint8_t kind = in.u8();
+  out.compact_from = Revision(kind == kCompactFeedKind ? in.u64() : 0);
+  out.kind = out.is_compact() ? Pin::Kind::kFeed : static_cast<Pin::Kind>(kind);
   out.id = in.u64();
   out.owner = in.u64();
   out.revision = Revision(in.u64());

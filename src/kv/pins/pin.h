@@ -2,6 +2,8 @@
 // A pin makes a range save the old rows of a span when they are overwritten or deleted
 // (pins/README.md). The pins of a range are part of its descriptor.
 
+#include <absl/functional/function_ref.h>
+
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -20,7 +22,7 @@ namespace multiraft::kv {
 struct Pin {
   /// The numbers are part of the formats.
   enum class Kind : uint8_t {
-    kFeed = 1,  ///< Keeps every change after its revision.
+    kFeed = 1,  ///< Keeps every change after its revision, unless it is compact.
     /// A snapshot whose revision is not chosen yet. It keeps every change, and cannot be read.
     kOpenSnapshot = 2,
     kSnapshot = 3,  ///< Keeps the state at its revision.
@@ -29,10 +31,15 @@ struct Pin {
   uint64_t id = 0;     ///< The number of the feed, or a random one. Never 0.
   uint64_t owner = 0;  ///< Identifies the user of a snapshot. 0: a feed, or an administrator.
   Revision revision{};
-  WallTime expires_at{};  ///< For a snapshot.
+  /// For a snapshot. A feed has it while its consumer reads a backlog (PinCommand::kExtend).
+  WallTime expires_at{};
   std::string start{};
   std::string end{};  ///< Empty: the end of the keyspace.
+  /// Set for a compact feed, which makes later entries save no values. It needs the saved rows up
+  /// to this revision only if it was converted from a feed that kept every change.
+  Revision compact_from{};
 
+  bool is_compact() const { return static_cast<bool>(compact_from); }
   bool is_feed() const { return kind == Kind::kFeed; }
   /// True if both are parts of the same snapshot or feed.
   bool belongs_with(const Pin& other) const {
@@ -67,10 +74,15 @@ class Pins {
   /// nothing. `kind` must match exactly.
   std::span<const Pin> covering(Pin::Kind kind, uint64_t id, std::string_view start,
                                 std::string_view end) const;
-  /// True if one feed has kept all changes of the span after this revision.
-  bool keeps_changes(std::string_view start, std::string_view end, Revision after) const;
+  /// True if one feed covers the span with parts that `accepts` all accepts.
+  bool has_feed(std::string_view start, std::string_view end,
+                absl::FunctionRef<bool(const Pin&)> accepts) const;
+  // -- These two leave out compact feeds, so they say whether old values must be saved.
   bool overlaps(std::string_view start, std::string_view end) const;
   bool contains(std::string_view key) const;
+  // -- These two consider only compact feeds.
+  bool tracks(std::string_view start, std::string_view end) const;
+  bool tracks(std::string_view key) const;
 
   /// The parts within the span, for one half of a split.
   Pins within(std::string_view start, std::string_view end) const;

@@ -13,6 +13,9 @@ constexpr size_t kActionAt = 4;
 
 bool is_possible(const PinCommand& command) {
   using Action = PinCommand::Action;
+  if (command.action == Action::kAdvanceKeys || command.action == Action::kExtend) {
+    return command.pin.is_feed() && command.rows.empty();
+  }
   if (command.action < Action::kAdd || command.action > Action::kTrim) return false;
   if (command.action != Action::kTrim && !command.rows.empty()) return false;
   std::string key;
@@ -71,6 +74,12 @@ SharedBytes with_saving_limit(PinCommand command) {
 bool adds_pin(std::string_view payload) {
   return is_pin_command(payload) && payload.size() > kActionAt &&
          payload[kActionAt] == static_cast<char>(PinCommand::Action::kAdd);
+}
+
+bool needs_compact_feeds(std::string_view payload) {
+  const std::optional<PinCommand> command = decode_pin_command(payload);
+  return command &&
+         (command->pin.is_compact() || command->action >= PinCommand::Action::kAdvanceKeys);
 }
 
 bool sets_saving_limit(std::string_view payload) {

@@ -59,6 +59,14 @@ bool has_too_many(const Pin& added, const PinParts& parts) {
 
 ResultCode add_pin(Pin pin, Revision revision, PinParts& parts) {
   pin.revision = revision;
+  if (pin.is_compact()) {
+    pin.compact_from = revision;
+    for (Pin& part : parts) {
+      if (!part.belongs_with(pin) || part.is_compact()) continue;
+      MR_COVERAGE("kv: a feed becomes compact");
+      part.compact_from = revision;
+    }
+  }
   const PinParts gaps = gaps_of(pin, parts);
   if (gaps.empty()) return ResultCode::kApplied;
   parts.insert(parts.end(), gaps.begin(), gaps.end());
@@ -74,7 +82,10 @@ void join_equal_parts(const Pin& feed, PinParts& parts) {
   for (Pin& part : parts) {
     Pin* const before = joined.empty() ? nullptr : &joined.back();
     if (before != nullptr && part.belongs_with(feed) && before->belongs_with(feed) &&
-        before->end == part.start && before->revision == part.revision) {
+        before->end == part.start && before->revision == part.revision &&
+        before->is_compact() == part.is_compact()) {
+      before->compact_from = std::max(before->compact_from, part.compact_from);
+      before->expires_at = std::max(before->expires_at, part.expires_at);
       before->end = std::move(part.end);
     } else {
       joined.push_back(std::move(part));
@@ -92,6 +103,35 @@ ResultCode advance_feed_parts(const Pin& to, PinParts& parts) {
   }
   join_equal_parts(to, parts);
   return gaps_of(to, parts).empty() ? ResultCode::kApplied : ResultCode::kEnded;
+}
+
+/// A consumer in the middle of a backlog has read some keys of the range further than others.
+void divide_feed_parts(const Pin& span, PinParts& parts) {
+  constexpr size_t kDividedPartsMax = 16;
+  size_t bytes = 0;
+  size_t own_parts = 0;
+  for (const Pin& part : parts) {
+    bytes += encoded_bytes(part);
+    if (part.belongs_with(span)) ++own_parts;
+  }
+  if (own_parts >= kDividedPartsMax || bytes > kPinBytesMax / 4) return;
+  for (const std::string* key : {&span.start, &span.end}) {
+    const auto whole = std::ranges::find_if(parts, [&](const Pin& part) {
+      return part.belongs_with(span) && part.start < *key && part.contains(*key);
+    });
+    if (whole == parts.end()) continue;
+    MR_COVERAGE("kv: an acknowledgement divides a pin");
+    Pin left = *whole;
+    left.end = whole->start = *key;
+    parts.insert(whole, std::move(left));
+  }
+}
+
+ResultCode extend_feed(const Pin& feed, PinParts& parts) {
+  for (Pin& part : parts) {
+    if (part.belongs_with(feed)) part.expires_at = feed.expires_at;
+  }
+  return ResultCode::kApplied;
 }
 
 /// A part that is newer than the cut comes from a late copy of kAdd after a drop. It has not saved
@@ -161,10 +201,14 @@ ResultCode run_pin_command(const PinCommand& command, Revision revision,
     code = renew_snapshot(pin, parts);
   } else if (command.action == PinCommand::Action::kDrop) {
     code = drop_pin(pin, parts);
+  } else if (command.action == PinCommand::Action::kExtend) {
+    code = extend_feed(pin, parts);
   } else if (pin.revision < revision) {
+    if (command.action == PinCommand::Action::kAdvanceKeys) divide_feed_parts(pin, parts);
     code = pin.is_feed() ? advance_feed_parts(pin, parts) : fix_snapshot(pin, parts);
   }
   descriptor.pins = Pins(std::move(parts));
+  descriptor.marks.release(descriptor.pins);
   return code;
 }
 

@@ -20,7 +20,15 @@ class SavedCursor {
 
   bool valid() const { return rows_->valid() && !is_damaged_; }
   const std::string& key() const { return key_; }
+  /// For a tombstone it is above the revisions of all entries.
   Revision replaced_at() const { return replaced_at_; }
+  bool is_tombstone() const { return replaced_at_ > kBeforeTombstones; }
+  /// The revision of the entry that has written the row.
+  Revision revision() const { return is_tombstone() ? inverted(replaced_at_) : replaced_at_; }
+  /// True at a row that has an old value of this key, or says that it had none.
+  bool is_at_value_of(std::string_view key) const {
+    return valid() && !is_tombstone() && key_ == key;
+  }
   const RowCursor& rows() const { return *rows_; }
   Status status() const {
     return is_damaged_ ? Status(StatusCode::kCorruption, "a saved row does not decode")

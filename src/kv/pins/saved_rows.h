@@ -1,7 +1,8 @@
 #pragma once
 // The keys of the rows in Space::kHistory (docs/formats/kv.md). A saved row has the contents that
 // its key's row had before the entry with this revision. If the key did not exist, it has only a
-// ValueHead with the revision 0.
+// ValueHead with the revision 0. So has a tombstone, which tells compact feeds that the entry has
+// removed the key.
 
 #include <optional>
 #include <string>
@@ -29,6 +30,11 @@ inline std::string saved_row(std::string_view key, Revision replaced_at) {
 
 /// Above the revisions of all saved rows.
 inline constexpr Revision kAfterAllRevisions{UINT64_MAX};
+
+/// The row of a tombstone has the inverted revision. So the tombstones of a key follow its other
+/// saved rows, and the newest one comes first.
+inline constexpr Revision kBeforeTombstones{UINT64_MAX >> 1};
+inline Revision inverted(Revision revision) { return Revision(~revision.value); }
 
 /// Sets `key` and returns the revision; nullopt if the row is malformed.
 inline std::optional<Revision> decode_saved_row(std::string_view row, std::string& key) {

@@ -18,6 +18,7 @@ class PartScanner {
   PartScanner(HistoryView& view, const ScanRequest& request, const Pin& part)
       : request_(request),
         revision_(part.revision),
+        has_later_rows_(view.descriptor().saved_through > part.revision),
         start_(std::max<std::string_view>(request.start, part.start)),
         end_(request.end.empty() || (!part.end.empty() && part.end < request.end) ? part.end
                                                                                   : request.end),
@@ -29,7 +30,7 @@ class PartScanner {
   /// Returns false if the page is full.
   Result<bool> fill(PageBuilder& page, uint64_t& count, ReadAllowance& allowance) {
     current_->seek({});
-    saved_.seek({});
+    if (has_later_rows_) saved_.seek({});
     // A cursor that has failed looks as if it had ended, so both are checked before each key.
     while (is_intact() && (current_->valid() || saved_.valid())) {
       if (!allowance.take(0)) return allowance.status();
@@ -75,7 +76,7 @@ class PartScanner {
     } else {
       saved_.skip_through(key_, revision_);
     }
-    return rows.valid() && rows.key() == key_ ? rows.rows().stored() : std::string_view();
+    return rows.is_at_value_of(key_) ? rows.rows().stored() : std::string_view();
   }
   void leave_saved_key() {
     if (request_.reverse) {
@@ -87,6 +88,8 @@ class PartScanner {
 
   const ScanRequest& request_;
   const Revision revision_;
+  /// Otherwise the saved rows, of which an unread feed may hold millions, are all too old.
+  const bool has_later_rows_;
   const std::string_view start_;
   const std::string_view end_;
   const std::unique_ptr<RowCursor> current_;
@@ -109,8 +112,8 @@ Result<std::optional<KvValue>> get_at_snapshot(HistoryView& view, GroupId group,
     saved.seek(saved_row(key, parts.front().revision) + '\0');
   }
   MR_RETURN_IF_ERROR(saved.status());
-  const Result<std::optional<StoredValue>> value =
-      value_in(saved.valid() ? Result<std::string_view>(saved.rows().stored()) : view.find(key));
+  const Result<std::optional<StoredValue>> value = value_in(
+      saved.is_at_value_of(key) ? Result<std::string_view>(saved.rows().stored()) : view.find(key));
   if (!value) return value.status();
   if (!*value) return std::optional<KvValue>();
   const StoredValue& stored = **value;

@@ -64,7 +64,8 @@ class RocksCursor final : public RecordCursor {
   /// True for the saved row of an entry that is not committed yet (deferred_copies.h).
   bool is_ahead(std::string_view row) const {
     std::string key;
-    return decode_saved_row(row, key).value_or(Revision()) > state_.position.revision();
+    const Revision at = decode_saved_row(row, key).value_or(Revision());
+    return at <= kBeforeTombstones && at > state_.position.revision();
   }
 
   void resume() {

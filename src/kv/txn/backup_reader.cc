@@ -59,6 +59,7 @@ RangeDescriptor descriptor_for_backup(RangeDescriptor descriptor) {
   descriptor.restore = {};
   descriptor.ticket_floor = 0;
   descriptor.pins = {};
+  descriptor.marks = {};
   descriptor.saved_through = {};
   descriptor.saving_limit_bytes = 0;
   return descriptor;

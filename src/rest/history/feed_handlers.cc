@@ -1,4 +1,4 @@
-// The requests below /v1/feeds. A feed is read by a watch with checkpoints (watch/).
+// The requests below /v1/feeds.
 
 #include <optional>
 #include <string>
@@ -9,13 +9,18 @@
 #include "api/text.h"
 #include "http/uri.h"
 #include "keyspace/history/feeds.h"
+#include "kv/snapshot_format.h"
 #include "rest/handlers.h"
 #include "rest/history/requests.h"
 #include "rest/listing.h"
+#include "rest/request_state.h"
+#include "rest/watch/event_streams.h"
 #include "rest/watch/position_text.h"
 
 namespace multiraft::rest {
 namespace {
+
+std::string_view flag_text(bool flag) { return flag ? "true" : "false"; }
 
 std::string feed_text(const keyspace::FeedStatus& feed) {
   std::string out;
@@ -24,7 +29,18 @@ std::string feed_text(const keyspace::FeedStatus& feed) {
   api::append_quoted(out += ",\"user\":", feed.definition.user);
   api::append_quoted(out += ",\"state\":", feed.is_lost ? "lost" : "active");
   out += ",\"history_bytes\":" + std::to_string(feed.history_bytes);
-  return out + ",\"lag_seconds\":" + std::to_string(feed.lag_seconds) + "}\n";
+  out += ",\"lag_seconds\":" + std::to_string(feed.lag_seconds);
+  if (feed.definition.compact) {
+    out.append(",\"compact\":").append(flag_text(*feed.definition.compact));
+    out.append(",\"has_consumer\":").append(flag_text(feed.has_consumer));
+  }
+  if (feed.is_lost) {
+    constexpr std::string_view kReasons[] = {"unknown", "history_limit", "disk_space",
+                                             "large_write"};
+    api::append_quoted(out += ",\"lost_reason\":", kReasons[static_cast<size_t>(feed.loss)]);
+    api::append_quoted(out += ",\"lost_detail\":", keyspace::explain_loss(feed.loss));
+  }
+  return out + "}\n";
 }
 
 std::string feed_list_text(const std::vector<keyspace::FeedStatus>& feeds) {
@@ -60,26 +76,125 @@ std::string feed_name_of(const Call& call) {
   return http::percent_decode(call.path.name, name) ? name : std::string();
 }
 
-void acknowledge_position(http::ExchangePtr exchange, const Caller& caller,
-                          const keyspace::FeedDefinition& feed, std::string_view id) {
+/// A request of a consumer, with the feed that it is for.
+struct ConsumerRequest {
+  Caller caller;
+  api::ConsumerBody body;
+  keyspace::FeedDefinition feed = {};
+  std::string history = {};
+  keyspace::WatchPosition position = {};  ///< Empty if the body has none.
+  keyspace::FeedSession session = {};     ///< With the consumer that the position names.
+  int64_t checkpoint_ns = keyspace::FeedReading().checkpoint_ns;
+};
+
+/// If the position is wrong, responds and returns false.
+bool take_feed_position(http::Exchange& exchange, ConsumerRequest& request) {
+  std::optional<std::string> history = keyspace_history(exchange);
+  if (!history) return false;
+  request.history = std::move(*history);
+  if (request.body.position.empty()) return true;
   // Only an id that names its history and its span can be checked. A wrong one would release
   // changes that the consumer has not received.
-  const std::optional<EventId> parts = split_id(id);
+  const std::optional<EventId> parts = split_id(request.body.position);
   std::optional<keyspace::WatchPosition> position;
   if (parts && parts->names_span && !parts->history.empty()) {
-    position = parse_position(parts->position, feed.start, feed.end);
+    position = parse_position(parts->position, request.feed.start, request.feed.end);
   }
   if (!parts || !position) {
-    return send_problem(*exchange,
-                        "\"position\" does not belong to this feed: it must come from a snapshot, "
-                        "or from a watch with \"checkpoint\", of exactly the keys of the feed");
+    send_problem(
+        exchange,
+        "\"position\" does not belong to this feed: it must come from the feed, from a snapshot, "
+        "or from a watch with \"checkpoint\", of exactly the keys of the feed");
+    return false;
   }
-  const std::optional<std::string> history = keyspace_history(*exchange);
-  if (!history) return;
-  if (parts->history != *history) return send_problem(*exchange, api::other_history());
-  if (!hold_bytes(*exchange, memory_bytes_of(*position))) return;
+  if (parts->history != request.history) {
+    send_problem(exchange, api::other_history());
+    return false;
+  }
+  request.position = std::move(*position);
+  request.session.consumer = parts->consumer;
+  return hold_bytes(exchange, memory_bytes_of(request.position));
+}
+
+void take_consumer_request(Call& call, api::ConsumerCall kind,
+                           void (*then)(http::ExchangePtr, ConsumerRequest)) {
+  ConsumerRequest request{call.caller, {}};
+  const api::ConsumerBody& body = request.body;
+  std::string wrong = api::parse_consumer_body(call.body, kind, request.body);
+  if (wrong.empty() && kind == api::ConsumerCall::kAcknowledge && body.position.empty()) {
+    wrong = "the field \"position\" is missing";
+  }
+  if (wrong.empty() && !body.session.empty() &&
+      (!api::parse_number(body.session, request.session.number) || request.session.number == 0)) {
+    wrong = "\"session\" must be the text that POST /v1/feeds/NAME/open has returned";
+  }
+  if (wrong.empty() && !body.checkpoint.empty()) {
+    wrong = take_checkpoint_interval(body.checkpoint, request.checkpoint_ns);
+  }
+  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+  // A feed needs the leaders of all its ranges, even if the client accepts redirects.
+  request.caller.forwarded = false;
+  auto proceed = [request = std::move(request), then](
+                     http::ExchangePtr exchange, const keyspace::FeedDefinition& feed) mutable {
+    request.feed = feed;
+    if (take_feed_position(*exchange, request)) then(std::move(exchange), std::move(request));
+  };
+  call.context.router.feeds().definition(
+      call.caller, feed_name_of(call),
+      if_feeds_reply_ok(std::move(call.exchange), std::move(proceed)));
+}
+
+void begin_feed_session(http::ExchangePtr exchange, ConsumerRequest request) {
+  const auto text_of =
+      [is_compact = request.feed.compact.value_or(false)](const keyspace::FeedSession& session) {
+        return "{\"session\":\"" + std::to_string(session.number) +
+               "\",\"compact\":" + std::string(flag_text(is_compact)) + "}\n";
+      };
   keyspace::Feeds& feeds = context_of(*exchange).router.feeds();
-  feeds.acknowledge(caller, feed.name, std::move(*position), no_content_if_ok(std::move(exchange)));
+  const std::string& instance = request.body.instance;
+  feeds.open(request.caller, request.feed.name,
+             {!request.position.empty(), request.session.consumer, request.body.takes_over,
+              instance.empty() ? 0 : kv::crc64(instance) | 1},
+             feeds_json_if_ok(std::move(exchange), text_of));
+}
+
+void stream_feed(http::ExchangePtr exchange, ConsumerRequest request) {
+  Context& context = context_of(*exchange);
+  // The exchange owns the stream, which owns the watch. So the exchange exists whenever this runs.
+  Task wake = [&waiting = *exchange] { waiting.resume(); };
+  auto opened = [&context, feed = request.feed, history = request.history,
+                 consumer = request.session.consumer,
+                 exchange = std::move(exchange)](keyspace::Routed<keyspace::FeedStream> reply) {
+    if (exchange->is_abandoned()) return;
+    IdFormat ids = IdFormat::of_span(feed.start, feed.end);
+    if (!reply.is_ok()) {
+      if (reply.error().reason == keyspace::kTooManyRanges)
+        return send_problem(*exchange, ids.too_long());
+      add_range(*exchange, reply.range);
+      return send_history_error(*exchange, reply.error());
+    }
+    keyspace::FeedStream stream = std::get<0>(std::move(reply.result));
+    ids =
+        IdFormat::of_span(feed.start, feed.end, stream.consumer != 0 ? stream.consumer : consumer);
+    ids.prefix = history_prefix(history);
+    if (!ids.id_of(stream.changes->position())) return send_problem(*exchange, ids.too_long());
+    exchange->response.add_header("Multiraft-History", history);
+    send_events(*exchange, std::make_unique<MergedStream>(
+                               std::move(stream.changes), MergedStream::Form::kCheckpoints,
+                               std::move(ids), /*is_new=*/true, *exchange, context.forwarder));
+    exchange->finish();
+  };
+  context.router.feeds().read(
+      request.caller, request.feed.name,
+      {std::move(request.position), request.session.number, request.checkpoint_ns,
+       request.body.reports_idle, kLongPositionRangesMax},
+      std::move(wake), std::move(opened));
+}
+
+void acknowledge_position(http::ExchangePtr exchange, ConsumerRequest request) {
+  keyspace::Feeds& feeds = context_of(*exchange).router.feeds();
+  feeds.acknowledge(request.caller, request.feed.name, std::move(request.position), request.session,
+                    no_content_if_ok(std::move(exchange)));
 }
 
 }  // namespace
@@ -100,10 +215,10 @@ void put_feed(Call& call) {
   std::string wrong = api::parse_feed_body(call.body, body);
   if (wrong.empty()) wrong = take_span(std::move(body.span), span);
   if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
-  call.context.router.feeds().create(
-      call.caller,
-      {feed_name_of(call), std::move(span.start), std::move(span.end), std::move(body.user)},
-      feeds_json_if_ok(std::move(call.exchange), feed_text));
+  call.context.router.feeds().create(call.caller,
+                                     {feed_name_of(call), std::move(span.start),
+                                      std::move(span.end), std::move(body.user), body.compact},
+                                     feeds_json_if_ok(std::move(call.exchange), feed_text));
 }
 
 void delete_feed(Call& call) {
@@ -111,18 +226,17 @@ void delete_feed(Call& call) {
                                      no_content_if_ok(std::move(call.exchange)));
 }
 
+void open_feed(Call& call) {
+  take_consumer_request(call, api::ConsumerCall::kOpen, begin_feed_session);
+}
+
+void read_feed(Call& call) {
+  state_of(*call.exchange).wants_heartbeats = call.head.wants_heartbeats;
+  take_consumer_request(call, api::ConsumerCall::kRead, stream_feed);
+}
+
 void acknowledge_feed(Call& call) {
-  std::string id;
-  std::string wrong = api::parse_position_body(call.body, id);
-  if (wrong.empty() && id.empty()) wrong = "the field \"position\" is missing";
-  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
-  auto acknowledge = [caller = call.caller, id = std::move(id)](
-                         http::ExchangePtr exchange, const keyspace::FeedDefinition& feed) {
-    acknowledge_position(std::move(exchange), caller, feed, id);
-  };
-  call.context.router.feeds().definition(
-      call.caller, feed_name_of(call),
-      if_feeds_reply_ok(std::move(call.exchange), std::move(acknowledge)));
+  take_consumer_request(call, api::ConsumerCall::kAcknowledge, acknowledge_position);
 }
 
 void restart_feed(Call& call) {

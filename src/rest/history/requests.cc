@@ -25,6 +25,13 @@ void append_span(std::string& out, const std::string& start, const std::string& 
   if (!end.empty()) api::append_bytes(out += ',', "end", end);
 }
 
+std::string take_checkpoint_interval(std::string_view text, int64_t& interval_ns) {
+  constexpr int64_t kCheckpointNsMax = 86'400 * env::kSecond;
+  interval_ns = api::parse_duration(text).value_or(0);
+  if (interval_ns >= keyspace::kCheckpointNsMin && interval_ns <= kCheckpointNsMax) return {};
+  return "\"checkpoint\" must be a time from 100ms to 24h, such as 5s";
+}
+
 std::string take_snapshot_id(std::string_view text, keyspace::SnapshotId& id) {
   std::optional<keyspace::SnapshotId> parsed = keyspace::parse_snapshot_id(text);
   if (!parsed) {

@@ -24,6 +24,8 @@ std::string take_span(api::SpanFields fields, KeyBounds& span);
 /// Appends ,"prefix":"a/","start":"a/","end":"a0", without the fields that do not apply.
 void append_span(std::string& out, const std::string& start, const std::string& end);
 
+std::string take_checkpoint_interval(std::string_view text, int64_t& interval_ns);
+
 std::string take_snapshot_id(std::string_view text, keyspace::SnapshotId& id);
 /// The parameter "snapshot" of a read. `id` stays empty if there is none.
 std::string take_snapshot_parameter(const api::Query& query,

@@ -173,7 +173,8 @@ class OpenApiWriter {
       if (type.ends_with("event-stream")) {
         schema["description"] = schema_name == "Change"
                                     ? "The events put and delete with a Change, checkpoint with a "
-                                      "Checkpoint if requested, progress, lagging"
+                                      "Checkpoint if requested, progress, lagging. A feed adds "
+                                      "delete_span with a DeletedSpan, and idle with a Checkpoint"
                                     : "Events that are named by their severity, with an Event";
       }
       out[type].emplace_object()["schema"] = std::move(schema);

@@ -41,6 +41,9 @@ std::string text_of(const registry::UpdateRestore& c) { return "restore " + std:
 std::string text_of(const registry::PutFeed& c) { return "put feed " + c.name; }
 std::string text_of(const registry::DeleteFeed& c) { return "delete feed " + c.name; }
 std::string text_of(const registry::FeedPinned& c) { return "pinned " + std::to_string(c.number); }
+std::string text_of(const registry::SetFeedConsumer& c) {
+  return "consumer of " + std::to_string(c.number);
+}
 std::string text_of(const registry::ReportBackup& c) { return "report backup " + c.name; }
 std::string text_of(const registry::DeleteBackup& c) { return "delete backup " + c.name; }
 std::string text_of(const service::PutRule& c) { return "put rule " + c.rule.id; }

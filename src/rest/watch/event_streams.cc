@@ -42,6 +42,16 @@ void append_event(TextWriter& writer, const kv::Change& change, bool with_expiry
   out += "}\n\n";
 }
 
+void append_event(TextWriter& writer, const keyspace::DeletedSpan& span) {
+  std::string& out = writer.text();
+  out += "event: delete_span\ndata: {";
+  writer.append_bytes("start", span.start);
+  out += ',';
+  writer.append_bytes("end", span.end);
+  append_version(out, span.revision, kv::WallTime());
+  out += "}\n\n";
+}
+
 void append_id(std::string& out, std::string_view prefix, std::string_view id) {
   out.append("id: ").append(prefix).append(id).append("\n");
 }
@@ -198,6 +208,7 @@ void MergedStream::write_batch(TextWriter& out) {
                            changes.empty() || changes.back().revision <= through);
     id = ids_.prefix + to_string(through);
   } else {
+    for (const keyspace::DeletedSpan& span : batch_->deleted_spans) append_event(out, span);
     for (const kv::Change& change : changes) append_event(out, change, form_ == Form::kCheckpoints);
     if (batch_->progress) id = ids_.id_of(changes_->position());
   }
@@ -209,7 +220,8 @@ void MergedStream::write_batch(TextWriter& out) {
   }
   append_id(out.text(), {}, *id);
   if (batch_->checkpoint) {
-    out.text().append("event: checkpoint\ndata: {\"time\":\"");
+    out.text().append(batch_->is_idle ? "event: idle" : "event: checkpoint");
+    out.text().append("\ndata: {\"time\":\"");
     out.text().append(api::time_text(batch_->checkpoint->value)).append("\"}\n\n");
   } else {
     out.text() += kProgressEvent;

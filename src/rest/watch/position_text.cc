@@ -22,6 +22,8 @@ constexpr char kPackedMark = '~';
 /// These follow the name of the history, and precede that of the span. No position contains them.
 constexpr char kHistoryEnd = ':';
 constexpr char kSpanMark = '@';
+/// Follows the span, and precedes the number of a feed's consumer.
+constexpr char kConsumerMark = '.';
 
 /// A short text can stand for a large position, because borders share their first bytes. So the
 /// memory of a position has its own limit, which allows 65,536 entries with short borders.
@@ -187,7 +189,14 @@ size_t memory_bytes_of(const WatchPosition& position) {
 std::string history_prefix(std::string_view history) { return std::string(history) + kHistoryEnd; }
 
 std::optional<EventId> split_id(std::string_view id) {
-  EventId parts{.position = id, .names_span = id.find(kSpanMark) != std::string_view::npos};
+  const size_t span = id.find(kSpanMark);
+  EventId parts{.names_span = span != std::string_view::npos};
+  if (const size_t mark = id.find(kConsumerMark, span); mark != std::string_view::npos) {
+    if (!api::parse_number(id.substr(mark + 1), parts.consumer) || parts.consumer == 0)
+      return std::nullopt;
+    id = id.substr(0, mark);
+  }
+  parts.position = id;
   const size_t end = id.find(kHistoryEnd);
   if (end == std::string_view::npos) return parts;
   parts.history = id.substr(0, end);
@@ -196,8 +205,10 @@ std::optional<EventId> split_id(std::string_view id) {
   return parts;
 }
 
-IdFormat IdFormat::of_span(const std::string& start, const std::string& end) {
-  return {.suffix = span_suffix(start, end), .is_long = true};
+IdFormat IdFormat::of_span(const std::string& start, const std::string& end, uint64_t consumer) {
+  IdFormat format{.suffix = span_suffix(start, end), .is_long = true};
+  if (consumer != 0) format.suffix += kConsumerMark + std::to_string(consumer);
+  return format;
 }
 
 std::optional<std::string> IdFormat::id_of(const WatchPosition& position) const {

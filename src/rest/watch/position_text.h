@@ -36,8 +36,9 @@ struct EventId {
   std::string_view history{};   ///< Empty if the id names none.
   std::string_view position{};  ///< For parse_position().
   bool names_span = false;      ///< parse_position() accepts it only for the span that it is from.
+  uint64_t consumer = 0;        ///< Of a feed; 0 if the id names none.
 };
-/// nullopt if a part is empty.
+/// nullopt if a part is empty or malformed.
 std::optional<EventId> split_id(std::string_view id);
 /// The beginning of an id that names this history.
 std::string history_prefix(std::string_view history);
@@ -45,11 +46,11 @@ std::string history_prefix(std::string_view history);
 /// How the positions of a stream or a snapshot are written.
 struct IdFormat {
   std::string prefix{};  ///< A history_prefix(), or empty.
-  std::string suffix{};  ///< Names the span, or is empty.
+  std::string suffix{};  ///< Names the span and a consumer, or is empty.
   bool is_long = false;  ///< The ids need not fit into a header.
 
   /// For snapshots and watches with checkpoints. The caller adds the prefix.
-  static IdFormat of_span(const std::string& start, const std::string& end);
+  static IdFormat of_span(const std::string& start, const std::string& end, uint64_t consumer = 0);
   /// nullopt if the client could not send the id back.
   std::optional<std::string> id_of(const keyspace::WatchPosition& position) const;
   /// The error for that case.

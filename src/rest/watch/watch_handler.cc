@@ -7,6 +7,7 @@
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "rest/answers.h"
+#include "rest/history/requests.h"
 #include "rest/key_bounds.h"
 #include "rest/request_state.h"
 #include "rest/watch/position_text.h"
@@ -14,8 +15,6 @@
 
 namespace multiraft::rest {
 namespace {
-
-constexpr int64_t kCheckpointNsMax = 86'400 * env::kSecond;
 
 std::string take_watch(const api::Query& query, service::WatchRequest& request) {
   std::optional<std::string> key, prefix;
@@ -47,10 +46,8 @@ std::string take_checkpoint(const api::Query& query, const service::WatchRequest
                             int64_t& interval_ns) {
   const std::string* text = query.find("checkpoint");
   if (text == nullptr) return {};
-  interval_ns = api::parse_duration(*text).value_or(0);
-  if (interval_ns < keyspace::kCheckpointNsMin || interval_ns > kCheckpointNsMax) {
-    return "\"checkpoint\" must be a time from 100ms to 24h, such as 5s";
-  }
+  if (std::string wrong = take_checkpoint_interval(*text, interval_ns); !wrong.empty())
+    return wrong;
   if (request.from || request.confirm) {
     return "\"checkpoint\" cannot be combined with \"from_index\" or \"confirm\": start at the "
            "position of a snapshot or a checkpoint instead";
@@ -80,8 +77,11 @@ api::Problem watch_problem(service::Error error, bool is_one_range, const IdForm
     }
     if (!ids.suffix.empty()) {
       problem.detail =
-          "no feed has kept the changes after this position, or it comes from another history: "
-          "restart the feed, read the keys at a new snapshot, and watch from its position";
+          "no feed of this user has kept every change after this position, or it comes from "
+          "another history: "
+          "restart the feed, read the keys at a new snapshot, and watch from its position. "
+          "`multiraftctl feed show` says why a feed is lost. A compact feed must be read with POST "
+          "/v1/feeds/NAME/read";
     }
     return problem;
   }
@@ -120,6 +120,7 @@ bool WatchHandler::take_request(Call& call, service::WatchRequest& request, Hist
   }
   if (!id->history.empty()) history.named = id->history;
   last_id = id->position;
+  history.consumer = id->consumer;
   return true;
 }
 
@@ -258,7 +259,8 @@ void WatchHandler::watch_anywhere(http::ExchangePtr exchange, const Caller& call
                                   keyspace::WatchSpec spec, MergedStream::Form form,
                                   History history) {
   IdFormat ids{.is_long = spec.ranges_max == kLongPositionRangesMax};
-  if (form == MergedStream::Form::kCheckpoints) ids = IdFormat::of_span(spec.start, spec.end);
+  if (form == MergedStream::Form::kCheckpoints)
+    ids = IdFormat::of_span(spec.start, spec.end, history.consumer);
   const bool is_new = spec.from.empty();
   Task wake = resumer_of(*exchange);
   watches_.open(

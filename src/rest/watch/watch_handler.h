@@ -31,9 +31,10 @@ class WatchHandler {
  private:
   /// What a request says about the history of its positions.
   struct History {
-    GroupId group;        ///< Any range stands for the sharded keyspace.
-    std::string named;    ///< That of the client's position; empty if it names none.
-    bool in_ids = false;  ///< The ids of events begin with the name.
+    GroupId group;          ///< Any range stands for the sharded keyspace.
+    std::string named;      ///< That of the client's position; empty if it names none.
+    bool in_ids = false;    ///< The ids of events begin with the name.
+    uint64_t consumer = 0;  ///< The ids keep the feed's consumer that the position names.
   };
 
   /// Reads the query. If it is wrong, answers and returns false. `last_id` is the id of the event

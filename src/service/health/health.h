@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "multiraft/types.h"
+#include "nodes/history_report.h"
 #include "registry/backup.h"
 #include "service/health/problem.h"
 
@@ -34,6 +35,8 @@ struct FeedHealth {
   bool is_lagging = false;     ///< It has used half of a limit at which it would be lost.
   bool is_lost = false;        ///< A range lacks its pin.
   bool is_unfinished = false;  ///< Its creation has not pinned all ranges.
+  nodes::FeedLoss loss = nodes::FeedLoss::kUnknown;
+  bool is_for_backup = false;  ///< `backup follow` is its consumer.
 };
 
 struct BackupHealth {

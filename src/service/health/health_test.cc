@@ -117,6 +117,17 @@ TEST_F(HealthTest, LostFeed_IsReportedUntilItIsPinnedAgain_EvenByAnOldReport) {
   EXPECT_THAT(reasons(), IsEmpty());
 }
 
+TEST_F(HealthTest, LostFeedOfABackup_HasItsCause_AndAdviceAboutTheBackup) {
+  apply_(registry::PutFeed{"backup-main"});
+  const uint64_t number = apply_.view().feeds()->at(0).number;
+  apply_(registry::FeedPinned{number});
+  said_[1].history.losses = {{number, 1, nodes::FeedLoss::kDiskSpace}};
+  said_[2].history.feeds = {{.number = number, .lost_after = 1}};
+  said_[3].history.losses = {{number, 0, nodes::FeedLoss::kLargeWrite}};
+  EXPECT_EQ(assess().feeds.at(0).loss, nodes::FeedLoss::kDiskSpace);
+  EXPECT_THAT(reasons(), ElementsAre(HasSubstr("continuous backups")));
+}
+
 TEST_F(HealthTest, Backup_IsStaleByItsReports_AndThenByItsRestorePoint) {
   apply_(registry::ReportBackup{.name = "b", .max_age_seconds = 10, .now_ms = 5'000});
   EXPECT_THAT(reasons(), IsEmpty()) << "the clock of this node is behind";

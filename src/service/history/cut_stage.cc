@@ -222,6 +222,8 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
 size_t bytes_of(const kv::ChangesPage& page) {
   size_t bytes = page.changes.size() * sizeof(kv::SavedChange);
   for (const kv::SavedChange& each : page.changes) bytes += each.key.size() + each.value.size();
+  for (const kv::DeletedSpan& span : page.deleted_spans)
+    bytes += span.start.size() + span.end.size();
   return bytes;
 }
 

@@ -96,12 +96,14 @@ class CopyCounter {
   bool is_open(const Predicate& is_concerned) const {
     return std::ranges::any_of(pins_.parts(), [&](const kv::Pin& pin) {
       const auto counted = copies_.find(PinName::of(pin));
-      return is_concerned(pin) && (counted == copies_.end() || counted->second <= bytes_max_);
+      return !pin.is_compact() && is_concerned(pin) &&
+             (counted == copies_.end() || counted->second <= bytes_max_);
     });
   }
 
   void count(std::string_view key, size_t value_bytes, kv::Revision revision) {
     for (const kv::Pin& pin : pins_.parts()) {
+      if (pin.is_compact()) continue;
       // A snapshot does not need a value that was written after it.
       const bool is_newer = pin.kind == kv::Pin::Kind::kSnapshot && revision > pin.revision;
       if (pin.contains(key) && !is_newer) copies_[PinName::of(pin)] += key.size() + value_bytes;

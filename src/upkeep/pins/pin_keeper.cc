@@ -243,6 +243,7 @@ class PinKeeper::Work {
       range.condemned = pin;
       range.use.remove(pin);  // The next round must not free the same excess again.
     }
+    result.report.losses = losses_.report(feeds_);
     const MutexLock lock(mutex_);
     report_ = std::move(result.report);
     metrics_.saved_bytes = result.space.own_bytes;
@@ -404,7 +405,8 @@ class PinKeeper::Work {
     record_drop(id, {pin, PinDrop::Reason::kNodeLimit});
   }
 
-  void log_drop(GroupId id, const PinDrop& drop) const {
+  void log_drop(GroupId id, const PinDrop& drop) {
+    losses_.note(drop, feeds_);
     const auto feed =
         std::ranges::find(*feeds_.records, drop.pin.id, &registry::FeedRecord::number);
     const bool is_named = drop.pin.is_feed && feed != feeds_.records->end();
@@ -448,6 +450,7 @@ class PinKeeper::Work {
   std::optional<HistoryPasses> passes_;
   DeletionGate gate_;
   KnownFeeds feeds_;
+  FeedLosses losses_;
   std::map<GroupId, RangePtr> ranges_;
   /// A round looks only at these. They are led here, or were until they lost their leader.
   std::set<GroupId> unsettled_;

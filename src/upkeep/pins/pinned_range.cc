@@ -4,6 +4,8 @@
 #include <string_view>
 #include <utility>
 
+#include "kv/pins/pin_command.h"
+
 namespace multiraft::upkeep {
 
 KnownFeeds KnownFeeds::of(const registry::RegistryView& view, kv::WallTime now) {
@@ -27,6 +29,25 @@ FeedPinnings KnownFeeds::missing_in(const kv::RangeDescriptor& range) const {
     }
   }
   return missing;
+}
+
+void FeedLosses::note(const PinDrop& drop, const KnownFeeds& feeds) {
+  using nodes::FeedLoss;
+  const auto feed = feeds.all.find(drop.pin.id);
+  if (!drop.pin.is_feed || feed == feeds.all.end()) return;
+  const FeedLoss cause = drop.reason == PinDrop::Reason::kRangeLimit   ? FeedLoss::kHistoryLimit
+                         : drop.reason == PinDrop::Reason::kEntryLimit ? FeedLoss::kLargeWrite
+                                                                       : FeedLoss::kDiskSpace;
+  std::erase_if(losses_, [&](const auto& loss) { return loss.number == feed->first; });
+  losses_.push_back({feed->first, feed->second, cause});
+}
+
+std::vector<nodes::HistoryReport::Loss> FeedLosses::report(const KnownFeeds& feeds) {
+  std::erase_if(losses_, [&](const auto& loss) {
+    const auto feed = feeds.all.find(loss.number);
+    return feed == feeds.all.end() || feed->second > loss.pinnings;
+  });
+  return losses_;
 }
 
 void PinnedRange::update(kv::RangeDescriptor current, kv::WallTime now) {
@@ -66,7 +87,21 @@ std::optional<PinDrop> PinnedRange::next_drop(const KnownFeeds& feeds, kv::WallT
   if (condemned) return PinDrop{*condemned, PinDrop::Reason::kNodeLimit};
   const std::optional<PinName> oldest =
       use.bytes() > bytes_max ? first_to_go(use.holders()) : std::nullopt;
-  return oldest ? std::optional(PinDrop{*oldest, PinDrop::Reason::kRangeLimit}) : std::nullopt;
+  if (!oldest) return std::nullopt;
+  const auto is_extended = [&](const PinName& name) {
+    return std::ranges::any_of(descriptor.pins.parts(), [&](const kv::Pin& pin) {
+      return pin.is_feed() && PinName::of(pin) == name && pin.expires_at > now;
+    });
+  };
+  if (!is_extended(*oldest) || use.bytes() / kv::kBacklogLimitFactor > bytes_max) {
+    return PinDrop{*oldest, PinDrop::Reason::kRangeLimit};
+  }
+  for (const auto& [name, held] : use.holders()) {
+    if (held.bytes > bytes_max && !is_extended(name)) {
+      return PinDrop{name, PinDrop::Reason::kRangeLimit};
+    }
+  }
+  return std::nullopt;
 }
 
 }  // namespace multiraft::upkeep

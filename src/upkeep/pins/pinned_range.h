@@ -5,8 +5,10 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <vector>
 
 #include "kv/range_descriptor.h"
+#include "nodes/history_report.h"
 #include "registry/view.h"
 #include "upkeep/pins/history_use.h"
 #include "upkeep/pins/save_times.h"
@@ -33,6 +35,17 @@ struct PinDrop {
   enum class Reason : uint8_t { kExpired, kDeleted, kRangeLimit, kNodeLimit, kEntryLimit };
   PinName pin;
   Reason reason = Reason::kExpired;
+};
+
+/// Why this node has dropped the pins of feeds that have not been restarted since.
+class FeedLosses {
+ public:
+  /// For a pin that has taken too much space.
+  void note(const PinDrop& drop, const KnownFeeds& feeds);
+  std::vector<nodes::HistoryReport::Loss> report(const KnownFeeds& feeds);
+
+ private:
+  std::vector<nodes::HistoryReport::Loss> losses_;  ///< At most one for each feed.
 };
 
 struct PinnedRange {

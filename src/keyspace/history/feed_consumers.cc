@@ -1,0 +1,343 @@
+// The calls of Feeds that a consumer makes. A consumer owns its feed from its first acknowledgement
+// on. It has stored a position by then, which contains its number, so a restart at any moment
+// either finds the feed without an owner, or proves that it is the owner.
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include "base/coverage.h"
+#include "keyspace/history/feed_lookup.h"
+#include "keyspace/history/feeds.h"
+
+namespace multiraft::keyspace {
+namespace {
+
+using registry::FeedConsumer;
+using registry::kUnnamedConsumer;
+
+/// An acknowledgement or another process may change the record between reading and writing it.
+constexpr int kOpeningAttemptsMax = 3;
+
+service::Error feed_in_use_error(const std::string& name) {
+  return {StatusCode::kConflict,
+          "feed " + name +
+              " belongs to another consumer, which would lose the changes that you acknowledge: "
+              "continue from that consumer's position, create a feed of your own, or take this one "
+              "over",
+          {},
+          kFeedInUse};
+}
+
+service::Error taken_over_error(const std::string& name) {
+  return {StatusCode::kConflict,
+          "another process has opened feed " + name +
+              " since this one did: stop this consumer, or give it a feed of its own",
+          {},
+          kFeedTakenOver};
+}
+
+service::Error lost_feed_error(const FoundFeed& feed) {
+  const std::string why = feed.health.is_lost
+                              ? "is lost (" + std::string(explain_loss(feed.health.loss)) + ")"
+                              : "does not have the changes after this position, because it was "
+                                "lost, or a later position was acknowledged";
+  return {StatusCode::kNotFound,
+          "feed " + feed.record.name + " " + why +
+              ": discard the copy, and start again without a position",
+          {},
+          kCompacted};
+}
+
+service::Refusal check_position(const registry::FeedRecord& feed, const WatchPosition& position) {
+  if (!position.empty() && position.begin()->first == feed.start &&
+      (feed.end.empty() || position.rbegin()->first < feed.end)) {
+    return std::nullopt;
+  }
+  return service::Error{StatusCode::kInvalidArgument,
+                        "the position belongs to other keys than those of feed " + feed.name +
+                            ": watch exactly the keys of the feed"};
+}
+
+/// The pins of a deleted feed are gone too, and a consumer that hears of a loss starts afresh. So
+/// only a current registry that still has the same feed may confirm one.
+void confirm_loss(RangeCaller& ranges, const Caller& caller, const registry::FeedRecord& feed,
+                  uint64_t session, Callback<void(service::Error)> done) {
+  look_up_feed(ranges, caller, feed.name, auth::Role::kAdmin,
+               [before = feed_span_of(feed), session,
+                done = std::move(done)](const Routed<FoundFeed>& found) mutable {
+                 if (!found.is_ok()) return done(found.error());
+                 const FoundFeed& now = found.value();
+                 if (!now.is_current || now.record.number != before.number ||
+                     now.record.is_compact != before.is_compact) {
+                   return done(outdated_feeds_error());
+                 }
+                 const bool is_replaced = session != 0 && session != now.record.consumer.session;
+                 done(is_replaced ? taken_over_error(now.record.name) : lost_feed_error(now));
+               });
+}
+
+/// The registry on this node is up to date afterwards, because the caller's next request relies on
+/// it.
+void set_consumer(RangeCaller& ranges, const Caller& caller, const registry::FeedRecord& feed,
+                  const FeedConsumer& wanted, Callback<void(ChangeReply)> done) {
+  service::Administration& administration = ranges.service.administration();
+  auto changed = [&administration, done = std::move(done)](ChangeReply reply) mutable {
+    // Every call of a consumer may be retried, so it need not know whether this was applied.
+    if (!reply.is_ok() && reply.error().code == StatusCode::kUnknownOutcome) {
+      return done({service::Error{StatusCode::kUnavailable, reply.error().detail}});
+    }
+    administration.list_feeds([reply = std::move(reply), done = std::move(done)](
+                                  const service::FeedList&) mutable { done(std::move(reply)); });
+  };
+  administration.change(Caller::unrestricted(caller.account),
+                        registry::SetFeedConsumer{feed.number, feed.consumer, wanted}, {},
+                        std::move(changed));
+}
+
+/// The ranges are pinned whatever the reports say, because those may not show a loss yet.
+void pin_again(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
+               Router::Done<service::Done> done) {
+  auto pinned = [&ranges, caller, number = feed.record.number,
+                 is_news = feed.health.is_lost || feed.health.is_unfinished,
+                 done = std::move(done)](Routed<service::Done> reply) mutable {
+    if (!reply.is_ok() || !is_news) return done(std::move(reply));
+    // The feed works even if this fails. Its state then follows with the next reports.
+    record_pinning(ranges, caller, number,
+                   [&ranges, done = std::move(done)](const ChangeReply&) mutable {
+                     // The next read through this node must not find the feed lost.
+                     ranges.service.administration().list_feeds(
+                         [done = std::move(done)](const service::FeedList&) mutable {
+                           done({{service::Done{}}});
+                         });
+                   });
+  };
+  pin_feed(ranges, caller, feed_span_of(feed.record), std::move(pinned));
+}
+
+class FeedOpener : public std::enable_shared_from_this<FeedOpener> {
+ public:
+  FeedOpener(RangeCaller& ranges, const Caller& caller, std::string name, FeedOpening opening,
+             Router::Done<FeedSession> done)
+      : ranges_(ranges),
+        caller_(caller),
+        name_(std::move(name)),
+        opening_(opening),
+        done_(std::move(done)) {}
+
+  void look_up() {
+    ++attempts_;
+    look_up_feed(ranges_, caller_, name_, auth::Role::kAdmin,
+                 [self = shared_from_this()](const Routed<FoundFeed>& found) {
+                   if (!found.is_ok()) return self->done_({{found.error()}});
+                   self->feed_ = found.value();
+                   self->decide();
+                 });
+  }
+
+ private:
+  void decide() {
+    if (service::Refusal refused = consumers_upgrade_error(ranges_.peers))
+      return done_({{*refused}});
+    if (!feed_.is_current) return done_({{outdated_feeds_error()}});
+    const FeedConsumer& known = feed_.record.consumer;
+    if (opening_.instance != 0 && opening_.instance == known.instance && !feed_.health.is_lost) {
+      return finish({known.session, known.reader});
+    }
+    const uint64_t owner = known.owner;
+    if (opening_.has_position) {
+      // The position of a consumer that has never opened the feed has no number.
+      const bool is_own = owner <= kUnnamedConsumer || owner == opening_.consumer;
+      if (feed_.health.is_lost) return done_({{lost_feed_error(feed_)}});
+      if (!is_own && !opening_.takes_over) return done_({{feed_in_use_error(name_)}});
+      return begin_session(is_own ? opening_.consumer : 0, owner);
+    }
+    if (owner == 0 || feed_.health.is_lost || opening_.takes_over) return begin_session(0, 0);
+    // The owner may have learned of a loss that the reports do not show yet.
+    advance_feed(ranges_, service::authorized(caller_), feed_span_of(feed_.record),
+                 {{feed_.record.start, {}}},
+                 [self = shared_from_this()](const Routed<service::Done>& pins) {
+                   if (pins.is_ok()) return self->done_({{feed_in_use_error(self->name_)}});
+                   if (pins.error().reason != kCompacted) return self->done_({{pins.error()}});
+                   self->feed_.health.is_lost = true;
+                   self->begin_session(0, 0);
+                 });
+  }
+
+  /// Sessions continue from the feed's number, so those of an earlier feed of this name are lower.
+  void begin_session(uint64_t consumer, uint64_t owner) {
+    const uint64_t session = std::max(feed_.record.consumer.session, feed_.record.number) + 1;
+    if (consumer <= kUnnamedConsumer) consumer = session;
+    const FeedConsumer wanted{session, consumer, opening_.takes_over ? consumer : owner,
+                              opening_.instance};
+    set_consumer(ranges_, caller_, feed_.record, wanted,
+                 [self = shared_from_this(), session, consumer](const ChangeReply& reply) {
+                   if (reply.is_ok()) return self->finish({session, consumer});
+                   const bool may_retry = reply.error().code == StatusCode::kUnavailable &&
+                                          self->attempts_ < kOpeningAttemptsMax;
+                   may_retry ? self->look_up() : self->done_({{reply.error()}});
+                 });
+  }
+
+  /// The restart comes last. Otherwise a retry would find a feed that is intact, and has an owner.
+  void finish(FeedSession session) {
+    if (opening_.has_position) return done_({{session}});
+    pin_again(
+        ranges_, service::authorized(caller_), feed_,
+        [self = shared_from_this(), session](const Routed<service::Done>& reply) {
+          reply.is_ok() ? self->done_({{session}}) : self->done_({{reply.error()}, reply.range});
+        });
+  }
+
+  RangeCaller& ranges_;
+  const Caller caller_;
+  const std::string name_;
+  const FeedOpening opening_;
+  Router::Done<FeedSession> done_;
+  FoundFeed feed_;
+  int attempts_ = 0;
+};
+
+service::Refusal check_session(const FoundFeed& feed, FeedSession session) {
+  const FeedConsumer& known = feed.record.consumer;
+  if (session.number != 0 ? session.number == known.session
+                          : known.owner <= kUnnamedConsumer || known.owner == session.consumer) {
+    return std::nullopt;
+  }
+  // Sessions only rise, so even an outdated registry proves that a lower one has ended.
+  if (session.number != 0 && (feed.is_current || session.number < known.session)) {
+    MR_COVERAGE("feed: a former consumer is refused");
+    return taken_over_error(feed.record.name);
+  }
+  return feed.is_current ? feed_in_use_error(feed.record.name) : outdated_feeds_error();
+}
+
+/// Reads the registry only if the copy on this node does not agree.
+void look_up_for_session(RangeCaller& ranges, const Caller& caller, const std::string& name,
+                         FeedSession session, Router::Done<FoundFeed> done) {
+  look_up_own_feed(
+      ranges, caller, name,
+      [&ranges, caller, name, session, done = std::move(done)](Routed<FoundFeed> known) mutable {
+        if (!known.is_ok() || !check_session(known.value(), session)) return done(std::move(known));
+        look_up_feed(ranges, caller, name, auth::Role::kAdmin,
+                     [session, done = std::move(done)](Routed<FoundFeed> found) mutable {
+                       const service::Refusal refused =
+                           found.is_ok() ? check_session(found.value(), session) : std::nullopt;
+                       refused ? done({{*refused}}) : done(std::move(found));
+                     });
+      });
+}
+
+/// Records the first acknowledgement of a consumer.
+void claim_feed(RangeCaller& ranges, const Caller& caller, const registry::FeedRecord& feed,
+                FeedSession session, Callback<void(service::Refusal)> done) {
+  FeedConsumer wanted = feed.consumer;
+  const bool is_named = session.number != 0 && session.consumer == wanted.reader;
+  if (wanted.owner <= kUnnamedConsumer) wanted.owner = is_named ? wanted.reader : kUnnamedConsumer;
+  if (wanted == feed.consumer || consumers_upgrade_error(ranges.peers)) return done(std::nullopt);
+  if (!is_named) {
+    // Such a consumer is not fenced anyway, and must keep working while the registry is
+    // unavailable.
+    set_consumer(ranges, caller, feed, wanted, [](const ChangeReply&) {});
+    return done(std::nullopt);
+  }
+  set_consumer(ranges, caller, feed, wanted,
+               [done = std::move(done)](const ChangeReply& reply) mutable {
+                 done(reply.is_ok() ? std::nullopt : service::Refusal(reply.error()));
+               });
+}
+
+}  // namespace
+
+void Feeds::open(const Caller& caller, std::string name, FeedOpening opening,
+                 Router::Done<FeedSession> done) {
+  std::make_shared<FeedOpener>(ranges_, caller, std::move(name), opening, std::move(done))
+      ->look_up();
+}
+
+void Feeds::read(const Caller& caller, std::string name, FeedReading reading, Task wake,
+                 Router::Done<FeedStream> done) {
+  auto watch = [&ranges = ranges_, &watches = watches_, caller, reading = std::move(reading),
+                wake = std::move(wake),
+                done = std::move(done)](const Routed<FoundFeed>& found) mutable {
+    if (!found.is_ok()) return done({{found.error()}});
+    const FoundFeed& feed = found.value();
+    const registry::FeedRecord& record = feed.record;
+    if (reading.from.empty()) reading.from = {{record.start, kv::Revision(kUncopied)}};
+    service::Refusal refused = consumers_upgrade_error(ranges.peers);
+    if (!refused) refused = check_position(record, reading.from);
+    if (!refused && reading.session != 0) refused = check_session(feed, {reading.session});
+    if (!refused && feed.is_current && feed.health.is_lost) refused = lost_feed_error(feed);
+    if (refused) return done({{*refused}});
+    WatchSpec spec{record.start,
+                   record.end,
+                   std::move(reading.from),
+                   reading.ranges_max,
+                   GroupId(),
+                   std::max(reading.checkpoint_ns, kCheckpointNsMin),
+                   WatchedFeed{record.number, record.is_compact, reading.session},
+                   reading.reports_idle};
+    auto opened = [&ranges, caller, record, session = reading.session,
+                   done = std::move(done)](Routed<std::unique_ptr<ChangeStream>> reply) mutable {
+      if (reply.is_ok()) {
+        return done({{FeedStream{std::get<0>(std::move(reply.result)),
+                                 session != 0 ? record.consumer.reader : 0}}});
+      }
+      if (reply.error().reason != kCompacted)
+        return done({{reply.error()}, std::move(reply.range)});
+      confirm_loss(
+          ranges, caller, record, session,
+          [done = std::move(done)](service::Error error) mutable { done({{std::move(error)}}); });
+    };
+    watches.open(caller, std::move(spec), std::move(wake), std::move(opened));
+  };
+  look_up_feed(ranges_, caller, std::move(name), auth::Role::kAdmin, std::move(watch));
+}
+
+void Feeds::acknowledge(const Caller& caller, std::string name, WatchPosition position,
+                        FeedSession session, Router::Done<service::Done> done) {
+  auto claim = [&ranges = ranges_, allowed = service::authorized(caller), session,
+                position = std::move(position),
+                done = std::move(done)](const Routed<FoundFeed>& found) mutable {
+    if (!found.is_ok()) return done({{found.error()}});
+    const registry::FeedRecord& feed = found.value().record;
+    if (service::Refusal refused = check_position(feed, position)) return done({{*refused}});
+    auto advance = [&ranges, allowed, feed, session, position = std::move(position),
+                    done = std::move(done)](service::Refusal refused) mutable {
+      if (refused) return done({{*refused}});
+      auto advanced = [&ranges, allowed, feed, session,
+                       done = std::move(done)](Routed<service::Done> reply) mutable {
+        if (reply.is_ok() || reply.error().reason != kCompacted) return done(std::move(reply));
+        confirm_loss(
+            ranges, allowed, feed, session.number,
+            [done = std::move(done)](service::Error error) mutable { done({{std::move(error)}}); });
+      };
+      advance_feed(ranges, allowed, feed_span_of(feed), std::move(position), std::move(advanced));
+    };
+    claim_feed(ranges, allowed, feed, session, std::move(advance));
+  };
+  look_up_for_session(ranges_, caller, name, session, std::move(claim));
+}
+
+void Feeds::restart(const Caller& caller, std::string name, Router::Done<service::Done> done) {
+  auto pin = [&ranges = ranges_, allowed = service::authorized(caller),
+              done = std::move(done)](const Routed<FoundFeed>& found) mutable {
+    if (!found.is_ok()) return done({{found.error()}});
+    const FoundFeed& feed = found.value();
+    if (!feed.is_current) return done({{outdated_feeds_error()}});
+    FeedConsumer wanted = feed.record.consumer;
+    if (!feed.health.is_lost || std::exchange(wanted.owner, 0) <= kUnnamedConsumer) {
+      return pin_again(ranges, allowed, feed, std::move(done));
+    }
+    // The owner of a lost feed has nothing left to lose.
+    set_consumer(
+        ranges, allowed, feed.record, wanted,
+        [&ranges, allowed, feed, done = std::move(done)](const ChangeReply& reply) mutable {
+          reply.is_ok() ? pin_again(ranges, allowed, feed, std::move(done))
+                        : done({{reply.error()}});
+        });
+  };
+  look_up_feed(ranges_, caller, std::move(name), auth::Role::kAdmin, std::move(pin));
+}
+
+}  // namespace multiraft::keyspace

@@ -1,0 +1,71 @@
+// The part of MergedWatch that reads current rows: all of them for a first copy, and those that
+// have changed when a compact feed catches up. A page leads to the state of its keys at one
+// revision, so these keys become a part of their own, which continues from memory at that revision:
+//
+//   |------ from memory ------|-- page --|---------- still to be scanned ----------|
+//
+// The new part is joined with its neighbour once both have caught up. The stream thus continues
+// during the scan, and every position describes the consumer's copy exactly.
+
+#include <iterator>
+#include <utility>
+
+#include "base/coverage.h"
+#include "base/small_limits.h"
+#include "keyspace/watch/merged_watch.h"
+
+namespace multiraft::keyspace {
+namespace {
+
+/// This keeps positions short. It also gives changes priority over the scan, because parts are
+/// joined only when the consumer has received all of their changes.
+constexpr size_t kUnjoinedPartsMax = 8;
+constexpr int64_t kScanNudgeNs = 20 * env::kMillisecond;
+
+}  // namespace
+
+bool MergedWatch::must_scan_wait(PartAt at) {
+  if (!at->second.is_scanning) return false;
+  PartAt first = at;
+  for (size_t left = limit_of("parts behind a scan", kUnjoinedPartsMax, 2); left > 0; --left) {
+    if (first == parts_.begin() || (--first)->second.range != at->second.range) return false;
+  }
+  // A part without changes reports its position only every few seconds, unless it is asked.
+  const env::MonotonicTime now = hub_->clock.now();
+  if (now >= scan_nudge_at_) {
+    scan_nudge_at_ = now + kScanNudgeNs;
+    for (; first != at; ++first) {
+      const Part& part = first->second;
+      if (part.is_open) sources_.at(part.node).parts->report_position(part.attempt);
+    }
+  }
+  wake_at(scan_nudge_at_);
+  return true;
+}
+
+void MergedWatch::move_past_scanned_keys(PartAt at, const kv::ChangesPage& page) {
+  Part& part = at->second;
+  if (page.next || page.through > part.position) part.retry.progress();
+  // Later pages are linearizable reads too, so they cannot be older than this one.
+  if (part.is_uncopied) part.position = page.through;
+  if (page.next == at->first) {
+    part.is_scanning = true;
+    return want_page(at);
+  }
+  if (page.next) {
+    MR_COVERAGE("watch: a scan has several pages");
+    const auto rest = add_part(*page.next, part.end, part.marked_position(), /*was_open=*/true);
+    if (error_) return;
+    rest->second.range = part.range;
+    rest->second.is_scanning = true;
+    want_page(rest);
+    part.end = *page.next;
+  }
+  if (!part.is_uncopied) MR_COVERAGE("watch: a compact feed catches up");
+  part.position = page.through;
+  part.is_scanning = part.is_uncopied = false;
+  part.without_history = 0;
+  pause(at);
+}
+
+}  // namespace multiraft::keyspace
