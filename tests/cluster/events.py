@@ -22,14 +22,16 @@ class Events:
     """One connection. Iterate over it, or take() the next change. Without a group: the keyspace."""
 
     def __init__(self, node, query="", group=1, last_event_id=None, timeout=20, headers=None,
-                 position=None):
-        """A `position` is sent in the body of a POST."""
+                 position=None, request=None):
+        """A `position` is sent in the body of a POST. `request` is another path, with its body."""
         self.connection = http_client.connect(node.address, node.api_port, timeout=timeout)
         headers = dict(headers or {})
         if last_event_id is not None:
             headers["Last-Event-ID"] = str(last_event_id)
         path = "/v1/watch" if group is None else f"/v1/groups/{group}/watch"
         body = json.dumps({"position": position}) if position else None
+        if request:
+            path, body = request[0], json.dumps(request[1])
         self.connection.request("POST" if body else "GET", path + query, body, headers)
         self.response = self.connection.getresponse()
         self.status = self.response.status

@@ -20,7 +20,8 @@ mr_binary(multiraft_sim
           answer_judge.cc bookings.cc backups.cc shrunk_limits.cc
           store_calls.cc store_clients.cc store_history.cc store_watchers.cc
           zone_drill.cc zone_judge.cc log_space_judge.cc
-          change_judge.cc feed_consumer.cc history_clients.cc history_scene.cc instant_judge.cc
+          change_judge.cc copy_judge.cc
+          feed_consumer.cc history_clients.cc history_scene.cc instant_judge.cc
           cut_drill.cc cut_schedules.cc snapshot_readers.cc
           merge_drill.cc pin_judge.cc saved_bytes.cc
   DEPS mr_sim_nodes mr_etcd_store mr_etcd_api mr_wire mr_linearizability absl::flat_hash_map)

@@ -196,6 +196,12 @@ constexpr const char* kRequiredPointsOfHistory[] = {
     "upkeep: a range has too much history",
     "upkeep: a snapshot expires",
     "watch: reads saved rows",
+    "watch: a compact feed catches up",
+    "watch: a scan has several pages",
+    "kv: a feed becomes compact",
+    "kv: a load marks its span",
+    "kv: an acknowledgement divides a pin",
+    "sim: a first copy is resumed",
 };
 
 }  // namespace

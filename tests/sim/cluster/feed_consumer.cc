@@ -26,6 +26,8 @@ void FeedConsumer::violate(const std::string& wrong) {
 void FeedConsumer::create_next() {
   const HistoryScene::Span span = scene_.draw_span();
   feed_ = {prefix_ + std::to_string(++feeds_), span.start, span.end, ""};
+  if (opens_ && scene_.random().chance(0.5)) feed_.compact = true;
+  takes_over_ = false;
   create();
 }
 
@@ -44,7 +46,7 @@ void FeedConsumer::create() {
           pinned_at_ = called;
           scene_.pin_judge().promise({/*is_feed=*/true, number_});
           machines.say(0, "feed " + feed_.name + " has the number " + std::to_string(number_));
-          return scene_.random().chance(0.5) ? start_at_snapshot() : restart();
+          return !opens_ && scene_.random().chance(0.5) ? start_at_snapshot() : restart();
         }
         if (!reply.is_ok()) machines.say(0, "a feed is not created: " + reply.error().detail);
         retry_later(&FeedConsumer::create);
@@ -52,6 +54,11 @@ void FeedConsumer::create() {
 }
 
 void FeedConsumer::restart() {
+  if (opens_) {
+    first_ = stored_ = acknowledged_ = {};
+    stored_consumer_ = 0;
+    return open();
+  }
   scene_.calls().call<service::Done>(
       [name = feed_.name](keyspace::Router& router, auto done) {
         router.feeds().restart(router.local_caller(), name, std::move(done));
@@ -77,6 +84,49 @@ void FeedConsumer::start_at_snapshot() {
                        }));
 }
 
+void FeedConsumer::open() {
+  const keyspace::FeedOpening opening{!stored_.empty(), stored_consumer_, takes_over_};
+  ++unsettled_openings_;
+  scene_.calls().call<keyspace::FeedSession>(
+      [name = feed_.name, opening](keyspace::Router& router, auto done) {
+        router.feeds().open(router.local_caller(), name, opening, std::move(done));
+      },
+      in_this_attempt([this, called = scene_.truth().moment()](const auto& reply) {
+        if (reply.is_ok() || reply.error().reason == keyspace::kFeedInUse) --unsettled_openings_;
+        if (reply.is_ok()) {
+          session_ = reply.value();
+          // After a take-over, only a position with the new number proves who the owner is.
+          takes_over_ = takes_over_ && stored_consumer_ != session_.consumer;
+          if (stored_.empty()) pinned_at_ = called;
+          return scene_.pause(0.3, in_this_attempt([this] { connect(/*rewinds=*/false); }));
+        }
+        const service::Error& error = reply.error();
+        if (error.reason == keyspace::kNoSuchFeed) violate("GONE: a feed is unknown");
+        if (error.reason == keyspace::kFeedInUse) judge_refusal(error);
+        if (error.reason != keyspace::kCompacted) return retry_later(&FeedConsumer::open);
+        // This comes from reports, which may show a loss from before a restart.
+        judge_loss(number_, 0, error.detail);
+        retry_later(&FeedConsumer::restart);
+      }));
+}
+
+/// It continues from its stored position, which must not leave a gap.
+void FeedConsumer::convert() {
+  feed_.compact = true;
+  scene_.calls().call<keyspace::FeedStatus>(
+      [feed = feed_](keyspace::Router& router, auto done) {
+        router.feeds().create(router.local_caller(), feed, std::move(done));
+      },
+      in_this_attempt([this](const auto& reply) {
+        reply.is_ok() ? resume_later() : retry_later(&FeedConsumer::convert);
+      }));
+}
+
+void FeedConsumer::judge_refusal(const service::Error& error) {
+  if (unsettled_openings_ == 0) violate("WRONG: the only consumer is refused: " + error.detail);
+  takes_over_ = true;
+}
+
 void FeedConsumer::end() {
   disconnect();
   scene_.pin_judge().release({/*is_feed=*/true, number_});
@@ -95,11 +145,12 @@ void FeedConsumer::remove() {
 }
 
 /// It does not wait for the reply, so acknowledgements overtake each other.
-void FeedConsumer::acknowledge(const keyspace::WatchPosition& position) {
+void FeedConsumer::acknowledge(const keyspace::WatchPosition& position,
+                               keyspace::FeedSession session) {
   ++open_acknowledgements_;
   scene_.calls().call<service::Done>(
-      [name = feed_.name, position](keyspace::Router& router, auto done) {
-        router.feeds().acknowledge(router.local_caller(), name, position, std::move(done));
+      [name = feed_.name, position, session](keyspace::Router& router, auto done) {
+        router.feeds().acknowledge(router.local_caller(), name, position, session, std::move(done));
       },
       [this, position, number = number_, since = pinned_at_,
        attempt = attempt_](const auto& reply) {
@@ -119,8 +170,8 @@ void FeedConsumer::acknowledge(const keyspace::WatchPosition& position) {
 
 /// By then, the ranges of the position may have split or merged.
 void FeedConsumer::acknowledge_later(const keyspace::WatchPosition& position) {
-  scene_.pause(4, [this, position, name = feed_.name] {
-    if (!is_calm_ && name == feed_.name) acknowledge(position);
+  scene_.pause(4, [this, position, name = feed_.name, session = session_] {
+    if (!is_calm_ && name == feed_.name) acknowledge(position, session);
   });
 }
 
@@ -140,6 +191,7 @@ void FeedConsumer::judge_loss(uint64_t number, uint64_t since, const std::string
     return violate("GONE: a feed is lost, although it has all its pins: " + detail);
   }
   MR_COVERAGE("sim: consumer learns that its feed is lost");
+  takes_over_ = true;  // A late request may have restarted the feed.
 }
 
 // -- Connections.
@@ -162,6 +214,14 @@ void FeedConsumer::resume_later() {
   if (!is_calm_ && random.chance(0.05)) return retry_later(&FeedConsumer::remove);
   if (random.chance(0.5)) scene_.provoke_writes();
   if (random.chance(0.2)) check_status();
+  if (opens_ && !is_calm_) {
+    if (!feed_.compact && random.chance(0.1)) return retry_later(&FeedConsumer::convert);
+    if (random.chance(0.15)) return retry_later(&FeedConsumer::open);
+    if (random.chance(0.1)) {
+      takes_over_ = true;
+      return retry_later(&FeedConsumer::restart);
+    }
+  }
   scene_.pause(!is_calm_ && random.chance(0.4) ? 4 : 0.3,
                in_this_attempt([this] { connect(!is_calm_ && scene_.random().chance(0.15)); }));
 }
@@ -182,19 +242,37 @@ void FeedConsumer::connect(bool rewinds) {
   worker_ = static_cast<uint32_t>(random.below(node.settings().workers));
   connected_at_ = scene_.truth().moment();
   merges_ = scene_.truth().merges();
-  is_rewound_ = rewinds && first_ != stored_;
+  is_rewound_ = rewinds && !first_.empty() && first_ != stored_;
   keyspace::WatchSpec spec;
   spec.start = feed_.start;
   spec.end = feed_.end;
   spec.from = is_rewound_ ? first_ : stored_;
   spec.checkpoint_ns = keyspace::kCheckpointNsMin * static_cast<int64_t>(random.between(1, 3));
   machines.say(node_, "feed " + feed_.name + " is read from " + position_text(spec.from));
-  judge_.emplace(scene_.truth(), spec.start, spec.end, spec.from);
+  const bool is_copied =
+      !spec.from.empty() && std::ranges::none_of(spec.from, [](const auto& entry) {
+        return keyspace::is_uncopied(entry.second);
+      });
+  if (!is_copied && !spec.from.empty()) MR_COVERAGE("sim: a first copy is resumed");
+  copy_.emplace(scene_.truth(), spec.start, spec.end, spec.from);
+  judge_.reset();
+  if (is_copied && !feed_.compact) judge_.emplace(scene_.truth(), spec.start, spec.end, spec.from);
   scene_.provoke_writes();
   node.host().executor(worker_).post(in_this_attempt([this, &node, spec] {
     keyspace::Router& router = node.router(worker_);
-    router.watches().open(router.local_caller(), spec, in_this_attempt([this] { wake(); }),
-                          in_this_attempt([this](auto reply) { opened(std::move(reply)); }));
+    Task woken = in_this_attempt([this] { wake(); });
+    if (!opens_) {
+      return router.watches().open(
+          router.local_caller(), spec, std::move(woken),
+          in_this_attempt([this](auto reply) { opened(std::move(reply)); }));
+    }
+    const keyspace::FeedReading reading{spec.from, is_rewound_ ? 0 : session_.number,
+                                        spec.checkpoint_ns, scene_.random().chance(0.3)};
+    router.feeds().read(router.local_caller(), feed_.name, reading, std::move(woken),
+                        in_this_attempt([this](keyspace::Routed<keyspace::FeedStream> reply) {
+                          if (!reply.is_ok()) return failed(reply.error());
+                          opened({std::move(std::get<0>(reply.result).changes)});
+                        }));
   }));
 }
 
@@ -214,6 +292,11 @@ void FeedConsumer::failed(const service::Error& error) {
   scene_.machines().say(node_, "ends the watch of feed " + feed_.name + ": " + error.detail);
   if (error.code == StatusCode::kInvalidArgument || error.code == StatusCode::kInternal) {
     return violate("WRONG: a watch fails: " + error.detail);
+  }
+  if (error.reason == keyspace::kFeedTakenOver) {
+    judge_refusal(error);
+    disconnect();
+    return retry_later(&FeedConsumer::open);
   }
   if (error.reason != keyspace::kCompacted) return resume_later();
   if (is_rewound_) {
@@ -246,17 +329,27 @@ void FeedConsumer::read() {
     keyspace::ChangeBatch batch;
     const size_t bytes_max = scene_.random().chance(0.3) ? 1 : 64 * limits::kKiB;
     const std::optional<service::Error> error = stream_->next(bytes_max, batch);
-    for (const kv::Change& change : batch.changes) violate(judge_->take(change));
+    for (const keyspace::DeletedSpan& span : batch.deleted_spans) {
+      violate(feed_.compact ? copy_->take(span) : "WRONG: only a compact feed may delete spans");
+    }
+    for (const kv::Change& change : batch.changes) {
+      violate(judge_ ? judge_->take(change) : copy_->take(change));
+    }
     if (batch.checkpoint && !batch.progress) violate("WRONG: a checkpoint has no position");
     if (batch.progress) take_position(batch.checkpoint.has_value());
     if (error) return failed(*error);
     if (batch.changes.empty() && !batch.progress) return;
+    // A first copy takes only milliseconds, so the usual faults would hardly ever interrupt one.
+    if (opens_ && !is_calm_ && first_.empty() && scene_.random().chance(0.1)) {
+      is_stalled_ = true;
+      return scene_.pause(0.01, in_this_attempt([this] { resume_later(); }));
+    }
   }
 }
 
 void FeedConsumer::take_position(bool is_checkpoint) {
   const keyspace::WatchPosition position = stream_->position();
-  violate(judge_->take(position));
+  violate(judge_ ? judge_->take(position) : copy_->take(position));
   if (is_checkpoint) {
     checkpoint_ = position;
     scene_.machines().say(node_,
@@ -265,11 +358,14 @@ void FeedConsumer::take_position(bool is_checkpoint) {
     violate(scene_.judge().add({"a checkpoint", feed_.start, feed_.end, position, connected_at_}));
   }
   Prng& random = scene_.random();
-  if (is_calm_ || is_rewound_ || !random.chance(is_checkpoint ? 0.8 : 0.2)) return;
+  if (is_calm_ || is_rewound_ || !random.chance(is_checkpoint || first_.empty() ? 0.8 : 0.2))
+    return;
+  if (is_checkpoint && first_.empty()) first_ = position;
   // Now and then an older position is acknowledged again, as by a request that was delayed.
-  if (random.chance(0.1)) acknowledge(first_);
+  if (!first_.empty() && random.chance(0.1)) acknowledge(first_, session_);
   stored_ = position;
-  if (random.chance(0.7)) is_slow_ ? acknowledge_later(position) : acknowledge(position);
+  stored_consumer_ = session_.consumer;
+  if (random.chance(0.7)) is_slow_ ? acknowledge_later(position) : acknowledge(position, session_);
 }
 
 bool FeedConsumer::has_caught_up(std::string& missing) {
@@ -293,7 +389,8 @@ bool FeedConsumer::has_caught_up(std::string& missing) {
   if (open_acknowledgements_ > 0) return false;
   if (acknowledged_ == checkpoint_) return true;
   stored_ = checkpoint_;
-  acknowledge(checkpoint_);
+  stored_consumer_ = session_.consumer;
+  acknowledge(checkpoint_, session_);
   return false;
 }
 

@@ -2,6 +2,9 @@
 // A client that creates a feed, starts at a snapshot, and then follows a watch with checkpoints. It
 // stores and acknowledges positions, stalls, stays away, and resumes on other nodes. It must get
 // each change once, and may learn that the changes are gone only if its feed has lost a pin.
+//
+// Most consumers open their feeds instead, and get their first copy from the stream. Their feeds
+// may be compact, or become so.
 
 #include <cstdint>
 #include <memory>
@@ -9,6 +12,7 @@
 #include <string>
 
 #include "change_judge.h"
+#include "copy_judge.h"
 #include "history_scene.h"
 #include "keyspace/history/feeds.h"
 
@@ -18,7 +22,10 @@ class FeedConsumer {
  public:
   /// The names of its feeds begin with `prefix`.
   FeedConsumer(HistoryScene& scene, std::string prefix)
-      : scene_(scene), prefix_(std::move(prefix)), is_slow_(scene.random().chance(0.4)) {}
+      : scene_(scene),
+        prefix_(std::move(prefix)),
+        is_slow_(scene.random().chance(0.4)),
+        opens_(scene.random().chance(0.7)) {}
 
   void begin() { create_next(); }
   /// From now on it keeps its feed and its stream.
@@ -40,10 +47,14 @@ class FeedConsumer {
   void create();
   void restart();
   void start_at_snapshot();
+  void open();
+  void convert();
   void remove();
-  void acknowledge(const keyspace::WatchPosition& position);
+  void acknowledge(const keyspace::WatchPosition& position, keyspace::FeedSession session);
   void acknowledge_later(const keyspace::WatchPosition& position);
   void check_status();
+  /// The cluster says that the feed has another consumer.
+  void judge_refusal(const service::Error& error);
   /// The cluster says that the feed is lost, and it was complete at the moment `since`.
   void judge_loss(uint64_t number, uint64_t since, const std::string& detail);
 
@@ -71,13 +82,19 @@ class FeedConsumer {
   HistoryScene& scene_;
   const std::string prefix_;
   const bool is_slow_;  ///< Its acknowledgements take long to arrive.
+  const bool opens_;    ///< Otherwise it is written for 0.4.0.
   keyspace::FeedDefinition feed_;
   uint64_t feeds_ = 0;
   uint64_t number_ = 0;
   uint64_t pinned_at_ = 0;  ///< KeySpace::moment() before the last restart.
   bool is_calm_ = false;
 
-  keyspace::WatchPosition first_;  ///< Of the snapshot. The feed may have released it since.
+  keyspace::FeedSession session_;
+  uint64_t stored_consumer_ = 0;  ///< It belongs to `stored_`.
+  bool takes_over_ = false;
+  uint64_t unsettled_openings_ = 0;  ///< They may still take effect, and end a later session.
+
+  keyspace::WatchPosition first_;  ///< Of the first copy. The feed may have released it since.
   keyspace::WatchPosition stored_;
   keyspace::WatchPosition checkpoint_;  ///< The last one of this stream.
   keyspace::WatchPosition acknowledged_;
@@ -91,7 +108,8 @@ class FeedConsumer {
   bool is_rewound_ = false;    ///< The stream began at `first_`, so its positions are not stored.
   bool is_stalled_ = false;
   std::unique_ptr<keyspace::ChangeStream> stream_;
-  std::optional<ChangeJudge> judge_;
+  std::optional<CopyJudge> copy_;
+  std::optional<ChangeJudge> judge_;  ///< Only while the stream must have every change.
 };
 
 }  // namespace multiraft::sim

@@ -4,6 +4,7 @@
 
 #include "base/coverage.h"
 #include "kv/command.h"
+#include "kv/stored_value.h"
 #include "random_time.h"
 
 namespace multiraft::sim {
@@ -50,6 +51,7 @@ void HistoryScene::write_during(int64_t ns, uint64_t count) {
   for (; count > 0; --count) {
     machines_.later(draw_ns(random_, 0, ns), [this] {
       if (!provokes_writes_) return;
+      if (random_.chance(0.02)) return load_old_row();
       random_.chance(0.25) ? write_unusually() : writers_.write_once();
     });
   }
@@ -104,6 +106,27 @@ void HistoryScene::write_unusually() {
                                                    : kv::Operation{Kind::kDelete, key});
   }
   send(transaction);
+}
+
+void HistoryScene::load_old_row() {
+  constexpr int64_t kLifeMs = 2'000;
+  const std::string value = "u" + std::to_string(++writes_);
+  const std::string key = draw_unusual_key() + value + kUnusualSuffix;
+  const kv::WallTime expires_at(
+      static_cast<uint64_t>(machines_.scheduler().clock().wall_ns() / env::kMillisecond + kLifeMs));
+  const std::string stored = std::string(kv::ValueHead(kv::Revision(1), expires_at).view()) + value;
+  for (const GroupId range : truth().ranges()) {
+    if (!truth().borders(range)->contains(key)) continue;
+    ++open_writes_;
+    calls_.call<service::WriteAnswer>(
+        [range, load = kv::encode_load({kv::Revision(1), {{key, stored}}})](
+            keyspace::Router& router, auto done) {
+          router.service().write(
+              router.local_caller(), range, load,
+              [done](service::Reply<service::WriteAnswer> reply) { done({std::move(reply)}); });
+        },
+        [this](const auto&) { --open_writes_; }, machines_.leader(range));
+  }
 }
 
 void HistoryScene::send(const kv::Transaction& transaction, uint64_t node) {

@@ -73,6 +73,8 @@ class HistoryScene {
  private:
   /// The other clients neither let keys expire, nor write a key twice in one entry.
   void write_unusually();
+  /// As a restore of a prefix does, it loads a key with an ETag from long ago.
+  void load_old_row();
   void send(const kv::Transaction& transaction, uint64_t node = 0);
   void check_expiry(const keyspace::Snapshot& snapshot, uint32_t ttl_seconds);
 

@@ -29,6 +29,7 @@ std::string text_of(const kv::RangeDescriptor& range) {
 kv::RangeDescriptor only_borders(kv::RangeDescriptor range) {
   range.ticket_floor = 0;
   range.pins = {};
+  range.marks = {};
   range.saved_through = {};
   range.saving_limit_bytes = 0;
   return range;
@@ -127,6 +128,7 @@ std::string KeySpace::execute(GroupId id, const Command& command) {
     const Status applied =
         range.machine->apply({&command, 1}, command.index, command.term, {&result, 1});
     MR_ASSERT(applied.is_ok() && engine_->commit(0).is_ok());
+    if (kv::is_load(command.data)) note_loaded_rows(id, command);
     if (txn && (txn->kind == Kind::kCommit || txn->kind == Kind::kDecide) && result.code == 0) {
       commits_.try_emplace(txn->id, moment_);
     }
@@ -147,6 +149,22 @@ std::string KeySpace::execute(GroupId id, const Command& command) {
   effects_.child = child;
   return judge_split_rows(rows, borders(child)->start, rows_of(*range.machine),
                           rows_of(*ranges_.at(child).machine));
+}
+
+void KeySpace::note_loaded_rows(GroupId id, const Command& command) {
+  kv::CommandView view;
+  MR_ASSERT(kv::decode_command(command.data, view) == kv::ResultCode::kApplied);
+  const auto reader = ranges_.at(id).machine->reader();
+  for (const kv::LoadedRow& row : view.load.rows) {
+    const std::string key(row.key);
+    const auto found = reader->get(key, kv::ReadTier::kAny);
+    if (exists(key) || !found || !*found) continue;
+    const kv::KvValue& loaded = **found;
+    keys_[key].push_back({reader->descriptor().revision_at(command.index),
+                          std::string(loaded.value.view()), loaded.revision, loaded.expires_at,
+                          moment_of_changes_});
+    effects_.changed_keys.push_back(key);
+  }
 }
 
 /// Borders are computed here from the command alone, not by the state machine (invariant 25).

@@ -138,6 +138,8 @@ class KeySpace final : kv::ChangeFeed {
   };
 
   std::string execute(GroupId id, const Command& command);
+  /// The state machine reports no changes for a load.
+  void note_loaded_rows(GroupId id, const Command& command);
   std::string note_pins(const Command& command);
   std::string open(GroupId range, LogIndex since);
   std::string note_borders(GroupId id, Range& range, LogIndex since);

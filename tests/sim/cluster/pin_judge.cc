@@ -176,7 +176,7 @@ uint64_t PinJudge::deletion_bytes(const std::string& key, env::MonotonicTime sin
 bool PinJudge::needs_deleted_values(const kv::Pins& pins, const kv::Pin& pin,
                                     env::MonotonicTime since) const {
   for (const kv::Pin& part : pins.parts()) {
-    if (!part.belongs_with(pin)) continue;
+    if (!part.belongs_with(pin) || part.is_compact()) continue;
     for (const std::string& key : truth().keys(part.start, part.end)) {
       if (deletion_bytes(key, since) > 0) return true;
     }

@@ -13,17 +13,26 @@ namespace {
 uint64_t needed_bytes(const std::string& key, const KeySpace::Versions& versions,
                       const kv::Pins& pins, std::set<PinId>& holders) {
   std::set<size_t> changes;
+  bool has_tombstone = false;
   for (const kv::Pin& pin : pins.parts()) {
     if (!pin.contains(key)) continue;
     const auto next =
         std::ranges::upper_bound(versions, pin.revision, {}, &KeySpace::Version::revision);
     if (next == versions.end()) continue;
-    holders.insert(id_of(pin));
     const auto first = static_cast<size_t>(next - versions.begin());
     const size_t end = pin.kind == kv::Pin::Kind::kSnapshot ? first + 1 : versions.size();
-    for (size_t i = first; i < end; ++i) changes.insert(i);
+    for (size_t i = first; i < end; ++i) {
+      if (!pin.is_compact() || versions[i].revision <= pin.compact_from) {
+        changes.insert(i);
+      } else if (!versions[i].value) {
+        has_tombstone = true;
+      } else {
+        continue;
+      }
+      holders.insert(id_of(pin));
+    }
   }
-  uint64_t bytes = 0;
+  uint64_t bytes = has_tombstone ? saved_row_bytes(key, versions, 0) : 0;
   for (const size_t i : changes) bytes += saved_row_bytes(key, versions, i);
   return bytes;
 }
@@ -31,7 +40,7 @@ uint64_t needed_bytes(const std::string& key, const KeySpace::Versions& versions
 uint64_t unsaved_bytes(const std::string& key, const KeySpace::Versions& versions,
                        const kv::Pins& pins) {
   const auto needs_value = [&](const kv::Pin& pin) {
-    return pin.contains(key) &&
+    return pin.contains(key) && !pin.is_compact() &&
            (pin.kind != kv::Pin::Kind::kSnapshot || versions.back().etag <= pin.revision);
   };
   if (!versions.back().value || std::ranges::none_of(pins.parts(), needs_value)) return 0;
