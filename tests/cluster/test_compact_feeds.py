@@ -122,7 +122,7 @@ def test_Backlog_IsReleasedWhileItIsRead(new_cluster: NewCluster) -> None:
     first = copy.catch_up(node, changes_max=1000)
     assert copy.acknowledge(node).status == 204
     eventually(lambda: 0 < copy.status(node)["history_bytes"] < 2_500_000, "half is released")
-    assert [each.data["key"] for each in first + copy.catch_up(node)] == keys
+    assert sorted(each.data["key"] for each in first + copy.catch_up(node)) == keys
 
 
 def test_ConsumerInItsBacklog_MayHoldTwiceTheLimit(new_cluster: NewCluster) -> None:

@@ -70,7 +70,8 @@ def test_Feed_DeliversTheChangesAfterASnapshot_WithCheckpoints(sharded):
     inside, outside = sharded[1], sharded[4]
     feed = create_feed(outside, "billing", prefix="orders/", user="shop")
     assert feed == {"name": "billing", "prefix": "orders/", "start": "orders/", "end": "orders0",
-                    "user": "shop", "state": "active", "history_bytes": 0, "lag_seconds": 0}
+                    "user": "shop", "state": "active", "history_bytes": 0, "lag_seconds": 0,
+                    "compact": False, "has_consumer": False}
     assert create_feed(inside, "billing", start="orders/", end="orders0", user="shop") == feed
     assert problem_of(inside.ask("PUT", "/v1/feeds/billing", {})) == (409, "conflict")
     assert "billing" in [each["name"] for each in get_json(sharded[2], "/v1/feeds")["feeds"]]

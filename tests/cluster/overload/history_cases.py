@@ -182,6 +182,13 @@ CASES: dict[str, Case] = {
               needs=(wide_feed,), expected=GONE),
         longest_position(f"{WIDE_FEED}/ack"),
     ],
+    "POST /v1/feeds/{feed}/open": [longest_position(f"{WIDE_FEED}/open")],
+    "POST /v1/feeds/{feed}/read": [
+        Shape("first copy of many ranges", lambda c: Http("POST", f"{WIDE_FEED}/read", {}), 100,
+              modes=READS, waits=True, needs=(wide_feed,), meanwhile=write_to_each_range,
+              expected=GONE, alone=(READS,)),
+        longest_position(f"{WIDE_FEED}/read"),
+    ],
     "POST /v1/feeds/{feed}/restart": [
         Shape("many ranges", lambda c: Http("POST", f"{WIDE_FEED}/restart"), 100,
               needs=(wide_feed,)),
