@@ -467,6 +467,7 @@ uint32_t version_needed(std::string_view payload) {
   const CommandKind kind = encoded_kind(payload);
   if (kind == kKeepingAbsorb) return version_of(Feature::kKeepingAbsorb);
   if (has_snapshot_facts(payload)) return version_of(Feature::kListedSnapshots);
+  if (needs_compact_feeds(payload)) return version_of(Feature::kCompactFeeds);
   if (sets_saving_limit(payload)) return version_of(Feature::kSavingLimits);
   if (kind == CommandKind::kPin) return version_of(Feature::kPins);
   if (kind == CommandKind::kStore) return version_of(Feature::kStores);

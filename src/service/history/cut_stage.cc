@@ -15,6 +15,7 @@
 #include "kv/txn/txn_table.h"
 #include "service/history/write_holds.h"
 #include "service/node_service.h"
+#include "service/watch/changed_since.h"
 
 namespace multiraft::service {
 namespace {
@@ -52,25 +53,6 @@ std::vector<Blocker> blockers_of(const kv::KvReader& reader, const RangeReport& 
     }
   });
   return blockers;
-}
-
-/// A gap in the history counts as a change.
-bool has_changed(const ChangeHistory& history, kv::Revision since, const RangeReport& span) {
-  const ChangeHistory::End end = history.end();
-  std::optional<ChangeHistory::Offset> at = history.find(since);
-  if (!at || end.applied < span.revision) return true;
-  while (*at < end.offset) {
-    const std::optional<ChangeHistory::Slice> slice = history.read(*at);
-    if (!slice) return true;
-    *at += slice->bytes.size();
-    std::string_view rest = slice->bytes;
-    for (kv::Change change; ChangeHistory::next(rest, change);) {
-      const bool is_inside =
-          span.start <= change.key && (span.end.empty() || change.key < span.end);
-      if (is_inside && change.revision > since) return true;
-    }
-  }
-  return false;
 }
 
 /// The ranges of one request that belong to one worker. Used on that worker's thread.
@@ -260,7 +242,12 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
     if (has_changing_lock(reader, report)) return CutState::kLocked;
     if (open.asked.since && open.asked.since != report.revision) {
       const auto feed = context_.watch_feed->open(report.range, report.revision);
-      if (has_changed(feed->history(), open.asked.since, report)) return CutState::kChanged;
+      const auto is_inside = [&report](std::string_view key) {
+        return report.start <= key && (report.end.empty() || key < report.end);
+      };
+      if (has_changed(feed->history(), open.asked.since, report.revision, is_inside)) {
+        return CutState::kChanged;
+      }
     }
     report.voters = replica.members->voters;
     report.outgoing_voters = replica.members->voters_outgoing;
@@ -286,6 +273,8 @@ class WorkerStage : public std::enable_shared_from_this<WorkerStage> {
 size_t bytes_of(const kv::ChangesPage& page) {
   size_t bytes = page.changes.size() * sizeof(kv::SavedChange);
   for (const kv::SavedChange& each : page.changes) bytes += each.key.size() + each.value.size();
+  for (const kv::DeletedSpan& span : page.deleted_spans)
+    bytes += span.start.size() + span.end.size();
   return bytes;
 }
 
