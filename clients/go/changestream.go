@@ -31,6 +31,9 @@ type changeStream struct {
 	query    string
 	isFeed   bool   // The stream also has checkpoints, and the times to live of its keys.
 	position string // Covers exactly the changes that receive has returned.
+	// From cluster version 6 on, a feed is read through its own route instead of a watch.
+	readRoute string
+	reading   jsonReading
 
 	connection *attempt
 	history    string
@@ -101,14 +104,22 @@ func (s *changeStream) connect() error {
 
 func (s *changeStream) call() (*attempt, error) {
 	r := s.keyspace.request(http.MethodGet, "/watch", s.query)
+	if s.readRoute != "" {
+		r = s.keyspace.request(http.MethodPost, s.readRoute, "")
+	}
 	if r.isStream = true; s.hasBroken {
 		r.avoid = s.connection.to
 	}
-	r.header = "Multiraft-Heartbeat: true\r\n"
+	if r.header = "Multiraft-Heartbeat: true\r\n"; s.position != "" {
+		r.timeoutMin = resumeTimeoutMin
+	}
+	if s.readRoute != "" {
+		s.reading.Position = s.position
+		return s.keyspace.callNewRoute(s.ctx, r, s.reading)
+	}
 	if s.position == "" {
 		return s.keyspace.caller.call(s.ctx, r)
 	}
-	r.timeoutMin = resumeTimeoutMin
 	history, id, headerBytesMax := "", s.position, feedHeaderBytesMax
 	if !s.isFeed {
 		history, id = splitPosition(s.position)

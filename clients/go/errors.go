@@ -14,6 +14,12 @@ var (
 	// ErrLockLost means that a lock which a transaction requires has been lost or released. Such an
 	// error is also an ErrConditionFailed.
 	ErrLockLost = errors.New("the lock is lost")
+	// ErrFeedInUse means that a feed belongs to another consumer, which FeedOptions.TakeOver replaces.
+	// Such an error is also an ErrConditionFailed.
+	ErrFeedInUse = errors.New("the feed is in use")
+	// ErrFeedTakenOver means that another consumer, or a newer process of this one, has opened the
+	// feed. Stop reading it. Such an error is also an ErrConditionFailed.
+	ErrFeedTakenOver = errors.New("the feed was taken over")
 	// ErrUnavailable means that the request was not served in time. A write was not applied.
 	ErrUnavailable = errors.New("unavailable")
 	// ErrOutcomeUnknown means that a write may have been applied, or may still be, at most once.
@@ -51,7 +57,9 @@ func (e *Error) Error() string {
 // Is reports whether target is the kind of the error.
 func (e *Error) Is(target error) bool {
 	return target == e.Kind || (target == ErrLockTaken && e.Code == "lock_taken") ||
-		(target == ErrLockLost && e.Code == "lock_lost")
+		(target == ErrLockLost && e.Code == "lock_lost") ||
+		(target == ErrFeedInUse && e.Code == "feed_in_use") ||
+		(target == ErrFeedTakenOver && e.Code == "feed_taken_over")
 }
 
 // Unwrap returns the error of the context or the network, if that is the cause.

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"encoding/json"
+	"errors"
 	"io"
 	"math"
 	"strconv"
@@ -55,7 +56,7 @@ func (r *eventReader) next() (id string, events []Event, err error) {
 			}
 			continue
 		}
-		if kind == EventPut || kind == EventDelete {
+		if kind == EventPut || kind == EventDelete || kind == EventDeleteSpan {
 			if err := r.hold(kind, data); err != nil {
 				return "", nil, err
 			}
@@ -75,14 +76,18 @@ func (r *eventReader) conclude(id string, kind EventType, data []byte) (string, 
 	if err := checkPosition(id); err != nil {
 		return "", nil, err
 	}
-	if kind != EventCheckpoint || r.feedKeyspace == nil {
+	if (kind != EventCheckpoint && kind != EventIdle) || r.feedKeyspace == nil {
 		return id, r.release(id), nil
 	}
 	var checkpoint struct{ Time time.Time }
 	if err := json.Unmarshal(data, &checkpoint); err != nil {
 		return "", nil, err
 	}
-	return id, append(r.release(id), Event{Type: kind, Position: id, Time: checkpoint.Time}), nil
+	event := Event{Type: kind, Time: checkpoint.Time}
+	if kind == EventCheckpoint {
+		event.Position = id
+	}
+	return id, append(r.release(id), event), nil
 }
 
 func (r *eventReader) hold(kind EventType, data []byte) error {
@@ -99,10 +104,37 @@ func (r *eventReader) hold(kind EventType, data []byte) error {
 	} else {
 		event.Item = change.item()
 	}
+	if kind == EventDeleteSpan {
+		if err := decodeSpan(data, &event); err != nil {
+			return err
+		}
+	}
 	r.held = append(r.held, heldEvent{event, change.Index, len(data)})
 	if r.heldBytes += len(data); r.heldBytes > heldBytesMax {
 		return &Error{Kind: ErrCompacted, Code: "too_large",
 			Detail: "more than 256 MiB of changes arrived without a position; read the keys again"}
+	}
+	return nil
+}
+
+func decodeSpan(data []byte, event *Event) error {
+	// A missing bound must not be taken for an open one, which would delete too much.
+	var span struct {
+		Start, End  *string
+		BinaryStart []byte `json:"start_base64"`
+		BinaryEnd   []byte `json:"end_base64"`
+	}
+	if err := json.Unmarshal(data, &span); err != nil {
+		return err
+	}
+	if (span.Start == nil && span.BinaryStart == nil) || (span.End == nil && span.BinaryEnd == nil) {
+		return errors.New("a deleted span lacks a bound")
+	}
+	if event.Start = string(span.BinaryStart); span.Start != nil {
+		event.Start = *span.Start
+	}
+	if event.End = string(span.BinaryEnd); span.End != nil {
+		event.End = *span.End
 	}
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 const eventStream = "id: 6\nevent: put\ndata: {\"key\":\"a\",\"value\":\"\",\"etag\":\"5\",\"index\":\"7\"}\n\n" +
 	"id: 7\nevent: delete\ndata: {\"key_base64\":\"Yg==\",\"etag\":\"7\"}\n\n" +
 	"event: put\ndata: {\"key\":\"c\",\"value\":\"\",\"etag\":\"9\"}\n\n" +
+	"event: delete_span\ndata: {\"start\":\"d\",\"end_base64\":\"/w==\",\"etag\":\"9\"}\n\n" +
 	"event: progress\ndata: {}\n\nid: 7.Yw.9\nevent: progress\ndata: {}\n\n"
 
 func readEvents(text string) (position, keys string) {
@@ -20,19 +21,19 @@ func readEvents(text string) (position, keys string) {
 		}
 		position = id
 		for _, event := range events {
-			keys += event.Key
+			keys += event.Key + event.Start
 		}
 	}
 }
 
 func TestStreamThatBreaksAnywhereDeliversWhatItsPositionCovers(t *testing.T) {
-	covered := map[string]string{"7": "ab", "7.Yw.9": "abc"}
+	covered := map[string]string{"7": "ab", "7.Yw.9": "abcd"}
 	for length := range eventStream {
 		if position, keys := readEvents(eventStream[:length]); keys != covered[position] {
 			t.Fatalf("after %d bytes: keys %q at position %q", length, keys, position)
 		}
 	}
-	if _, keys := readEvents(eventStream); keys != "abc" {
+	if _, keys := readEvents(eventStream); keys != "abcd" {
 		t.Fatalf("the whole stream has the keys %q", keys)
 	}
 }

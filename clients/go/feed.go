@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"regexp"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -16,32 +19,57 @@ const (
 	checkpointMax     = time.Hour
 	ackTimeout        = 5 * time.Second
 	ackRetryPause     = time.Second
+	// Applications store and acknowledge each EventProgress, and that writes to the ranges.
+	progressInterval = time.Second
 )
 
 var feedNamePattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
-// FeedOptions says where a feed begins, and how often it has a checkpoint.
+// FeedOptions says where a feed begins, which events it has, and whether it excludes other consumers.
 type FeedOptions struct {
-	// Position is that of the last stored checkpoint. Without one, the feed begins with a put for
-	// each existing key.
+	// Position is the last stored one. Without one, the feed begins with a put for each existing key.
 	Position string
 	// Checkpoint is the time between two checkpoints while keys change. It must be 100 milliseconds
 	// to an hour, or 0 for five seconds.
 	Checkpoint time.Duration
+	// Compact says that you handle EventDeleteSpan, which a compact feed needs. It also acts as Exclusive.
+	Compact bool
+	// Status adds EventProgress, EventIdle, EventConnected and EventDisconnected.
+	Status bool
+	// Exclusive makes you the feed's only consumer. If it has another one, the error is [ErrFeedInUse].
+	Exclusive bool
+	// TakeOver makes you the feed's only consumer, even if it has another one.
+	TakeOver bool
+	// Peek reads without any effect on the feed or its consumer, and does not allow Ack.
+	Peek bool
 }
+
+func (o FeedOptions) needsSession() bool { return (o.Compact || o.Exclusive || o.TakeOver) && !o.Peek }
+
+// needsSnapshot is true for a program that may have been written for 0.4.0. The node's own first copy
+// is unsorted and has deletions, which such a program does not expect.
+func (o FeedOptions) needsSnapshot() bool { return !o.needsSession() && !o.Status && !o.Peek }
 
 // Feed iterates over the changes that the cluster keeps for one consumer, with checkpoints between
 // them. After [ErrCompacted], discard what it has delivered, and open it again without a position.
-// Only its methods Ack and Close are safe for concurrent use.
+// Only its methods Ack, Staleness and Close are safe for concurrent use.
 type Feed struct {
 	iterator
 	keyspace *Keyspace // It is pinned to the cluster that has described the feed.
 	route    string
-	snapshot *Snapshot // Nil if the feed has begun at a position.
+	options  FeedOptions
+	session  string
+	snapshot *Snapshot // Nil unless the feed has begun with its keys.
 
 	listing *Scanner // Nil once the keys of the snapshot are delivered.
 	stream  *changeStream
 	events  []Event
+
+	// What the events have said so far.
+	reportedConnected bool
+	reportedPosition  string
+	reportedAt        time.Time
+	currentAt         atomic.Pointer[time.Time]
 
 	mutex      sync.Mutex
 	endRetries context.CancelFunc // Those of the latest acknowledgement.
@@ -59,16 +87,40 @@ func (k *Keyspace) Feed(ctx context.Context, name string, options FeedOptions) (
 	if err := k.checkSharded("a feed"); err != nil {
 		return nil, err
 	}
-	f := &Feed{keyspace: k, route: "/feeds/" + name, endRetries: func() {}}
+	f := &Feed{keyspace: k, route: "/feeds/" + name, options: options, endRetries: func() {}}
 	f.begin(ctx, k.caller, f.nextStep)
-	if err := f.open(options); err != nil {
+	if err := f.open(); err != nil {
 		f.Close()
 		return nil, err
 	}
+	f.noteReported(f.stream.position)
 	return f, nil
 }
 
-// Ack lets the cluster forget the changes up to a checkpoint, whose position you must have stored.
+// Next waits for the next event. After it has returned false, check Err.
+func (f *Feed) Next() bool {
+	hasEvent := f.iterator.Next()
+	if event := f.Event(); event.Type == EventCheckpoint || event.Type == EventIdle {
+		currentAt := event.Time
+		f.currentAt.Store(&currentAt)
+	}
+	return hasEvent
+}
+
+// Staleness returns the time since the last EventCheckpoint or EventIdle was current. Before the
+// first one, it returns the longest duration.
+func (f *Feed) Staleness() time.Duration {
+	currentAt := f.currentAt.Load()
+	if currentAt == nil {
+		return math.MaxInt64
+	}
+	if staleness := f.caller.cluster.now().Sub(*currentAt); staleness > 0 {
+		return staleness
+	}
+	return 0
+}
+
+// Ack lets the cluster forget the changes up to a position, which you must have stored.
 // If the cluster is unavailable, it returns nil after five seconds and retries in the background.
 func (f *Feed) Ack(ctx context.Context, position string) error {
 	if err := checkPosition(position); err != nil {
@@ -76,6 +128,9 @@ func (f *Feed) Ack(ctx context.Context, position string) error {
 	}
 	if f.isClosed.Load() {
 		return &Error{Kind: ErrInvalidRequest, Code: "closed", Detail: "the feed is closed; start a new one"}
+	}
+	if f.options.Peek {
+		return invalid("a feed that was opened with Peek cannot be acknowledged")
 	}
 	retries := f.replaceRetries()
 	err := f.sendAck(ctx, position)
@@ -100,7 +155,8 @@ func (f *Feed) Close() {
 	}
 }
 
-func (f *Feed) open(o FeedOptions) error {
+func (f *Feed) open() error {
+	o := f.options
 	var description jsonFeed
 	r := f.keyspace.request(http.MethodGet, f.route, "")
 	r.result = &description
@@ -109,18 +165,19 @@ func (f *Feed) open(o FeedOptions) error {
 		return err
 	}
 	k, span := f.keyspace.pinnedTo(a.epoch), description.span()
-	query := fmt.Sprintf("%s&checkpoint=%dms", span.query(), o.Checkpoint.Milliseconds())
 	f.keyspace = k
-	f.stream = &changeStream{ctx: f.ctx, keyspace: k, query: query, isFeed: true, position: o.Position}
-	if o.Position != "" {
-		if description.State == "lost" {
-			return startOver("the feed has lost changes")
-		}
-		return compactedIfReplaced(f.stream.connect())
-	}
-	// In this order, the feed keeps every change after the snapshot.
-	if _, err := k.callNewRoute(f.ctx, k.request(http.MethodPost, f.route+"/restart", ""), struct{}{}); err != nil {
+	if err := f.prepare(&description); err != nil {
 		return err
+	}
+	interval := fmt.Sprintf("%dms", o.Checkpoint.Milliseconds())
+	query := span.query() + "&checkpoint=" + interval
+	f.stream = &changeStream{ctx: f.ctx, keyspace: k, query: query, isFeed: true, position: o.Position}
+	if description.Compact != nil {
+		f.stream.readRoute = f.route + "/read"
+		f.stream.reading = jsonReading{Session: f.session, Checkpoint: interval, Idle: o.Status}
+	}
+	if o.Position != "" || (description.Compact != nil && !o.needsSnapshot()) {
+		return compactedIfReplaced(f.stream.connect())
 	}
 	f.snapshot, err = k.takeSnapshot(f.ctx, f.ctx, SnapshotOptions{Prefix: span.Prefix, Start: span.Start, End: span.End})
 	if err == nil {
@@ -129,17 +186,63 @@ func (f *Feed) open(o FeedOptions) error {
 	return err
 }
 
+// prepare makes sure that the feed keeps the changes after the position, or else from now on.
+func (f *Feed) prepare(description *jsonFeed) (err error) {
+	k, o, hasSessions := f.keyspace, f.options, description.Compact != nil
+	switch {
+	case hasSessions && *description.Compact && !o.Compact:
+		return unexpectedlyCompact()
+	case o.Exclusive && !hasSessions:
+		return unavailable("upgrade_needed", "an exclusive feed needs cluster version 6; upgrade all nodes")
+	case hasSessions && o.needsSession():
+		var opened struct{ Session string }
+		r := k.request(http.MethodPost, f.route+"/open", "")
+		r.result = &opened
+		// The instance lets the cluster recognize a late attempt, which must not fence us.
+		_, err = k.callNewRoute(f.ctx, r, jsonOpening{Instance: randomID()[:16], TakeOver: o.TakeOver, Position: o.Position})
+		f.session = opened.Session
+	case o.Position == "" && !o.Peek:
+		_, err = k.callNewRoute(f.ctx, k.request(http.MethodPost, f.route+"/restart", ""), struct{}{})
+	case description.State == "lost" && description.LostDetail != "":
+		return startOver(strings.TrimSuffix(description.LostDetail, "."))
+	case description.State == "lost":
+		return startOver("the feed has lost changes")
+	}
+	return err
+}
+
 func (f *Feed) nextStep() (event Event, hasEvent bool, err error) {
 	switch {
 	case f.listing != nil:
 		return f.nextListed()
+	case f.options.Status && f.reportedConnected != f.stream.isConnected():
+		if f.reportedConnected = !f.reportedConnected; f.reportedConnected {
+			return Event{Type: EventConnected}, true, nil
+		}
+		return Event{Type: EventDisconnected}, true, nil
 	case len(f.events) > 0:
 		event, f.events = f.events[0], f.events[1:]
+		if event.Type == EventDeleteSpan && !f.options.Compact {
+			return Event{}, false, unexpectedlyCompact() // It was converted since we have opened it.
+		}
+		if event.Type == EventCheckpoint {
+			f.noteReported(event.Position)
+		}
 		return event, true, nil
+	case f.options.Status && f.isProgressDue():
+		f.noteReported(f.stream.position)
+		return Event{Type: EventProgress, Position: f.stream.position}, true, nil
 	}
 	f.events, err = f.stream.receive()
 	return event, false, compactedIfReplaced(err)
 }
+
+func (f *Feed) isProgressDue() bool {
+	return f.reportedPosition != f.stream.position &&
+		time.Since(f.reportedAt) >= shorter(f.options.Checkpoint, progressInterval)
+}
+
+func (f *Feed) noteReported(position string) { f.reportedPosition, f.reportedAt = position, time.Now() }
 
 func (f *Feed) nextListed() (event Event, hasEvent bool, err error) {
 	item, err := f.listing.resume()
@@ -168,7 +271,7 @@ func (f *Feed) replaceRetries() (retries context.Context) {
 func (f *Feed) sendAck(ctx context.Context, position string) error {
 	ctx, cancel := context.WithTimeout(ctx, ackTimeout)
 	defer cancel()
-	_, err := f.keyspace.callNewRoute(ctx, f.keyspace.request(http.MethodPost, f.route+"/ack", ""), jsonPosition{position})
+	_, err := f.keyspace.callNewRoute(ctx, f.keyspace.request(http.MethodPost, f.route+"/ack", ""), jsonAck{position, f.session})
 	return err
 }
 
@@ -179,10 +282,17 @@ func checkFeed(name string, o FeedOptions) error {
 			"and begin with a letter or a digit")
 	case o.Checkpoint < checkpointMin || o.Checkpoint > checkpointMax:
 		return invalid("the time between checkpoints must be 0.1 to 3600 seconds, not %v", o.Checkpoint)
+	case o.Peek && (o.Exclusive || o.TakeOver):
+		return invalid("Peek cannot be combined with Exclusive or TakeOver")
 	case o.Position != "":
 		return checkPosition(o.Position)
 	}
 	return nil
+}
+
+func unexpectedlyCompact() *Error {
+	return &Error{Kind: ErrInvalidRequest, Code: "compact_feed",
+		Detail: "the feed is compact; handle EventDeleteSpan, and set the option Compact"}
 }
 
 func startOver(reason string) *Error {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"strings"
 	"sync"
@@ -177,11 +178,77 @@ func TestAckReportsWhatARetryCannotCure(t *testing.T) {
 	}
 }
 
+func spanText(bounds string) string {
+	return "event: delete_span\ndata: {" + bounds + `,"etag":"3"}` + "\n\n"
+}
+
+func version6(isCompact bool, read http.HandlerFunc) routes {
+	description := fmt.Sprintf(`{"state":"active","compact":%v}`, isCompact)
+	return routes{routeFeed: reply(description), routeOpen: reply(`{"session":"7"}`), routeRead: read}
+}
+
+func TestCompactFeedKeepsItsSessionAndReportsSpansAndItsAge(t *testing.T) {
+	spans := spanText(`"start":"b","end":"d"`) + spanText(`"start_base64":"Yg==","end":""`)
+	idle := "id: h:3\nevent: idle\ndata: {\"time\":\"1970-01-01T00:00:00Z\"}\n\n"
+	n := startHistoryNode(t, version6(true, inTurn(
+		reply(progressText("h:1")+spanText(`"start":"a"`)+progressText("h:2")), streamOf("h", spans+idle))))
+	feed := n.feed(t, FeedOptions{Compact: true})
+	for _, expected := range []string{"bc", "bcd"} {
+		covered := ""
+		expectEvents(t, &feed.iterator, "delete_span")
+		for _, key := range []string{"a", "b", "c", "d"} {
+			if feed.Event().Covers(key) {
+				covered += key
+			}
+		}
+		if covered != expected || feed.Staleness() != math.MaxInt64 {
+			t.Error(covered, feed.Staleness())
+		}
+	}
+	if !feed.Next() || feed.Event().Type != EventIdle || feed.Staleness() <= 0 || feed.Staleness() > time.Hour {
+		t.Error(feed.Event(), feed.Staleness())
+	}
+	check(t, feed.Ack(background, "h:3"))
+	if read := n.calls(routeRead)[1].body; read["session"] != "7" || read["position"] != "h:1" ||
+		n.calls(routeAck)[0].body["session"] != "7" || len(n.calls(routeOpen)) != 1 {
+		t.Error(n.calls(""))
+	}
+}
+
+func TestProgressFollowsItsChangesOnceItIsDue(t *testing.T) {
+	text := putText("a") + progressText("h:1") + putText("b") + progressText("h:2") + checkpointText("h:3")
+	feed := startHistoryNode(t, version6(false, reply(text))).feed(t, FeedOptions{Position: "h:0", Status: true})
+	feed.reportedAt = time.Now().Add(time.Hour)
+	expectEvents(t, &feed.iterator, "connected", "put a", "put b")
+	feed.reportedAt = time.Now().Add(-time.Hour)
+	expectEvents(t, &feed.iterator, "progress h:2", "checkpoint h:3", "disconnected")
+}
+
+func TestTakeoverAndConversionUnderAnOldProgramEndTheFeed(t *testing.T) {
+	for code, read := range map[string]http.HandlerFunc{
+		"feed_taken_over": refusal(http.StatusConflict, "feed_taken_over"),
+		"compact_feed":    streamOf("h", spanText(`"start":"","end":""`)+checkpointText("h:2")),
+	} {
+		n := startHistoryNode(t, version6(false, inTurn(reply(progressText("h:1")), read)))
+		feed := n.feed(t, FeedOptions{Position: "h:0", Exclusive: code == "feed_taken_over"})
+		if feed.Next() || !hasCode(feed.Err(), code) {
+			t.Error(code, feed.Err())
+		}
+	}
+	handlers := version6(true, nil)
+	handlers[routeOpen] = refusal(http.StatusConflict, "feed_in_use")
+	_, err := startHistoryNode(t, handlers).db.Feed(background, "shop", FeedOptions{Compact: true})
+	if !errors.Is(err, ErrFeedInUse) || !errors.Is(err, ErrConditionFailed) {
+		t.Error(err)
+	}
+}
+
 func TestWrongArgumentsOfAFeedSendNothing(t *testing.T) {
 	n := startHistoryNode(t, nil)
 	for name, options := range map[string]FeedOptions{
 		"": {}, "a/b": {}, "..": {}, "a\n": {}, strings.Repeat("a", 65): {},
 		"b": {Position: "a\r\nb"}, "c": {Checkpoint: time.Millisecond}, "d": {Checkpoint: 2 * time.Hour},
+		"e": {Peek: true, TakeOver: true},
 	} {
 		if _, err := n.db.Feed(background, name, options); !errors.Is(err, ErrInvalidRequest) {
 			t.Error(name, err)

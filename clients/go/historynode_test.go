@@ -13,6 +13,7 @@ import (
 const (
 	routeFeed, routeAck        = "GET /v1/feeds/shop", "POST /v1/feeds/shop/ack"
 	routeRestart               = "POST /v1/feeds/shop/restart"
+	routeOpen, routeRead       = "POST /v1/feeds/shop/open", "POST /v1/feeds/shop/read"
 	routeSnapshot              = "POST /v1/snapshots"
 	routeRenew, routeRelease   = "PATCH /v1/snapshots/s1", "DELETE /v1/snapshots/s1"
 	routeKeys                  = "GET /v1/kv"

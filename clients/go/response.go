@@ -101,8 +101,11 @@ func (a *attempt) decode() bool {
 }
 
 func kindOf(status int, code string) error {
-	if code == "snapshot_expired" {
+	switch code {
+	case "snapshot_expired":
 		return ErrSnapshotExpired
+	case "feed_in_use", "feed_taken_over":
+		return ErrConditionFailed
 	}
 	switch status {
 	case http.StatusUnauthorized:

@@ -15,7 +15,7 @@ const (
 	EventDelete EventType = "delete"
 )
 
-// A watcher has these events only with the option Status. They have no key.
+// A watcher or a feed has these events only with the option Status. They have no key.
 const (
 	// EventSynced follows each listing of a watcher with the option Initial.
 	EventSynced EventType = "synced"
@@ -26,9 +26,16 @@ const (
 	EventProgress EventType = "progress"
 )
 
-// EventCheckpoint occurs only in a feed, and has a Position and a Time. The changes before it lead
-// to the state that the keys had at one instant.
-const EventCheckpoint EventType = "checkpoint"
+// Only a feed has these events.
+const (
+	// EventCheckpoint has a Position and a Time. The changes before it lead to the state that the
+	// keys had at one instant.
+	EventCheckpoint EventType = "checkpoint"
+	// EventDeleteSpan occurs in a compact feed. It deletes the keys that [Event.Covers] selects.
+	EventDeleteSpan EventType = "delete_span"
+	// EventIdle occurs with the option Status. The last checkpoint was still current at its Time.
+	EventIdle EventType = "idle"
+)
 
 // Event is a change of a key, or says where a watcher or a feed is. A deletion has no value, and
 // its ETag is 0 if the watcher has found it by reading the keys again.
@@ -36,7 +43,14 @@ type Event struct {
 	Type EventType
 	Item
 	Position string    // Of EventProgress and EventCheckpoint.
-	Time     time.Time // Of EventCheckpoint.
+	Time     time.Time // Of EventCheckpoint and EventIdle.
+	// Of EventDeleteSpan. End is exclusive, and is empty at the end of the keyspace.
+	Start, End string
+}
+
+// Covers reports whether the event is an EventDeleteSpan that deletes the key.
+func (e Event) Covers(key string) bool {
+	return e.Type == EventDeleteSpan && e.Start <= key && (e.End == "" || key < e.End)
 }
 
 // WatchOptions selects the keys of a watch. The zero value selects all keys.

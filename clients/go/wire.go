@@ -42,7 +42,27 @@ type jsonPosition struct {
 	Position string `json:"position"`
 }
 
+type jsonOpening struct {
+	Instance string `json:"instance"`
+	TakeOver bool   `json:"take_over"`
+	Position string `json:"position,omitempty"`
+}
+
+type jsonReading struct {
+	Session    string `json:"session,omitempty"`
+	Checkpoint string `json:"checkpoint"`
+	Idle       bool   `json:"idle"`
+	Position   string `json:"position,omitempty"`
+}
+
+type jsonAck struct {
+	Position string `json:"position"`
+	Session  string `json:"session,omitempty"`
+}
+
 type jsonFeed struct {
+	Compact                   *bool  // Nil below cluster version 6.
+	LostDetail                string `json:"lost_detail"`
 	State, Prefix, Start, End string
 	BinaryPrefix              []byte `json:"prefix_base64"`
 	BinaryStart               []byte `json:"start_base64"`

@@ -73,6 +73,8 @@ def decode_fields(fields: dict[str, Any]) -> dict[str, Any]:
 
     if "key" in fields:
         fields.update(key=decode(fields["key"]), value=decode(fields.get("value")))
+    if fields.get("type") == "delete_span":
+        fields.update(start=decode(fields["start"]), end=decode(fields["end"]))
     if "reads" in fields:
         fields["reads"] = [decode(text) for text in fields["reads"]]
     return fields

@@ -19,10 +19,13 @@ from multiraft._values import Event
 BODY = (
     b'id: 6\nevent: put\ndata: {"key":"a","value_base64":"/w==","etag":"5","index":"7"}\n\n'
     b': comment\r\nid: 7\r\nevent: delete\r\ndata: {"key":"b","etag":"7"}\r\n\r\n'
+    b'event: delete_span\ndata: {"start_base64":"/w==","end":"","etag":"8"}\n\n'
+    b'id: h:8\nevent: idle\ndata: {"time":"2031-01-31T12:00:00.250Z"}\n\n'
     b'id: h:8.bQ.9\nevent: checkpoint\ndata: {"time":"2031-01-31T12:00:00.250Z"}\n\n'
 )
 EVENTS = [Event("put", b"a", b"\xff", 5), Event("delete", b"b", None, 7)]
 TIME = datetime(2031, 1, 31, 12, 0, 0, 250_000, UTC)
+EVENTS += Event("delete_span", etag=8, start=b"\xff"), Event("idle", time=TIME)
 EVENTS.append(Event("checkpoint", position="h:8.bQ.9", time=TIME))
 FRAGMENTS = [b"", b"\r\n", b"\n\n", b"null", b"1e999", b"9" * 30, b"[" * 2000, b"id: "]
 FRAGMENTS += [bytes([byte]) for byte in b'\0\xff\xb2\r\n-:;"0 ']

@@ -16,6 +16,7 @@ from proxied_cluster import ProxiedCluster
 
 FEED_NUMBERS = itertools.count()
 ACCOUNTS, TOTAL = 4, 400
+STREAMS, ACKS = r"watch|feeds/\S+/read", r"feeds/\S+/ack"
 
 
 @pytest.fixture(scope="module")
@@ -132,7 +133,7 @@ def follow_during(work, bank, consumers):
 
 
 def acks_in(plan):
-    acks = [request for request in plan.requests if request.is_for(r"feeds/\S+/ack")]
+    acks = [request for request in plan.requests if request.is_for(ACKS)]
     return [json.loads(request.body)["position"] for request in acks]
 
 
@@ -170,7 +171,7 @@ def test_Streams_ThatKeepBreaking_DeliverEachChangeOnce(drivers, cluster, new_fe
     cluster.plan.stream_bytes = lambda: chance.choice([40, 150, 400, 700, 1500, 8000])
     consumers = started_consumers(drivers, cluster.endpoints, new_feed)
     follow_during(lambda: bank.transfer(30), bank, consumers)
-    assert sum(request.is_for("watch") for request in cluster.plan.requests) > len(drivers)
+    assert sum(request.is_for(STREAMS) for request in cluster.plan.requests) > len(drivers)
 
 
 @pytest.mark.long
@@ -221,7 +222,7 @@ def test_LongPositions_PassTheNginxOfTheManual(drivers, cluster, new_feed, prefi
 
         follow_during(work, bank, consumers)
         at_once(lambda consumer: consumer.db.close(), consumers)
-    streams = [request for request in cluster.plan.requests if request.is_for("watch")]
+    streams = [request for request in cluster.plan.requests if request.is_for(STREAMS)]
     assert all(request.head.startswith(b"POST ") for request in streams)
 
 
@@ -264,14 +265,14 @@ def test_Ack_ThatFails_IsRetriedInTheBackground(drivers, cluster, new_feed, new_
         feed = db.feed(new_feed(prefix=key.decode()), checkpoint=0.1)
         position = feed.through("checkpoint")[-1]["position"]
         full = problem(507, "no_space")
-        proxy.plan.choose = lambda request: full if request.is_for("feeds") else None
+        proxy.plan.choose = lambda request: full if request.is_for(ACKS) else None
         feed.ack(position=position)
         db.put(key, b"")
         feed.through("put")
         position = feed.through("checkpoint")[-1]["position"]
         feed.ack(position=position)
         served = threading.Event()
-        proxy.plan.choose = lambda request: served.set() if request.is_for("feeds") else None
+        proxy.plan.choose = lambda request: served.set() if request.is_for(ACKS) else None
         eventually(served.is_set, f"{driver.language} retries the acknowledgement")
         assert acks_in(proxy.plan)[-1] == position
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import math
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
@@ -21,15 +22,17 @@ class FeedHandler(Handler):
         node, route = self.server, self.path.split("?")[0]
         if not route.startswith(("/v1/snapshots", "/v1/feeds", "/v1/kv", "/v1/watch")):
             return super().do_GET()
-        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         node.requests.append(name := f"{self.command} {route}")
+        node.bodies[name] = json.loads(body or b"{}")
         if gate := node.gates.get(name):
             gate.wait()
-        if route == "/v1/watch":
+        if route in ("/v1/watch", "/v1/feeds/f/read"):
             return self.respond(200, node.stream, is_stream=True)
         documents = {
             "POST /v1/snapshots": {"id": "s/1", "position": "h:1", "time": TIME},
-            "GET /v1/feeds/f": {"state": "active"},
+            "GET /v1/feeds/f": node.feed,
+            "POST /v1/feeds/f/open": {"session": "7"},
             "GET /v1/kv": {"items": [{"key": "a", "value": "1", "etag": "1"}], "count": 1},
         }
         self.respond(200, json.dumps(documents.get(name, {})).encode())
@@ -44,6 +47,7 @@ RENEWAL, RELEASE = "PATCH /v1/snapshots/s%2F1", "DELETE /v1/snapshots/s%2F1"
 def node():
     with Node() as server:
         server.RequestHandlerClass, server.gates = FeedHandler, {}
+        server.feed, server.bodies = {"state": "active"}, {}
         server.stream = CHANGE + b'id: h:2\nevent: checkpoint\ndata: {"time":"%s"}\n\n' % (
             TIME.encode())
         threading.Thread(target=server.serve_forever, args=[0.01], daemon=True).start()
@@ -154,6 +158,52 @@ def test_Feed_WithTooManyChangesWithoutAPosition_Fails(node, db, monkeypatch):
     node.stream = CHANGE * 20
     with db.feed("f", position="h:1") as feed, pytest.raises(multiraft.Compacted, match="large"):
         next(feed)
+
+
+SPAN = b'event: delete_span\ndata: {"start":"b","end":"%s","etag":"3"}\n\n'
+IDLE = b'id: h:4\nevent: idle\ndata: {"time":"1970-01-01T00:00:00Z"}\n\n'
+
+
+def test_CompactFeed_SendsItsSession_AndReportsSpansAndItsAge(node, db):
+    node.feed["compact"], node.stream = True, SPAN % b"d" + SPAN % b"" + IDLE
+    with db.feed("f", compact=True, status=True, checkpoint=3600) as feed:
+        assert next(feed).type == "connected"
+        bounded, unbounded = next(feed), next(feed)
+        assert [bounded.covers(key) for key in "abcd"] == [False, True, True, False]
+        assert unbounded.end is None and unbounded.covers(b"\xff") and feed.staleness == math.inf
+        idle = next(feed)
+        assert idle.type == "idle" and not idle.covers("b") and 0 < feed.staleness < math.inf
+        feed.ack("h:4")
+    assert node.bodies["POST /v1/feeds/f/ack"] == {"position": "h:4", "session": "7"}
+    assert node.bodies["POST /v1/feeds/f/read"] == {
+        "session": "7", "checkpoint": "3600000ms", "idle": True}
+    assert "POST /v1/snapshots" not in node.requests
+
+
+@pytest.mark.parametrize("seconds, expected", [(0, "progress"), (3600, "disconnected")])
+def test_Progress_IsReportedOnlyWhenItIsDue(node, db, monkeypatch, seconds, expected):
+    monkeypatch.setattr("multiraft._feed.PROGRESS_SECONDS", seconds)
+    monkeypatch.setattr("multiraft._watch.SILENCE_SECONDS", 1)
+    node.stream = CHANGE + b"id: h:2\nevent: progress\ndata: {}\n\n"
+    with db.feed("f", position="h:1", status=True, checkpoint=3600) as feed:
+        assert [next(feed).type for _ in range(3)] == ["connected", "put", expected]
+
+
+def test_Feed_ThatIsConvertedUnderAnOldProgram_FailsAtEveryRead(node, db):
+    node.feed["compact"], node.stream = False, SPAN % b"d" + node.stream
+    with db.feed("f", position="h:1") as feed:
+        for _ in range(2):
+            with pytest.raises(multiraft.InvalidRequest, match="compact=True"):
+                next(feed)
+
+
+def test_AsyncFeed_ThatHasNoSessionYet_SendsNoAck(node):
+    async def main():
+        async with multiraft.AsyncClient(node.address) as db:
+            with pytest.raises(multiraft.InvalidRequest, match="not open"):
+                await db.feed("f", exclusive=True).ack("h:1")
+
+    asyncio.run(main())
 
 
 def test_ExplicitGroup_HasNoSnapshotsAndFeeds(db):

@@ -24,6 +24,12 @@ export class LockTaken extends ConditionFailed {}
 /** A lock has been lost or released, so a transaction that requires it has written nothing. */
 export class LockLost extends ConditionFailed {}
 
+/** The feed belongs to another consumer. The option `takeOver` replaces that one. */
+export class FeedInUse extends ConditionFailed {}
+
+/** Another consumer, or a newer process of this one, has opened the feed. Stop reading it. */
+export class FeedTakenOver extends ConditionFailed {}
+
 /** The request was not served in time, or was aborted. A write was not applied. */
 export class Unavailable extends MultiraftError {}
 

@@ -1,7 +1,10 @@
 import { Compacted } from "./errors";
-import { type FeedEvent, type JsonItem, toItem, WatchEvent } from "./item";
+import { type AnyFeedEvent, decode, DeleteSpan, type JsonItem, toItem, WatchEvent } from "./item";
 
 const HELD_LENGTH_MAX = 256 << 20;
+
+type JsonChange = JsonItem &
+  Partial<Record<"start" | "start_base64" | "end" | "end_base64", string>>;
 
 /**
  * Parses the server-sent events of one connection.
@@ -14,15 +17,15 @@ export class EventParser {
   position?: string;
   #partialLine = "";
   #fields: { id?: string; event?: string; data?: string } = {};
-  #held: { event: WatchEvent; index: bigint; length: number }[] = [];
+  #held: { event: WatchEvent | DeleteSpan; index: bigint; length: number }[] = [];
   #heldLength = 0;
 
   /** Only the parser of a feed has a clock. It also reports checkpoints and times to live. */
   constructor(private readonly clock?: { clusterTimeMs: number }) {}
 
   /** Throws if the text is malformed. */
-  feed(text: string): FeedEvent[] {
-    const released: FeedEvent[] = [];
+  feed(text: string): AnyFeedEvent[] {
+    const released: AnyFeedEvent[] = [];
     const lines = text.split("\n");
     lines[0] = this.#partialLine + lines[0];
     this.#partialLine = lines.pop()!;
@@ -40,13 +43,12 @@ export class EventParser {
     return released;
   }
 
-  #endEvent(released: FeedEvent[]) {
+  #endEvent(released: AnyFeedEvent[]) {
     const { id, event: type, data = "" } = this.#fields;
     this.#fields = {};
-    if (type === "put" || type === "delete") {
-      const change = JSON.parse(data) as JsonItem;
-      const item = toItem(change, change.expires_at ? this.clock?.clusterTimeMs : undefined);
-      const event = new WatchEvent(type, item, item.ttl);
+    if (type === "put" || type === "delete" || type === "delete_span") {
+      const change = JSON.parse(data) as JsonChange;
+      const event = type === "delete_span" ? toDeleteSpan(change) : this.#toChange(type, change);
       this.#held.push({ event, index: BigInt(change.index ?? event.etag), length: data.length });
       this.#heldLength += data.length;
     }
@@ -61,10 +63,24 @@ export class EventParser {
       released.push(event);
       this.#heldLength -= length;
     }
-    if (type === "checkpoint" && this.clock) {
+    if ((type === "checkpoint" || type === "idle") && this.clock) {
       const time = new Date((JSON.parse(data) as { time: string }).time);
       if (isNaN(time.getTime())) throw new SyntaxError("the time of a checkpoint is malformed");
-      released.push({ type, position: id, time });
+      released.push(type === "idle" ? { type, time } : { type, position: id, time });
     }
   }
+
+  #toChange(type: "put" | "delete", change: JsonItem): WatchEvent {
+    const item = toItem(change, change.expires_at ? this.clock?.clusterTimeMs : undefined);
+    return new WatchEvent(type, item, item.ttl);
+  }
+}
+
+function toDeleteSpan(json: JsonChange): DeleteSpan {
+  // A missing bound must not be taken for an open one, which would delete too much.
+  if ([json.start ?? json.start_base64, json.end ?? json.end_base64].includes(undefined)) {
+    throw new SyntaxError("a deleted span lacks a bound");
+  }
+  const [start, end] = [decode(json.start, json.start_base64), decode(json.end, json.end_base64)];
+  return new DeleteSpan(start, end.length > 0 ? end : undefined, json.etag ?? "0");
 }

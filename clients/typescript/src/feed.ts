@@ -1,8 +1,12 @@
+import { randomBytes } from "node:crypto";
 import { type CallOptions, checkOptions, checkPosition } from "./arguments";
 import type { SpanOptions } from "./bounds";
-import { Compacted, invalid, SnapshotExpired, Unavailable } from "./errors";
+import {
+  Compacted, FeedTakenOver, invalid, InvalidRequest, type MultiraftError, SnapshotExpired,
+  Unavailable,
+} from "./errors";
 import type { Held } from "./held";
-import { decode, type FeedEvent, WatchEvent } from "./item";
+import { type AnyFeedEvent, decode, type FeedEvent, type FeedStatus, WatchEvent } from "./item";
 import { EventIterator } from "./iterator";
 import type { Limits } from "./request";
 import type { Routes } from "./routes";
@@ -10,20 +14,46 @@ import { toSpan } from "./scan";
 import { Snapshot } from "./snapshot";
 import { type Batches, ChangeStream, persist, replacedError } from "./stream";
 import { onAbort, sleep } from "./waiting";
+import { StatusReporter } from "./watch";
 
 const ACK_MS = 5000;
 const ACK_RETRY_MS = 1000;
+/** Applications store and acknowledge each `progress`, and that writes to the ranges. */
+const PROGRESS_MS = 1000;
 
 /** The signal ends the feed. */
 export interface FeedOptions extends CallOptions {
-  /** That of the last stored checkpoint. Without one, the feed begins with a put for each key. */
+  /** The last stored one. Without one, the feed begins with a put for each key. */
   position?: string | null;
   /** The seconds between two checkpoints while keys change, from 0.1 to 3,600. The default is 5. */
   checkpoint?: number;
+  /** Makes you the feed's only consumer. Fails with `FeedInUse` if it has another one. */
+  exclusive?: boolean;
+  /** Makes you the feed's only consumer, even if it has another one. */
+  takeOver?: boolean;
+  /** Reads without any effect on the feed or its consumer, and does not allow `ack`. */
+  peek?: boolean;
 }
 
-type Description = Partial<
-  Record<"state" | keyof SpanOptions | `${keyof SpanOptions}_base64`, string>
+export interface CompactFeedOptions extends FeedOptions {
+  /** Says that you handle `DeleteSpan`, which a compact feed needs. It also acts as `exclusive`. */
+  compact: boolean;
+}
+
+export interface StatusFeedOptions extends Partial<CompactFeedOptions> {
+  /** Adds the events of `FeedStatus`. */
+  status: boolean;
+}
+
+/** A program that sets none of these may have been written for 0.4.0. */
+const MODES = ["compact", "status", "exclusive", "takeOver", "peek"] as const;
+
+type Options = Partial<StatusFeedOptions>;
+type Events = AsyncIterable<AnyFeedEvent>;
+
+/** Only a cluster of version 6 or later reports `compact`. */
+type Description = { compact?: boolean } & Partial<
+  Record<"state" | "lost_detail" | keyof SpanOptions | `${keyof SpanOptions}_base64`, string>
 >;
 
 /**
@@ -31,49 +61,64 @@ type Description = Partial<
  * `for await` loop closes the feed. After `Compacted`, discard what it has delivered, and open it
  * again without a position.
  */
-export class Feed extends EventIterator<FeedEvent> {
+export class Feed<E extends AnyFeedEvent = FeedEvent> extends EventIterator<E> {
   /** Resolves once the feed is open. The iteration reports the same errors. */
   readonly ready: Promise<void>;
   readonly #routes: Routes;
   readonly #route: string;
   /** They belong to the cluster that has described the feed. */
   readonly #limits: Limits = { signal: this.ended };
+  readonly #options: Options;
+  readonly #intervalMs: number;
+  #session?: string;
   #snapshot?: Snapshot;
-  #failure?: Compacted;
+  #failure?: MultiraftError;
+  #currentAtMs = -Infinity;
   #isClosed = false;
   /** Ends the retries of the latest acknowledgement. */
   #retries?: AbortController;
 
   /** @internal */
-  constructor(routes: Routes, held: Held, name: string, options: FeedOptions) {
+  constructor(routes: Routes, held: Held, name: string, options: Options) {
     const { position, intervalMs } = checkFeed(name, options);
     routes.checkSharded("a feed");
     super("feed", routes.caller, options.signal);
     this.#routes = routes;
     this.#route = `feeds/${name}`;
-    const opening = this.#open(held, intervalMs, position);
-    this.ready = this.begin(opening, this.#run(opening));
+    this.#options = { ...options };
+    this.#intervalMs = intervalMs;
+    const opening = this.#open(held, position);
+    this.ready = this.begin(opening, this.#run(opening) as AsyncGenerator<E, void>);
   }
 
-  override async next(): Promise<IteratorResult<FeedEvent, void>> {
+  /** The seconds since the last `checkpoint` or `idle` was current, or else infinity. */
+  get staleness(): number {
+    return Math.max(0, this.#routes.clusterTimeMs - this.#currentAtMs) / 1000;
+  }
+
+  override async next(): Promise<IteratorResult<E, void>> {
     // Otherwise a consumer that has caught the error would take the feed for finished.
     if (this.#failure && !this.#isClosed) throw this.#failure;
     try {
-      return await super.next();
+      const result = await super.next();
+      const event: AnyFeedEvent | void = result.value;
+      if (event && "time" in event) this.#currentAtMs = event.time.getTime();
+      return result;
     } catch (error) {
-      if (error instanceof Compacted) this.#failure = error;
+      if (isFinal(error)) this.#failure = error;
       throw error;
     }
   }
 
   /**
-   * Lets the cluster forget the changes up to a checkpoint, whose position you must have stored.
+   * Lets the cluster forget the changes up to a position, which you must have stored.
    * If the cluster is unavailable, it returns after five seconds and retries in the background.
    */
   async ack(position: string, options: CallOptions = {}): Promise<void> {
     checkOptions(options, "signal");
     checkPosition(position);
     if (this.#isClosed) throw this.closedError();
+    if (this.#options.peek) throw invalid("a feed that was opened with peek allows no ack");
     this.#retries?.abort();
     const { signal: replaced } = (this.#retries = new AbortController());
     await this.ready;
@@ -97,33 +142,58 @@ export class Feed extends EventIterator<FeedEvent> {
     return this.close();
   }
 
-  async #open(held: Held, intervalMs: number, position?: string): Promise<Batches> {
-    const [routes, limits] = [this.#routes, this.#limits];
+  async #open(held: Held, position?: string): Promise<Events> {
+    const [routes, limits, options] = [this.#routes, this.#limits, this.#options];
     const request = routes.request("GET", this.#route, "", "json");
     const description = (await routes.callNewRoute(request, undefined, limits)).json as Description;
     limits.era = routes.caller.era;
+    await this.#prepare(description, position);
     const span = spanIn(description);
     const { prefix, start, end } = toSpan("a feed", span);
-    const query = `${prefix}${start}${end}&checkpoint=${intervalMs}ms`;
-    const stream = new ChangeStream(routes, query, limits, true);
-    if (position) {
-      if (description.state !== "lost") return await stream.open(position);
-      throw new Compacted("compacted", `the feed has lost changes; ${START_OVER}`);
+    const checkpoint = `${this.#intervalMs}ms`;
+    const query = `${prefix}${start}${end}&checkpoint=${checkpoint}`;
+    const fields = { session: this.#session, checkpoint, idle: !!options.status };
+    const reading = "compact" in description ? { route: `${this.#route}/read`, fields } : undefined;
+    const stream = new ChangeStream(routes, query, limits, true, reading);
+    // The node's own first copy is unsorted and has deletions, which 0.4.0 did not deliver.
+    if (position || (reading && MODES.some((mode) => options[mode]))) {
+      return this.#follow(await stream.open(position), position);
     }
-    // In this order, the feed keeps every change after the snapshot.
-    await routes.callNewRoute(routes.request("POST", `${this.#route}/restart`, ""), {}, limits);
     const snapshot = await Snapshot.take(routes, held, { ...span, signal: this.ended }, limits.era);
     this.#snapshot = snapshot;
     onAbort([this.ended], () => void snapshot.close());
     return this.#listAndFollow(snapshot, stream);
   }
 
-  async *#listAndFollow(snapshot: Snapshot, stream: ChangeStream): Batches {
+  /** Makes sure that the feed keeps the changes after the position, or else from now on. */
+  async #prepare(feed: Description, position?: string) {
+    const [routes, limits] = [this.#routes, this.#limits];
+    const { compact, exclusive, takeOver = false, peek } = this.#options;
+    if (feed.compact && !compact) throw unexpectedlyCompact();
+    if (exclusive && !("compact" in feed)) {
+      const detail = "an exclusive feed needs cluster version 6; upgrade all nodes";
+      throw new Unavailable("upgrade_needed", detail);
+    }
+    if ("compact" in feed && (compact || exclusive || takeOver) && !peek) {
+      // The instance lets the cluster recognize a late attempt, which must not fence us.
+      const body = { instance: randomBytes(8).toString("hex"), take_over: takeOver, position };
+      const request = routes.request("POST", `${this.#route}/open`, "", "json");
+      const { json } = await routes.callNewRoute(request, body, limits);
+      this.#session = (json as { session: string }).session;
+    } else if (!position && !peek) {
+      await routes.callNewRoute(routes.request("POST", `${this.#route}/restart`, ""), {}, limits);
+    } else if (feed.state === "lost") {
+      const reason = feed.lost_detail?.replace(/\.$/, "") ?? "the feed has lost changes";
+      throw new Compacted("compacted", `${reason}; ${START_OVER}`);
+    }
+  }
+
+  async *#listAndFollow(snapshot: Snapshot, stream: ChangeStream): Events {
     const { position, time } = snapshot;
     const run = <T>(step: () => Promise<T>) => persist(this.#routes.caller, this.#limits, step);
     try {
       for await (const item of snapshot.items({ signal: this.ended }, run)) {
-        yield { position, events: [new WatchEvent("put", item, item.ttl)] };
+        yield new WatchEvent("put", item, item.ttl);
       }
     } catch (error) {
       if (!(error instanceof SnapshotExpired)) throw error;
@@ -131,22 +201,44 @@ export class Feed extends EventIterator<FeedEvent> {
       throw new Compacted("compacted", detail, error.requestId, error);
     }
     await snapshot.close();
-    yield { position, events: [{ type: "checkpoint", position, time }] };
-    yield* await run(() => stream.open(position));
+    yield { type: "checkpoint", position, time };
+    yield* this.#follow(await run(() => stream.open(position)), position);
   }
 
-  async *#run(opening: Promise<Batches>): AsyncGenerator<FeedEvent, void> {
-    for await (const batch of await opening) {
-      for (const event of batch?.events ?? []) yield event;
+  async *#follow(batches: Batches, position?: string): Events {
+    const status = this.#options.status ? new StatusReporter() : undefined;
+    const progressMs = Math.min(this.#intervalMs, PROGRESS_MS);
+    let reported = { position, at: performance.now() };
+    for await (const batch of batches) {
+      if (status) yield* status.connection(!!batch) as Iterable<FeedStatus>;
+      if (!batch) continue;
+      for (const event of batch.events) {
+        // The feed may have been converted since we have opened it.
+        if (event.type === "delete_span" && !this.#options.compact) throw unexpectedlyCompact();
+        if (event.type === "checkpoint") {
+          reported = { position: event.position, at: performance.now() };
+        }
+        yield event;
+      }
+      const isDue = performance.now() >= reported.at + progressMs;
+      if (status && isDue && batch.position !== reported.position) {
+        reported = { position: batch.position, at: performance.now() };
+        yield { type: "progress", position: batch.position };
+      }
     }
+  }
+
+  async *#run(opening: Promise<Events>): AsyncGenerator<AnyFeedEvent, void> {
+    yield* await opening;
   }
 
   async #sendAck(position: string, limits: Limits) {
     const [routes, { era }] = [this.#routes, this.#limits];
     const request = routes.request("POST", `${this.#route}/ack`, "");
+    const body = { position, session: this.#session };
     const deadline = performance.now() + ACK_MS;
     try {
-      await routes.callNewRoute(request, { position }, { ...limits, era, deadline });
+      await routes.callNewRoute(request, body, { ...limits, era, deadline });
     } catch (error) {
       throw error instanceof Unavailable && era !== routes.caller.era ? replacedError() : error;
     }
@@ -171,6 +263,16 @@ export class Feed extends EventIterator<FeedEvent> {
 
 const START_OVER = "discard what the feed has delivered, and open it without a position";
 
+function unexpectedlyCompact(): InvalidRequest {
+  const detail = "the feed is compact; handle the event delete_span, and set the option compact";
+  return new InvalidRequest("compact_feed", detail);
+}
+
+function isFinal(error: unknown): error is MultiraftError {
+  if (error instanceof InvalidRequest) return ["no_such_feed", "compact_feed"].includes(error.code);
+  return error instanceof Compacted || error instanceof FeedTakenOver;
+}
+
 function spanIn(feed: Description): SpanOptions {
   const [prefix, start, end] = (["prefix", "start", "end"] as const)
     .map((name) => decode(feed[name], feed[`${name}_base64`]))
@@ -178,12 +280,18 @@ function spanIn(feed: Description): SpanOptions {
   return prefix ? { prefix } : { start, end };
 }
 
-function checkFeed(name: string, options: FeedOptions) {
+function checkFeed(name: string, options: Options) {
   if (typeof name !== "string" || !/^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/.test(name)) {
     throw invalid("the name of a feed must have 1 to 64 letters, digits, dots, underscores or " +
       "hyphens, and begin with a letter or a digit");
   }
-  checkOptions(options, "position", "checkpoint", "signal");
+  checkOptions(options, "position", "checkpoint", ...MODES, "signal");
+  if (MODES.some((mode) => !["boolean", "undefined"].includes(typeof options[mode]))) {
+    throw invalid(`these options must be true or false: ${MODES.join(", ")}`);
+  }
+  if (options.peek && (options.exclusive || options.takeOver)) {
+    throw invalid("peek cannot be combined with exclusive or takeOver");
+  }
   const { checkpoint = 5 } = options;
   if (!(typeof checkpoint === "number" && checkpoint >= 0.1 && checkpoint <= 3600)) {
     throw invalid(`checkpoint must be from 0.1 to 3600 seconds, not ${checkpoint}`);

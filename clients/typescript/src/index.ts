@@ -2,11 +2,14 @@ export type { Bytes, CallOptions } from "./arguments";
 export type { SpanOptions } from "./bounds";
 export { Client } from "./client";
 export {
-  Compacted, ConditionFailed, Forbidden, InvalidRequest, LockLost, LockTaken, MultiraftError,
-  MultiraftError as Error, OutcomeUnknown, SnapshotExpired, Unauthenticated, Unavailable,
+  Compacted, ConditionFailed, FeedInUse, FeedTakenOver, Forbidden, InvalidRequest, LockLost,
+  LockTaken, MultiraftError, MultiraftError as Error, OutcomeUnknown, SnapshotExpired,
+  Unauthenticated, Unavailable,
 } from "./errors";
-export type { Feed, FeedOptions } from "./feed";
-export type { Checkpoint, FeedEvent, Item, WatchEvent } from "./item";
+export type { CompactFeedOptions, Feed, FeedOptions, StatusFeedOptions } from "./feed";
+export type {
+  AnyFeedEvent, Checkpoint, DeleteSpan, FeedEvent, FeedStatus, Item, WatchEvent,
+} from "./item";
 export type { DeleteOptions, Keyspace, PutOptions, RetryOptions } from "./keyspace";
 export type { Lock, LockOptions } from "./lock";
 export type { Compare, Op, OpResult, TtlOptions, TxnRequest, TxnResult } from "./operations";

@@ -1,4 +1,4 @@
-import { validTtl } from "./arguments";
+import { type Bytes, toKey, validTtl } from "./arguments";
 
 /** A key with its value. */
 export class Item {
@@ -43,6 +43,37 @@ export interface Checkpoint {
 }
 
 export type FeedEvent = WatchEvent | Checkpoint;
+
+/** An event of a compact feed: delete the keys from `start` up to, but not including, `end`. */
+export class DeleteSpan {
+  readonly type = "delete_span";
+
+  constructor(
+    readonly start: Buffer,
+    /** Undefined at the end of the keyspace. */
+    readonly end: Buffer | undefined,
+    readonly etag: string,
+  ) {}
+
+  /** Whether this event deletes the key. */
+  covers(key: Bytes): boolean {
+    const bytes = toKey(key);
+    return this.start.compare(bytes) <= 0 && (!this.end || bytes.compare(this.end) < 0);
+  }
+}
+
+/**
+ * `connected` and `disconnected` alternate. The position of `progress` covers the changes before
+ * it, so you can store and acknowledge it, although your copy is consistent only at a checkpoint.
+ * `idle` says that the last checkpoint was still current at its time.
+ */
+export type FeedStatus =
+  | { readonly type: "connected" }
+  | { readonly type: "disconnected" }
+  | { readonly type: "progress"; readonly position: string }
+  | { readonly type: "idle"; readonly time: Date };
+
+export type AnyFeedEvent = FeedEvent | DeleteSpan | FeedStatus;
 
 /** An item of a page, a change of a watch, or the result of a read in a transaction. */
 export type JsonItem = Partial<

@@ -3,9 +3,9 @@ import {
 } from "./arguments";
 import { isEmpty, nameOf, type SpanOptions, toBounds } from "./bounds";
 import { ConditionFailed, invalid, OutcomeUnknown } from "./errors";
-import { Feed, type FeedOptions } from "./feed";
+import { type CompactFeedOptions, Feed, type FeedOptions, type StatusFeedOptions } from "./feed";
 import type { Held } from "./held";
-import type { Item, WatchEvent } from "./item";
+import type { AnyFeedEvent, DeleteSpan, FeedEvent, Item, WatchEvent } from "./item";
 import { Lock, type LockOptions } from "./lock";
 import {
   type Op, type OpResult, toComparison, toOperation, type TtlOptions, type TxnRequest,
@@ -191,7 +191,10 @@ export class Keyspace {
   }
 
   /** Reads a feed that an operator has created. It reports each change once, through any outage. */
-  feed(name: string, options: FeedOptions = {}): Feed {
+  feed(name: string, options: StatusFeedOptions): Feed<AnyFeedEvent>;
+  feed(name: string, options: CompactFeedOptions): Feed<FeedEvent | DeleteSpan>;
+  feed(name: string, options?: FeedOptions): Feed;
+  feed(name: string, options: FeedOptions = {}): Feed<AnyFeedEvent> {
     return new Feed(this.#routes, this.#held, name, options);
   }
 

@@ -3,8 +3,8 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { Address } from "./address";
 import {
-  Compacted, ConditionFailed, Forbidden, InvalidRequest, type Problem, SnapshotExpired,
-  Unauthenticated, Unavailable, unavailable,
+  Compacted, ConditionFailed, FeedInUse, FeedTakenOver, Forbidden, InvalidRequest, type Problem,
+  SnapshotExpired, Unauthenticated, Unavailable, unavailable,
 } from "./errors";
 import type { ResponseHead, ResponseHeaders } from "./http";
 import type { Reply, Request } from "./request";
@@ -16,6 +16,8 @@ const KINDS: Record<number, Problem["kind"]> = {
 
 function kindOf(status: number, code: string): Problem["kind"] {
   if (code === "snapshot_expired") return SnapshotExpired;
+  if (code === "feed_in_use") return FeedInUse;
+  if (code === "feed_taken_over") return FeedTakenOver;
   return KINDS[status] ?? (status >= 400 && status < 500 ? InvalidRequest : Unavailable);
 }
 

@@ -1,7 +1,7 @@
 import type { Caller } from "./caller";
 import { Compacted, Unavailable } from "./errors";
 import { EventParser } from "./events";
-import type { FeedEvent } from "./item";
+import type { AnyFeedEvent } from "./item";
 import type { Limits, Reply } from "./request";
 import type { Routes } from "./routes";
 import { afterIo, backoffMs, onAbort, sleep } from "./waiting";
@@ -20,11 +20,17 @@ const FEED_HEADER_BYTES_MAX = 4 << 10;
 export interface Batch {
   /** Covers exactly the changes of this batch and the earlier ones. */
   position: string;
-  events: FeedEvent[];
+  events: AnyFeedEvent[];
 }
 
 /** Each connection begins with a batch, which may be empty, and null marks its end. */
 export type Batches = AsyncIterable<Batch | null>;
+
+/** The route that streams a feed from cluster version 6 on, and its body without the position. */
+export interface FeedReading {
+  route: string;
+  fields: object;
+}
 
 /** The changes of some keys in one cluster, across any number of connections. */
 export class ChangeStream {
@@ -37,6 +43,7 @@ export class ChangeStream {
     private readonly query: string,
     limits: Limits,
     private readonly isFeed = false,
+    private readonly reading?: FeedReading,
   ) {
     this.limits = { ...limits };
   }
@@ -75,10 +82,13 @@ export class ChangeStream {
   }
 
   #connect(position?: string, deadline?: number): Promise<Reply> {
-    const { routes } = this;
-    const request = routes.request("GET", "watch", this.query, "stream");
+    const { routes, reading } = this;
+    const request = reading
+      ? routes.request("POST", reading.route, "", "stream")
+      : routes.request("GET", "watch", this.query, "stream");
     request.headers["Multiraft-Heartbeat"] = "true";
     const limits = { ...this.limits, deadline, timeoutMsMin: position ? RESUME_MS_MIN : 0 };
+    if (reading) return routes.callNewRoute(request, { ...reading.fields, position }, limits);
     if (!position) return routes.caller.call(request, limits);
     if (position.length > (this.isFeed ? FEED_HEADER_BYTES_MAX : WATCH_HEADER_BYTES_MAX)) {
       return routes.callNewRoute({ ...request, method: "POST" }, { position }, limits);

@@ -119,7 +119,7 @@ export class Watch<E extends WatchEvent | WatchStatus = WatchEvent> extends Even
 }
 
 /** Yields an event only for what has changed since it was last reported. */
-class StatusReporter {
+export class StatusReporter {
   #isConnected = false;
   #position?: string;
 

@@ -6,16 +6,17 @@ import { EventParser } from "../dist/events.js";
 const STREAM = 'id: 6\nevent: put\ndata: {"key":"a","value":": ","etag":"5","index":"7"}\n\n' +
   'id: 7\nevent: delete\ndata: {"key_base64":"Yg==","etag":"7"}\n\n' +
   'event: put\ndata: {"key":"c","value":"","etag":"9"}\n\n' +
+  'event: delete_span\ndata: {"start":"d","end_base64":"/w==","etag":"9"}\n\n' +
   "event: progress\ndata: {}\n\nid: 7.Yw.9\nevent: progress\ndata: {}\n\n";
-const COVERED = { 7: "ab", "7.Yw.9": "abc" };
+const COVERED = { 7: "ab", "7.Yw.9": "abcd" };
 
 test("a stream that is cut anywhere delivers what its position covers", () => {
   for (let cut = 0; cut <= STREAM.length; cut++) {
     const parser = new EventParser();
-    const keysIn = (text) => parser.feed(text).map((event) => event.key).join("");
+    const keysIn = (text) => parser.feed(text).map((event) => event.key ?? event.start).join("");
     const first = keysIn(STREAM.slice(0, cut));
     assert.equal(first, COVERED[parser.position] ?? "");
-    assert.equal(first + keysIn(STREAM.slice(cut)), "abc");
+    assert.equal(first + keysIn(STREAM.slice(cut)), "abcd");
   }
 });
 

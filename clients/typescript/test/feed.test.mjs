@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Compacted, InvalidRequest } from "multiraft";
+import { Compacted, ConditionFailed, FeedInUse, FeedTakenOver, InvalidRequest } from "multiraft";
 import {
   checkpoint, inTurn, json, listing, noContent, progress, put, refusal, startHistoryNode, take,
   TIME,
@@ -128,12 +128,73 @@ test("only the latest ack is retried in an outage, and other errors are reported
   await assert.rejects(feed.ack("h:3"), { code: "closed" });
 });
 
+const FEED = "GET /v1/feeds/shop";
+const [OPEN, READ] = ["POST /v1/feeds/shop/open", "POST /v1/feeds/shop/read"];
+const span = (bounds) =>
+  `event: delete_span\ndata: ${JSON.stringify({ ...bounds, etag: "3" })}\n\n`;
+const idle = (id) => `id: ${id}\nevent: idle\ndata: {"time":"1970-01-01T00:00:00Z"}\n\n`;
+const version6 = (compact, read) => ({
+  [FEED]: json({ state: "active", compact }), [OPEN]: json({ session: "7" }), [READ]: read,
+});
+
+test("a compact feed keeps its session, and reports spans and its age", async (t) => {
+  const spans = span({ start: "b", end: "d" }) + span({ start_base64: "Yg==", end: "" });
+  const node = await startHistoryNode(t, version6(true, inTurn(
+    (r) => r.end(progress("h:1") + span({ start: "a" }) + progress("h:2")),
+    (r) => r.write(spans + idle("h:3")),
+  )));
+  const feed = connect(t, node).feed("shop", { compact: true, checkpoint: 1 });
+  const [bounded, unbounded] = [await feed.poll(60), await feed.poll(60)];
+  assert.deepEqual([..."abcd"].map((key) => bounded.covers(key)), [false, true, true, false]);
+  assert.ok(unbounded.end === undefined && unbounded.covers("z") && feed.staleness === Infinity);
+  assert.deepEqual(await feed.poll(60), { type: "idle", time: new Date(0) });
+  assert.ok(feed.staleness > 0 && feed.staleness < Infinity);
+  await feed.ack("h:3");
+  assert.deepEqual(node.calls(ACK)[0].body, { position: "h:3", session: "7" });
+  assert.equal(node.calls(READ).at(-1).body.session, "7");
+  assert.equal(node.calls(OPEN).length, 1);
+});
+
+test("progress follows the changes that it covers, once it is due", async (t) => {
+  let stream;
+  const read = (response) => (stream = response).write(progress("h:0"));
+  const node = await startHistoryNode(t, version6(false, read));
+  const feed = connect(t, node).feed("shop", { position: "h:0", status: true, checkpoint: 0.1 });
+  assert.deepEqual(await take(feed, 1), ["connected"]);
+  assert.equal(await feed.poll(0.2), null);
+  stream.write(put("a") + progress("h:1"));
+  assert.deepEqual(await take(feed, 2), ["put a", "progress h:1"]);
+  stream.end(put("b") + checkpoint("h:2"));
+  assert.deepEqual(await take(feed, 3), ["put b", "checkpoint h:2", "disconnected"]);
+  assert.deepEqual(node.calls(READ)[0].body, { checkpoint: "100ms", idle: true, position: "h:0" });
+});
+
+test("a takeover, and a conversion under an old program, fail every read", async (t) => {
+  for (const [options, read, expected] of [
+    [{ exclusive: true }, refusal(409, "feed_taken_over"), FeedTakenOver],
+    [{}, (r) => r.write(span({ start: "", end: "" }) + progress("h:2")), { code: "compact_feed" }],
+  ]) {
+    const reads = inTurn((r) => r.end(progress("h:1")), read);
+    const node = await startHistoryNode(t, version6(false, reads));
+    const feed = connect(t, node).feed("shop", { position: "h:0", ...options });
+    await assert.rejects(feed.next(), expected);
+    await assert.rejects(feed.next(), expected);
+  }
+  const routes = { ...version6(true), [OPEN]: refusal(409, "feed_in_use") };
+  const node = await startHistoryNode(t, routes);
+  const { ready } = connect(t, node).feed("shop", { compact: true });
+  await assert.rejects(ready, (e) => e instanceof FeedInUse && e instanceof ConditionFailed);
+});
+
 test("wrong arguments are refused at once", async (t) => {
   const db = connect(t, await startHistoryNode(t));
   for (const name of ["", "a/b", "..", "a\n", "a".repeat(65), 7]) {
     assert.throws(() => db.feed(name), InvalidRequest);
   }
   for (const options of [{ position: "" }, { position: "a\r\nb" }, { checkpoint: NaN }, { a: 1 }]) {
+    assert.throws(() => db.feed("shop", options), InvalidRequest);
+  }
+  for (const options of [{ peek: true, takeOver: true }, { compact: "false" }]) {
     assert.throws(() => db.feed("shop", options), InvalidRequest);
   }
   assert.throws(() => db.group(1).feed("shop"), /sharded keyspace/);

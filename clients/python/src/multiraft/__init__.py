@@ -22,6 +22,8 @@ from .errors import (
     Compacted,
     ConditionFailed,
     Error,
+    FeedInUse,
+    FeedTakenOver,
     Forbidden,
     InvalidRequest,
     LockLost,
@@ -39,4 +41,5 @@ __all__ = [
     "Compare", "Event", "Item", "Op", "TxnResult",
     "Compacted", "ConditionFailed", "Error", "Forbidden", "InvalidRequest", "LockLost", "LockTaken",
     "OutcomeUnknown", "SnapshotExpired", "Unauthenticated", "Unavailable",
+    "FeedInUse", "FeedTakenOver",
 ]

@@ -10,7 +10,7 @@ from ._async_io import AsyncRuntime
 from ._caller import Caller
 from ._credentials import FilePath
 from ._expiry import AsyncLostEvent
-from ._feed import Consumer
+from ._feed import Consumer, FeedMode
 from ._keys import Keys
 from ._lock import Lease
 from ._operations import Compare, Op, TxnResult
@@ -155,13 +155,30 @@ class AsyncKeyspace:
         """
         return AsyncSnapshot(View(self._keys, prefix, start, end, ttl))
 
-    def feed(self, name: str, *, position: str | None = None, checkpoint: float = 5) -> AsyncFeed:
+    def feed(
+        self,
+        name: str,
+        *,
+        position: str | None = None,
+        checkpoint: float = 5,
+        compact: bool = False,
+        status: bool = False,
+        exclusive: bool = False,
+        take_over: bool = False,
+        peek: bool = False,
+    ) -> AsyncFeed:
         """Reports each change after `position` once, and a checkpoint every `checkpoint` seconds.
 
-        Without a position, the keys of a new snapshot come first, as puts. At each checkpoint, you
-        have a state that existed at one instant. After Compacted, start again without a position.
+        Without a position, the existing keys come first, as puts. At each checkpoint, you have a
+        state that existed at one instant. After Compacted, start again without a position.
+
+        A compact feed needs `compact`, which says that you handle the event "delete_span".
+        `status` adds "progress" (a position between checkpoints), "idle", "connected" and
+        "disconnected". With `exclusive` or `compact`, you become the feed's only consumer, or get
+        FeedInUse; `take_over` replaces the other one instead. `peek` reads without any effect.
         """
-        return AsyncFeed(Consumer(self._keys, name, position, checkpoint))
+        mode = FeedMode(compact, status, exclusive, take_over, peek)
+        return AsyncFeed(Consumer(self._keys, name, position, checkpoint, mode))
 
     async def transact(self, function: Callable[[AsyncTransaction], Awaitable[T]]) -> T:
         """Runs `function` as a serializable transaction, and returns its result.
@@ -362,8 +379,13 @@ class AsyncFeed(AsyncWatch):
         super().__init__(consumer)
         self._consumer = consumer
 
+    @property
+    def staleness(self) -> float:
+        """The seconds since the last "checkpoint" or "idle" was current, or else infinity."""
+        return self._consumer.staleness
+
     async def ack(self, position: str) -> None:
-        """Lets the cluster forget the changes up to a checkpoint, once you have stored it.
+        """Lets the cluster forget the changes up to a position, once you have stored it.
 
         If the cluster is unavailable, this returns within 5 s, and retries in the background.
         """

@@ -59,13 +59,18 @@ class EventStream:
                 self._fields[name] = text.removeprefix(b" ")
             return
         fields, self._fields = self._fields, {}
-        if fields.get(b"event") in (b"put", b"delete"):
+        kind = fields.get(b"event")
+        if kind in (b"put", b"delete", b"delete_span"):
             change = json.loads(fields[b"data"])
-            key, etag = decode(change, "key"), int(change["etag"])
-            if fields[b"event"] == b"put":
-                event = Event("put", key, decode(change, "value"), etag, self._ttl_of(change))
+            etag = int(change["etag"])
+            if kind == b"put":
+                key, value = decode(change, "key"), decode(change, "value")
+                event = Event("put", key, value, etag, self._ttl_of(change))
+            elif kind == b"delete":
+                event = Event("delete", decode(change, "key"), None, etag)
             else:
-                event = Event("delete", key, None, etag)
+                start, end = decode(change, "start"), decode(change, "end") or None
+                event = Event("delete_span", etag=etag, start=start, end=end)
             self._held.append((int(change.get("index", etag)), len(fields[b"data"]), event))
             self._held_bytes += len(fields[b"data"])
         if fields.get(b"id"):
@@ -78,6 +83,9 @@ class EventStream:
                 _, size, event = self._held.popleft()
                 self._held_bytes -= size
                 events.append(event)
-            if fields.get(b"event") == b"checkpoint":
+            if kind in (b"checkpoint", b"idle"):
                 time = datetime.fromisoformat(json.loads(fields[b"data"])["time"])
-                events.append(Event("checkpoint", position=self.position, time=time))
+                if kind == b"idle":
+                    events.append(Event("idle", time=time))
+                else:
+                    events.append(Event("checkpoint", position=self.position, time=time))

@@ -1,12 +1,17 @@
-"""The consumer of a feed: a watch with checkpoints, which may begin with the keys of a snapshot."""
+"""The consumer of a feed: a watch with checkpoints, which may begin with a copy of the keys."""
 
 import functools
 import math
+import os
 import re
+import time
 from collections.abc import Callable
+from datetime import datetime
+from typing import NamedTuple
 
 from ._addresses import Address
 from ._keys import Keys, Pages
+from ._messages import Request
 from ._repeater import Repeater
 from ._snapshot import DEFAULT_TTL, View
 from ._system import log, now
@@ -15,6 +20,21 @@ from ._watch import Watcher
 from .errors import Compacted, InvalidRequest, SnapshotExpired, Unavailable
 
 ACK_SECONDS_MAX = 5
+# Applications store and acknowledge each "progress", and an acknowledgement writes to the ranges.
+PROGRESS_SECONDS = 1
+
+
+class FeedMode(NamedTuple):
+    """A program that sets none of these may have been written for 0.4.0."""
+
+    compact: bool
+    status: bool
+    exclusive: bool
+    take_over: bool
+    peek: bool
+
+    def needs_session(self) -> bool:
+        return (self.compact or self.exclusive or self.take_over) and not self.peek
 
 
 class Consumer(Watcher):
@@ -25,8 +45,10 @@ class Consumer(Watcher):
     _snapshot: View | None = None
     _late_ack: Repeater | None = None
 
-    def __init__(self, keys: Keys, name: str, position: str | None, checkpoint: float) -> None:
-        super().__init__(keys, {})
+    def __init__(
+        self, keys: Keys, name: str, position: str | None, checkpoint: float, mode: FeedMode
+    ) -> None:
+        super().__init__(keys, {}, status=mode.status)
         keys.require_sharded("feeds")
         if not (isinstance(name, str) and re.fullmatch(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}", name)):
             raise InvalidRequest(
@@ -35,11 +57,24 @@ class Consumer(Watcher):
             )
         if not (type(checkpoint) in (int, float) and 0.1 <= checkpoint <= 3600):
             raise InvalidRequest("checkpoint must be a number of seconds from 0.1 to 3600")
+        if not all(isinstance(option, bool) for option in mode):
+            raise InvalidRequest(f"these options must be True or False: {', '.join(mode._fields)}")
+        if mode.peek and (mode.exclusive or mode.take_over):
+            raise InvalidRequest("peek cannot be combined with exclusive or take_over")
+        self._mode = mode
         self._route = f"feeds/{name}"
         self._interval = f"{round(checkpoint * 1000)}ms"
         self._position = None if position is None else checked_position(position)
         self._pages: Pages | None = None
         self._loss: Compacted | None = None
+        self._has_read_route = False  # The cluster has version 6.
+        # It lets the cluster recognize a late attempt to open the feed, which must not fence us.
+        self._instance = os.urandom(8).hex()
+        self._session: Json = {}  # The field that names it, if there is one.
+        self._current_at: datetime | None = None
+        self._progress_seconds = min(checkpoint, PROGRESS_SECONDS)
+        self._reported_position = self._position
+        self._reported_at = now()
 
     def close(self) -> None:
         super().close()
@@ -65,18 +100,78 @@ class Consumer(Watcher):
         self._keys = self._any_keys.pinned()
         start, end = _bound(feed, "start"), _bound(feed, "end")
         self._query = span_parameters(None, start, end) | {"checkpoint": self._interval}
+        mode, self._has_read_route = self._mode, "compact" in feed
+        if feed.get("compact") and not mode.compact:
+            raise _unexpectedly_compact()
+        if mode.exclusive and not self._has_read_route:
+            detail = "an exclusive feed needs cluster version 6: upgrade all nodes"
+            raise Unavailable(detail, "upgrade_needed")
+        if self._has_read_route and mode.needs_session():
+            await self._open_session(deadline)
+        elif self._position is None and not mode.peek:
+            # The feed must be pinned before the keys are read, to keep every change after that.
+            restart = self._keys.json_request("POST", f"{self._route}/restart")
+            await self._caller.call(restart, deadline)
+        elif feed["state"] == "lost":
+            raise _lost(feed.get("lost_detail", "the feed has lost changes").rstrip("."))
+        # The node's own first copy is unsorted and has deletions, which 0.4.0 did not deliver.
+        if self._position is not None or self._has_read_route and any(mode):
+            await super().open(deadline)
+        else:
+            await self._open_snapshot(start, end, deadline)
+        self._reported_at = now()
+
+    async def _open_session(self, deadline: float) -> None:
+        body: Json = {"instance": self._instance, "take_over": self._mode.take_over}
         if self._position is not None:
-            if feed["state"] == "lost":
-                raise _lost("the feed has lost changes")
-            return await super().open(deadline)
-        # The feed must be pinned before the snapshot is taken, to keep every change after it.
-        await self._caller.call(self._keys.json_request("POST", f"{self._route}/restart"), deadline)
+            body["position"] = self._position
+        opened = await self._keys.call_json("POST", f"{self._route}/open", body, deadline)
+        self._session = {"session": opened["session"]}
+
+    async def _open_snapshot(self, start: bytes | None, end: bytes | None, deadline: float) -> None:
         snapshot = self._snapshot = View(self._keys, None, start, end, DEFAULT_TTL)
         await snapshot.open(deadline)
         if self.is_closed():
             return await snapshot.close()
         self._pages = snapshot.pages()
         self._has_opened = True
+
+    def _stream_request(self) -> Request:
+        if not self._has_read_route:
+            return super()._stream_request()
+        body = self._session | {"checkpoint": self._interval, "idle": self._mode.status}
+        if self._position is not None:
+            body["position"] = self._position
+        return self._keys.json_request("POST", f"{self._route}/read", body)
+
+    def _pop(self) -> Event | None:
+        while event := super()._pop():
+            if event.type == "delete_span" and not self._mode.compact:
+                # The feed was converted while we read it. Every later read must fail too.
+                self._queue.appendleft(event)
+                self._disconnect()
+                raise _unexpectedly_compact()
+            if event.type == "progress" and not self._is_due(event):
+                continue
+            if event.position:
+                self._reported_position, self._reported_at = event.position, now()
+            if event.time:
+                self._current_at = event.time
+            return event
+        return None
+
+    def _is_due(self, progress: Event) -> bool:
+        is_new = progress.position != self._reported_position
+        return is_new and now() >= self._reported_at + self._progress_seconds
+
+    @property
+    def staleness(self) -> float:
+        if (current_at := self._current_at) is None:
+            return math.inf
+        offsets = (address.time_offset for address in self._caller.cluster.addresses())
+        offset = next((offset for offset in offsets if offset is not None), None)
+        cluster_time = time.time() if offset is None else now() + offset
+        return max(cluster_time - current_at.timestamp(), 0.0)
 
     async def _advance(self, until: float) -> None:
         if self._loss:
@@ -94,8 +189,8 @@ class Consumer(Watcher):
         items = pages.take(response)
         self._queue += (Event("put", each.key, each.value, each.etag, each.ttl) for each in items)
         if not pages.has_more():
-            self._position, time = snapshot.instant
-            self._queue.append(Event("checkpoint", position=self._position, time=time))
+            self._position, taken_at = snapshot.instant
+            self._queue.append(Event("checkpoint", position=self._position, time=taken_at))
             self._pages = None
             await snapshot.close()
 
@@ -112,8 +207,12 @@ class Consumer(Watcher):
         body = {"position": checked_position(position)}
         if self.is_closed():
             raise InvalidRequest("the feed is closed", "closed")
+        if self._mode.peek:
+            raise InvalidRequest("a feed that was opened with peek cannot be acknowledged")
+        if self._mode.needs_session() and not self._has_opened:
+            raise InvalidRequest("the feed is not open yet: use `async with`, or read it first")
         await self._stop_late_ack()
-        request = self._keys.json_request("POST", f"{self._route}/ack", body)
+        request = self._keys.json_request("POST", f"{self._route}/ack", body | self._session)
         timeout = min(self._caller.timeout, ACK_SECONDS_MAX)
         try:
             await self._caller.call(request, now() + timeout)
@@ -136,6 +235,11 @@ class Consumer(Watcher):
 
 def _bound(feed: Json, name: str) -> bytes | None:
     return decode(feed, name) if feed.get(name) or feed.get(f"{name}_base64") else None
+
+
+def _unexpectedly_compact() -> InvalidRequest:
+    detail = "the feed is compact: handle the event delete_span, and pass compact=True"
+    return InvalidRequest(detail, "compact_feed")
 
 
 def _lost(reason: str, request_id: str = "") -> Compacted:

@@ -15,6 +15,11 @@ ERROR_TYPES: dict[int, type[errors.Error]] = {
     410: errors.Compacted,
     412: errors.ConditionFailed,
 }
+ERROR_TYPES_OF_CODES: dict[str, type[errors.Error]] = {
+    "feed_in_use": errors.FeedInUse,
+    "feed_taken_over": errors.FeedTakenOver,
+    "snapshot_expired": errors.SnapshotExpired,
+}
 
 
 @dataclass(slots=True)
@@ -100,8 +105,7 @@ class Response:
         if self.status >= 500 or self.is_temporary():
             kind = errors.Unavailable
         problem = self.document
-        if problem["code"] == "snapshot_expired":
-            kind = errors.SnapshotExpired
+        kind = ERROR_TYPES_OF_CODES.get(str(problem["code"]), kind)
         return kind(problem.get("detail", ""), problem["code"], problem.get("request_id", ""))
 
 

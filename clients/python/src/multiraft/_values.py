@@ -41,21 +41,35 @@ class Event:
     """A change of a key. A delete has no value, and its `etag` is 0 if a scan discovered it.
 
     A feed also has checkpoints, with a `position` and a `time`, and its puts have a `ttl` like an
-    Item. Only a watch with `status` has the other types, of which "progress" has a `position`.
+    Item. A "delete_span" of a compact feed deletes the keys from `start` up to, but not including,
+    `end`, which is None at the end of the keyspace. The other types occur only with `status`:
+    "progress" has a `position`, and "idle" has a `time`.
     """
 
-    type: Literal["put", "delete", "checkpoint", "synced", "connected", "disconnected", "progress"]
+    type: Literal[
+        "put", "delete", "delete_span", "checkpoint", "synced", "connected", "disconnected",
+        "progress", "idle",
+    ]
     key: bytes = b""
     value: bytes | None = None
     etag: int = 0
     ttl: int | None = field(default=None, compare=False, repr=False)
     position: str | None = field(default=None, repr=False)
     time: datetime | None = field(default=None, repr=False)
+    start: bytes | None = field(default=None, repr=False)
+    end: bytes | None = field(default=None, repr=False)
 
     @property
     def text(self) -> str | None:
         """The value, decoded as UTF-8."""
         return None if self.value is None else self.value.decode()
+
+    def covers(self, key: Data) -> bool:
+        """Whether this is a "delete_span" that deletes the key."""
+        checked = checked_key(key)
+        if self.start is None:
+            return False
+        return self.start <= checked and (self.end is None or checked < self.end)
 
 
 def checked_bytes(name: str, data: Data, least: int, most: int) -> bytes:

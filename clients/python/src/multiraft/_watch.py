@@ -243,20 +243,26 @@ class Watcher:
         return response
 
     def _begin_stream(self, deadline: float) -> Call:
-        request = Request("GET", self._keys.target("watch", self._query), is_stream=True)
+        request = self._stream_request()
         request.replacements, request.failed_address = self._keys.replacements, self._failed_address
-        request.headers["Multiraft-Heartbeat"] = "true"
+        request.is_stream, request.headers["Multiraft-Heartbeat"] = True, "true"
         timeout = self._caller.timeout
         if self._position is not None:
             timeout = max(timeout, RESUME_SECONDS_MIN)
-            if len(self._position) > self.HEADER_POSITION_BYTES_MAX:
-                request.method, request.headers["Content-Type"] = "POST", "application/json"
-                request.body = json.dumps({"position": self._whole_position()}).encode()
-            else:
-                request.headers["Last-Event-ID"] = self._position
-                if self._history is not None:
-                    request.headers["Multiraft-History"] = self._history
         return self._caller.begin(request, min(deadline, now() + timeout))
+
+    def _stream_request(self) -> Request:
+        request = Request("GET", self._keys.target("watch", self._query))
+        if self._position is None:
+            return request
+        if len(self._position) > self.HEADER_POSITION_BYTES_MAX:
+            request.method, request.headers["Content-Type"] = "POST", "application/json"
+            request.body = json.dumps({"position": self._whole_position()}).encode()
+        else:
+            request.headers["Last-Event-ID"] = self._position
+            if self._history is not None:
+                request.headers["Multiraft-History"] = self._history
+        return request
 
     def _disconnect(self) -> None:
         stream, call, self._stream, self._call = self._stream, self._call, None, None

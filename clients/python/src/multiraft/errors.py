@@ -27,6 +27,14 @@ class LockLost(ConditionFailed):
     """A lock that a transaction requires has been lost or released."""
 
 
+class FeedInUse(ConditionFailed):
+    """The feed belongs to another consumer. Pass take_over=True to replace that one."""
+
+
+class FeedTakenOver(ConditionFailed):
+    """Another consumer, or a newer process of this one, has opened the feed. Stop reading it."""
+
+
 class Unavailable(Error):
     """The cluster did not serve the call in time. It is safe to call again."""
 

@@ -2,6 +2,8 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"math"
 	"time"
 
 	"multiraft"
@@ -53,8 +55,26 @@ func (r *request) snapshot(ctx context.Context) (any, error) {
 	return object{"position": snapshot.Position(), "time": snapshot.Time().UnixMilli()}, nil
 }
 
+func (r *request) feedOptions() multiraft.FeedOptions {
+	return multiraft.FeedOptions{Position: r.Position, Checkpoint: secondsOrZero(r.Checkpoint),
+		Compact: r.Compact, Status: r.Status, Exclusive: r.Exclusive, TakeOver: r.TakeOver, Peek: r.Peek}
+}
+
+func (r *request) staleness() any {
+	if staleness := load[multiraft.Feed](&watchers, r.Name).Staleness(); staleness != math.MaxInt64 {
+		return staleness.Seconds()
+	}
+	return nil
+}
+
 func encodeEvent(event multiraft.Event) object {
 	fields := object{}
+	if event.Type == multiraft.EventDeleteSpan {
+		fields = object{"start": []byte(event.Start), "end": nil, "etag": fmt.Sprint(event.ETag)}
+		if event.End != "" {
+			fields["end"] = []byte(event.End)
+		}
+	}
 	if event.Key != "" {
 		fields = encode(event.Item)
 	}

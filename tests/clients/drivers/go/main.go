@@ -23,6 +23,8 @@ type request struct {
 	Op, Client, Name, Token, CA, Cert, Cluster string
 	Snapshot, Feed, Position                   string
 	Checkpoint                                 *float64
+	Compact, Exclusive, Peek                   bool
+	TakeOver                                   bool   `json:"take_over"`
 	TokenFile                                  string `json:"token_file"`
 	KeyFile                                    string `json:"key_file"`
 	Endpoints                                  []string
@@ -97,6 +99,12 @@ func describe(err error) object {
 	}
 	if errors.Is(err, multiraft.ErrLockLost) {
 		kind = "LockLost"
+	}
+	if errors.Is(err, multiraft.ErrFeedInUse) {
+		kind = "FeedInUse"
+	}
+	if errors.Is(err, multiraft.ErrFeedTakenOver) {
+		kind = "FeedTakenOver"
 	}
 	if errors.Is(err, context.Canceled) {
 		kind = "Cancelled"
@@ -210,12 +218,13 @@ func (r *request) serve(ctx context.Context) (any, error) {
 		watchers.Store(r.Name, watcher)
 		return nil, err
 	case "feed":
-		options := multiraft.FeedOptions{Position: r.Position, Checkpoint: secondsOrZero(r.Checkpoint)}
-		feed, err := r.db().Feed(ctx, r.Feed, options)
+		feed, err := r.db().Feed(ctx, r.Feed, r.feedOptions())
 		watchers.Store(r.Name, feed)
 		return nil, err
 	case "ack":
 		return nil, load[multiraft.Feed](&watchers, r.Name).Ack(ctx, r.Position)
+	case "staleness":
+		return r.staleness(), nil
 	case "snapshot":
 		return r.snapshot(ctx)
 	case "release":

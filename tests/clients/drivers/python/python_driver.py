@@ -182,6 +182,8 @@ async def execute(op: str, client: str, group: Any = None, name: str = "", **giv
             named[name] = await opened(db.feed(given.pop("feed"), **given))
         case "ack":
             await result_of(named[name].ack(**given))
+        case "staleness":
+            return None if math.isinf(staleness := named[name].staleness) else staleness
         case "snapshot":
             snapshot = named[name] = await opened(db.snapshot(**given))
             return {"position": snapshot.position, "time": snapshot.time}
@@ -220,6 +222,8 @@ def to_json(value: Any) -> Any:
     if isinstance(value, datetime):
         return round(value.timestamp() * 1000)
     fields = {name: each for name, each in dataclasses.asdict(value).items() if each is not None}
+    if fields.get("type") == "delete_span":
+        return {"type": value.type, "start": value.start, "end": value.end, "etag": str(value.etag)}
     if not value.key:
         return {name: fields[name] for name in fields.keys() & {"type", "position", "time"}}
     return {**fields, "value": value.value, "etag": str(value.etag)}

@@ -118,11 +118,14 @@ const operations = {
     watches.set(name, db.watch({ key, prefix, start, end, initial, status, position, signal }));
     return watches.get(name).ready;
   },
-  feed(db, { name, feed, position, checkpoint, signal }) {
-    watches.set(name, db.feed(feed, { position, checkpoint, signal }));
+  feed(db, { name, feed, position, checkpoint, signal, ...request }) {
+    const { compact, status, exclusive, take_over: takeOver, peek } = request;
+    const options = { position, checkpoint, compact, status, exclusive, takeOver, peek, signal };
+    watches.set(name, db.feed(feed, options));
     return watches.get(name).ready;
   },
   ack: (_, { name, position, signal }) => watches.get(name).ack(position, { signal }),
+  staleness: (_, { name }) => watches.get(name).staleness, // JSON turns infinity into null.
   async snapshot(db, { name, prefix, start, end, ttl, signal }) {
     const snapshot = await db.snapshot({ prefix, start, end, ttl, signal });
     snapshots.set(name, snapshot);
@@ -135,6 +138,7 @@ const operations = {
     const limit = Math.min(wait, cancel_after);
     const event = limit === Infinity ? (await watch.next()).value : await watch.poll(limit);
     if (event === null && cancel_after < wait) throw CANCELLED;
+    if (event?.type === "delete_span") return { ...event, end: event.end ?? null };
     return event?.type === "delete" ? { ...event, value: null } : event;
   },
   unwatch: (_, { name }) => watches.get(name).close(),
