@@ -74,7 +74,7 @@ def test_Page_WithTheInstalledPackage_PrintsWhatItSays(secure_cluster, tmp_path,
     subprocess.run([node.bin / "multiraftctl", "--endpoints", endpoint, "--security-dir",
                     security.path, "user", "set", client, "writer:*"], check=True)
     assert node.ask("DELETE", "/v1/feeds/prices").status in (204, 404)
-    feed = {"prefix": "prices/", "user": client}
+    feed = {"prefix": "prices/", "user": client, "compact": True}
     assert node.ask("PUT", "/v1/feeds/prices", feed).status == 200
     certificate, key = security.client_certificate(client)
     as_admin = {"SECURITY_DIR": security.path}

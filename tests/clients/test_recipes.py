@@ -56,7 +56,7 @@ def ids_in(txn, *cities, **page):
 
 @pytest.mark.smoke
 def test_Examples_PrintWhatThePageSays(node, run_program):
-    assert node.ask("PUT", "/v1/feeds/stock", {"prefix": "stock/"}).status == 200
+    assert node.ask("PUT", "/v1/feeds/stock", {"prefix": "stock/", "compact": True}).status == 200
     assert len(recipes.EXAMPLES) == len(recipes.MODULES)
     for code in recipes.EXAMPLES:
         done = run_program(code)

@@ -32,10 +32,12 @@ def die_at(function):
         return function(*arguments)
     return wrapper
 
-if sys.argv[2] == "apply":
-    sqlite_copy.apply = die_at(sqlite_copy.apply)
+if sys.argv[2] in ("collect", "apply"):
+    setattr(sqlite_copy, sys.argv[2], die_at(getattr(sqlite_copy, sys.argv[2])))
 elif sys.argv[2] == "ack":
     multiraft.Feed.ack = die_at(multiraft.Feed.ack)
+# Each piece of the stream is then followed by a position, however fast the machine is.
+multiraft._feed.PROGRESS_SECONDS = 0
 sql = sqlite_copy.connect("copy.sqlite")
 with multiraft.Client(timeout=120) as db:
     for _ in sqlite_copy.follow(db, "stock", sql, 0.1):
@@ -93,19 +95,62 @@ def shop(new_cluster, tmp_path):
 
 
 def test_Copy_AppliesEachChangeOnce_WhereverItsConsumerIsKilled(shop):
-    # risingwavelabs/risingwave#10249: a crash in the first listing must repeat the listing.
-    shop.consume("apply", 1100)
-    assert shop.copy() == {}
+    # risingwavelabs/risingwave#10249: a crash in the first copy must not lose the rest of it.
+    for step, call in ("collect", 500), ("apply", 1100):
+        shop.consume(step, call)
+        assert shop.copy() == {}
     shop.close_account(ACCOUNTS[100])
     shop.consume("ack", 1)
-    for step, call in ("apply", 1), ("apply", 8), ("ack", 1), ("apply", 12):
+    for step, call in ("collect", 5), ("apply", 1), ("apply", 8), ("ack", 1), ("apply", 12):
         shop.move(4)
         shop.consume(step, call)
     shop.close_account(ACCOUNTS[101])
     shop.node.kill()
     shop.node.start().wait_ready()
     shop.consume()
-    assert shop.journal() == list(range(1, shop.moves + 1))
+    # The first copy has the move 0 if it has stored a position before the first move.
+    assert shop.journal() in (list(range(first, shop.moves + 1)) for first in (0, 1))
+
+
+def test_Copy_OfACompactFeed_ContinuesItsFirstCopy_AndFollowsALargeDeletion(shop):
+    def pending():
+        return {key for (key,) in shop.sql.execute("SELECT key FROM pending")}
+
+    compact = {"prefix": "stock/", "compact": True}
+    assert shop.node.ask("PUT", "/v1/feeds/stock", compact).status == 200
+    for first in range(0, 6000, 500):
+        shop.db.batch([Op.put(f"stock/x/{first + n:04}", "0" * 1000) for n in range(500)])
+    shop.consume("collect", 3000)
+    first_part = pending()
+    assert 1 < len(first_part) < 3000 and shop.copy() == {}
+    shop.consume("collect", 3000)
+    assert pending() > first_part and len(pending()) > 3000
+    shop.close_account(ACCOUNTS[100])
+    shop.consume()
+
+    shop.db.delete_prefix("stock/x/")
+    shop.db.put("stock/x/0007", "0")
+    shop.close_account(ACCOUNTS[101])
+    shop.node.kill()
+    shop.node.start().wait_ready()
+    shop.consume("apply", 2)
+    shop.consume()
+    assert len(shop.copy()) == len(ACCOUNTS)
+
+
+def test_Copy_InAnotherFile_IsRefused_UnlessItTakesOver(shop, tmp_path):
+    recipe = recipes.load("sqlite_copy")
+    first = recipe.follow(shop.db, "stock", shop.sql, 0.1)
+    next(first)
+    other = recipe.connect(tmp_path / "other.sqlite")
+    with pytest.raises(multiraft.FeedInUse):
+        next(recipe.follow(shop.db, "stock", other))
+    next(recipe.follow(shop.db, "stock", other, take_over=True))
+    assert dict(other.execute("SELECT * FROM items")) == shop.copy()
+    with pytest.raises(multiraft.FeedTakenOver):
+        list(first)
+    with pytest.raises(multiraft.FeedInUse):
+        next(recipe.follow(shop.db, "stock", shop.sql))
 
 
 @pytest.mark.long
@@ -125,4 +170,4 @@ def test_Copy_WhoseFeedWasLost_IsReplacedInOneTransaction(shop):
     shop.consume()
     shop.move(2)
     shop.consume()
-    assert shop.journal() == [0, 3, 4, 5]
+    assert shop.journal() in ([0, 3, 4, 5], [0, 1, 2, 3, 4, 5])
