@@ -99,7 +99,9 @@ def test_CompactFeed_SkipsOldValues_AndDeletesSpans(drivers, cluster, new_feed, 
     for number in range(8):  # That is more than a feed of this cluster can save.
         cluster.put_all([prefix + b"large"], str(number) * 400_000)
     cluster.put_all([prefix + b"last"], "")
-    cluster.nodes.kill_all()
+    # After a crash, the nodes would replay the deletion, and report each key from their memory.
+    for node in cluster.nodes:
+        assert node.stop() == 0
     for node in cluster.nodes:
         node.start()
     cluster.nodes.wait_ready()
