@@ -9,6 +9,7 @@
 #include "base/coverage.h"
 #include "keyspace/history/feed_lookup.h"
 #include "keyspace/history/feeds.h"
+#include "service/authorization.h"
 
 namespace multiraft::keyspace {
 namespace {
