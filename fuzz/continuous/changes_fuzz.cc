@@ -21,8 +21,13 @@ std::string parse_changes(std::string_view bytes, size_t part_bytes) {
     result += encode_fields(key, row);
     return Status::ok();
   };
+  const auto take_span = [&](const backup::KeySpan& span) {
+    MR_ASSERT(span.contains(span.start));
+    result += "span";
+    return take(span.start, span.end);
+  };
   for (size_t at = 0; at < bytes.size(); at += part_bytes) {
-    if (!parser.append(bytes.substr(at, part_bytes), take)) return result + "refused";
+    if (!parser.append(bytes.substr(at, part_bytes), take_span, take)) return result + "refused";
   }
   return result + (parser.finish() ? "accepted" : "refused");
 }

@@ -18,11 +18,40 @@ constexpr size_t kHeldBytesMax = 256 * limits::kMiB;
 constexpr size_t kHeaderPositionBytesMax = 4 * limits::kKiB;
 constexpr int64_t kReconnectNs = 200 * env::kMillisecond;
 
+std::string interval_text(const ChangeQuery& query) {
+  return std::to_string(query.checkpoint_ns / env::kMillisecond) + "ms";
+}
+
+client::Request feed_request(const ChangeQuery& query, const FeedRoute& feed) {
+  json::object body{{"checkpoint", interval_text(query)}};
+  if (!query.position.empty()) body["position"] = query.position;
+  if (!feed.session.empty()) body["session"] = feed.session;
+  if (feed.reports_idle) body["idle"] = true;
+  return {"POST", feed.path + "/read", {}, json::serialize(body), "application/json"};
+}
+
+/// A span with a missing boundary would delete more keys than it should.
+std::optional<KeyChange> change_in(const client::ServerEvent& event) {
+  using Kind = KeyChange::Kind;
+  const json::value data = parse_document(event.data);
+  if (event.name != "delete_span") {
+    KeyChange change = KeyChange::from(data, event.name == "put" ? Kind::kPut : Kind::kDelete);
+    return change.key.empty() ? std::nullopt : std::optional(std::move(change));
+  }
+  const auto has_boundary = [&](const std::string& name) {
+    const json::value* text = field_of(data, name);
+    return (text != nullptr && text->is_string()) || !bytes_of(data, name).empty();
+  };
+  if (!has_boundary("start") || !has_boundary("end")) return std::nullopt;
+  return KeyChange{.kind = Kind::kDeleteSpan,
+                   .key = bytes_of(data, "start"),
+                   .end = bytes_of(data, "end"),
+                   .etag = text_of(data, "etag")};
+}
+
 client::Request watch_request(const ChangeQuery& query) {
   client::Request request;
-  request.target =
-      "/v1/watch?checkpoint=" + std::to_string(query.checkpoint_ns / env::kMillisecond) + "ms" +
-      query.span.query();
+  request.target = "/v1/watch?checkpoint=" + interval_text(query) + query.span.query();
   if (query.position.size() > kHeaderPositionBytesMax) {
     request.method = "POST";
     request.body = json::serialize(json::object{{"position", query.position}});
@@ -51,14 +80,15 @@ class ChangeResponse {
 
  private:
   Status take(const client::ServerEvent& event) {
-    if (event.name == "put" || event.name == "delete") {
-      held_.push_back(KeyChange::from(parse_document(event.data), event.name == "delete"));
-      held_bytes_ += sizeof(KeyChange) + event.data.size();
-      if (held_.back().key.empty()) {
+    if (event.name == "put" || event.name == "delete" || event.name == "delete_span") {
+      std::optional<KeyChange> change = change_in(event);
+      if (!change) {
         return {
             StatusCode::kInternal,
             "the stream has a change without a key; check the endpoint and any proxy before it"};
       }
+      held_.push_back(std::move(*change));
+      held_bytes_ += sizeof(KeyChange) + event.data.size();
     }
     if (event.id.empty()) return Status::ok();
     MR_RETURN_IF_ERROR(consumer_.take(held_));
@@ -66,8 +96,10 @@ class ChangeResponse {
     held_bytes_ = 0;
     position_ = event.id;
     has_position_ = true;
-    if (event.name != "checkpoint") return Status::ok();
-    return consumer_.checkpoint({event.id, text_of(parse_document(event.data), "time")});
+    if (event.name != "checkpoint" && event.name != "idle") return consumer_.pass(event.id);
+    const Checkpoint checkpoint{event.id, text_of(parse_document(event.data), "time")};
+    return event.name == "idle" ? consumer_.note_idle(checkpoint)
+                                : consumer_.checkpoint(checkpoint);
   }
 
   std::string& position_;
@@ -83,16 +115,19 @@ class ChangeResponse {
 
 }  // namespace
 
-KeyChange KeyChange::from(const json::value& item, bool is_delete) {
-  return {bytes_of(item, "key"), bytes_of(item, "value"), is_delete, text_of(item, "etag"),
-          text_of(item, "expires_at")};
+KeyChange KeyChange::from(const json::value& item, Kind kind) {
+  return {.kind = kind,
+          .key = bytes_of(item, "key"),
+          .value = bytes_of(item, "value"),
+          .etag = text_of(item, "etag"),
+          .expires_at = text_of(item, "expires_at")};
 }
 
 Failure read_changes(client::Client& client, env::Environment& env, ChangeQuery query,
                      ChangeConsumer& consumer) {
   bool waits = query.waits_at_start;
   for (bool is_outage_noted = false;; wait_for(env, kReconnectNs)) {
-    client::Request request = watch_request(query);
+    client::Request request = query.feed ? feed_request(query, *query.feed) : watch_request(query);
     ChangeResponse events(query.position, consumer);
     Failure end = client.call(std::move(request),
                               [&events](std::string_view bytes) { return events.feed(bytes); });

@@ -1,7 +1,8 @@
 #pragma once
-// Reads a watch with checkpoints, through any failures of nodes.
+// Reads a feed or a watch with checkpoints, through any failures of nodes.
 
 #include <cstdint>
+#include <optional>
 #include <span>
 #include <string>
 
@@ -17,14 +18,18 @@ class value;
 namespace multiraft::backup {
 
 struct KeyChange {
-  std::string key;
+  enum class Kind : uint8_t { kPut, kDelete, kDeleteSpan };
+
+  Kind kind = Kind::kPut;
+  std::string key{};  ///< For kDeleteSpan: its start.
+  std::string end{};  ///< Only for kDeleteSpan; see KeySpan.
   std::string value{};
-  bool is_delete = false;
   std::string etag{};
   std::string expires_at{};  ///< RFC 3339; empty: never.
 
-  /// From an item of a listing, or the data of an event. The key is empty if that is neither.
-  static KeyChange from(const boost::json::value& item, bool is_delete);
+  /// From an item of a listing, or the data of an event about one key. The key is empty if that is
+  /// neither.
+  static KeyChange from(const boost::json::value& item, Kind kind = Kind::kPut);
 };
 
 /// The changes so far lead to the state that the keys had at one instant.
@@ -41,16 +46,28 @@ class ChangeConsumer {
   /// ten seconds.
   virtual Status take(std::span<const KeyChange> changes) = 0;
   virtual Status checkpoint(const Checkpoint& checkpoint) = 0;
+  /// Follows take() where there is no checkpoint. The position covers exactly the changes so far.
+  virtual Status pass(const std::string& /*position*/) { return Status::ok(); }
+  /// Nothing has changed since the last checkpoint, which was still current at this time.
+  virtual Status note_idle(const Checkpoint& /*checkpoint*/) { return Status::ok(); }
   /// The reader has begun to wait for the cluster.
   virtual void note_outage(const Failure& failure) = 0;
 };
 
+/// For the stream that a feed has from cluster version 6 on.
+struct FeedRoute {
+  std::string path;
+  std::string session{};  ///< Empty for a reader that only looks.
+  bool reports_idle = false;
+};
+
 struct ChangeQuery {
   KeySpan span;
-  std::string position{};  ///< Empty: from now on.
+  std::string position{};  ///< Empty: a watch begins now, and a feed with its first copy.
   int64_t checkpoint_ns = 5 * env::kSecond;
   /// Otherwise an outage before the first event is a failure.
   bool waits_at_start = false;
+  std::optional<FeedRoute> feed{};  ///< Otherwise the span is watched.
 };
 
 /// Blocks until a failure that waiting cannot cure, such as is_history_gone(). Delivers each change

@@ -27,4 +27,8 @@ bool is_history_gone(const Failure& failure) {
   return failure && failure->status == 410 && !client::problem_code(*failure).empty();
 }
 
+bool has_code(const Failure& failure, std::string_view code) {
+  return failure && client::problem_code(*failure) == code;
+}
+
 }  // namespace multiraft::backup

@@ -2,6 +2,7 @@
 // The reason why a step has failed, with all that a program needs to explain it.
 
 #include <optional>
+#include <string_view>
 
 #include "multiraft/client.h"
 #include "multiraft/status.h"
@@ -21,5 +22,7 @@ bool is_temporary(const Failure& failure);
 bool is_too_old(const Failure& failure);
 /// True if the snapshot has expired, or the changes after a position are gone.
 bool is_history_gone(const Failure& failure);
+/// True if a node has refused the request with this problem code.
+bool has_code(const Failure& failure, std::string_view code);
 
 }  // namespace multiraft::backup

@@ -11,10 +11,18 @@
 namespace multiraft::backup {
 namespace {
 
-/// Gets a JSON object that has the field `required`.
-MaybeFailure get_object(client::Client& client, std::string target, std::string_view required,
-                        json::value& document) {
-  Result<client::Response> response = client.call({"GET", std::move(target), {}, {}, {}});
+/// Each acknowledgement writes to the ranges.
+constexpr int64_t kProgressIntervalNs = env::kSecond;
+
+client::Request request_with(std::string method, std::string target, const json::value& body = {}) {
+  if (body.is_null()) return {std::move(method), std::move(target), {}, {}, {}};
+  return {std::move(method), std::move(target), {}, json::serialize(body), "application/json"};
+}
+
+/// Asks for a JSON object that has the field `required`.
+MaybeFailure get_object(client::Client& client, const client::Request& request,
+                        std::string_view required, json::value& document) {
+  Result<client::Response> response = client.call(request);
   if (!response || response->status != 200) return response;
   document = parse_document(response->body);
   if (field_of(document, required) != nullptr) return std::nullopt;
@@ -24,13 +32,13 @@ MaybeFailure get_object(client::Client& client, std::string target, std::string_
 }
 
 MaybeFailure post_to_feed(client::Client& client, std::string target, const json::value& body) {
-  client::Request request{"POST", std::move(target), {}, {}, {}};
-  if (!body.is_null()) {
-    request.body = json::serialize(body);
-    request.content_type = "application/json";
-  }
-  Result<client::Response> response = client.call(std::move(request));
+  Result<client::Response> response = client.call(request_with("POST", std::move(target), body));
   return response && response->status == 204 ? MaybeFailure() : std::move(response);
+}
+
+bool is_set(const json::value& document, std::string_view name) {
+  const json::value* field = field_of(document, name);
+  return field != nullptr && field->is_bool() && field->get_bool();
 }
 
 }  // namespace
@@ -60,26 +68,90 @@ MaybeFailure FeedReader::patiently(Step step) {
 Failure FeedReader::run(std::string position) {
   unacknowledged_.clear();
   refused_ack_.reset();
+  offered_.clear();
+  offer_at_ = env_.clock().now();
   json::value feed;
-  if (MaybeFailure failure = get_object(client_, path_, "state", feed)) return *failure;
-  const KeySpan span{bytes_of(feed, "start"), bytes_of(feed, "end")};
-  MaybeFailure failure;
-  if (position.empty()) {
-    failure = deliver_snapshot(span, position);
+  MaybeFailure failure = get_object(client_, request_with("GET", path_), "state", feed);
+  if (failure) return *failure;
+  has_own_stream_ |= field_of(feed, "compact") != nullptr;
+  ChangeQuery query{{bytes_of(feed, "start"), bytes_of(feed, "end")},
+                    std::move(position),
+                    options_.checkpoint_ns,
+                    /*waits_at_start=*/true};
+  if (has_own_stream_) {
+    failure = prepare_stream(feed, query.position);
+    if (failure) return *failure;
+    query.feed = FeedRoute{path_, session_, options_.reports_idle};
+    if (is_set(feed, "compact")) consumer_.note_compact();
+  } else if (options_.needs_options) {
+    return Status(StatusCode::kUnsupported,
+                  "these options of a feed need cluster version 6: upgrade all nodes first");
+  }
+  if (!query.position.empty()) {
+    MR_RETURN_IF_ERROR(consumer_.resume(query.position));
+  } else if (has_own_stream_) {
+    MR_RETURN_IF_ERROR(consumer_.reset());
+  } else {
+    failure = deliver_snapshot(query.span, query.position);
     snapshots_.release();
-  } else if (Status resumed = consumer_.resume(position); !resumed) {
-    failure = std::move(resumed);
   }
-  if (!failure) {
-    failure = read_changes(client_, env_, {span, position, options_.checkpoint_ns, true}, *this);
-  }
+  if (!failure) failure = read_changes(client_, env_, std::move(query), *this);
   return refused_ack_ ? *refused_ack_ : *failure;
+}
+
+MaybeFailure FeedReader::prepare_stream(const json::value& feed, const std::string& position) {
+  if (!options_.is_exclusive) {
+    // A script that was written for 0.4.0 reads like this, acknowledges with requests of its own,
+    // and relies on the restart. Its feed is never compact, and has no recorded consumer.
+    const bool may_be_consumer = !is_set(feed, "compact") && !is_set(feed, "has_consumer");
+    const bool is_lost = text_of(feed, "state") == "lost";
+    return position.empty() && is_lost && may_be_consumer ? restart() : std::nullopt;
+  }
+  if (!position.empty() && !session_.empty()) return std::nullopt;
+  if (options_.makes_compact) {
+    if (MaybeFailure failure = make_compact(feed)) return failure;
+  }
+  if (position.empty() && session_.empty() && !options_.former_position.empty()) {
+    // If that position is of no use any more, the feed decides as for any new consumer.
+    MaybeFailure failure = open_session(options_.former_position);
+    if (!failure || !(is_history_gone(*failure) || has_code(*failure, "bad_request"))) {
+      return failure;
+    }
+  }
+  return open_session(position);
+}
+
+/// A feed can be listed as compact although its conversion was interrupted, so this does not look.
+MaybeFailure FeedReader::make_compact(const json::value& feed) {
+  json::object definition{{"compact", true}};
+  for (const char* name : {"start", "start_base64", "end", "end_base64", "user"}) {
+    if (const std::string text = text_of(feed, name); !text.empty()) definition[name] = text;
+  }
+  const client::Request request = request_with("PUT", path_, definition);
+  json::value converted;
+  return patiently([&] { return get_object(client_, request, "state", converted); });
+}
+
+MaybeFailure FeedReader::open_session(const std::string& position) {
+  json::object body;
+  if (!position.empty()) body["position"] = position;
+  // A reader that begins again after a loss is the consumer, but has no position to prove it.
+  if (options_.takes_over || !session_.empty()) body["take_over"] = true;
+  const client::Request request = request_with("POST", path_ + "/open", body);
+  json::value opened;
+  MaybeFailure failure = patiently([&] { return get_object(client_, request, "session", opened); });
+  if (!failure) session_ = text_of(opened, "session");
+  return failure;
+}
+
+MaybeFailure FeedReader::restart() {
+  return patiently([&] { return post_to_feed(client_, path_ + "/restart", {}); });
 }
 
 /// The feed keeps only the changes after its restart, so the snapshot must come second.
 MaybeFailure FeedReader::deliver_snapshot(const KeySpan& span, std::string& position) {
   Snapshot snapshot;
-  MaybeFailure failure = patiently([&] { return post_to_feed(client_, path_ + "/restart", {}); });
+  MaybeFailure failure = restart();
   if (!failure) failure = patiently([&] { return snapshots_.take(span, snapshot); });
   if (failure) return failure;
   if (Status reset = consumer_.reset(); !reset) return reset;
@@ -96,11 +168,12 @@ MaybeFailure FeedReader::deliver_keys(const Snapshot& snapshot) {
         "/v1/kv?limit=1000&" + snapshot.parameter() +
         (token.empty() ? "" : "&page_token=" + client::percent_encode(token));
     json::value page;
-    MaybeFailure failure = patiently([&] { return get_object(client_, target, "items", page); });
+    MaybeFailure failure =
+        patiently([&] { return get_object(client_, request_with("GET", target), "items", page); });
     if (failure) return failure;
     std::vector<KeyChange> puts;
     for (const json::value& item : items_of(page, "items")) {
-      puts.push_back(KeyChange::from(item, /*is_delete=*/false));
+      puts.push_back(KeyChange::from(item));
     }
     if (Status taken = consumer_.take(puts); !taken) return taken;
     token = text_of(page, "next_page_token");
@@ -117,14 +190,27 @@ Status FeedReader::take(std::span<const KeyChange> changes) {
 
 Status FeedReader::checkpoint(const Checkpoint& checkpoint) {
   MR_RETURN_IF_ERROR(consumer_.checkpoint(checkpoint));
+  offered_ = checkpoint.position;
+  offer_at_ = env_.clock().now() + kProgressIntervalNs;
   if (options_.acknowledges) unacknowledged_ = checkpoint.position;
+  return acknowledge();
+}
+
+Status FeedReader::pass(const std::string& position) {
+  if (position == offered_ || env_.clock().now() < offer_at_) return Status::ok();
+  offered_ = position;
+  offer_at_ = env_.clock().now() + kProgressIntervalNs;
+  const Result<bool> is_kept = consumer_.keep_progress(position);
+  if (!is_kept || !*is_kept || !options_.acknowledges) return is_kept.status();
+  unacknowledged_ = position;
   return acknowledge();
 }
 
 Status FeedReader::acknowledge() {
   if (unacknowledged_.empty()) return Status::ok();
-  MaybeFailure failure =
-      post_to_feed(ack_client_, path_ + "/ack", json::object{{"position", unacknowledged_}});
+  json::object body{{"position", unacknowledged_}};
+  if (!session_.empty()) body["session"] = session_;
+  MaybeFailure failure = post_to_feed(ack_client_, path_ + "/ack", body);
   if (!failure) unacknowledged_.clear();
   if (!failure || is_temporary(*failure)) return Status::ok();
   refused_ack_ = std::move(failure);

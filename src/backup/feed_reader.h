@@ -14,16 +14,32 @@ namespace multiraft::backup {
 /// reader then acknowledges it.
 class FeedConsumer : public ChangeConsumer {
  public:
-  /// The consumer must forget what it has. All keys of a snapshot follow, and then a checkpoint.
+  /// Comes before reset() or resume(), once the kind of the feed is known.
+  virtual void note_compact() {}
+  /// The consumer must forget what it has. The first copy of all keys follows, and then a
+  /// checkpoint. It can be mixed with changes of the keys that it has delivered.
   virtual Status reset() = 0;
   /// The changes after this position follow.
   virtual Status resume(const std::string& position) = 0;
+  /// Offers a position between checkpoints: the first of each run, and then at most one per second.
+  /// Return true if no later run needs the changes before it, so that it is acknowledged.
+  virtual Result<bool> keep_progress(const std::string& /*position*/) { return false; }
 };
 
 struct FeedOptions {
   std::string name;
   int64_t checkpoint_ns = 5 * env::kSecond;
   bool acknowledges = true;
+  // -- These have no effect below cluster version 6.
+  /// The reader becomes the feed's one consumer. Otherwise it only looks.
+  bool is_exclusive = true;
+  bool takes_over = false;
+  bool reports_idle = false;
+  bool makes_compact = false;
+  /// Below cluster version 6, the reader fails with kUnsupported instead.
+  bool needs_options = false;
+  /// For a run without a position: any position that this consumer has had, which identifies it.
+  std::string former_position{};
 };
 
 /// Blocks; one thread.
@@ -35,13 +51,21 @@ class FeedReader final : private ChangeConsumer {
              env::Environment& env, FeedOptions options, FeedConsumer& consumer);
 
   /// Delivers the changes after `position`. Without one it restarts the feed if that is lost, and
-  /// begins with a snapshot. Once the feed is found, it waits through outages.
+  /// begins with the first copy. Once the feed is found, it waits through outages.
   ///
   /// If the result is_history_gone(), changes are missing, and the consumer can only run again
-  /// without a position.
+  /// without a position. The code `feed_in_use` means that the feed has another consumer, and
+  /// `feed_taken_over` that it has got one. Further runs with a position continue the same session,
+  /// so a reader that has lost the feed does not take it back.
   Failure run(std::string position);
+  /// False until a run has found cluster version 6. Before that, the feed is read with a watch.
+  bool has_own_stream() const { return has_own_stream_; }
 
  private:
+  MaybeFailure prepare_stream(const boost::json::value& feed, const std::string& position);
+  MaybeFailure make_compact(const boost::json::value& feed);
+  MaybeFailure open_session(const std::string& position);
+  MaybeFailure restart();
   MaybeFailure deliver_snapshot(const KeySpan& span, std::string& position);
   MaybeFailure deliver_keys(const Snapshot& snapshot);
   /// Repeats the step during an outage.
@@ -51,6 +75,10 @@ class FeedReader final : private ChangeConsumer {
 
   Status take(std::span<const KeyChange> changes) override;
   Status checkpoint(const Checkpoint& checkpoint) override;
+  Status pass(const std::string& position) override;
+  Status note_idle(const Checkpoint& checkpoint) override {
+    return consumer_.note_idle(checkpoint);
+  }
   void note_outage(const Failure& failure) override { consumer_.note_outage(failure); }
 
   client::Client& client_;
@@ -60,6 +88,10 @@ class FeedReader final : private ChangeConsumer {
   const FeedOptions options_;
   const std::string path_;
   FeedConsumer& consumer_;
+  bool has_own_stream_ = false;
+  std::string session_;
+  std::string offered_;  ///< The last position that the consumer could store in this run.
+  env::MonotonicTime offer_at_;
   std::string unacknowledged_;  ///< A position that the consumer has stored; or empty.
   MaybeFailure refused_ack_;
 };

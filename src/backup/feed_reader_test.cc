@@ -74,14 +74,26 @@ class ScriptedCluster final : public FeedConsumer {
   Status reset() override { return note("reset"); }
   Status resume(const std::string& position) override { return note("resume " + position); }
   Status take(std::span<const KeyChange> changes) override {
-    for (const KeyChange& change : changes) MR_RETURN_IF_ERROR(note("put " + change.key));
+    for (const KeyChange& change : changes) {
+      const bool is_span = change.kind == KeyChange::Kind::kDeleteSpan;
+      MR_RETURN_IF_ERROR(
+          note(is_span ? "span " + change.key + ".." + change.end : "put " + change.key));
+    }
     return Status::ok();
   }
   Status checkpoint(const Checkpoint& checkpoint) override {
     return note("checkpoint " + checkpoint.position);
   }
+  Result<bool> keep_progress(const std::string& position) override {
+    if (keeps_progress) MR_RETURN_IF_ERROR(note("progress " + position));
+    return keeps_progress;
+  }
+  Status note_idle(const Checkpoint& checkpoint) override {
+    return note("idle " + checkpoint.time);
+  }
   void note_outage(const Failure& /*failure*/) override { (void)note("outage"); }
 
+  bool keeps_progress = false;
   std::string fails_at;  ///< The consumer returns an error for this line.
 
  private:
@@ -96,7 +108,9 @@ class ScriptedCluster final : public FeedConsumer {
         request.method + " " + request.target.substr(0, request.target.find('?'));
     if (route == "GET /livez") return {};
     const std::string position = request.fields.empty() ? "" : " " + request.fields[0].value;
-    (void)note(route + (route.ends_with("/ack") ? " " + request.body : position));
+    (void)note(route + (route.find("/feeds/") != std::string::npos && !request.body.empty()
+                            ? " " + request.body
+                            : position));
     const MutexLock lock(mutex_);
     std::deque<ScriptedReply>& replies = replies_.at(route);
     ScriptedReply reply = replies.front();
@@ -209,6 +223,99 @@ TEST_F(FeedReaderTest, LongPosition_IsSentInABody) {
   cluster_.script("POST /v1/watch", {kGone});
   (void)read(std::string(20'000, 'p'));
   EXPECT_EQ(cluster_.log().back(), "POST /v1/watch");
+}
+
+/// A cluster of version 6.
+class FeedStreamTest : public FeedReaderTest {
+ protected:
+  static constexpr const char* kOpen = "POST /v1/feeds/f/open";
+  static constexpr const char* kRead = "POST /v1/feeds/f/read";
+
+  FeedStreamTest() {
+    cluster_.script("GET /v1/feeds/f", {{200, R"({"state":"active","compact":true})"}});
+    cluster_.script(kOpen, {{200, R"({"session":"7"})"}});
+    cluster_.script(kRead, {kGone});
+  }
+  FeedReader make_reader(FeedOptions options = {.name = "f"}) {
+    return {link_, link_, snapshots_, *env_, std::move(options), cluster_};
+  }
+  std::vector<std::string> bodies_of(const std::string& route) {
+    std::vector<std::string> bodies;
+    for (const std::string& line : cluster_.log()) {
+      if (line.starts_with(route + " ")) bodies.push_back(line.substr(route.size() + 1));
+    }
+    return bodies;
+  }
+
+  ScriptedCluster::Link link_{cluster_};
+  SnapshotHolder snapshots_ = make_holder();
+};
+
+TEST_F(FeedStreamTest, FirstCopy_ContinuesAtItsProgress_WhichIsAcknowledged) {
+  const std::string span = "event: delete_span\ndata: {\"start\":\"c\",\"end\":\"\"}\n\n";
+  cluster_.keeps_progress = true;
+  cluster_.script(kRead,
+                  {{0, put_event("a") + position_event("progress", "p1") + span},
+                   {200, span + position_event("checkpoint", "p2") + position_event("idle", "p2")},
+                   problem(409, "feed_taken_over")});
+  EXPECT_TRUE(has_code(make_reader().run(""), "feed_taken_over"));
+  EXPECT_THAT(cluster_.log(),
+              ElementsAre("GET /v1/feeds/f", "POST /v1/feeds/f/open {}", "reset",
+                          R"(POST /v1/feeds/f/read {"checkpoint":"5000ms","session":"7"})", "put a",
+                          "progress p1", R"(POST /v1/feeds/f/ack {"position":"p1","session":"7"})",
+                          "outage", HasSubstr(R"("position":"p1")"), "span c..", "checkpoint p2",
+                          R"(POST /v1/feeds/f/ack {"position":"p2","session":"7"})", "idle t",
+                          HasSubstr(R"("position":"p2")")));
+}
+
+TEST_F(FeedStreamTest, ProgressThatIsNotKept_IsNotAcknowledged) {
+  cluster_.script(kRead, {{200, put_event("a") + position_event("progress", "p2")}, kGone});
+  (void)make_reader().run("p1");
+  EXPECT_THAT(bodies_of(kAck), ElementsAre());
+}
+
+TEST_F(FeedStreamTest, SpanWithoutABoundary_DeletesNothing) {
+  for (const char* data : {R"({"start":"a"})", R"({"start":"a","end_base64":"!"})", "cut off"}) {
+    cluster_.script(kRead, {{200, "event: delete_span\ndata: " + std::string(data) + "\n\n" +
+                                      position_event("checkpoint", "p2")}});
+    EXPECT_EQ(make_reader().run("p1").status().code(), StatusCode::kInternal) << data;
+  }
+  EXPECT_THAT(cluster_.log(), Not(Contains(HasSubstr("span"))));
+}
+
+TEST_F(FeedStreamTest, Session_IsOpenedAgainOnlyToBeginAgain) {
+  FeedReader reader = make_reader();
+  for (const char* position : {"p1", "p2", ""}) (void)reader.run(position);
+  EXPECT_THAT(bodies_of(kOpen), ElementsAre(R"({"position":"p1"})", R"({"take_over":true})"));
+}
+
+TEST_F(FeedStreamTest, FormerPosition_IdentifiesTheConsumer_ButTakesNothingOver) {
+  cluster_.script(kOpen, {kGone, problem(409, "feed_in_use")});
+  EXPECT_TRUE(has_code(make_reader({.name = "f", .former_position = "p1"}).run(""), "feed_in_use"));
+  EXPECT_THAT(bodies_of(kOpen), ElementsAre(R"({"position":"p1"})", "{}"));
+  EXPECT_THAT(cluster_.log(), Not(Contains("reset")));
+}
+
+TEST_F(FeedStreamTest, Looking_DoesNotRestartTheFeedOfAConsumer) {
+  cluster_.script("GET /v1/feeds/f",
+                  {{200, R"({"state":"lost","compact":false,"has_consumer":true})"}});
+  (void)make_reader({.name = "f", .acknowledges = false, .is_exclusive = false}).run("");
+  EXPECT_THAT(cluster_.log(), ElementsAre("GET /v1/feeds/f", "reset",
+                                          R"(POST /v1/feeds/f/read {"checkpoint":"5000ms"})"));
+}
+
+TEST_F(FeedStreamTest, Upgrade_ConvertsTheFeed_AndKeepsItsUser) {
+  cluster_.script("GET /v1/feeds/f", {{200, R"({"state":"active"})"},
+                                      {200, R"({"state":"active","compact":false,"user":"u"})"}});
+  cluster_.script("PUT /v1/feeds/f", {problem(503, "unavailable"), {200, R"({"state":"active"})"}});
+  FeedReader reader = make_reader({.name = "f", .makes_compact = true});
+  (void)reader.run("p1");
+  EXPECT_FALSE(reader.has_own_stream());
+  EXPECT_EQ(cluster_.log().back(), "GET /v1/watch p1");
+  (void)reader.run("p1");
+  const std::string definition = R"({"compact":true,"user":"u"})";
+  EXPECT_THAT(bodies_of("PUT /v1/feeds/f"), ElementsAre(definition, definition));
+  EXPECT_THAT(bodies_of(kRead), ElementsAre(HasSubstr(R"("position":"p1")")));
 }
 
 TEST_F(FeedReaderTest, Holder_RenewsThroughFailures_AndReleasesOnce) {

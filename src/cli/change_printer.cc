@@ -11,27 +11,36 @@
 #include <cstring>
 #include <utility>
 
-#include "base/limits.h"
 #include "base/typed_duration.h"
 #include "cli/exit_cleanup.h"
-#include "cli/input.h"
 
 namespace multiraft::cli {
 namespace {
 
-constexpr size_t kPositionFileBytesMax = 5 * limits::kMiB;
-
-bool is_position_text(std::string_view text) {
-  return std::ranges::all_of(text, [](char c) { return c > ' ' && c < 0x7f; });
-}
-
 json::object change_item(const backup::KeyChange& change) {
-  json::object item{{"event", change.is_delete ? "delete" : "put"}};
-  put_bytes(item, "key", change.key);
-  if (!change.is_delete) put_bytes(item, "value", change.value);
+  using Kind = backup::KeyChange::Kind;
+  json::object item;
+  if (change.kind == Kind::kDeleteSpan) {
+    item["event"] = "delete_span";
+    put_bytes(item, "start", change.key);
+    put_bytes(item, "end", change.end);
+  } else {
+    item["event"] = change.kind == Kind::kPut ? "put" : "delete";
+    put_bytes(item, "key", change.key);
+  }
+  if (change.kind == Kind::kPut) put_bytes(item, "value", change.value);
   item["etag"] = change.etag;
   if (!change.expires_at.empty()) item["expires_at"] = change.expires_at;
   return item;
+}
+
+std::string change_line(const backup::KeyChange& change) {
+  using Kind = backup::KeyChange::Kind;
+  if (change.kind == Kind::kDeleteSpan) {
+    return "delete_span\t" + printable(change.key) + "\t" + printable(change.end);
+  }
+  return (change.kind == Kind::kPut ? "put\t" : "delete\t") + printable(change.key) + "\t" +
+         printable(change.value);
 }
 
 bool is_output(mode_t kind) {
@@ -73,6 +82,7 @@ Status ChangePrinter::open(const Arguments& arguments) {
     }
     checkpoint_ns_ = *interval;
   }
+  prints_progress_ = arguments.has("progress");
   first_position_ = arguments.text("position");
   if (arguments.has("position")) {
     if (arguments.has("position-file")) return wrong("give either --position or --position-file");
@@ -81,34 +91,20 @@ Status ChangePrinter::open(const Arguments& arguments) {
     }
   }
   if (!arguments.has("position-file")) return Status::ok();
-  path_ = arguments.text("position-file");
-  return path_.empty() ? wrong("--position-file needs the name of a file") : read_position_file();
-}
-
-Status ChangePrinter::read_position_file() {
-  env::FileSystem& fs = session_.environment().file_system();
-  // The file itself is replaced at each checkpoint, so it cannot carry the lock.
-  auto lock = fs.lock(path_ + ".lock");
-  if (!lock) {
-    return {lock.status().code(),
-            "cannot use the position file " + path_ + ": " + lock.status().message()};
-  }
-  lock_ = std::move(*lock);
-  const Result<bool> exists = fs.exists(path_);
-  if (!exists || !*exists) return exists.status();
-  Result<std::string> text = read_input(path_, kPositionFileBytesMax, "a position");
-  if (!text) return text.status();
-  first_position_ = text->substr(0, text->find_last_not_of("\r\n") + 1);
-  if (is_position_text(first_position_)) return Status::ok();
-  return {StatusCode::kInvalidArgument,
-          path_ + " does not contain a position: name another file with --position-file"};
+  const std::string& path = arguments.text("position-file");
+  if (path.empty()) return wrong("--position-file needs the name of a file");
+  Result<PositionFile> file = PositionFile::open(session_.environment().file_system(), path);
+  if (!file) return file.status();
+  first_position_ = file->position();
+  file_ = std::move(*file);
+  return Status::ok();
 }
 
 /// The old position must not survive, because the output no longer continues it.
 Status ChangePrinter::reset() {
-  if (!path_.empty()) {
-    MR_RETURN_IF_ERROR(session_.environment().file_system().write_file_atomically(path_, ""));
-  }
+  if (file_) MR_RETURN_IF_ERROR(file_->store(""));
+  is_in_first_copy_ = true;
+  is_consumer_stored_ = false;
   print("reset", {{"event", "reset"}});
   flush();
   return Status::ok();
@@ -123,14 +119,13 @@ Status ChangePrinter::resume(const std::string& position) {
 Status ChangePrinter::take(std::span<const backup::KeyChange> changes) {
   for (const backup::KeyChange& change : changes) {
     if (session_.shows_tables()) {
-      print((change.is_delete ? "delete\t" : "put\t") + printable(change.key) + "\t" +
-                printable(change.value),
-            {});
+      print(change_line(change), {});
     } else {
       print({}, change_item(change));
     }
   }
   flush();
+  has_unstored_changes_ |= !changes.empty();
   if (changes.empty()) exit_if_pipe_closes(0);
   return Status::ok();
 }
@@ -138,11 +133,45 @@ Status ChangePrinter::take(std::span<const backup::KeyChange> changes) {
 Status ChangePrinter::checkpoint(const backup::Checkpoint& checkpoint) {
   print("checkpoint\t" + printable(checkpoint.time) + "\t" + printable(checkpoint.position),
         {{"event", "checkpoint"}, {"time", checkpoint.time}, {"position", checkpoint.position}});
+  is_in_first_copy_ = false;
+  return store(checkpoint.position);
+}
+
+Result<bool> ChangePrinter::keep_progress(const std::string& position) {
+  if (file_ && !std::exchange(is_consumer_stored_, true)) {
+    MR_RETURN_IF_ERROR(file_->store_consumer(position));
+  }
+  if (prints_progress_) {
+    print("progress\t" + printable(position), {{"event", "progress"}, {"position", position}});
+    MR_RETURN_IF_ERROR(store(position));
+    return true;
+  }
+  if (file_ && has_unstored_changes_) note_long_backlog();
+  // A run that finds no position begins a new copy, which needs none of these changes.
+  return is_in_first_copy_;
+}
+
+Status ChangePrinter::note_idle(const backup::Checkpoint& checkpoint) {
+  print("idle\t" + printable(checkpoint.time), {{"event", "idle"}, {"time", checkpoint.time}});
   flush();
-  if (path_.empty()) return Status::ok();
+  return Status::ok();
+}
+
+Status ChangePrinter::store(const std::string& position) {
+  flush();
+  unstored_offers_ = 0;
+  has_unstored_changes_ = false;
+  if (!file_) return Status::ok();
   MR_RETURN_IF_ERROR(await_delivery());
-  return session_.environment().file_system().write_file_atomically(path_,
-                                                                    checkpoint.position + "\n");
+  return file_->store(position);
+}
+
+/// Offers come at most once per second, so this many of them outlast two intervals.
+void ChangePrinter::note_long_backlog() {
+  if (++unstored_offers_ != 2 + 2 * checkpoint_ns_ / env::kSecond) return;
+  session_.complain(
+      "the next checkpoint is late, and a new run would print these changes again. With "
+      "--progress, it continues where this one ends");
 }
 
 /// Each write ends with a line, so that a command that is killed leaves no half of a short one.

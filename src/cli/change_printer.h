@@ -1,11 +1,12 @@
 #pragma once
 // The output of `feed read`, and of `watch` with checkpoints, and the file with their position.
 
-#include <memory>
+#include <optional>
 #include <span>
 #include <string>
 
 #include "backup/feed_reader.h"
+#include "cli/position_file.h"
 #include "cli/session.h"
 
 namespace multiraft::cli {
@@ -24,28 +25,41 @@ class ChangePrinter final : public backup::FeedConsumer {
  public:
   explicit ChangePrinter(Session& session) : session_(session) {}
 
-  /// Reads the three options above, and locks the position file.
+  /// Reads the three options above and --progress, and locks the position file.
   Status open(const Arguments& arguments);
   int64_t checkpoint_ns() const { return checkpoint_ns_; }
   /// Empty if there is none.
   const std::string& first_position() const { return first_position_; }
+  /// See backup::FeedOptions.
+  std::string former_position() const { return file_ ? file_->former_position() : ""; }
+  bool is_in_first_copy() const { return is_in_first_copy_; }
 
+  void note_compact() override { prints_progress_ = true; }
   Status reset() override;
   Status resume(const std::string& position) override;
   Status take(std::span<const backup::KeyChange> changes) override;
   Status checkpoint(const backup::Checkpoint& checkpoint) override;
+  Result<bool> keep_progress(const std::string& position) override;
+  Status note_idle(const backup::Checkpoint& checkpoint) override;
   void note_outage(const backup::Failure& failure) override { session_.report_outage(failure); }
 
  private:
-  Status read_position_file();
+  Status store(const std::string& position);
+  void note_long_backlog();
   void print(const std::string& line, const json::object& item);
   void flush();
 
   Session& session_;
   int64_t checkpoint_ns_ = 5 * env::kSecond;
   std::string first_position_;
-  std::string path_;  ///< Of the position file; empty if there is none.
-  std::unique_ptr<env::FileLock> lock_;
+  std::optional<PositionFile> file_;
+  /// A program that was written for 0.4.0 discards what it has got since the last checkpoint when
+  /// it restarts. It would lose those changes if the output continued after them.
+  bool prints_progress_ = false;
+  bool is_in_first_copy_ = false;
+  bool is_consumer_stored_ = false;
+  int64_t unstored_offers_ = 0;  ///< Since the last checkpoint.
+  bool has_unstored_changes_ = false;
   size_t buffered_bytes_ = 0;
 };
 

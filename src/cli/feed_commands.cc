@@ -24,6 +24,10 @@ bool has_feed_name(Session& session, const Arguments& arguments) {
   return false;
 }
 
+bool has_other_consumer(const backup::Failure& failure) {
+  return backup::has_code(failure, "feed_in_use") || backup::has_code(failure, "feed_taken_over");
+}
+
 /// Adds the field "keys", for tables.
 json::value with_keys_text(json::value feed) {
   if (!feed.is_object()) return feed;
@@ -43,8 +47,13 @@ Exit show_feed(Session& session, const Answer& answer) {
                      {"user", "user"},
                      {"state", "state"},
                      {"lag (s)", "lag_seconds"},
-                     {"history", "history_bytes"}},
+                     {"history", "history_bytes"},
+                     {"compact", "compact"},
+                     {"has consumer", "has_consumer"}},
                     with_keys_text(answer.json()));
+  if (const std::string why = text_in(answer.json(), "lost_detail"); !why.empty()) {
+    session.complain("the feed is lost: " + why);
+  }
   return Exit::kOk;
 }
 
@@ -58,7 +67,19 @@ Exit run_feed_create(Session& session, const Arguments& arguments) {
   if (!span->start.empty()) feed["start_base64"] = encode_base64(span->start);
   if (!span->end.empty()) feed["end_base64"] = encode_base64(span->end);
   if (arguments.has("user")) feed["user"] = arguments.text("user");
-  return show_feed(session, session.call(make_request("PUT", feed_path(arguments), feed)));
+  if (arguments.has("compact")) feed["compact"] = true;
+  const Answer answer = session.call(make_request("PUT", feed_path(arguments), feed));
+  if (arguments.has("compact") && answer.exit == Exit::kUsage &&
+      text_in(answer.json(), "detail").find("compact") != std::string::npos) {
+    session.complain("a compact feed needs cluster version 6: upgrade all nodes first");
+  }
+  // `feed list` prints a prefix with a star, but a key may well contain one.
+  if (answer && arguments.text("PREFIX").ends_with('*')) {
+    session.complain(
+        "the * is part of this feed's prefix, and is no wildcard. If you meant all keys that begin "
+        "with the text before it, delete the feed, and create it again without the *");
+  }
+  return show_feed(session, answer);
 }
 
 Exit run_feed_list(Session& session, const Arguments& /*arguments*/) {
@@ -75,7 +96,9 @@ Exit run_feed_list(Session& session, const Arguments& /*arguments*/) {
                      {"USER", "user"},
                      {"STATE", "state"},
                      {"LAG (S)", "lag_seconds"},
-                     {"HISTORY", "history_bytes"}},
+                     {"HISTORY", "history_bytes"},
+                     {"COMPACT", "compact"},
+                     {"CONSUMER", "has_consumer"}},
                     document, "feeds");
   return Exit::kOk;
 }
@@ -101,12 +124,49 @@ Exit run_feed_ack(Session& session, const Arguments& arguments) {
   const Answer answer =
       session.call(make_request("POST", feed_path(arguments) + "/ack",
                                 json::object{{"position", arguments.text("POSITION")}}));
-  return backup::is_history_gone(answer.response) ? Exit::kPrecondition : answer.exit;
+  const bool is_refused =
+      backup::is_history_gone(answer.response) || has_other_consumer(answer.response);
+  return is_refused ? Exit::kPrecondition : answer.exit;
+}
+
+backup::FeedOptions reading_options(const Arguments& arguments, const ChangePrinter& printer) {
+  const bool asks_for_feed = arguments.has("exclusive") || arguments.has("take-over");
+  return {.name = arguments.text("NAME"),
+          .checkpoint_ns = printer.checkpoint_ns(),
+          .acknowledges = arguments.has("position-file"),
+          .is_exclusive = asks_for_feed || arguments.has("position-file"),
+          .takes_over = arguments.has("take-over"),
+          .reports_idle = arguments.has("idle"),
+          .needs_options = asks_for_feed || arguments.has("idle") || arguments.has("progress"),
+          .former_position = printer.former_position()};
+}
+
+/// What the user can do if `end` is a loss of changes, or a refusal because of another consumer.
+std::string advice_after(const backup::Failure& end, const Arguments& arguments,
+                         bool is_exclusive) {
+  if (backup::has_code(end, "feed_in_use")) {
+    return "the feed has another consumer. To look at it, leave out --position-file and "
+           "--exclusive. To replace that consumer, which then loses its changes, add --take-over";
+  }
+  if (backup::has_code(end, "feed_taken_over")) {
+    return "another process now consumes the feed. Give each consumer a feed of its own";
+  }
+  if (!backup::is_history_gone(end)) return "";
+  if (!arguments.has("reset-if-lost")) {
+    return "the feed has lost changes, so its output cannot continue: add --reset-if-lost to begin "
+           "again with all keys";
+  }
+  if (!is_exclusive && !backup::has_code(end, "snapshot_expired")) {
+    return "the feed is lost, and only its consumer can restart it: add --position-file or "
+           "--exclusive";
+  }
+  return "each copy was lost before its keys were printed: read the output faster, or raise "
+         "-history_max_mb";
 }
 
 Exit run_feed_read(Session& session, const Arguments& arguments) {
   // More would hardly succeed, and each attempt prints keys again.
-  constexpr int kSnapshotAttemptsMax = 3;
+  constexpr int kCopyAttemptsMax = 3;
   if (!require_sharded_keyspace(session, "a feed") || !has_feed_name(session, arguments)) {
     return Exit::kUsage;
   }
@@ -117,17 +177,17 @@ Exit run_feed_read(Session& session, const Arguments& arguments) {
   session.spread_load();
   CommandSnapshots snapshots(session);
   const std::unique_ptr<client::Client> ack_client = session.another_client();
-  backup::FeedReader reader(
-      session.client(), *ack_client, snapshots.holder(), session.environment(),
-      {arguments.text("NAME"), printer.checkpoint_ns(), arguments.has("position-file")}, printer);
+  const backup::FeedOptions options = reading_options(arguments, printer);
+  backup::FeedReader reader(session.client(), *ack_client, snapshots.holder(),
+                            session.environment(), options, printer);
   backup::Failure end = reader.run(printer.first_position());
-  for (int expired = 0; backup::is_history_gone(end) && arguments.has("reset-if-lost");) {
-    expired = client::problem_code(*end) == "snapshot_expired" ? expired + 1 : 0;
-    if (expired == kSnapshotAttemptsMax) break;
-    session.complain("the feed has lost changes, so it begins again with a snapshot");
+  for (int failed = 0; backup::is_history_gone(end) && arguments.has("reset-if-lost");) {
+    failed = printer.is_in_first_copy() ? failed + 1 : 0;
+    if (failed == kCopyAttemptsMax) break;
+    session.complain("the feed has lost changes, so it begins again with all keys");
     end = reader.run("");
   }
-  if (end && client::problem_code(*end) == "bad_request" && !printer.first_position().empty()) {
+  if (backup::has_code(end, "bad_request") && !printer.first_position().empty()) {
     return session.refuse_usage(
         arguments.has("position-file")
             ? arguments.text("position-file") +
@@ -135,15 +195,9 @@ Exit run_feed_read(Session& session, const Arguments& arguments) {
                   "to begin again with all keys"
             : "--position is not a position of this feed: for a file, use --position-file");
   }
-  const bool is_lost = backup::is_history_gone(end);
+  const std::string advice = advice_after(end, arguments, options.is_exclusive);
   const Exit exit = explain_failure(session, std::move(end));
-  if (!is_lost) return exit;
-  return session.fail(Exit::kPrecondition,
-                      arguments.has("reset-if-lost")
-                          ? "each snapshot has expired before its keys were printed: read the "
-                            "output faster, or raise -history_max_mb"
-                          : "the feed has lost changes, so its output cannot continue: add "
-                            "--reset-if-lost to begin again with all keys of a snapshot");
+  return advice.empty() ? exit : session.fail(Exit::kPrecondition, advice);
 }
 
 }  // namespace
@@ -153,7 +207,11 @@ std::vector<Command> feed_commands() {
       {"feed create",
        "Creates a change feed, which keeps the changes of keys until its consumer has them.",
        {kFeedName, {"PREFIX", "only keys with this prefix", false}},
-       {kStartOption, kEndOption, {"user", "USER", "the user who may read and acknowledge it"}},
+       {kStartOption,
+        kEndOption,
+        {"user", "USER", "the user who may read and acknowledge it"},
+        {"compact", "",
+         "keep only the newest value of each key, which costs writers less; also converts a feed"}},
        run_feed_create},
       {"feed list", "Lists the feeds with their state, lag and space.", {}, {}, run_feed_list},
       {"feed show", "Shows one feed.", {kFeedName}, {}, run_feed_show},
@@ -165,7 +223,12 @@ std::vector<Command> feed_commands() {
         kPositionOption,
         kCheckpointOption,
         {"reset-if-lost", "",
-         "if changes are lost, print all keys again instead of exiting with 4"}},
+         "if changes are lost, print all keys again instead of exiting with 4"},
+        {"progress", "",
+         "also print and store positions between checkpoints, as a compact feed always does"},
+        {"idle", "", "print a line at each interval while nothing changes"},
+        {"exclusive", "", "be the feed's one consumer, as with --position-file, but store nothing"},
+        {"take-over", "", "become the feed's consumer even if it has another one"}},
        run_feed_read},
       {"feed ack",
        "Lets a feed forget the changes up to a position that you have stored.",

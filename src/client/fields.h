@@ -29,7 +29,10 @@ inline void add_missing_field(Request& request, const char* name, std::string va
 }
 
 inline bool changes_nothing(const Request& request) {
-  return request.method == "GET" || request.method == "HEAD";
+  // A feed is read with POST only because its position can be too long for a header.
+  const bool reads_feed = request.method == "POST" && request.target.starts_with("/v1/feeds/") &&
+                          request.target.ends_with("/read");
+  return request.method == "GET" || request.method == "HEAD" || reads_feed;
 }
 
 inline Request make_get(std::string target) {

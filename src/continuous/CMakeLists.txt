@@ -1,13 +1,13 @@
 # Continuous backups: the follower, restore points, and the restore of keys into a live cluster.
 mr_module(continuous COLD
-  PUBLIC catalog.h change_file.h change_set.h follow_options.h follower.h layout.h point_source.h
-         reporter.h rollback.h times.h verify.h
-  SOURCES archiver.cc catalog.cc change_file.cc change_set.cc conditional_writer.cc follower.cc
-          layout.cc point_source.cc recorder.cc reporter.cc retention.cc rollback.cc
-          segment_writer.cc times.cc verify.cc
+  PUBLIC catalog.h change_file.h change_set.h deleted_spans.h follow_options.h follower.h layout.h
+         point_source.h reporter.h rollback.h sorted_records.h times.h verify.h
+  SOURCES archiver.cc catalog.cc change_file.cc change_set.cc conditional_writer.cc
+          deleted_spans.cc follower.cc layout.cc point_source.cc recorder.cc reporter.cc
+          retention.cc rollback.cc segment_writer.cc sorted_records.cc times.cc verify.cc
   DEPS mr_backup mr_storage mr_client mr_kv mr_env mr_base
   PRIVATE_DEPS Boost::headers Boost::json absl::strings absl::time)
 
 mr_test(continuous_test
-  SOURCES catalog_test.cc formats_test.cc history_test.cc
+  SOURCES catalog_test.cc deleted_spans_test.cc formats_test.cc history_test.cc
   DEPS mr_continuous mr_storage_testing mr_env_posix absl::strings)

@@ -2,15 +2,15 @@
 // The net changes between a base and a restore point, sorted by key in a temporary file.
 
 #include <cstdint>
-#include <memory>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "backup/key_span.h"
 #include "backup/progress.h"
 #include "continuous/catalog.h"
 #include "continuous/change_file.h"
+#include "continuous/deleted_spans.h"
+#include "continuous/sorted_records.h"
 #include "kv/types.h"
 
 namespace multiraft::continuous {
@@ -19,7 +19,7 @@ namespace multiraft::continuous {
 class ChangeSet {
  public:
   /// Reads and checks all change files of the plan, and keeps the last change of each key in
-  /// `span`.
+  /// `span`. `env` outlives the result.
   static Result<ChangeSet> collect(env::Environment& env, storage::Storage& storage,
                                    const RestorePlan& plan, const backup::KeySpan& span,
                                    const std::string& temporary_directory,
@@ -34,31 +34,23 @@ class ChangeSet {
     Cursor(const ChangeSet& set, std::string start);
     /// Passes on the changes of the keys before `end`, or all that remain if that is empty.
     Status advance_to(std::string_view end, ChangeSink sink);
-    /// After advance_to(key): true if the next change is that of `key`.
-    bool is_at(std::string_view key) const;
+    /// After advance_to(key): true if the base's row of `key` was replaced or deleted.
+    Result<bool> hides(std::string_view key);
 
    private:
-    const ChangeSet& set_;
     const std::string start_;
-    size_t next_block_;
-    std::string block_;
-    size_t offset_ = 0;  ///< Of the next change in the block.
+    SortedRecords::Cursor rows_;
+    DeletedSpans::Cursor spans_;
   };
 
  private:
-  struct Block {
-    std::string first_key;
-    uint64_t offset = 0;
-    size_t bytes = 0;
-  };
+  ChangeSet(env::Environment& env, const std::string& temporary_directory)
+      : rows_(env, temporary_directory), spans_(env, temporary_directory) {}
+  /// Keeps the last row of each key, unless the deletion of a span has followed it.
+  Status keep_last_rows(env::ExternalSorter& sorter);
 
-  Status add(std::string_view key, std::string_view row);
-  Status write_block();
-
-  std::unique_ptr<env::File> file_;
-  std::vector<Block> blocks_;
-  std::string unwritten_;  ///< The last of blocks_.
-  uint64_t file_bytes_ = 0;
+  SortedRecords rows_;
+  DeletedSpans spans_;
   kv::Revision highest_;
 };
 

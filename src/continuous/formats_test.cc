@@ -9,7 +9,16 @@ namespace {
 
 constexpr uint64_t kNoonMs = 1'927'627'200'000;
 
-Status ignore_change(std::string_view /*key*/, std::string_view /*row*/) { return Status::ok(); }
+using SpanList = std::vector<std::pair<std::string, std::string>>;
+
+Status write_spans(storage::Storage& storage, const Point& point, const SpanList& spans) {
+  const auto produce = [&](SpanSink sink) {
+    for (const auto& [start, end] : spans) MR_RETURN_IF_ERROR(sink({start, end}));
+    return Status::ok();
+  };
+  return write_change_file(storage, {point, 9, "p"}, produce,
+                           [](ChangeSink sink) { return sink("b", ""); });
+}
 
 TEST(TypedTime, AcceptsWhatDateAndLogsPrint) {
   for (const char* text :
@@ -81,7 +90,7 @@ TEST(Layout, SmallFilesHaveTheirGoldenBytes) {
 TEST(ChangeFile, HasItsGoldenBytes_AndNoPrefixOfThemIsAccepted) {
   storage::MemoryStorage storage;
   const ChangeFileHeader header{{{6, 2}, 3, 7}, 9, "p"};
-  ASSERT_TRUE(write_change_file(storage, header, [](ChangeSink sink) {
+  ASSERT_TRUE(write_change_file(storage, header, no_spans, [](ChangeSink sink) {
                 MR_RETURN_IF_ERROR(sink("a", test_row(4, "v")));
                 return sink("b", "");
               }).is_ok());
@@ -103,7 +112,8 @@ TEST(ChangeFile, HasItsGoldenBytes_AndNoPrefixOfThemIsAccepted) {
   EXPECT_EQ(storage.files().at(header.point.path()), bytes);
   storage.set_read_bytes(1);
   Rows rows;
-  const auto read = read_change_file(storage, header.point, [&](auto key, auto row) {
+  const auto refuse_span = [](const backup::KeySpan&) { return Status(StatusCode::kInternal, ""); };
+  const auto read = read_change_file(storage, header.point, refuse_span, [&](auto key, auto row) {
     rows.emplace(key, row);
     return Status::ok();
   });
@@ -112,14 +122,68 @@ TEST(ChangeFile, HasItsGoldenBytes_AndNoPrefixOfThemIsAccepted) {
 
   for (size_t size = 0; size <= bytes.size(); ++size) {
     storage.put(header.point.path(), size < bytes.size() ? bytes.substr(0, size) : bytes + '\0');
-    const Status refused = read_change_file(storage, header.point, ignore_change).status();
+    const Status refused = check_change_file(storage, header.point).status();
     EXPECT_EQ(refused.code(), StatusCode::kCorruption) << size;
     EXPECT_NE(refused.message().find(header.point.path()), std::string::npos);
   }
   const Point other{{6, 2}, 4, 8};
   storage.put(other.path(), bytes);
-  EXPECT_EQ(read_change_file(storage, other, ignore_change).status().code(),
-            StatusCode::kCorruption);
+  EXPECT_EQ(check_change_file(storage, other).status().code(), StatusCode::kCorruption);
+}
+
+TEST(ChangeFile, WithSpans_HasItsGoldenBytes_AndNoPrefixOfThemIsAccepted) {
+  storage::MemoryStorage storage;
+  const Point point{{6, 2}, 3, 7};
+  const SpanList spans = {{"", "a"}, {"c", ""}};
+  ASSERT_TRUE(write_spans(storage, point, spans).is_ok());
+  std::string bytes = boost::algorithm::unhex<std::string>(
+      "4d524d5443484e4702000000"
+      "29000000"
+      "060000000000000002000000"
+      "0300000000000000"
+      "0700000000000000"
+      "0900000000000000"
+      "0100000070"
+      "09000000"
+      "00000000"
+      "0100000061"
+      "09000000"
+      "0100000063"
+      "00000000"
+      "00000000"
+      "09000000"
+      "0100000062"
+      "00000000"
+      "00000000");
+  EXPECT_EQ(storage.files().at(point.path()), bytes);
+  storage.set_read_bytes(1);
+  SpanList found;
+  const auto add_span = [&](const backup::KeySpan& span) {
+    found.emplace_back(span.start, span.end);
+    return Status::ok();
+  };
+  EXPECT_TRUE(
+      read_change_file(storage, point, add_span, [](auto, auto) { return Status::ok(); }).is_ok());
+  EXPECT_EQ(found, spans);
+
+  for (size_t size = 0; size < bytes.size(); ++size) {
+    storage.put(point.path(), bytes.substr(0, size));
+    EXPECT_EQ(check_change_file(storage, point).status().code(), StatusCode::kCorruption) << size;
+  }
+  bytes[8] = 3;
+  storage.put(point.path(), bytes);
+  EXPECT_EQ(check_change_file(storage, point).status().code(), StatusCode::kUnsupported);
+}
+
+TEST(ChangeFile, WithSpansThatAreEmptyOrOverlap_IsRefused) {
+  const Point point{{6, 2}, 3, 7};
+  for (const SpanList& spans :
+       {SpanList{{"b", "b"}}, SpanList{{"b", "a"}}, SpanList{{"a", "c"}, {"b", "d"}},
+        SpanList{{"a", ""}, {"b", "c"}}, SpanList{{std::string(kBoundaryBytesMax + 1, 'a'), ""}}}) {
+    storage::MemoryStorage storage;
+    ASSERT_TRUE(write_spans(storage, point, spans).is_ok());
+    EXPECT_EQ(check_change_file(storage, point).status().code(), StatusCode::kCorruption);
+  }
 }
 
 }  // namespace

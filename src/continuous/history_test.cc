@@ -13,6 +13,11 @@
 namespace multiraft::continuous {
 namespace {
 
+env::Environment& history_env() {
+  static const auto env = env::make_posix_environment();
+  return *env;
+}
+
 /// Followers that are restarted, lose their feed, leave bases unfinished and wake up too late.
 class RandomHistory {
  public:
@@ -41,27 +46,42 @@ class RandomHistory {
  private:
   struct Writer {
     Point last;
-    Rows unwritten;
+    std::vector<backup::KeyChange> unwritten;
   };
 
   uint64_t tick() { return now_ms += 100; }
   std::string random_key() { return "k" + std::to_string(random_.between(10, 49)); }
 
+  backup::KeyChange change_one() {
+    using Kind = backup::KeyChange::Kind;
+    const uint64_t choice = random_.between(0, 11);
+    if (choice == 0) {
+      backup::KeySpan span{random_key(), random_key()};
+      if (span.end <= span.start) span.end = random_.between(0, 1) == 0 ? "" : span.start + "x";
+      if (random_.between(0, 5) == 0) span.start.clear();
+      std::erase_if(rows_, [&](const auto& row) { return span.contains(row.first); });
+      return {.kind = Kind::kDeleteSpan, .key = span.start, .end = span.end};
+    }
+    const std::string key = random_key();
+    rows_.erase(key);
+    if (choice < 4) return {.kind = Kind::kDelete, .key = key};
+    const std::string value(value_bytes_, 'v');
+    rows_[key] = test_row(++revision_, value);
+    return {.key = key, .value = value, .etag = std::to_string(revision_)};
+  }
+
   void change_keys() {
-    for (uint64_t left = random_.between(0, 8); left > 0; --left) {
-      const std::string key = random_key();
-      const bool deletes = random_.between(0, 2) == 0;
-      const std::string row = deletes ? "" : test_row(++revision_, std::string(value_bytes_, 'v'));
-      rows_[key] = active_.unwritten[key] = row;
-      if (replaced_) replaced_->unwritten[key] = row;
-      if (deletes) rows_.erase(key);
+    for (uint64_t left = random_.between(0, 12); left > 0; --left) {
+      active_.unwritten.push_back(change_one());
+      if (replaced_) replaced_->unwritten.push_back(active_.unwritten.back());
     }
     states[tick()] = rows_;
   }
 
   void checkpoint(Writer& writer) {
     change_keys();
-    writer.last = location.add_changes(writer.last, now_ms, std::exchange(writer.unwritten, {}));
+    writer.last =
+        location.record(history_env(), writer.last, now_ms, std::exchange(writer.unwritten, {}));
   }
 
   void begin_base(std::optional<Point> previous, bool may_fail) {
@@ -83,8 +103,8 @@ class RandomHistory {
 
 Rows restored_rows(storage::Storage& storage, const RestorePlan& plan,
                    const backup::KeySpan& span) {
-  static const auto env = env::make_posix_environment();
-  const auto source = PointSource::open(*env, storage, plan, span, testing::TempDir(), nullptr);
+  const auto source =
+      PointSource::open(history_env(), storage, plan, span, testing::TempDir(), nullptr);
   Rows rows;
   const Status read =
       !source ? source.status() : (*source)->read_keys(span, [&](auto key, auto row) {
@@ -97,10 +117,10 @@ Rows restored_rows(storage::Storage& storage, const RestorePlan& plan,
 }
 
 TEST(ContinuousHistory, EachRestorePointEqualsTheStateAtItsTime) {
-  for (uint64_t seed = 1; seed <= 6; ++seed) {
+  for (uint64_t seed = 1; seed <= 12; ++seed) {
     SCOPED_TRACE(seed);
     // With large values, the merged changes fill several blocks.
-    RandomHistory history(seed, seed == 6 ? 30'000 : 3);
+    RandomHistory history(seed, seed == 6 ? 60'000 : 3);
     const Catalog catalog = history.location.catalog();
     EXPECT_TRUE(catalog.problems().empty());
     for (const Point& point : catalog.restore_points()) {
@@ -119,7 +139,7 @@ TEST(ContinuousHistory, AFileFromAnotherChain_IsRefused) {
   const Point first = location.add_changes(location.add_base(100), 110);
   const Point second = location.add_changes(first, 120);
   ASSERT_TRUE(write_change_file(location.storage, {second, position_checksum("other"), "p"},
-                                [](ChangeSink) { return Status::ok(); })
+                                no_spans, [](ChangeSink) { return Status::ok(); })
                   .is_ok());
   const auto env = env::make_posix_environment();
   const auto source = PointSource::open(*env, location.storage, *location.catalog().plan(120), {},

@@ -27,7 +27,6 @@ namespace {
 
 constexpr std::string_view kIdentityMagic = "MRMTCONT";
 constexpr std::string_view kStartMagic = "MRMTSEGM";
-constexpr uint32_t kLayoutVersion = 1;
 
 std::string change_file_name(const Point& point) {
   return absl::StrCat(absl::Dec(point.number, absl::kZeroPad10), "-", compact_time(point.time_ms));
@@ -74,8 +73,8 @@ std::string segment_directory(const RunId& segment) {
 std::string base_directory(const RunId& base) { return kBasesDirectory + "/" + base.text(); }
 std::string groups_directory(const RunId& groups) { return kGroupsDirectory + "/" + groups.text(); }
 
-std::string preamble(std::string_view magic) {
-  return std::string(magic) + encode_fields(kLayoutVersion);
+std::string preamble(std::string_view magic, uint32_t version) {
+  return std::string(magic) + encode_fields(version);
 }
 
 Status check_preamble(std::string_view bytes, std::string_view magic) {

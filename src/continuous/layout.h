@@ -90,7 +90,8 @@ Result<SegmentStart> decode_start(std::string_view bytes);
 
 /// Each file begins with eight bytes that name its kind, and its version.
 inline constexpr size_t kPreambleBytes = 12;
-std::string preamble(std::string_view magic);
+std::string preamble(std::string_view magic, uint32_t version = 1);
+/// Accepts only the first version.
 Status check_preamble(std::string_view bytes, std::string_view magic);
 
 }  // namespace multiraft::continuous

@@ -57,7 +57,7 @@ Result<std::unique_ptr<PointSource>> PointSource::open(env::Environment& env,
   archive = self->groups().archive();
   std::erase_if(archive.files, is_range_file);
   for (backup::ArchiveFile file : self->base_.source->archive().files) {
-    file.revision = std::max(file.revision, self->changes_.highest_revision());
+    file.revision = std::max(file.revision, self->changes_->highest_revision());
     if (is_range_file(file)) archive.files.push_back(std::move(file));
   }
   // The cluster's record of a restore tells sources apart by this time.
@@ -94,15 +94,20 @@ Result<backup::StateSummary> PointSource::read(const backup::ArchiveFile& file,
     ++keys;
     return sink ? sink({kv::Space::kData, key, row}) : Status::ok();
   };
-  ChangeSet::Cursor changes(changes_, span->start);
+  std::optional<ChangeSet::Cursor> changes;
+  if (changes_) changes.emplace(*changes_, span->start);
   Result<backup::StateSummary> summary =
       base_.source->read(*original, [&](const kv::Record& record) -> Status {
         if (record.space != kv::Space::kData) return Status::ok();
-        MR_RETURN_IF_ERROR(changes.advance_to(record.key, emit));
-        return changes.is_at(record.key) ? Status::ok() : emit(record.key, record.stored);
+        if (changes) {
+          MR_RETURN_IF_ERROR(changes->advance_to(record.key, emit));
+          const Result<bool> is_hidden = changes->hides(record.key);
+          if (!is_hidden || *is_hidden) return is_hidden.status();
+        }
+        return emit(record.key, record.stored);
       });
   if (!summary) return summary;
-  MR_RETURN_IF_ERROR(changes.advance_to(span->end, emit));
+  if (changes) MR_RETURN_IF_ERROR(changes->advance_to(span->end, emit));
   summary->keys = keys;
   return summary;
 }

@@ -2,6 +2,7 @@
 // The state of a cluster at a restore point, read as if it were one saved backup.
 
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "backup/key_span.h"
@@ -51,8 +52,8 @@ class PointSource final : public backup::Source {
   std::string name_;
   uint64_t edition_ = 0;
   Part base_;
-  Part groups_;  ///< Empty if they come from the base.
-  ChangeSet changes_;
+  Part groups_;                       ///< Empty if they come from the base.
+  std::optional<ChangeSet> changes_;  ///< Empty for the output of `backup save`.
   backup::Archive archive_;
 };
 

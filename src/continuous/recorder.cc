@@ -11,8 +11,10 @@
 namespace multiraft::continuous {
 namespace {
 
-/// A feed has no checkpoints while nothing changes, but a new connection gets one. So an idle
-/// backup stays recent for health, and a stream that has silently stalled does not.
+/// A feed has no checkpoints while nothing changes. Its `idle` events then become restore points at
+/// this interval, so an idle backup stays recent for health, and one whose stream has stalled does
+/// not. Below cluster version 6 the follower connects again instead, which brings a checkpoint, and
+/// also shows when the cluster has been upgraded.
 constexpr int64_t kIdleRefreshNs = 15 * env::kSecond;
 constexpr int64_t kDefaultKeepNs = 7 * 86'400 * env::kSecond;
 constexpr uint64_t kClockLeadMsMax = 60'000;
@@ -88,8 +90,7 @@ Status Recorder::resume_chain(const Catalog& catalog) {
     Status usable = catalog.check_chain(*tip);
     std::string position = usable ? start->position : "";
     if (usable && tip->number > 0) {
-      const auto header = read_change_file(
-          storage_, *tip, [](std::string_view, std::string_view) { return Status::ok(); });
+      const auto header = check_change_file(storage_, *tip);
       if (header.status().code() == StatusCode::kUnavailable) return header.status();
       usable = header.status();
       if (header) position = header->position;
@@ -108,33 +109,57 @@ Status Recorder::resume_chain(const Catalog& catalog) {
 
 backup::MaybeFailure Recorder::read_feed() {
   is_interrupted_ = false;
-  backup::FeedReader reader(*stream_client_, *client_, snapshots_, env_,
-                            {identity_.name, options_.every_ns}, *this);
-  backup::Failure end = reader.run(writer_->position());
-  if (is_interrupted_) return std::nullopt;
-  if (backup::is_history_gone(end) || (end && client::problem_code(*end) == "no_such_feed")) {
-    options_.log("the cluster no longer has the changes after " +
-                 time_text(writer_->last().time_ms) +
-                 ", so the next restore point will be a new base. The leaders log the cause as "
-                 "`history dropped`. If it happens often, follow that advice or shorten --every");
-    writer_.reset();
-    // Otherwise a feed that is lost again at once would fill the storage with bases.
-    if (env_.clock().now() >= calm_at_) {
-      loss_pauses_.reset();
-    } else if (Status paused = clients_.pause(loss_pauses_.next_ns()); !paused) {
-      return paused;
-    }
-    calm_at_ = env_.clock().now() + kCalmNs;
-    archiver_->lose_chain();
-    return std::nullopt;
+  is_caught_up_ = false;
+  if (!reader_) {
+    // A follower that wakes up after it was replaced must not take the feed from its successor.
+    const Status has_turn =
+        retry_while_unavailable(clients_, options_.log, [this] { return reporter_.confirm(); });
+    if (!has_turn) return has_turn;
+    backup::FeedConsumer& consumer = *this;
+    reader_.emplace(*stream_client_, *client_, snapshots_, env_,
+                    backup::FeedOptions{.name = identity_.name,
+                                        .checkpoint_ns = options_.every_ns,
+                                        .takes_over = true,
+                                        .reports_idle = true,
+                                        .makes_compact = true},
+                    consumer);
   }
-  if (!backup::is_temporary(end)) return end;
-  note_outage(end);
+  backup::Failure end = reader_->run(writer_->position());
+  if (is_interrupted_) return std::nullopt;
+  if (backup::is_history_gone(end) || backup::has_code(end, "no_such_feed")) {
+    return give_up_chain(end);
+  }
+  if (backup::has_code(end, "feed_taken_over") || backup::has_code(end, "feed_in_use")) {
+    options_.log("another consumer has taken the feed " + identity_.name);
+    reader_.reset();
+  } else if (backup::is_temporary(end)) {
+    note_outage(end);
+  } else {
+    return end;
+  }
   if (Status paused = clients_.pause(kRecorderPauseNs); !paused) return paused;
   return std::nullopt;
 }
 
-/// The feed keeps only the changes after its restart, so it comes before the snapshot.
+backup::MaybeFailure Recorder::give_up_chain(const backup::Failure& cause) {
+  options_.log(
+      "the cluster no longer has the changes after " + time_text(writer_->last().time_ms) +
+      ", so the next restore point will be a new base: " + backup::status_of(cause).message());
+  writer_.reset();
+  reader_.reset();
+  // Otherwise a feed that is lost again at once would fill the storage with bases.
+  if (env_.clock().now() >= calm_at_) {
+    loss_pauses_.reset();
+  } else if (Status paused = clients_.pause(loss_pauses_.next_ns()); !paused) {
+    return paused;
+  }
+  calm_at_ = env_.clock().now() + kCalmNs;
+  archiver_->lose_chain();
+  return std::nullopt;
+}
+
+/// The feed keeps only the changes after its restart, so it comes before the snapshot. The reader
+/// makes it compact as soon as the cluster allows that.
 backup::MaybeFailure Recorder::prepare_feed() {
   const std::string path = "/v1/feeds/" + client::percent_encode(identity_.name);
   Result<client::Response> response = client_->call({"PUT", path, {}, "{}", "application/json"});
@@ -205,10 +230,14 @@ Status Recorder::resume(const std::string& /*position*/) {
   return Status::ok();
 }
 
-/// The stream is interrupted only at a checkpoint, so that a long backlog is never read twice.
+/// The stream is interrupted only at a checkpoint, so that a long backlog is never read twice. The
+/// scan of a compact feed can take long before it finds a change, so it gets its checkpoint first.
 Status Recorder::take(std::span<const backup::KeyChange> changes) {
-  const bool is_idle = changes.empty() && env_.clock().now() >= refresh_at_;
-  is_interrupted_ = !writer_->has_changes() && (is_idle || archiver_->wants_snapshot());
+  const bool is_watch = !reader_->has_own_stream();
+  const bool is_stale = is_watch && env_.clock().now() >= refresh_at_;
+  const bool may_interrupt = is_caught_up_ || (is_watch && changes.empty());
+  is_interrupted_ =
+      may_interrupt && !writer_->has_changes() && (is_stale || archiver_->wants_snapshot());
   if (is_interrupted_) return {StatusCode::kCancelled, "the stream begins again"};
   return writer_->add(changes);
 }
@@ -220,8 +249,13 @@ Status Recorder::checkpoint(const backup::Checkpoint& checkpoint) {
     return writer_->write_checkpoint(checkpoint.position, *time_ms);
   }));
   archiver_->note_point(writer_->last());
+  is_caught_up_ = true;
   if (std::exchange(is_outage_noted_, false)) options_.log("the cluster is available again");
-  return resume(checkpoint.position);
+  return reader_->has_own_stream() ? resume(checkpoint.position) : Status::ok();
+}
+
+Status Recorder::note_idle(const backup::Checkpoint& checkpoint) {
+  return env_.clock().now() >= refresh_at_ ? this->checkpoint(checkpoint) : Status::ok();
 }
 
 void Recorder::note_outage(const backup::Failure& failure) {

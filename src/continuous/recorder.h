@@ -30,6 +30,7 @@ class Recorder final : private backup::FeedConsumer {
   Status resume_chain(const Catalog& catalog);
   /// Follows the feed until a new segment or a new connection is needed.
   backup::MaybeFailure read_feed();
+  backup::MaybeFailure give_up_chain(const backup::Failure& cause);
   backup::MaybeFailure begin_base(const RunId& base, backup::Snapshot& snapshot);
   backup::MaybeFailure prepare_feed();
   Status begin_segment(SegmentStart start, uint64_t time_ms);
@@ -40,6 +41,7 @@ class Recorder final : private backup::FeedConsumer {
   Status resume(const std::string& position) override;
   Status take(std::span<const backup::KeyChange> changes) override;
   Status checkpoint(const backup::Checkpoint& checkpoint) override;
+  Status note_idle(const backup::Checkpoint& checkpoint) override;
   void note_outage(const backup::Failure& failure) override;
 
   backup::Clients& clients_;
@@ -51,11 +53,13 @@ class Recorder final : private backup::FeedConsumer {
   const Identity identity_;
   const std::unique_ptr<client::Client> stream_client_;
   const std::unique_ptr<client::Client> client_;
-  std::optional<SegmentWriter> writer_;  ///< Empty while there is no chain to continue.
-  uint64_t latest_ms_ = 0;               ///< The time of the last point in the location.
-  env::MonotonicTime calm_at_;           ///< A loss of the feed before this time is a repeated one.
+  std::optional<SegmentWriter> writer_;       ///< Empty while there is no chain to continue.
+  std::optional<backup::FeedReader> reader_;  ///< Empty until the feed is taken over.
+  uint64_t latest_ms_ = 0;                    ///< The time of the last point in the location.
+  env::MonotonicTime calm_at_;  ///< A loss of the feed before this time is a repeated one.
   Backoff loss_pauses_{5 * env::kSecond, 300 * env::kSecond};
   env::MonotonicTime refresh_at_;
+  bool is_caught_up_ = false;  ///< The current run of the reader has had a checkpoint.
   bool is_interrupted_ = false;
   bool is_outage_noted_ = false;
   bool is_skew_noted_ = false;

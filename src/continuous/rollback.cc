@@ -42,7 +42,7 @@ class LiveKeys {
                                          " is no list of keys; check the endpoint and any proxy"};
     }
     for (const boost::json::value& item : backup::items_of(page, "items")) {
-      page_.push_back(backup::KeyChange::from(item, /*is_delete=*/false));
+      page_.push_back(backup::KeyChange::from(item));
     }
     const std::string token = backup::text_of(page, "next_page_token");
     is_last_page_ = token.empty();

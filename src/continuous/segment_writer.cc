@@ -15,7 +15,7 @@ namespace {
 constexpr size_t kCheckpointBufferBytes = 8 * limits::kMiB;
 
 Result<std::string> row_of(const backup::KeyChange& change) {
-  if (change.is_delete) return std::string();
+  if (change.kind == backup::KeyChange::Kind::kDelete) return std::string();
   kv::Revision revision;
   const Result<uint64_t> expiry_ms =
       change.expires_at.empty() ? Result<uint64_t>(0) : typed_time(change.expires_at);
@@ -28,6 +28,30 @@ Result<std::string> row_of(const backup::KeyChange& change) {
 }
 
 }  // namespace
+
+SegmentWriter::Changes::Changes(env::Environment& env, const std::string& temporary_directory)
+    : rows(env, temporary_directory, kCheckpointBufferBytes), spans(env, temporary_directory) {}
+
+Status SegmentWriter::Changes::add(const backup::KeyChange& change) {
+  const bool is_span = change.kind == backup::KeyChange::Kind::kDeleteSpan;
+  if (change.key.size() > (is_span ? kBoundaryBytesMax : limits::kKeyBytesMax) ||
+      change.end.size() > kBoundaryBytesMax) {
+    return {StatusCode::kInternal,
+            "a change has a key that is too long; check the endpoint and any proxy before it"};
+  }
+  if (is_span) return spans.add({change.key, change.end}, ++turn);
+  const Result<std::string> row = row_of(change);
+  return row ? rows.add(change.key, encode_fields(turn) + *row) : row.status();
+}
+
+Status SegmentWriter::Changes::for_each_key(ChangeSink sink) {
+  DeletedSpans::Cursor deletions(spans, "");
+  return rows.for_each([&](std::string_view key, std::string_view value) {
+    const Result<uint64_t> deleted_in = deletions.turn_of(key);
+    if (!deleted_in || *deleted_in > ByteReader(value).u64()) return deleted_in.status();
+    return sink(key, value.substr(sizeof turn));
+  });
+}
 
 SegmentWriter::SegmentWriter(env::Environment& env, storage::Storage& storage,
                              std::string temporary_directory, SegmentStart start)
@@ -44,13 +68,8 @@ Status SegmentWriter::write_start() {
 
 Status SegmentWriter::add(std::span<const backup::KeyChange> changes) {
   for (const backup::KeyChange& change : changes) {
-    if (!changes_) {
-      changes_ =
-          std::make_unique<env::ExternalSorter>(env_, temporary_directory_, kCheckpointBufferBytes);
-    }
-    const Result<std::string> row = row_of(change);
-    if (!row) return row.status();
-    MR_RETURN_IF_ERROR(changes_->add(change.key, *row));
+    if (!changes_) changes_ = std::make_unique<Changes>(env_, temporary_directory_);
+    MR_RETURN_IF_ERROR(changes_->add(change));
   }
   return Status::ok();
 }
@@ -58,9 +77,11 @@ Status SegmentWriter::add(std::span<const backup::KeyChange> changes) {
 Status SegmentWriter::write_checkpoint(const std::string& position, uint64_t time_ms) {
   MR_ASSERT(time_ms > last_.time_ms);
   const Point point{last_.segment, last_.number + 1, time_ms};
+  if (changes_) MR_RETURN_IF_ERROR(changes_->spans.finish());
   MR_RETURN_IF_ERROR(write_change_file(
       storage_, {point, position_checksum(position_), position},
-      [this](ChangeSink sink) { return changes_ ? changes_->for_each(sink) : Status::ok(); }));
+      [this](SpanSink sink) { return changes_ ? changes_->spans.for_each(sink) : Status::ok(); },
+      [this](ChangeSink sink) { return changes_ ? changes_->for_each_key(sink) : Status::ok(); }));
   changes_.reset();
   last_ = point;
   position_ = position;

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "backup/change_reader.h"
+#include "continuous/deleted_spans.h"
 #include "continuous/layout.h"
 #include "env/external_sorter.h"
 #include "storage/storage.h"
@@ -32,13 +33,25 @@ class SegmentWriter {
   const std::string& position() const { return position_; }
 
  private:
+  /// The changes since the last checkpoint.
+  struct Changes {
+    Changes(env::Environment& env, const std::string& temporary_directory);
+    Status add(const backup::KeyChange& change);
+    /// Leaves out the keys that a later deletion of a span has covered.
+    Status for_each_key(ChangeSink sink);
+
+    env::ExternalSorter rows;  ///< Each value is the `turn` when the row came, and the row.
+    DeletedSpans spans;
+    uint64_t turn = 0;  ///< Counts the spans.
+  };
+
   env::Environment& env_;
   storage::Storage& storage_;
   const std::string temporary_directory_;
   const SegmentStart start_;
   Point last_;
   std::string position_;
-  std::unique_ptr<env::ExternalSorter> changes_;
+  std::unique_ptr<Changes> changes_;
 };
 
 }  // namespace multiraft::continuous

@@ -4,7 +4,9 @@
 #include <gtest/gtest.h>
 
 #include <map>
+#include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -12,6 +14,7 @@
 #include "backup/stream_format.h"
 #include "continuous/catalog.h"
 #include "continuous/change_file.h"
+#include "continuous/segment_writer.h"
 #include "kv/snapshot_format.h"
 #include "kv/stored_value.h"
 #include "storage/testing/memory_storage.h"
@@ -24,6 +27,8 @@ using Rows = std::map<std::string, std::string>;
 inline std::string test_row(uint64_t revision, const std::string& value) {
   return std::string(kv::ValueHead(kv::Revision(revision)).view()) + value;
 }
+
+inline Status no_spans(SpanSink /*sink*/) { return Status::ok(); }
 
 class TestLocation {
  public:
@@ -64,10 +69,27 @@ class TestLocation {
     positions_[point.path()] = point.path();
     const ChangeFileHeader header{point, position_checksum(positions_.at(previous.path())),
                                   point.path()};
-    EXPECT_TRUE(write_change_file(storage, header, [&](ChangeSink sink) {
+    EXPECT_TRUE(write_change_file(storage, header, no_spans, [&](ChangeSink sink) {
                   for (const auto& [key, row] : changes) MR_RETURN_IF_ERROR(sink(key, row));
                   return Status::ok();
                 }).is_ok());
+    return point;
+  }
+
+  /// Passes the changes through a follower's writer.
+  Point record(env::Environment& env, const Point& previous, uint64_t time_ms,
+               std::span<const backup::KeyChange> changes) {
+    const Point point{previous.segment, previous.number + 1, time_ms};
+    std::unique_ptr<SegmentWriter>& writer = writers_[previous.segment];
+    if (!writer) {
+      writer = std::make_unique<SegmentWriter>(
+          env, storage, testing::TempDir(),
+          SegmentStart{.id = previous.segment, .position = positions_.at(previous.path())});
+    }
+    positions_[point.path()] = point.path();
+    EXPECT_TRUE(writer->add(changes).is_ok());
+    EXPECT_TRUE(writer->write_checkpoint(point.path(), time_ms).is_ok());
+    EXPECT_EQ(writer->last(), point);
     return point;
   }
 
@@ -119,6 +141,7 @@ class TestLocation {
   }
 
   uint32_t next_nonce_ = 1;
+  std::map<RunId, std::unique_ptr<SegmentWriter>> writers_;
   std::map<std::string, std::string> positions_;  ///< By the path of a point.
 };
 

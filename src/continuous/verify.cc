@@ -37,9 +37,12 @@ class Verifier {
       meter.add_bytes(key.size() + row.size());
       return Status::ok();
     };
+    const auto count_span = [&](const backup::KeySpan& span) {
+      return count(span.start, span.end);
+    };
     const auto read = [&](size_t index) {
       auto& [header, end] = reads[index];
-      header = read_change_file(storage_, segment.changes[index], count);
+      header = read_change_file(storage_, segment.changes[index], count_span, count);
       if (header) end = position_checksum(std::exchange(header->position, {}));
       meter.add_done();
       return header.status().code() == StatusCode::kUnavailable ? header.status() : Status::ok();
