@@ -40,16 +40,20 @@ class Writer(threading.Thread):
                 else:
                     state[key] = str(len(self.states))
                     operations.append({"put": {"key": key, "value": state[key]}})
+            request = ("POST", "/v1/txn", {"then": operations})
+            if self.chance.random() < 0.05:  # No boundary divides this prefix.
+                state = {key: value for key, value in self.states[-1].items() if key[:3] != "k/m"}
+                request = ("DELETE", "/v1/kv?prefix=k/m", None)
             self.states.append(state)
             self.begun.append(time.time())
-            eventually(lambda: self.attempt(operations), "a write is acknowledged", 120)
+            eventually(lambda: self.attempt(request), "a write is acknowledged", 120)
             self.acknowledged.append(time.time())
 
-    def attempt(self, operations):
+    def attempt(self, request):
         headers = {"Idempotency-Key": f"step-{len(self.states)}"}
         try:
             node = self.chance.choice(self.nodes)
-            return node.request("POST", "/v1/txn", {"then": operations}, headers).status == 200
+            return node.request(*request, headers).status in (200, 204)
         except (OSError, http.client.HTTPException):
             return False
 
