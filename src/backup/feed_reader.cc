@@ -137,6 +137,8 @@ MaybeFailure FeedReader::open_session(const std::string& position) {
   if (!position.empty()) body["position"] = position;
   // A reader that begins again after a loss is the consumer, but has no position to prove it.
   if (options_.takes_over || !session_.empty()) body["take_over"] = true;
+  // A late copy of this request then returns the same session, instead of ending it.
+  body["instance"] = std::to_string(env_.random_u64());
   const client::Request request = request_with("POST", path_ + "/open", body);
   json::value opened;
   MaybeFailure failure = patiently([&] { return get_object(client_, request, "session", opened); });

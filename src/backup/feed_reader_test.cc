@@ -22,6 +22,7 @@ using ::testing::Contains;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::Not;
+using ::testing::StartsWith;
 
 struct ScriptedReply {
   int status = 200;  ///< 0: the connection breaks after the body.
@@ -259,13 +260,14 @@ TEST_F(FeedStreamTest, FirstCopy_ContinuesAtItsProgress_WhichIsAcknowledged) {
                    {200, span + position_event("checkpoint", "p2") + position_event("idle", "p2")},
                    problem(409, "feed_taken_over")});
   EXPECT_TRUE(has_code(make_reader().run(""), "feed_taken_over"));
-  EXPECT_THAT(cluster_.log(),
-              ElementsAre("GET /v1/feeds/f", "POST /v1/feeds/f/open {}", "reset",
-                          R"(POST /v1/feeds/f/read {"checkpoint":"5000ms","session":"7"})", "put a",
-                          "progress p1", R"(POST /v1/feeds/f/ack {"position":"p1","session":"7"})",
-                          "outage", HasSubstr(R"("position":"p1")"), "span c..", "checkpoint p2",
-                          R"(POST /v1/feeds/f/ack {"position":"p2","session":"7"})", "idle t",
-                          HasSubstr(R"("position":"p2")")));
+  EXPECT_THAT(
+      cluster_.log(),
+      ElementsAre("GET /v1/feeds/f", StartsWith(R"(POST /v1/feeds/f/open {"instance":)"), "reset",
+                  R"(POST /v1/feeds/f/read {"checkpoint":"5000ms","session":"7"})", "put a",
+                  "progress p1", R"(POST /v1/feeds/f/ack {"position":"p1","session":"7"})",
+                  "outage", HasSubstr(R"("position":"p1")"), "span c..", "checkpoint p2",
+                  R"(POST /v1/feeds/f/ack {"position":"p2","session":"7"})", "idle t",
+                  HasSubstr(R"("position":"p2")")));
 }
 
 TEST_F(FeedStreamTest, ProgressThatIsNotKept_IsNotAcknowledged) {
@@ -286,13 +288,15 @@ TEST_F(FeedStreamTest, SpanWithoutABoundary_DeletesNothing) {
 TEST_F(FeedStreamTest, Session_IsOpenedAgainOnlyToBeginAgain) {
   FeedReader reader = make_reader();
   for (const char* position : {"p1", "p2", ""}) (void)reader.run(position);
-  EXPECT_THAT(bodies_of(kOpen), ElementsAre(R"({"position":"p1"})", R"({"take_over":true})"));
+  EXPECT_THAT(bodies_of(kOpen), ElementsAre(StartsWith(R"({"position":"p1","instance")"),
+                                            StartsWith(R"({"take_over":true,)")));
 }
 
 TEST_F(FeedStreamTest, FormerPosition_IdentifiesTheConsumer_ButTakesNothingOver) {
   cluster_.script(kOpen, {kGone, problem(409, "feed_in_use")});
   EXPECT_TRUE(has_code(make_reader({.name = "f", .former_position = "p1"}).run(""), "feed_in_use"));
-  EXPECT_THAT(bodies_of(kOpen), ElementsAre(R"({"position":"p1"})", "{}"));
+  EXPECT_THAT(bodies_of(kOpen), ElementsAre(StartsWith(R"({"position":"p1","instance")"),
+                                            StartsWith(R"({"instance")")));
   EXPECT_THAT(cluster_.log(), Not(Contains("reset")));
 }
 
