@@ -190,11 +190,17 @@ struct KeyEvent {
     kErase,  ///< The key was erased or has expired.
     /// Only in a feed: the events so far lead to the state that the keys had at `time_ms`.
     kCheckpoint,
-    // -- Only in Keyspace::watch_events().
+    // -- Only in Keyspace::watch_events(), and kProgress also with KeyFeedOptions::progress.
     kSynced,        ///< The initial listing is complete.
     kProgress,      ///< `position` has changed.
     kConnected,     ///< All ranges are being watched.
     kDisconnected,  ///< A range cannot be watched. The stream tries again, and misses nothing.
+    // -- Only in a feed.
+    /// Only if it is compact: erase the keys from `key` up to `end` from your copy. Puts follow for
+    /// those that exist again.
+    kEraseSpan,
+    /// Only with KeyFeedOptions::idle: the last checkpoint was still current at `time_ms`.
+    kIdle,
   };
   Kind kind = Kind::kPut;
   std::string key{};                      ///< For kPut and kErase.
@@ -204,6 +210,7 @@ struct KeyEvent {
   /// For kCheckpoint and kProgress. It covers exactly the changes before this event.
   KeyWatchPosition position{};
   uint64_t time_ms = 0;  ///< For kCheckpoint; see KeySnapshot::time_ms().
+  std::string end{};     ///< For kEraseSpan; see KeySpan.
 };
 
 /// Delivers each change once, and those of one key in order, also after an outage of its ranges.
@@ -224,20 +231,52 @@ struct KeyWatchOptions {
   bool initial = false;
 };
 
-/// The consumer of a feed. Its events are kPut, kErase and kCheckpoint.
+/// The consumer of a feed. Its events are kPut, kErase and kCheckpoint, unless the feed is compact
+/// or the options ask for more. kConflict: another consumer has taken the feed over.
 class KeyFeed : public KeyEventStream {
  public:
-  /// Lets the cluster forget the changes up to a checkpoint's position, so store that position
-  /// first. Thread-safe. kNotFound: the feed is lost or deleted. May be retried after other errors.
+  /// Lets the cluster forget the changes up to an event's position, so store that position first.
+  /// Thread-safe. kNotFound: the feed is lost or deleted. kConflict: it has another consumer. May
+  /// be retried after other errors.
   virtual Status ack(const KeyWatchPosition& position) = 0;
+  /// Identifies an exclusive consumer, and is 0 otherwise. Store it with each position.
+  virtual uint64_t consumer() const { return 0; }
+};
+
+/// How a KeyFeed relates to other readers of its feed.
+enum class KeyFeedAccess : uint8_t {
+  /// kExclusive for a compact feed. Otherwise nothing keeps two such consumers apart.
+  kDefault,
+  /// It is the feed's one consumer, and ends an earlier KeyFeed of the same consumer. kConflict if
+  /// the feed has another one.
+  kExclusive,
+  kTakeOver,  ///< Like kExclusive, but it replaces another consumer.
+  kLook,      ///< It changes nothing, and cannot acknowledge.
 };
 
 struct KeyFeedOptions {
-  /// That of the last checkpoint that you have stored. Empty: the feed begins with the keys of a
-  /// new snapshot, as puts, and then a checkpoint.
+  /// The last one that you have stored. Empty: the feed begins with a copy of all keys, as puts,
+  /// and then a checkpoint. If the feed is compact, or with `access`, `progress` or `idle`, that
+  /// copy is not sorted, and is mixed with changes of the keys that it has delivered.
   KeyWatchPosition position{};
   /// From 100 to 3,600,000: the interval of checkpoints while keys change.
   int64_t checkpoint_ms = 5'000;
+  /// The KeyFeed::consumer() that you have stored.
+  uint64_t consumer = 0;
+  // -- kUnsupported until all nodes are upgraded.
+  KeyFeedAccess access = KeyFeedAccess::kDefault;
+  /// Adds kProgress events. If you store their positions, a first copy or a backlog continues where
+  /// it was interrupted. Acknowledge them at most about once per second.
+  bool progress = false;
+  /// Adds kIdle events at the interval of checkpoints, but at most one per second.
+  bool idle = false;
+};
+
+struct KeyFeedCreateOptions {
+  /// The feed saves no overwritten values, so it costs writers almost nothing. Its consumer still
+  /// has the exact state at each checkpoint, but may miss values between two of them, get a put
+  /// twice, and get kEraseSpan. An existing feed is converted without a gap, and stays compact.
+  bool compact = false;
 };
 
 struct KeyFeedStatus {
@@ -246,6 +285,8 @@ struct KeyFeedStatus {
   bool is_lost = false;        ///< Changes were dropped, so its consumer must start again.
   uint64_t history_bytes = 0;  ///< The space that its changes take in one replica of each range.
   uint64_t lag_seconds = 0;    ///< The age of its oldest change that is not acknowledged.
+  bool is_compact = false;
+  bool has_consumer = false;  ///< An exclusive one.
 };
 
 /// Keys have 1 byte to 4 KiB, values up to 8 MiB. Thread-safe. All calls block, so never make them
@@ -324,12 +365,14 @@ class Keyspace {
   /// matches [A-Za-z0-9][A-Za-z0-9._-]{0,63}. May be repeated after any error. kConflict: the name
   /// has another span, or there are too many feeds.
   Status create_feed(std::string_view name, const KeySpan& span);
+  Status create_feed(std::string_view name, const KeySpan& span,
+                     const KeyFeedCreateOptions& options);
   /// kNotFound: there is no such feed.
   Status delete_feed(std::string_view name);
   /// Sorted by name.
   Result<std::vector<KeyFeedStatus>> feeds() const;
   /// Consumes a feed. Each consumer needs a feed of its own. kNotFound: there is no such feed, or
-  /// the changes since the position are no longer kept.
+  /// the changes since the position are no longer kept. kConflict: it has another consumer.
   Result<std::unique_ptr<KeyFeed>> feed(std::string_view name, const KeyFeedOptions& options = {});
 
   // -- Ranges. The cluster splits large and busy ones by itself.
@@ -356,6 +399,23 @@ auto&& get(T&& item) {
                                            std::forward<T>(item).revision));
 }
 
+/// Likewise, that of a KeyEvent has seven names, and that of a KeyFeedStatus five.
+template <size_t I, class T>
+requires std::is_same_v<std::remove_cvref_t<T>, KeyEvent>
+auto&& get(T&& item) {
+  using E = KeyEvent;
+  return std::forward<T>(item).*std::get<I>(std::tuple(&E::kind, &E::key, &E::value, &E::revision,
+                                                       &E::ttl_seconds, &E::position, &E::time_ms));
+}
+
+template <size_t I, class T>
+requires std::is_same_v<std::remove_cvref_t<T>, KeyFeedStatus>
+auto&& get(T&& item) {
+  using S = KeyFeedStatus;
+  return std::forward<T>(item).*std::get<I>(std::tuple(&S::name, &S::span, &S::is_lost,
+                                                       &S::history_bytes, &S::lag_seconds));
+}
+
 }  // namespace multiraft
 
 template <>
@@ -363,3 +423,14 @@ struct std::tuple_size<multiraft::KeyResult> : std::integral_constant<size_t, 3>
 template <size_t I>
 struct std::tuple_element<I, multiraft::KeyResult>
     : std::tuple_element<I, std::tuple<bool, std::string, uint64_t>> {};
+template <>
+struct std::tuple_size<multiraft::KeyEvent> : std::integral_constant<size_t, 7> {};
+template <size_t I>
+struct std::tuple_element<I, multiraft::KeyEvent>
+    : std::remove_reference<decltype(multiraft::get<I>(std::declval<multiraft::KeyEvent>()))> {};
+template <>
+struct std::tuple_size<multiraft::KeyFeedStatus> : std::integral_constant<size_t, 5> {};
+template <size_t I>
+struct std::tuple_element<I, multiraft::KeyFeedStatus>
+    : std::remove_reference<decltype(multiraft::get<I>(std::declval<multiraft::KeyFeedStatus>()))> {
+};

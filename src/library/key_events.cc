@@ -29,6 +29,11 @@ Status ResumingStream::open_at(const KeyWatchPosition& position) {
   return Status::ok();
 }
 
+Status ResumingStream::open_feed(FeedSource feed, const KeyWatchPosition& position) {
+  feed_ = std::move(feed);
+  return open_at(position);
+}
+
 /// The watch is opened before the listing, because ranges keep the history in memory only for keys
 /// that are being watched.
 Status ResumingStream::open_with(std::unique_ptr<KeySnapshot> snapshot) {
@@ -39,7 +44,8 @@ Status ResumingStream::open_with(std::unique_ptr<KeySnapshot> snapshot) {
 }
 
 Status ResumingStream::connect() {
-  Result<KeyWatchPosition> opened = reader_.emplace(gate_).open(span_, position_, checkpoint_ns_);
+  Result<KeyWatchPosition> opened =
+      reader_.emplace(gate_).open(span_, position_, checkpoint_ns_, feed_);
   if (!opened) {
     reader_.reset();
   } else if (position_.empty()) {
@@ -86,10 +92,10 @@ Status ResumingStream::list() {
 Status ResumingStream::read(int64_t timeout_ms) {
   StreamReader::Delivery delivery = reader_->next(timeout_ms, StreamReader::Wake::kForAnyEvent);
   for (KeyEvent& event : delivery.events) {
-    if (event.kind == EventKind::kProgress || event.kind == EventKind::kCheckpoint) {
+    if (!event.position.empty()) {
       take_position(std::move(event));
     } else {
-      held_bytes_ += sizeof event + event.key.size() + event.value.size();
+      held_bytes_ += sizeof event + event.key.size() + event.value.size() + event.end.size();
       held_.push_back(std::move(event));
     }
   }
@@ -111,7 +117,8 @@ void ResumingStream::take_position(KeyEvent event) {
   held_.clear();
   held_bytes_ = 0;
   const bool has_moved = std::exchange(position_, event.position) != event.position;
-  if (is_feed() ? event.kind == EventKind::kCheckpoint : has_moved) {
+  const bool reports_progress = !is_feed() || (feed_ && feed_->reports_progress);
+  if (event.kind != EventKind::kProgress || (reports_progress && has_moved)) {
     ready_.push_back(std::move(event));
   }
 }

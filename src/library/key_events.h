@@ -21,6 +21,8 @@ class ResumingStream final : public KeyEventStream {
 
   // -- Call one of these, once.
   Status open_at(const KeyWatchPosition& position);
+  /// Without a position, the stream begins with the first copy of the feed.
+  Status open_feed(FeedSource feed, const KeyWatchPosition& position);
   /// The stream begins with the keys of the snapshot, which has the same span.
   Status open_with(std::unique_ptr<KeySnapshot> snapshot);
 
@@ -37,6 +39,7 @@ class ResumingStream final : public KeyEventStream {
   const Gate gate_;
   const KeySpan span_;
   const int64_t checkpoint_ns_;
+  std::optional<FeedSource> feed_;
   std::unique_ptr<KeySnapshot> snapshot_;  ///< Until all of its keys are delivered.
   KeySpan unlisted_;
   std::optional<StreamReader> reader_;  ///< Empty during an outage.

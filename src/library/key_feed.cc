@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "keyspace/history/feeds.h"
+#include "library/calling_thread.h"
 #include "library/key_calls.h"
 #include "library/key_events.h"
 #include "multiraft/keyspace.h"
@@ -18,44 +19,86 @@ constexpr int64_t kCheckpointMsMax = 3'600'000;
 
 class ConsumedFeed final : public KeyFeed {
  public:
-  ConsumedFeed(const Gate& gate, const keyspace::FeedDefinition& feed, int64_t checkpoint_ms)
+  ConsumedFeed(const Gate& gate, const keyspace::FeedDefinition& feed,
+               const KeyFeedOptions& options)
       : gate_(gate),
         name_(feed.name),
         span_{feed.start, feed.end},
-        stream_(gate, span_, checkpoint_ms * env::kMillisecond) {}
+        access_(options.access == KeyFeedAccess::kDefault && feed.compact == true
+                    ? KeyFeedAccess::kExclusive
+                    : options.access),
+        stream_(gate, span_, options.checkpoint_ms * env::kMillisecond) {}
 
-  /// The restart comes first, so that the feed keeps every change after the snapshot.
-  Status open_at_new_snapshot(const Keyspace& keys) {
-    const auto restarted =
-        route<service::Done>(gate_, kWrites, [this](keyspace::Router& router, auto done) {
-          router.feeds().restart(router.local_caller(), name_, std::move(done));
-        });
-    if (!restarted) return restarted.status();
-    auto snapshot = keys.snapshot(span_);
-    return snapshot ? stream_.open_with(std::move(*snapshot)) : snapshot.status();
+  /// `has_own_stream`: the cluster has Feature::kFeedConsumers.
+  Status open(const Keyspace& keys, const KeyFeedOptions& options, bool has_own_stream) {
+    MR_RETURN_IF_ERROR(check_position(span_, options.position));
+    const bool is_plain = access_ == KeyFeedAccess::kDefault && !options.progress && !options.idle;
+    if (!is_plain && !has_own_stream) {
+      return {StatusCode::kUnsupported,
+              "these options of a feed need cluster version 6: upgrade all nodes first"};
+    }
+    if (access_ == KeyFeedAccess::kExclusive || access_ == KeyFeedAccess::kTakeOver) {
+      MR_RETURN_IF_ERROR(open_session(options));
+    } else if (access_ == KeyFeedAccess::kDefault && options.position.empty()) {
+      // The restart comes first, so that the feed keeps every change after the first copy.
+      MR_RETURN_IF_ERROR(restart());
+      // A program that was written for 0.4.0 may expect each key of that copy only once.
+      if (is_plain) return open_at_new_snapshot(keys);
+    }
+    if (!has_own_stream) return stream_.open_at(options.position);
+    return stream_.open_feed({name_, session_.number, options.progress, options.idle},
+                             options.position);
   }
-  Status open_at(const KeyWatchPosition& position) { return stream_.open_at(position); }
+
+  uint64_t consumer() const override { return session_.consumer; }
 
   Result<std::vector<KeyEvent>> next(int64_t timeout_ms) override {
     return stream_.next(timeout_ms);
   }
 
   Status ack(const KeyWatchPosition& position) override {
-    if (position.empty()) return invalid("only the position of a checkpoint can be acknowledged");
+    if (access_ == KeyFeedAccess::kLook) return invalid("KeyFeedAccess::kLook cannot acknowledge");
+    if (position.empty()) return invalid("only the position of an event can be acknowledged");
     MR_RETURN_IF_ERROR(check_position(span_, position));
     return route<service::Done>(gate_, kWrites,
                                 [&](keyspace::Router& router, auto done) {
                                   router.feeds().acknowledge(router.local_caller(), name_,
-                                                             internal_position(position),
+                                                             internal_position(position), session_,
                                                              std::move(done));
                                 })
         .status();
   }
 
  private:
+  Status open_session(const KeyFeedOptions& options) {
+    const keyspace::FeedOpening opening{!options.position.empty(), options.consumer,
+                                        access_ == KeyFeedAccess::kTakeOver, random_number()};
+    const auto opened =
+        route<keyspace::FeedSession>(gate_, kWrites, [&](keyspace::Router& router, auto done) {
+          router.feeds().open(router.local_caller(), name_, opening, std::move(done));
+        });
+    if (opened) session_ = *opened;
+    return opened.status();
+  }
+
+  Status restart() {
+    const auto restarted =
+        route<service::Done>(gate_, kWrites, [this](keyspace::Router& router, auto done) {
+          router.feeds().restart(router.local_caller(), name_, std::move(done));
+        });
+    return restarted.status();
+  }
+
+  Status open_at_new_snapshot(const Keyspace& keys) {
+    auto snapshot = keys.snapshot(span_);
+    return snapshot ? stream_.open_with(std::move(*snapshot)) : snapshot.status();
+  }
+
   const Gate gate_;
   const std::string name_;
   const KeySpan span_;
+  const KeyFeedAccess access_;
+  keyspace::FeedSession session_;
   ResumingStream stream_;
 };
 
@@ -63,8 +106,14 @@ class ConsumedFeed final : public KeyFeed {
 }  // namespace library
 
 Status Keyspace::create_feed(std::string_view name, const KeySpan& span) {
+  return create_feed(name, span, {});
+}
+
+Status Keyspace::create_feed(std::string_view name, const KeySpan& span,
+                             const KeyFeedCreateOptions& options) {
   MR_RETURN_IF_ERROR(library::check_span(span));
-  const keyspace::FeedDefinition feed{std::string(name), span.start, span.end, ""};
+  keyspace::FeedDefinition feed{std::string(name), span.start, span.end, ""};
+  if (options.compact) feed.compact = true;
   const auto created = library::route<keyspace::FeedStatus>(
       gate_, library::kWrites, [&](keyspace::Router& router, auto done) {
         router.feeds().create(router.local_caller(), feed, std::move(done));
@@ -89,8 +138,13 @@ Result<std::vector<KeyFeedStatus>> Keyspace::feeds() const {
   std::vector<KeyFeedStatus> all;
   for (const keyspace::FeedStatus& each : *listed) {
     const keyspace::FeedDefinition& feed = each.definition;
-    all.push_back(
-        {feed.name, {feed.start, feed.end}, each.is_lost, each.history_bytes, each.lag_seconds});
+    all.push_back({feed.name,
+                   {feed.start, feed.end},
+                   each.is_lost,
+                   each.history_bytes,
+                   each.lag_seconds,
+                   feed.compact == true,
+                   each.has_consumer});
   }
   return all;
 }
@@ -106,10 +160,8 @@ Result<std::unique_ptr<KeyFeed>> Keyspace::feed(std::string_view name,
         router.feeds().definition(router.local_caller(), std::string(name), std::move(done));
       });
   if (!definition) return definition.status();
-  auto consumer =
-      std::make_unique<library::ConsumedFeed>(gate_, *definition, options.checkpoint_ms);
-  MR_RETURN_IF_ERROR(options.position.empty() ? consumer->open_at_new_snapshot(*this)
-                                              : consumer->open_at(options.position));
+  auto consumer = std::make_unique<library::ConsumedFeed>(gate_, *definition, options);
+  MR_RETURN_IF_ERROR(consumer->open(*this, options, definition->compact.has_value()));
   return std::unique_ptr<KeyFeed>(std::move(consumer));
 }
 

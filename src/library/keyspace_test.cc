@@ -331,6 +331,78 @@ TEST_F(KeyspaceTest, Feed_KeepsItsChangesAcrossARestart_UntilItIsDeleted) {
   EXPECT_EQ(keys.delete_feed("jobs").code(), StatusCode::kNotFound);
 }
 
+TEST_F(KeyspaceTest, CompactFeed_HasTheNewestValues_AndErasedSpans) {
+  using Kind = KeyEvent::Kind;
+  Keyspace keys = start(options(1));
+  std::vector<KeyOperation> puts;
+  for (int i = 0; i < 500; ++i) puts.push_back(KeyOperation::put("log/" + std::to_string(i), "v"));
+  value_of(keys.batch(puts));
+  ASSERT_TRUE(keys.create_feed("copy", {}, {.compact = true}));
+  std::unique_ptr<KeyFeed> feed = value_of(keys.feed("copy"));
+  const std::vector<KeyEvent> copy = events_until(*feed, Kind::kCheckpoint);
+  ASSERT_EQ(copy.size(), 501U);
+  const KeyFeedOptions resumed{copy.back().position, 100, feed->consumer(), {}, false, true};
+  ASSERT_TRUE(feed->ack(resumed.position));
+  ASSERT_TRUE(keys.erase_all(KeySpan::with_prefix("log/")));
+  for (const char* value : {"old", "new"}) value_of(keys.put("log/1", value));
+  nodes_[0].reset();
+  keys = start(options(1));
+
+  feed = value_of(keys.feed("copy", resumed));
+  const std::vector<KeyEvent> later = events_until(*feed, Kind::kIdle);
+  const auto& [kind, key, value, revision, ttl_seconds, position, time_ms] = later.front();
+  EXPECT_EQ(kind, Kind::kEraseSpan);
+  EXPECT_EQ(key + " " + later.front().end, "log/ log0");
+  EXPECT_THAT(changes_in(later), ElementsAre("log/1=new"));
+  const KeyFeedStatus status = value_of(keys.feeds()).at(0);
+  const auto [name, span, is_lost, history_bytes, lag_seconds] = status;
+  EXPECT_EQ(name, "copy");
+  EXPECT_TRUE(status.is_compact && status.has_consumer);
+}
+
+TEST_F(KeyspaceTest, Feed_HasOneExclusiveConsumer_UntilAnotherTakesOver) {
+  using Kind = KeyEvent::Kind;
+  Keyspace keys = start_in_memory(1);
+  ASSERT_TRUE(keys.create_feed("f", {}));
+  const auto open = [&](KeyFeedAccess access) { return keys.feed("f", {.access = access}); };
+  const std::unique_ptr<KeyFeed> first = value_of(open(KeyFeedAccess::kExclusive));
+  const KeyWatchPosition position = events_until(*first, Kind::kCheckpoint).back().position;
+  ASSERT_TRUE(first->ack(position));
+  EXPECT_EQ(open(KeyFeedAccess::kExclusive).status().code(), StatusCode::kConflict);
+  const std::unique_ptr<KeyFeed> looking = value_of(open(KeyFeedAccess::kLook));
+  EXPECT_EQ(looking->ack(events_until(*looking, Kind::kCheckpoint).back().position).code(),
+            StatusCode::kInvalidArgument);
+  EXPECT_EQ(value_of(open(KeyFeedAccess::kDefault))->ack(position).code(), StatusCode::kConflict);
+  EXPECT_TRUE(first->ack(position));
+
+  const std::unique_ptr<KeyFeed> second = value_of(open(KeyFeedAccess::kTakeOver));
+  EXPECT_NE(second->consumer(), first->consumer());
+  EXPECT_EQ(first->ack(position).code(), StatusCode::kConflict);
+  EXPECT_TRUE(
+      comes_true([&] { return first->next(100).status().code() == StatusCode::kConflict; }));
+  const KeyFeedOptions former{position, 100, first->consumer(), KeyFeedAccess::kExclusive};
+  EXPECT_EQ(keys.feed("f", former).status().code(), StatusCode::kConflict);
+}
+
+TEST_F(KeyspaceTest, FirstCopy_ContinuesAtItsProgress) {
+  constexpr size_t kKeys = 40;
+  Keyspace keys = start_in_memory(1);
+  for (size_t i = 0; i < kKeys; ++i) {
+    value_of(keys.put(std::to_string(i), std::string(100 * limits::kKiB, 'v')));
+  }
+  ASSERT_TRUE(keys.create_feed("f", {}));
+  KeyFeedOptions stored{.access = KeyFeedAccess::kExclusive, .progress = true};
+  std::unique_ptr<KeyFeed> feed = value_of(keys.feed("f", stored));
+  const std::vector<KeyEvent> part = events_until(*feed, KeyEvent::Kind::kProgress, has_changes(1));
+  ASSERT_LT(changes_in(part).size(), kKeys);
+  stored.position = part.back().position;
+  stored.consumer = feed->consumer();
+  ASSERT_TRUE(feed->ack(stored.position));
+  feed = value_of(keys.feed("f", stored));
+  const std::vector<KeyEvent> rest = events_until(*feed, KeyEvent::Kind::kCheckpoint);
+  EXPECT_EQ(changes_in(part).size() + changes_in(rest).size(), kKeys);
+}
+
 TEST_F(KeyspaceTest, WatchOfEvents_SaysWhereItIs) {
   using Kind = KeyEvent::Kind;
   Keyspace keys = start_in_memory(1);

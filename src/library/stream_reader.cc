@@ -6,6 +6,7 @@
 
 #include "base/lifetime.h"
 #include "base/limits.h"
+#include "keyspace/history/feeds.h"
 #include "library/composition.h"
 
 namespace multiraft::library {
@@ -44,6 +45,18 @@ class StreamReader::OnWorker : public std::enable_shared_from_this<OnWorker> {
                           });
   }
 
+  void open_feed(keyspace::Router& router, std::string name, keyspace::FeedReading reading,
+                 SlotFiller<Result<KeyWatchPosition>> done) {
+    router_ = &router;
+    router.feeds().read(router.local_caller(), std::move(name), std::move(reading),
+                        if_alive(weak_from_this(), [this] { deliver(false); }),
+                        [self = shared_from_this(), done = std::move(done)](auto reply) mutable {
+                          if (!reply.is_ok()) return done(status_of_error(reply.error()));
+                          self->stream_ = std::move(std::get<0>(reply.result).changes);
+                          done(public_position(self->stream_->position()));
+                        });
+  }
+
   void next(int64_t timeout_ns, Wake wake, Deliver done) {
     // The timer owns the callback, so that a node that stops releases the waiting thread.
     const auto waiting = std::make_shared<Deliver>(std::move(done));
@@ -78,25 +91,35 @@ class StreamReader::OnWorker : public std::enable_shared_from_this<OnWorker> {
     for (size_t bytes = 0; bytes < kDeliveryBytes;) {
       keyspace::ChangeBatch batch;
       const std::optional<service::Error> error = stream_->next(kDeliveryBytes - bytes, batch);
+      for (const keyspace::DeletedSpan& span : batch.deleted_spans) {
+        bytes += span.start.size() + span.end.size();
+        pending_.events.push_back({.kind = KeyEvent::Kind::kEraseSpan,
+                                   .key = span.start,
+                                   .revision = span.revision.value,
+                                   .end = span.end});
+      }
       for (const kv::Change& change : batch.changes) {
         bytes += change.key.size() + change.value.size();
         pending_.events.push_back({change.removed ? KeyEvent::Kind::kErase : KeyEvent::Kind::kPut,
                                    std::string(change.key), std::string(change.value),
                                    change.etag().value, clock.left(change.expires_at)});
       }
-      if (batch.progress) add_position(batch.checkpoint);
+      if (batch.progress) add_position(batch);
       if (error) pending_.end = status_of_error(*error);
-      if (error || (batch.changes.empty() && !batch.progress)) return;
+      if (error || (batch.changes.empty() && batch.deleted_spans.empty() && !batch.progress))
+        return;
     }
   }
 
-  void add_position(std::optional<kv::WallTime> checkpoint) {
+  void add_position(const keyspace::ChangeBatch& batch) {
+    using Kind = KeyEvent::Kind;
     std::vector<KeyEvent>& events = pending_.events;
     // Otherwise an idle stream would collect positions for as long as its caller waits.
     if (!events.empty() && events.back().kind == KeyEvent::Kind::kProgress) events.pop_back();
-    events.push_back({.kind = checkpoint ? KeyEvent::Kind::kCheckpoint : KeyEvent::Kind::kProgress,
+    const Kind cut = batch.is_idle ? Kind::kIdle : Kind::kCheckpoint;
+    events.push_back({.kind = batch.checkpoint ? cut : Kind::kProgress,
                       .position = public_position(stream_->position()),
-                      .time_ms = checkpoint.value_or(kv::WallTime()).value});
+                      .time_ms = batch.checkpoint.value_or(kv::WallTime()).value});
   }
 
   keyspace::Router* router_ = nullptr;
@@ -117,7 +140,17 @@ StreamReader::~StreamReader() {
 }
 
 Result<KeyWatchPosition> StreamReader::open(const KeySpan& span, const KeyWatchPosition& from,
-                                            int64_t checkpoint_ns) {
+                                            int64_t checkpoint_ns,
+                                            const std::optional<FeedSource>& feed) {
+  if (feed) {
+    return gate_->call<KeyWatchPosition>(
+        worker_, kReads, [&](node::KvNode& node, uint32_t worker, auto done) {
+          reader_->open_feed(
+              node.router(worker), feed->name,
+              {internal_position(from), feed->session, checkpoint_ns, feed->reports_idle},
+              std::move(done));
+        });
+  }
   keyspace::WatchSpec spec;
   spec.start = span.start;
   spec.end = span.end;

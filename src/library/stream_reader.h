@@ -3,6 +3,8 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
+#include <string>
 #include <vector>
 
 #include "keyspace/watch/watches.h"
@@ -14,13 +16,21 @@ namespace multiraft::library {
 KeyWatchPosition public_position(const keyspace::WatchPosition& position);
 keyspace::WatchPosition internal_position(const KeyWatchPosition& position);
 
+/// For the stream that a feed has from Feature::kFeedConsumers on.
+struct FeedSource {
+  std::string name;
+  uint64_t session = 0;
+  bool reports_progress = false;
+  bool reports_idle = false;
+};
+
 /// One merged watch. Use it from one thread at a time.
 class StreamReader {
  public:
   /// What ends the wait of next().
   enum class Wake : uint8_t { kForChanges, kForAnyEvent };
   struct Delivery {
-    std::vector<KeyEvent> events;  ///< Changes, kProgress and kCheckpoint.
+    std::vector<KeyEvent> events;  ///< Changes and positions.
     Status end{};                  ///< Why nothing will follow.
   };
 
@@ -31,7 +41,7 @@ class StreamReader {
 
   /// Call it once, with a valid span and position. Returns the position at which the stream begins.
   Result<KeyWatchPosition> open(const KeySpan& span, const KeyWatchPosition& from,
-                                int64_t checkpoint_ns);
+                                int64_t checkpoint_ns, const std::optional<FeedSource>& feed = {});
   /// Only after open() has succeeded, and until a delivery has ended the stream.
   Delivery next(int64_t timeout_ms, Wake wake);
 
