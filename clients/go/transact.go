@@ -73,7 +73,11 @@ func (k *Keyspace) Transact(ctx context.Context, fn func(txn *Txn) error) error 
 		}
 		// If the deadline cut off the next commit, a plain conflict would have an unknown outcome.
 		margin = longer(margin, longer(shorter(commitMarginMin, timeout/3), shorter(commitMarginMax, 3*txn.commitTime)))
-		if left := endsAt - margin - clock(); left > 0 {
+		lastStart := endsAt - margin
+		if len(txn.writes) == 0 {
+			lastStart = endsAt // No outcome can be unknown.
+		}
+		if left := lastStart - clock(); left > 0 {
 			refreshCtx, cancel := context.WithTimeout(ctx, left)
 			isReady := c.afterConflict(refreshCtx, txn)
 			if cancel(); isReady {
@@ -81,7 +85,7 @@ func (k *Keyspace) Transact(ctx context.Context, fn func(txn *Txn) error) error 
 			}
 		}
 		pause := backoff(conflicts) / 4
-		if clock()+pause >= endsAt-margin {
+		if clock()+pause >= lastStart {
 			return &Error{Kind: ErrUnavailable, Code: "conflict", cause: context.DeadlineExceeded,
 				Detail: "other writes kept changing the keys of the transaction; try again, raise the timeout, or use Add for a counter; " +
 					"inside the function, write through txn, because writes through the client conflict too"}

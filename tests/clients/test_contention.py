@@ -6,7 +6,7 @@ import random
 import time
 
 import pytest
-from driver import REPLY_DEADLINE_S, at_once, step
+from driver import REPLY_DEADLINE_S, at_once, outcome, step
 from fault_proxy import Fault, problem
 from harness import eventually
 
@@ -119,6 +119,24 @@ def test_ReadOnlyFunction_EndsWithItsSecondRun_WhileItsKeysKeepChanging(db, clus
     assert len(bodies(cluster, "txn")) == 1
     assert not any(each.header("Idempotency-Key") for each in cluster.plan.requests
                    if each.is_for("txn|txn/refresh"))
+
+
+def test_ReadOnlyFunction_UsesItsWholeTimeout_AfterASlowValidation(drivers, cluster, new_proxy,
+                                                                   prefix):
+    """A transaction with writes would give up, so that no commit is cut off."""
+
+    def finishes(driver):
+        def delay(request):
+            if request.is_for("txn"):
+                time.sleep(max(began + 4.2 - time.monotonic(), 0))
+
+        key, began = prefix + driver.language.encode(), time.monotonic()
+        db = driver.open([new_proxy(cluster.nodes[1], choose=delay).address], timeout=6)
+        steps = [step("get", key), step("get", prefix), interfere(key, 1)]
+        return outcome(db.begin("transact", steps=steps)) == "ok"
+
+    # A busy machine may need another round.
+    at_once(lambda each: eventually(lambda: finishes(each), each.language, 60), drivers)
 
 
 def test_SingleGet_NeedsNoValidation_ButAPageOfAScanDoes(db, cluster, prefix):

@@ -64,8 +64,11 @@ export class Transaction {
     // A commit that the deadline cuts off has an unknown outcome. After a conflict, the next commit
     // is therefore sent only with enough time left, because it would probably just conflict again.
     const limitMs = Math.min(caller.timeoutMs / 2, MARGIN_MS_MAX);
-    let marginMs = -Infinity;
-    const isLate = (pauseMs = 0) => performance.now() + pauseMs + marginMs >= deadline;
+    let marginMs = 0;
+    // Without writes, no outcome can be unknown, so all of the time may be used.
+    let hasWrites = false;
+    const lastStart = () => (hasWrites ? deadline - marginMs : deadline);
+    const isLate = (pauseMs = 0) => marginMs > 0 && performance.now() + pauseMs >= lastStart();
     let contention = new Contention(routes, startedAt);
     try {
       for (let conflicts = 0; ; conflicts++) {
@@ -77,12 +80,13 @@ export class Transaction {
         const hasReturned = await result.then(() => true, () => false);
         txn.#hasEnded = true;
         if (!hasReturned) txn.#writes.clear();
+        hasWrites = txn.#writes.size > 0;
         try {
           // A failed read prevents the commit, even if the function has caught its error.
           await Promise.all(txn.#requests);
           if (txn.#refusal) throw txn.#refusal;
           if (isLate()) break;
-          const [sentAt, hasWrites] = [performance.now(), txn.#writes.size > 0];
+          const sentAt = performance.now();
           if (await txn.#commit()) {
             if (reservation && hasWrites) contention.afterWrite(txn.#footprint());
             return result;
@@ -92,7 +96,7 @@ export class Transaction {
           if (isLate()) break;
           const ms = sentAt - beganAt + txn.#hookMs;
           const lost = { used: txn.#footprint(), hasWrites, ms, waits: txn.#waits };
-          const refreshLimits = { signal, deadline: deadline - marginMs, era };
+          const refreshLimits = { signal, deadline: lastStart(), era };
           if (await contention.afterConflict(lost, refreshLimits)) continue;
         } catch (error) {
           if (!(error instanceof Unavailable)) throw error;

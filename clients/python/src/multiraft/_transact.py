@@ -61,13 +61,15 @@ async def transact(keys: Keys, function: Callable[[Run], Awaitable[T]]) -> T:
             margin = min(max(margin, 4 * (now() - commit_at), COMMIT_SECONDS_MIN), timeout / 2)
             pause = backoff(conflicts, first=0.005, longest=0.5)
             conflicts += 1
-            if now() + margin >= deadline:
+            # Without writes, no outcome can be unknown, so all of the time may be used.
+            last_start = deadline - margin if operations else deadline
+            if now() >= last_start:
                 break
             used, seconds = run.footprint(operations), commit_at - began_at + run.hook_seconds
             if not await contention.after_conflict(
-                used, bool(operations), seconds, run.waits(), deadline - margin
+                used, bool(operations), seconds, run.waits(), last_start
             ):
-                if now() + pause + margin >= deadline:
+                if now() + pause >= last_start:
                     break
                 await keys.caller.sleep(pause)
     except GeneratorExit:
