@@ -115,6 +115,30 @@ void pin_again(RangeCaller& ranges, const Caller& caller, const FoundFeed& feed,
   pin_feed(ranges, caller, feed_span_of(feed.record), std::move(pinned));
 }
 
+/// Sets FeedHealth::is_lost from the ranges themselves. The reports show a loss only after a few
+/// seconds, and may still show one for as long after a restart.
+void check_pins(RangeCaller& ranges, const Caller& caller, FoundFeed feed,
+                Router::Done<FoundFeed> done) {
+  const FeedSpan span = feed_span_of(feed.record);
+  advance_feed(
+      ranges, service::authorized(caller), span, {{span.start, {}}},
+      [feed = std::move(feed), done = std::move(done)](const Routed<service::Done>& pins) mutable {
+        if (!pins.is_ok() && pins.error().reason != kCompacted) return done({{pins.error()}});
+        feed.health.is_lost = !pins.is_ok();
+        done({{std::move(feed)}});
+      });
+}
+
+/// Like look_up_feed(), but it reports a loss only if the ranges confirm it.
+void look_up_for_reading(RangeCaller& ranges, const Caller& caller, std::string name,
+                         Router::Done<FoundFeed> done) {
+  look_up_feed(ranges, caller, std::move(name), auth::Role::kAdmin,
+               [&ranges, caller, done = std::move(done)](Routed<FoundFeed> found) mutable {
+                 if (!found.is_ok() || !found.value().health.is_lost) return done(std::move(found));
+                 check_pins(ranges, caller, found.value(), std::move(done));
+               });
+}
+
 class FeedOpener : public std::enable_shared_from_this<FeedOpener> {
  public:
   FeedOpener(RangeCaller& ranges, const Caller& caller, std::string name, FeedOpening opening,
@@ -127,12 +151,12 @@ class FeedOpener : public std::enable_shared_from_this<FeedOpener> {
 
   void look_up() {
     ++attempts_;
-    look_up_feed(ranges_, caller_, name_, auth::Role::kAdmin,
-                 [self = shared_from_this()](const Routed<FoundFeed>& found) {
-                   if (!found.is_ok()) return self->done_({{found.error()}});
-                   self->feed_ = found.value();
-                   self->decide();
-                 });
+    look_up_for_reading(ranges_, caller_, name_,
+                        [self = shared_from_this()](const Routed<FoundFeed>& found) {
+                          if (!found.is_ok()) return self->done_({{found.error()}});
+                          self->feed_ = found.value();
+                          self->decide();
+                        });
   }
 
  private:
@@ -154,14 +178,13 @@ class FeedOpener : public std::enable_shared_from_this<FeedOpener> {
     }
     if (owner == 0 || feed_.health.is_lost || opening_.takes_over) return begin_session(0, 0);
     // The owner may have learned of a loss that the reports do not show yet.
-    advance_feed(ranges_, service::authorized(caller_), feed_span_of(feed_.record),
-                 {{feed_.record.start, {}}},
-                 [self = shared_from_this()](const Routed<service::Done>& pins) {
-                   if (pins.is_ok()) return self->done_({{feed_in_use_error(self->name_)}});
-                   if (pins.error().reason != kCompacted) return self->done_({{pins.error()}});
-                   self->feed_.health.is_lost = true;
-                   self->begin_session(0, 0);
-                 });
+    check_pins(ranges_, caller_, feed_,
+               [self = shared_from_this()](const Routed<FoundFeed>& checked) {
+                 if (!checked.is_ok()) return self->done_({{checked.error()}});
+                 self->feed_ = checked.value();
+                 if (self->feed_.health.is_lost) return self->begin_session(0, 0);
+                 self->done_({{feed_in_use_error(self->name_)}});
+               });
   }
 
   /// Sessions continue from the feed's number, so those of an earlier feed of this name are lower.
@@ -291,7 +314,7 @@ void Feeds::read(const Caller& caller, std::string name, FeedReading reading, Ta
     };
     watches.open(caller, std::move(spec), std::move(wake), std::move(opened));
   };
-  look_up_feed(ranges_, caller, std::move(name), auth::Role::kAdmin, std::move(watch));
+  look_up_for_reading(ranges_, caller, std::move(name), std::move(watch));
 }
 
 void Feeds::acknowledge(const Caller& caller, std::string name, WatchPosition position,

@@ -163,6 +163,7 @@ void KeySpace::note_loaded_rows(GroupId id, const Command& command) {
     keys_[key].push_back({reader->descriptor().revision_at(command.index),
                           std::string(loaded.value.view()), loaded.revision, loaded.expires_at,
                           moment_of_changes_});
+    values_.try_emplace(*keys_[key].back().value, keys_[key].back().revision);
     effects_.changed_keys.push_back(key);
   }
 }
