@@ -127,6 +127,20 @@ def test_InterruptedRuns_ContinueEachOther(
     assert keys_in(after) == keys - keys_in(before)
 
 
+def test_BacklogOfLargeBatches_HasPositionsBetweenThem(node: Node, start: Start) -> None:
+    ctl(node, "feed", "create", "batches", "batches/")
+    position = lines_until(start([node], "feed", "read", "batches"), "checkpoint")[-1][2]
+    lines_until(start([node], "watch", "batches/", *QUICK), "checkpoint")
+    for batch in range(20):
+        puts = [{"put": {"key": f"batches/{batch}/{n}", "value": "v" * 100}} for n in range(999)]
+        assert node.ask("POST", "/v1/batch", {"ops": puts}).status == 200
+    reader = start([node], "feed", "read", "batches", "--position", position, "--progress")
+    lines = lines_until(reader, "put")
+    with pytest.raises(subprocess.TimeoutExpired):
+        reader.wait(1.1)
+    assert len(lines + lines_until(reader, "progress")) < 5000
+
+
 def test_ProgramThatKnowsOnlyCheckpoints_GetsAnInterruptedBacklogAgain(
         node: Node, start: Start, tmp_path: pathlib.Path) -> None:
     file = tmp_path / "position"

@@ -2,25 +2,25 @@
 
 import pathlib
 import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 
 import pytest
 from contents import get_json
 from following import QUICKLY, Location
 from harness import BIN, STEADY, Cluster, Node, eventually
 from old_release import OLD, needs_old_release, old_version
-from test_continuous_backup import keys_of, put, restored
-
-NewCluster = Callable[..., Cluster]
+from packing import recording_cluster
+from test_continuous_backup import keys_of, put
 
 pytestmark = needs_old_release
 
 
 @pytest.fixture
-def node(new_cluster: NewCluster) -> Node:
+def node(cluster: Cluster) -> Node:
     if old_version() < (0, 4, 0):
         pytest.skip("this test needs a release with feeds")
-    old: Node = new_cluster(flags=STEADY).add(1)
+    cluster.flags += STEADY
+    old: Node = cluster.add(1)
     old.bin = OLD
     old.start().wait_ready()
     return old
@@ -52,7 +52,7 @@ def change_keys(node: Node, round_name: bytes) -> None:
 
 @pytest.mark.parametrize("upgraded_first", ["follower", "cluster"])
 def test_Location_IsContinuedWithoutANewBase(
-        new_cluster: NewCluster, node: Node, location: Location, upgraded_first: str) -> None:
+        node: Node, location: Location, upgraded_first: str) -> None:
     change_keys(node, b"base")
     command = [OLD / "multiraftctl", "--endpoints", node.url, "backup", "follow", *location.words]
     with subprocess.Popen([*command, *QUICKLY]) as old_follower:
@@ -78,4 +78,7 @@ def test_Location_IsContinuedWithoutANewBase(
     assert len(location.inspect(node)["archives"]) == 1
     location.run(node, "verify")
     for point, keys in points.items():
-        assert keys_of(restored(new_cluster, location, "--at", point)) == keys
+        with recording_cluster() as fresh:
+            target = fresh.add(1).start().wait_ready()
+            location.run(target, "restore", "--yes", "--at", point)
+            assert keys_of(target) == keys

@@ -22,9 +22,13 @@ class BatchFiller {
   /// Adds the change, unless the batch is full. `is_same_entry` compares it with the previous one.
   bool add(const kv::Change& change, bool is_same_entry) {
     if (has_enough_bytes() && !is_same_entry) return false;
-    // A stream cannot move to another member within an entry, so a small entry is completed.
-    const size_t counted = is_same_entry ? entry_changes_ : batch_.changes.size();
-    if (counted >= enough_changes_ || batch_.changes.size() >= changes_max_) {
+    // A stream has no position within an entry, and cannot move to another member there. So the
+    // entry of a transaction is completed, and none begins unless there is room for that.
+    const bool is_full =
+        is_same_entry
+            ? entry_changes_ >= std::max(enough_changes_, limits::kTransactionItemsMax)
+            : batch_.changes.size() >= std::min(enough_changes_, limits::kTransactionItemsMax);
+    if (is_full || batch_.changes.size() >= changes_max_) {
       batch_.ends_within_entry = is_same_entry;
       return false;
     }
