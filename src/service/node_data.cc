@@ -10,6 +10,7 @@
 #include "kv/command.h"
 #include "kv/reader_of.h"
 #include "kv/txn/step.h"
+#include "kv/txn/txn_table.h"
 #include "service/authorization.h"
 #include "service/history/cut_stage.h"
 #include "service/index_wait.h"
@@ -46,6 +47,18 @@ size_t bytes_of(const WriteAnswer& answer) {
   size_t bytes = 0;
   for (const kv::OperationResult& result : answer.outcome.results) bytes += result.value.size();
   return bytes;
+}
+
+/// True if `key`, with which the page may begin, has no locked add and is still as the page shows
+/// it. AddWatch also notices the adds to other keys, and beside a busy counter these would make
+/// every large page fail.
+bool is_settled(const kv::KvReader& reader, const std::string& key, const kv::ScanPage& page,
+                kv::ReadTier tier) {
+  if (reader.transactions()->has_adds(key, kv::key_after(key))) return false;
+  const Result<std::optional<kv::KvValue>> now = reader.get(key, tier);
+  if (!now) return false;
+  const bool is_shown = !page.items.empty() && page.items.front().key == key;
+  return *now ? is_shown && (*now)->revision == page.items.front().revision : !is_shown;
 }
 
 }  // namespace
@@ -298,7 +311,9 @@ void NodeService::scan(const Caller& caller, GroupId group, ScanQuery query,
     request.snapshot = snapshot;
     Result<kv::ScanPage> page = reader.scan(request);
     if (!page) return page.status();
-    if (adds.has_met_one()) return locked_meanwhile();
+    if (adds.has_met_one() && !is_settled(reader, awaited->first, *page, tier)) {
+      return locked_meanwhile();
+    }
     // A restore may have begun while this read was waiting.
     if (reader.descriptor().restore.closes_span(query.start, query.end))
       return closed_keys_status();
