@@ -38,7 +38,8 @@ HistoryScene::Span HistoryScene::draw_span() {
 
 std::string HistoryScene::draw_key() {
   std::string key = "k" + std::to_string(random_.below(machines_.settings().range_keys));
-  if (random_.chance(0.2)) key += kUnusualSuffix;
+  if (random_.chance(0.4))
+    key += random_.chance(0.5) ? kUnusualSuffix : SerialJudge::kCounterSuffix;
   return key;
 }
 

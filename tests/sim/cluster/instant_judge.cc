@@ -42,6 +42,7 @@ std::string InstantJudge::judge() const {
 }
 
 /// The call, and every change that the position covers, must precede every change that it lacks.
+/// Shared adds finish in any order, so the moments of a key's versions need not ascend.
 std::string InstantJudge::judge(const Instant& instant) const {
   struct Change {
     uint64_t moment = 0;
@@ -58,7 +59,6 @@ std::string InstantJudge::judge(const Instant& instant) const {
         bound.moment = version.moment;
         bound.text = "revision " + to_string(version.revision) + " of key \"" + key + "\"";
       }
-      if (!is_covered) break;
     }
   }
   if (first_lacking.moment <= last_covered.moment) {

@@ -50,12 +50,11 @@ class Reader {
  private:
   /// The versions that it may have seen. It compares before it writes.
   Versions visible(Versions all) const {
-    const auto first = std::ranges::partition_point(
-        all, [this](const KeyVersion& version) { return before_[version.writer]; });
-    const auto end = std::ranges::partition_point(all, [this](const KeyVersion& version) {
-      return version.writer != node_ && !after_[version.writer];
-    });
-    return {std::prev(first), end};
+    size_t first = all.size() - 1;
+    while (!before_[all[first].writer]) --first;
+    size_t end = first + 1;
+    while (end < all.size() && all[end].writer != node_ && !after_[all[end].writer]) ++end;
+    return all.subspan(first, end - first);
   }
 
   void narrow(Versions versions, bool exists) {

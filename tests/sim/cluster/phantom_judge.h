@@ -27,6 +27,7 @@ struct SpanCount {
 struct KeyVersion {
   size_t writer = 0;  ///< Its node in the graph.
   bool exists = false;
+  bool commutes = false;  ///< Its writer may precede those of earlier versions that commute too.
 };
 /// The first version of each key is its initial absence, whose writer precedes all other nodes.
 using KeyVersions = std::map<std::string, std::vector<KeyVersion>>;

@@ -55,6 +55,8 @@ class RangeClients {
 
   /// What is wrong with the histories or the backups; empty if nothing is.
   std::string judge(const std::vector<SerialJudge::Backup>& backups) const;
+  /// Other clients of the keyspace add their requests to the same order.
+  SerialJudge& serial() { return serial_; }
   uint64_t answered() const { return answered_; }
 
  private:

@@ -67,6 +67,9 @@ class RouterCalls {
       if constexpr (requires(T answer) { answer.charge; }) {
         if (reply.is_ok()) std::get<T>(reply.result).charge.reset();
       }
+      if constexpr (requires(T answer) { answer.charges; }) {
+        if (reply.is_ok()) std::get<T>(reply.result).charges.clear();
+      }
       return reply;
     }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <optional>
+#include <set>
 
 #include "kv/counter.h"
 
@@ -29,8 +30,9 @@ void order_by_time(const Events& events, Precedence& graph) {
   }
 }
 
-/// Turns each add into a write of the sum that the logs have for it.
-std::string resolve_adds(Events& events, const KeySpace& truth) {
+/// Turns each add into a write of the sum that the logs have for it. `commuting` gets the sums of
+/// the adds that commute.
+std::string resolve_adds(Events& events, const KeySpace& truth, std::set<std::string>& commuting) {
   std::map<std::pair<std::string, int64_t>, std::string> sums;  // By key and amount.
   for (const std::string& key : truth.keys("", "")) {
     if (!key.ends_with(SerialJudge::kCounterSuffix)) continue;
@@ -47,10 +49,11 @@ std::string resolve_adds(Events& events, const KeySpace& truth) {
     for (const SerialJudge::Add& add : event.adds) {
       const auto applied = sums.extract({add.key, add.by});
       const std::string sum = applied ? applied.mapped() : "no sum";
-      if (event.return_ns != SerialJudge::kUnknown && add.sum != sum) {
+      if (event.return_ns != SerialJudge::kUnknown && (add.commutes ? !applied : add.sum != sum)) {
         return "LOST: an add to \"" + add.key + "\" returned " + add.sum + ", but wrote " + sum;
       }
       event.writes.emplace_back(add.key, sum);
+      if (add.commutes) commuting.insert(sum);
     }
   }
   if (sums.empty()) return "";
@@ -96,8 +99,12 @@ std::string judge_backup(const Events& events, const KeySpace& truth,
 /// The order of all events. Node i of its graph is event i.
 class SerialOrder {
  public:
-  SerialOrder(const Events& events, const KeySpace& truth)
-      : events_(events), truth_(truth), graph_(events.size()), beginning_(graph_.add_node()) {}
+  SerialOrder(const Events& events, const KeySpace& truth, const std::set<std::string>& commuting)
+      : events_(events),
+        truth_(truth),
+        commuting_(commuting),
+        graph_(events.size()),
+        beginning_(graph_.add_node()) {}
 
   std::string judge() {
     order_by_time(events_, graph_);
@@ -136,14 +143,27 @@ class SerialOrder {
   void order_writes(const std::string& key) {
     std::vector<KeyVersion>& ordered = versions_[key];
     ordered.push_back({beginning_, false});
-    std::optional<std::string> previous;
     for (const KeySpace::Version& version : truth_.versions(key)) {
       const size_t node = node_of(version);
-      if (version.value) writer_[*version.value] = node;
-      if (previous) next_writer_[*previous] = node;
-      graph_.order(ordered.back().writer, node);
-      ordered.push_back({node, version.value.has_value()});
-      previous = version.value;
+      const bool commutes = version.value && commuting_.contains(*version.value);
+      if (version.value) places_[*version.value] = {&ordered, ordered.size()};
+      for (auto earlier = ordered.rbegin();; ++earlier) {
+        if (!commutes || !earlier->commutes) graph_.order(earlier->writer, node);
+        if (!earlier->commutes) break;
+      }
+      ordered.push_back({node, version.value.has_value(), commutes});
+    }
+  }
+
+  /// A sum contains all adds up to its version, and none of the later ones.
+  void order_read(size_t reader, const std::vector<KeyVersion>& versions, size_t seen) {
+    for (size_t i = seen;; --i) {
+      graph_.order(versions[i].writer, reader);
+      if (!versions[i].commutes) break;
+    }
+    for (size_t i = seen + 1; i < versions.size(); ++i) {
+      graph_.order(reader, versions[i].writer);
+      if (!versions[i].commutes) break;
     }
   }
 
@@ -154,8 +174,8 @@ class SerialOrder {
         if (!truth_.is_applied(value)) {
           return "INVENTED: \"" + key + "\" showed a value it never had";
         }
-        graph_.order(writer_[value], i);
-        if (next_writer_.contains(value)) graph_.order(i, next_writer_[value]);
+        const auto place = places_.find(value);
+        if (place != places_.end()) order_read(i, *place->second.first, place->second.second);
       }
     }
     return "";
@@ -176,10 +196,12 @@ class SerialOrder {
 
   const Events& events_;
   const KeySpace& truth_;
+  const std::set<std::string>& commuting_;
   Precedence graph_;
   const size_t beginning_;
-  std::map<std::string, size_t> writer_;       ///< By value.
-  std::map<std::string, size_t> next_writer_;  ///< By the value that it replaces.
+  std::map<std::string, size_t> writer_;  ///< By value.
+  /// By value: the versions of its key, and its index in them.
+  std::map<std::string, std::pair<const std::vector<KeyVersion>*, size_t>> places_;
   std::map<const KeySpace::Version*, size_t> remover_;
   KeyVersions versions_;
 };
@@ -193,9 +215,10 @@ void SerialJudge::Event::add_delete(const std::string& key, bool found, kv::Revi
 
 std::string SerialJudge::judge(const KeySpace& truth, const std::vector<Backup>& backups) const {
   Events events = events_;
-  std::string wrong = resolve_adds(events, truth);
+  std::set<std::string> commuting;
+  std::string wrong = resolve_adds(events, truth, commuting);
   if (wrong.empty()) wrong = judge_atomicity(events, truth);
-  if (wrong.empty()) wrong = SerialOrder(events, truth).judge();
+  if (wrong.empty()) wrong = SerialOrder(events, truth, commuting).judge();
   for (const Backup& backup : backups) {
     if (wrong.empty()) wrong = judge_backup(events, truth, backup);
   }

@@ -4,6 +4,7 @@
 // No value is written twice, and the logs give the order of each key's values. So a request must
 // come after the writer of what it has read, before the next writer of that key, and after every
 // request that had returned when it was called. They are serializable if this order has no cycle.
+// Neighbouring adds that commute are not ordered by their values, only against readers and others.
 // Counts and absent keys name no value; phantom_judge.h finds their place in the order.
 
 #include <cstdint>
@@ -29,6 +30,8 @@ class SerialJudge {
     std::string key;
     int64_t by = 0;
     std::string sum{};  ///< Empty if the outcome is unknown.
+    /// The add has no sum, and no fixed order among its neighbours of the same kind.
+    bool commutes = false;
   };
 
   /// Something that must have happened at one moment.

@@ -93,5 +93,17 @@ TEST_F(SerialJudgeTest, Add_MustBeAppliedOnce_ToTheLatestSum) {
   EXPECT_THAT(verdict({adding(5, "5"), adding(7, "12")}), StartsWith("TWICE"));
 }
 
+TEST_F(SerialJudgeTest, AddsWithoutASum_FinishInAnyOrder_ButAReaderSeesAllEarlierOnes) {
+  put("n+", "7");
+  put("n+", "12");
+  const Event first{.call_ns = 10, .return_ns = 20, .adds = {{"n+", 5, "", true}}};
+  const Event second{.call_ns = 30, .return_ns = 40, .adds = {{"n+", 7, "", true}}};
+  const auto reading = [](const std::string& sum) { return Event{15, 50, {{"n+", sum}}}; };
+  EXPECT_EQ(verdict({first, second, reading("12")}), "");
+  EXPECT_THAT(verdict({first, second, reading("7")}), StartsWith("NOT SERIALIZABLE"));
+  const Event lost{.call_ns = 10, .return_ns = 20, .adds = {{"n+", 9, "", true}}};
+  EXPECT_THAT(verdict({first, second, lost}), StartsWith("LOST"));
+}
+
 }  // namespace
 }  // namespace multiraft::sim

@@ -444,6 +444,8 @@ Settings Settings::of(uint64_t seed, Schedule schedule, bool merges) {
     s.weight(Fault::kZoneOutage) = 1;
   if (schedule == Schedule::kZones) bias_to_zones(prng, s);
   draw_large_values(prng, s);
+  s.sharing = prng.chance(0.5) && schedule < Schedule::kBrokenClocks;
+  s.upgrades = s.sharing && prng.chance(0.25);
   return s;
 }
 

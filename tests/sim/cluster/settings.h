@@ -172,6 +172,8 @@ struct Settings {
   bool merges = false;           ///< Operators and placement merge ranges.
   bool merges_all = false;       ///< All ranges are small enough for placement to merge them.
   double repeatable_writes = 0;  ///< Share of writes with an idempotency key.
+  bool sharing = false;          ///< SharingClients take part.
+  bool upgrades = false;         ///< The cluster is founded with the version before shared locks.
 
   bool store = false;  ///< There is a store, with clients of the etcd API.
 

@@ -33,6 +33,7 @@ Status SimNode::start(bool forces_new_cluster) {
   rollback_claimed_.clear();
   running_ = true;
   const Status status = compose(forces_new_cluster);
+  settings_.first_version_max = 0;
   if (status.is_ok() || env_.disk().crashed()) return Status::ok();
   crash(env::CrashMode::kKeepAll, 0);
   return status;
@@ -97,6 +98,7 @@ cluster::ControllerOptions SimNode::controller_options() const {
   for (const NodeId other : settings_.join) {
     options.join.push_back({host_name(other), kRaftPort});
   }
+  if (settings_.first_version_max != 0) options.versions.max = settings_.first_version_max;
   options.replaces_lost_disk = !settings_.join.empty();
   options.heartbeat_ns = settings_.heartbeat_ns;
   options.election_ns = settings_.election_ns;

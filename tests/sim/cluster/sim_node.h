@@ -23,6 +23,7 @@ struct NodeSettings {
   SimEngineOptions engine;
   host::LogCutLimits compaction;
   uint16_t port = kRaftPort;
+  uint32_t first_version_max = 0;  ///< Unless it is 0, the first process is an older binary.
   uint32_t workers = 1;
   uint64_t worker_buffer_bytes = host::kWorkerBufferBytesMin;
   uint64_t range_bytes_max = 0;    ///< Larger ranges are divided; 0: none is.

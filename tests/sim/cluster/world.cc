@@ -17,6 +17,7 @@
 #include "placement_drill.h"
 #include "range_clients.h"
 #include "range_judge.h"
+#include "sharing_drill.h"
 #include "shrunk_limits.h"
 #include "stop_drill.h"
 #include "store_clients.h"
@@ -84,6 +85,7 @@ class World {
     if (!operators_.found_cluster()) {
       machines_.violate("STUCK: the cluster is not founded");
     } else {
+      upgrade_with_locks(machines_, operators_, sharing_clients_);
       disturb();
       recover();
       if (settings_.history) {
@@ -91,11 +93,13 @@ class World {
         run_merge_drill(history_clients_.scene(), operators_, recovery_ns());
       } else {
         drill();
+        run_sharing_drill(machines_, operators_, sharing_clients_, range_clients_, recovery_ns());
         log_space_judge_.run_drill(recovery_ns());
         last_drill();
       }
     }
     if (machines_.violation().empty()) machines_.violate(clients_.judge());
+    if (machines_.violation().empty()) machines_.violate(sharing_clients_.judge());
     if (machines_.violation().empty()) machines_.violate(range_clients_.judge(backups_.saved()));
     if (machines_.violation().empty()) machines_.violate(history_clients_.judge());
     return {.violation = machines_.violation(),
@@ -127,6 +131,7 @@ class World {
   void disturb() {
     clients_.begin(operators_.groups(), think_ns(settings_.clients, settings_.operations));
     begin_range_clients();
+    sharing_clients_.begin();
     backups_.schedule(kBackupsUnderFaults,
                       static_cast<int64_t>(settings_.chaos_elections) * settings_.election_ns());
     watchers_.begin(operators_.groups());
@@ -205,8 +210,10 @@ class World {
     key_watchers_.calm_down();
     store_clients_.end();
     missing = "a request is not answered";
-    if (!machines_.wait([&] { return clients_.idle() && range_clients_.idle(); }, limit_ns))
-      return stuck("clients wait");
+    const auto are_idle = [&] {
+      return clients_.idle() && range_clients_.idle() && sharing_clients_.idle();
+    };
+    if (!machines_.wait(are_idle, limit_ns)) return stuck("clients wait");
     if (!machines_.wait([&] { return range_clients_.transactions_have_ended(missing); },
                         limit_ns)) {
       return stuck("a transaction does not end");
@@ -260,6 +267,7 @@ class World {
   WriteProbe probe_;
   Clients clients_;
   RangeClients range_clients_;
+  SharingClients sharing_clients_{machines_, range_clients_.serial()};
   Backups backups_;
   RangeJudge range_judge_;
   Watchers watchers_;
