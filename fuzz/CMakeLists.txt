@@ -51,7 +51,7 @@ if(MULTIRAFT_FUZZ)
 endif()
 
 # Made only when asked for: scripts/fuzz --seeds.
-add_executable(fuzz_seeds EXCLUDE_FROM_ALL seeds.cc)
+add_executable(fuzz_seeds EXCLUDE_FROM_ALL seeds.cc request_seeds.cc)
 target_link_libraries(fuzz_seeds PRIVATE
   mr_fuzz_support mr_backup mr_log_testing mr_host mr_kv mr_cluster mr_raft mr_transport
   mr_keyspace mr_mvcc mr_etcd_snapshot multiraft::rocksdb mr_flags)

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "multiraft/types.h"
+#include "nodes/cut_report.h"
 #include "nodes/history_report.h"
 
 namespace multiraft::nodes {
@@ -42,7 +43,8 @@ struct SelfReport {
   std::vector<std::string> port_problems = {};  ///< Ports of stores that do not work, and why.
   /// The age of the oldest lock in its replicas, if that is at least kOldLockSeconds. Otherwise 0.
   uint64_t old_lock_s = 0;
-  /// Only 0.3.0 sets this. Beyond it, its groups should keep fewer keys (kv::Stamp::saves_memory).
+  /// From 0.3.0: beyond this, its groups should keep fewer keys (kv::Stamp::saves_memory). From
+  /// cluster version 6 on: 1 if it lacks the space for kv::Stamp::keeps_long.
   uint64_t idempotency_ample_bytes = 0;
   /// A certificate expires soon, or its security files need attention.
   bool has_security_problems = false;
@@ -52,6 +54,7 @@ struct SelfReport {
   bool stopping = false;                            ///< The process is shutting down.
   GroupUsage initial_group = GroupUsage::kUnknown;  ///< Of its replica of group 1.
   HistoryReport history = {};
+  CutReport cuts = {};
 
   /// Whether its replica of the group knows a leader. nullopt: the report does not say.
   std::optional<bool> knows_leader(GroupId group) const;

@@ -73,6 +73,8 @@ void run_batch(Call& call);
 
 // -- Snapshots of the keyspace (history/snapshot_handlers.cc).
 void create_snapshot(Call& call);
+void list_snapshots(Call& call);
+void show_snapshot(Call& call);
 void renew_snapshot(Call& call);
 void release_snapshot(Call& call);
 
@@ -81,6 +83,8 @@ void list_feeds(Call& call);
 void show_feed(Call& call);
 void put_feed(Call& call);
 void delete_feed(Call& call);
+void open_feed(Call& call);
+void read_feed(Call& call);
 void acknowledge_feed(Call& call);
 void restart_feed(Call& call);
 

@@ -5,7 +5,8 @@ mr_module(service
          registry_ranges.h health/problem.h health/health.h health/health_monitor.h
          service.h watch/change_history.h watch/watch.h watch/watch_feed.h
          txn/kept_views.h txn/lock_budget.h txn/lock_queue.h txn/lock_lines.h txn/part_reader.h
-         txn/queued_command.h txn/refutation.h txn/reservation_gate.h txn/waste_shares.h
+         txn/queued_command.h txn/refutation.h txn/reservation.h txn/reservation_gate.h
+         txn/waste_shares.h
          history/range_history.h history/write_holds.h
   SOURCES event_watch.cc group_backup.cc group_finder.cc group_metrics.cc index_wait.cc
           leader_gauge.cc leader_transfer.cc node_administration.cc node_backups.cc node_data.cc
@@ -15,7 +16,7 @@ mr_module(service
           health/health_monitor.cc health/names.cc health/node_problems.cc health/stop_check.cc
           health/zones.cc health/zone_census.cc health/feed_health.cc health/backup_health.cc
           watch/change_history.cc watch/watch.cc watch/watch_feed.cc watch/audience.cc
-          watch/lineage_reader.cc
+          watch/lineage_reader.cc health/cut_health.cc
           watch/contact_probe.cc authorization.cc store_roles.cc admitted_write.cc restore_gate.cc
           fresh_health.cc node_writes.cc txn/lock_lines.cc txn/node_parts.cc txn/part_reader.cc
           txn/queued_command.cc txn/refutation.cc

@@ -72,8 +72,12 @@ struct NodeServiceContext {
   std::function<kv::IdempotencyMemory()> idempotency_memory = [] {
     return kv::IdempotencyMemory();
   };
+  /// Whether all members of the group have space for kv::Stamp::keeps_long. Any thread.
+  std::function<bool(GroupId)> has_request_space = [](GroupId) { return true; };
   /// Adds what the replica here knows about a store. Any thread.
   std::function<void(GroupInfo&)> describe_store = [](GroupInfo&) {};
+  /// See RangeHistory::snapshot_bytes(). Any thread.
+  std::function<uint64_t(uint64_t)> snapshot_bytes = [](uint64_t) { return uint64_t{0}; };
   std::vector<std::shared_ptr<LockQueue>> lock_queues;  ///< One per worker of the host.
   std::shared_ptr<ReservationGate> reservation_gate;
   std::shared_ptr<KeptViews> kept_views;
@@ -149,6 +153,9 @@ class NodeService final : public Service, RangeHistory, PartReader {
   enum class Effort : uint8_t { kOneKey, kSomeKeys, kPoolOnly };
 
   void take_part(CutRequest request, Callback<void(std::vector<RangeReport>)> done) override;
+  uint64_t snapshot_bytes(uint64_t number) const override {
+    return context_.snapshot_bytes(number);
+  }
   void read_changes(const Caller& caller, GroupId range, kv::ChangesRequest request,
                     const ReadOptions& options, Callback<void(Reply<ChangesAnswer>)> done) override;
 

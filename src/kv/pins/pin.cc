@@ -7,14 +7,24 @@
 #include <utility>
 
 #include "base/coverage.h"
+#include "base/field_codec.h"
 #include "base/limits.h"
+#include "kv/snapshot_format.h"
 
 namespace multiraft::kv {
 namespace {
 
+/// Takes the place of Pin::Kind::kFeed in the encoding of a compact feed.
+constexpr uint8_t kCompactFeedKind = 0x11;
+
 using PinIdentity = std::tuple<bool, uint64_t, uint64_t>;
 
 PinIdentity identity_of(const Pin& pin) { return {pin.is_feed(), pin.id, pin.owner}; }
+
+template <class Io, class Facts>
+void snapshot_facts_fields(Io& io, Facts& facts) {
+  io(facts.taken_at, facts.ttl_seconds, facts.creator, facts.registry_version, facts.is_backup);
+}
 
 bool is_part_before(const Pin& a, const Pin& b) {
   return a.belongs_with(b) ? a.start < b.start : identity_of(a) < identity_of(b);
@@ -53,23 +63,35 @@ std::span<const Pin> Pins::covering(Pin::Kind kind, uint64_t id, std::string_vie
   return {};
 }
 
-bool Pins::keeps_changes(std::string_view start, std::string_view end, Revision after) const {
+bool Pins::has_feed(std::string_view start, std::string_view end,
+                    absl::FunctionRef<bool(const Pin&)> accepts) const {
   const std::span<const Pin> all = parts();
-  const auto is_early_enough = [after](const Pin& part) { return part.revision <= after; };
   for (size_t i = 0; i < all.size(); ++i) {
     if (!all[i].is_feed() || !all[i].contains(start)) continue;
     const std::span<const Pin> feed = parts_covering(all, i, end);
-    if (!feed.empty() && std::ranges::all_of(feed, is_early_enough)) return true;
+    if (!feed.empty() && std::ranges::all_of(feed, accepts)) return true;
   }
   return false;
 }
 
 bool Pins::overlaps(std::string_view start, std::string_view end) const {
-  return std::ranges::any_of(parts(), [&](const Pin& part) { return part.overlaps(start, end); });
+  return std::ranges::any_of(
+      parts(), [&](const Pin& part) { return !part.is_compact() && part.overlaps(start, end); });
 }
 
 bool Pins::contains(std::string_view key) const {
-  return std::ranges::any_of(parts(), [&](const Pin& part) { return part.contains(key); });
+  return std::ranges::any_of(
+      parts(), [&](const Pin& part) { return !part.is_compact() && part.contains(key); });
+}
+
+bool Pins::tracks(std::string_view start, std::string_view end) const {
+  return std::ranges::any_of(
+      parts(), [&](const Pin& part) { return part.is_compact() && part.overlaps(start, end); });
+}
+
+bool Pins::tracks(std::string_view key) const {
+  return std::ranges::any_of(
+      parts(), [&](const Pin& part) { return part.is_compact() && part.contains(key); });
 }
 
 Pins Pins::within(std::string_view start, std::string_view end) const {
@@ -128,12 +150,19 @@ bool operator==(const Pins& a, const Pins& b) {
   return a.parts_ == b.parts_ || std::ranges::equal(a.parts(), b.parts());
 }
 
+uint64_t pin_owner_of(std::string_view user) { return crc64(user) | 1; }
+
 size_t encoded_bytes(const Pin& pin) {
-  return 1 + 4 * sizeof(uint64_t) + 2 * sizeof(uint16_t) + pin.start.size() + pin.end.size();
+  constexpr size_t kFactsBytes = 3 * sizeof(uint64_t) + sizeof(uint32_t) + 1;
+  const size_t numbers = pin.is_compact() ? 5 : 4;
+  return 1 + numbers * sizeof(uint64_t) + 2 * sizeof(uint16_t) + pin.start.size() + pin.end.size() +
+         (pin.facts ? kFactsBytes : 0);
 }
 
 void encode_pin(const Pin& pin, ByteWriter& out) {
-  out.u8(static_cast<uint8_t>(pin.kind));
+  const uint8_t kind = pin.is_compact() ? kCompactFeedKind : static_cast<uint8_t>(pin.kind);
+  out.u8(static_cast<uint8_t>(kind | (pin.facts ? kSnapshotFactsFlag : 0)));
+  if (pin.is_compact()) out.u64(pin.compact_from.value);
   out.u64(pin.id);
   out.u64(pin.owner);
   out.u64(pin.revision.value);
@@ -142,16 +171,28 @@ void encode_pin(const Pin& pin, ByteWriter& out) {
     out.u16(static_cast<uint16_t>(key->size()));
     out.bytes(*key);
   }
+  if (!pin.facts) return;
+  FieldEncoder io(out);
+  snapshot_facts_fields(io, *pin.facts);
 }
 
 bool decode_pin(ByteReader& in, Pin& out) {
-  out.kind = static_cast<Pin::Kind>(in.u8());
+  const uint8_t kind = in.u8();
+  out.compact_from = Revision(kind == kCompactFeedKind ? in.u64() : 0);
+  out.kind =
+      out.is_compact() ? Pin::Kind::kFeed : static_cast<Pin::Kind>(kind & ~kSnapshotFactsFlag);
   out.id = in.u64();
   out.owner = in.u64();
   out.revision = Revision(in.u64());
   out.expires_at = WallTime(in.u64());
   out.start = in.bytes(in.u16());
   out.end = in.bytes(in.u16());
+  out.facts.reset();
+  if ((kind & kSnapshotFactsFlag) != 0) {
+    FieldDecoder io(in);
+    snapshot_facts_fields(io, out.facts.emplace());
+    io.require(!out.is_feed());
+  }
   // A bound may be the key after the longest one.
   const bool has_bounds = std::max(out.start.size(), out.end.size()) <= limits::kKeyBytesMax + 1 &&
                           (out.end.empty() || out.start < out.end);

@@ -1,13 +1,12 @@
 #include "kv/pins/pin_runner.h"
 
 #include <algorithm>
-#include <set>
 #include <utility>
 #include <vector>
 
 #include "base/assert.h"
 #include "base/coverage.h"
-#include "base/small_limits.h"
+#include "kv/pins/snapshot_limits.h"
 
 namespace multiraft::kv {
 namespace {
@@ -34,31 +33,21 @@ PinParts gaps_of(const Pin& wanted, const PinParts& parts) {
 }
 
 bool has_too_many(const Pin& added, const PinParts& parts) {
-  struct Use {
-    std::set<uint64_t> snapshots;
-    size_t bytes = 0;
-  };
-  Use all;
-  Use own;
   size_t bytes = 0;
-  for (const Pin& part : parts) {
-    bytes += encoded_bytes(part);
-    if (part.is_feed()) continue;
-    for (Use* use : {&all, &own}) {
-      if (use == &own && (part.owner != added.owner || part.owner == 0)) continue;
-      use->snapshots.insert(part.id);
-      use->bytes += encoded_bytes(part);
-    }
-  }
-  if (bytes > kPinBytesMax) return true;
-  return !added.is_feed() &&
-         (all.snapshots.size() > limit_of("snapshots per range", kSnapshotsMax) ||
-          all.bytes > kSnapshotBytesMax || own.snapshots.size() > kSnapshotsPerOwnerMax ||
-          own.bytes > kSnapshotBytesPerOwnerMax);
+  for (const Pin& part : parts) bytes += encoded_bytes(part);
+  return bytes > kPinBytesMax || (!added.is_feed() && exceeds_snapshot_limits(added, parts));
 }
 
 ResultCode add_pin(Pin pin, Revision revision, PinParts& parts) {
   pin.revision = revision;
+  if (pin.is_compact()) {
+    pin.compact_from = revision;
+    for (Pin& part : parts) {
+      if (!part.belongs_with(pin) || part.is_compact()) continue;
+      MR_COVERAGE("kv: a feed becomes compact");
+      part.compact_from = revision;
+    }
+  }
   const PinParts gaps = gaps_of(pin, parts);
   if (gaps.empty()) return ResultCode::kApplied;
   parts.insert(parts.end(), gaps.begin(), gaps.end());
@@ -74,7 +63,10 @@ void join_equal_parts(const Pin& feed, PinParts& parts) {
   for (Pin& part : parts) {
     Pin* const before = joined.empty() ? nullptr : &joined.back();
     if (before != nullptr && part.belongs_with(feed) && before->belongs_with(feed) &&
-        before->end == part.start && before->revision == part.revision) {
+        before->end == part.start && before->revision == part.revision &&
+        before->is_compact() == part.is_compact()) {
+      before->compact_from = std::max(before->compact_from, part.compact_from);
+      before->expires_at = std::max(before->expires_at, part.expires_at);
       before->end = std::move(part.end);
     } else {
       joined.push_back(std::move(part));
@@ -94,6 +86,35 @@ ResultCode advance_feed_parts(const Pin& to, PinParts& parts) {
   return gaps_of(to, parts).empty() ? ResultCode::kApplied : ResultCode::kEnded;
 }
 
+/// A consumer in the middle of a backlog has read some keys of the range further than others.
+void divide_feed_parts(const Pin& span, PinParts& parts) {
+  constexpr size_t kDividedPartsMax = 16;
+  size_t bytes = 0;
+  size_t own_parts = 0;
+  for (const Pin& part : parts) {
+    bytes += encoded_bytes(part);
+    if (part.belongs_with(span)) ++own_parts;
+  }
+  if (own_parts >= kDividedPartsMax || bytes > kPinBytesMax / 4) return;
+  for (const std::string* key : {&span.start, &span.end}) {
+    const auto whole = std::ranges::find_if(parts, [&](const Pin& part) {
+      return part.belongs_with(span) && part.start < *key && part.contains(*key);
+    });
+    if (whole == parts.end()) continue;
+    MR_COVERAGE("kv: an acknowledgement divides a pin");
+    Pin left = *whole;
+    left.end = whole->start = *key;
+    parts.insert(whole, std::move(left));
+  }
+}
+
+ResultCode extend_feed(const Pin& feed, PinParts& parts) {
+  for (Pin& part : parts) {
+    if (part.belongs_with(feed)) part.expires_at = feed.expires_at;
+  }
+  return ResultCode::kApplied;
+}
+
 /// A part that is newer than the cut comes from a late copy of kAdd after a drop. It has not saved
 /// the rows in between, so it must never become readable.
 ResultCode fix_snapshot(const Pin& at, PinParts& parts) {
@@ -111,6 +132,7 @@ ResultCode fix_snapshot(const Pin& at, PinParts& parts) {
     part.kind = Pin::Kind::kSnapshot;
     part.revision = at.revision;
     part.expires_at = at.expires_at;
+    if (part.facts && at.facts) part.facts->taken_at = at.facts->taken_at;
   }
   return ResultCode::kApplied;
 }
@@ -161,10 +183,14 @@ ResultCode run_pin_command(const PinCommand& command, Revision revision,
     code = renew_snapshot(pin, parts);
   } else if (command.action == PinCommand::Action::kDrop) {
     code = drop_pin(pin, parts);
+  } else if (command.action == PinCommand::Action::kExtend) {
+    code = extend_feed(pin, parts);
   } else if (pin.revision < revision) {
+    if (command.action == PinCommand::Action::kAdvanceKeys) divide_feed_parts(pin, parts);
     code = pin.is_feed() ? advance_feed_parts(pin, parts) : fix_snapshot(pin, parts);
   }
   descriptor.pins = Pins(std::move(parts));
+  descriptor.marks.release(descriptor.pins);
   return code;
 }
 

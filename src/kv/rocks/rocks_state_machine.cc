@@ -213,9 +213,11 @@ Status RocksStateMachine::apply(std::span<const Command> commands, LogIndex last
                         descriptor_.restore != before_it.restore ||
                         descriptor_.pins != before_it.pins ||
                         descriptor_.saving_limit_bytes != before_it.saving_limit_bytes;
-  // These two change too often to give readers a new descriptor each time.
+  // These change too often to give readers a new descriptor each time.
   const bool has_new_floor = descriptor_.ticket_floor != before_it.ticket_floor ||
-                             descriptor_.saved_through != before_it.saved_through;
+                             descriptor_.saved_through != before_it.saved_through ||
+                             descriptor_.marks != before_it.marks;
+  state_->applied.position.descriptor.marks = descriptor_.marks;
   state_->applied.position.descriptor.saved_through = descriptor_.saved_through;
   state_->applied.position.descriptor.ticket_floor = descriptor_.ticket_floor;
   if (reshaped) {
@@ -392,6 +394,9 @@ StateMachine::Prefetch RocksStateMachine::prefetch(std::span<const Command> comm
     if (!view.options.token.empty() && !descriptor_.frozen) {
       if (wanted.index.commands == 0) wanted.index.is_committed = !is_pending();
       idempotency_.want_token(view, wanted.index, wanted.answers);
+      if (view.kind == CommandKind::kDeleteRange && idempotency_.has_passed(view, wanted.index)) {
+        break;
+      }
     }
     wanted.answers.add(view, [&](std::string_view key) { return sizes[key]; });
     if (view.kind == CommandKind::kStep) {

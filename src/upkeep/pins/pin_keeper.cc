@@ -120,6 +120,15 @@ class PinKeeper::Work {
     const MutexLock lock(mutex_);
     return metrics_;
   }
+  std::vector<GroupId> full_ranges() const {
+    const MutexLock lock(mutex_);
+    return full_ranges_;
+  }
+  uint64_t snapshot_bytes(uint64_t number) const {
+    const MutexLock lock(mutex_);
+    const auto found = snapshot_bytes_.find(number);
+    return found == snapshot_bytes_.end() ? 0 : found->second;
+  }
 
  private:
   struct Range : PinnedRange {
@@ -243,10 +252,13 @@ class PinKeeper::Work {
       range.condemned = pin;
       range.use.remove(pin);  // The next round must not free the same excess again.
     }
+    result.report.losses = losses_.report(feeds_);
     const MutexLock lock(mutex_);
     report_ = std::move(result.report);
     metrics_.saved_bytes = result.space.own_bytes;
     metrics_.snapshots = result.snapshots;
+    full_ranges_ = std::move(result.full_ranges);
+    snapshot_bytes_ = std::move(result.snapshot_bytes);
   }
 
   // -- One visit.
@@ -404,7 +416,8 @@ class PinKeeper::Work {
     record_drop(id, {pin, PinDrop::Reason::kNodeLimit});
   }
 
-  void log_drop(GroupId id, const PinDrop& drop) const {
+  void log_drop(GroupId id, const PinDrop& drop) {
+    losses_.note(drop, feeds_);
     const auto feed =
         std::ranges::find(*feeds_.records, drop.pin.id, &registry::FeedRecord::number);
     const bool is_named = drop.pin.is_feed && feed != feeds_.records->end();
@@ -448,6 +461,7 @@ class PinKeeper::Work {
   std::optional<HistoryPasses> passes_;
   DeletionGate gate_;
   KnownFeeds feeds_;
+  FeedLosses losses_;
   std::map<GroupId, RangePtr> ranges_;
   /// A round looks only at these. They are led here, or were until they lost their leader.
   std::set<GroupId> unsettled_;
@@ -460,6 +474,8 @@ class PinKeeper::Work {
   mutable Mutex mutex_;
   nodes::HistoryReport report_ MR_GUARDED_BY(mutex_);
   PinMetrics metrics_ MR_GUARDED_BY(mutex_);
+  std::vector<GroupId> full_ranges_ MR_GUARDED_BY(mutex_);
+  std::map<uint64_t, uint64_t> snapshot_bytes_ MR_GUARDED_BY(mutex_);
   std::vector<std::pair<GroupId, PinName>> dropped_by_entries_ MR_GUARDED_BY(mutex_);
 };
 
@@ -479,5 +495,7 @@ void PinKeeper::on_dropped(GroupId group, const kv::Pin& pin) { work_->on_droppe
 KeptHistory PinKeeper::kept_history(GroupId range) const { return work_->kept_history(range); }
 nodes::HistoryReport PinKeeper::report() const { return work_->report(); }
 PinMetrics PinKeeper::metrics() const { return work_->metrics(); }
+std::vector<GroupId> PinKeeper::full_ranges() const { return work_->full_ranges(); }
+uint64_t PinKeeper::snapshot_bytes(uint64_t number) const { return work_->snapshot_bytes(number); }
 
 }  // namespace multiraft::upkeep

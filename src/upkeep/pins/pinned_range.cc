@@ -4,6 +4,9 @@
 #include <string_view>
 #include <utility>
 
+#include "base/cluster_version.h"
+#include "kv/pins/pin_command.h"
+
 namespace multiraft::upkeep {
 
 KnownFeeds KnownFeeds::of(const registry::RegistryView& view, kv::WallTime now) {
@@ -12,7 +15,17 @@ KnownFeeds KnownFeeds::of(const registry::RegistryView& view, kv::WallTime now) 
     feeds.all[feed.number] = feed.pinnings;
     if (!feed.is_being_created(now.value)) feeds.created[feed.number] = feed.pinnings;
   }
+  if (has_feature(view.cluster_version(), Feature::kListedSnapshots)) {
+    std::set<uint64_t>& users = feeds.users.emplace();
+    for (const auto& user : view.users()->users()) users.insert(kv::pin_owner_of(user->name));
+  }
   return feeds;
+}
+
+bool KnownFeeds::has_removed_user_of(const kv::Pin& snapshot) const {
+  // The registry here may not have heard of a new user yet.
+  if (!users || (snapshot.facts && snapshot.facts->registry_version > passed)) return false;
+  return snapshot.user() != 0 && !users->contains(snapshot.user());
 }
 
 FeedPinnings KnownFeeds::missing_in(const kv::RangeDescriptor& range) const {
@@ -27,6 +40,25 @@ FeedPinnings KnownFeeds::missing_in(const kv::RangeDescriptor& range) const {
     }
   }
   return missing;
+}
+
+void FeedLosses::note(const PinDrop& drop, const KnownFeeds& feeds) {
+  using nodes::FeedLoss;
+  const auto feed = feeds.all.find(drop.pin.id);
+  if (!drop.pin.is_feed || feed == feeds.all.end()) return;
+  const FeedLoss cause = drop.reason == PinDrop::Reason::kRangeLimit   ? FeedLoss::kHistoryLimit
+                         : drop.reason == PinDrop::Reason::kEntryLimit ? FeedLoss::kLargeWrite
+                                                                       : FeedLoss::kDiskSpace;
+  std::erase_if(losses_, [&](const auto& loss) { return loss.number == feed->first; });
+  losses_.push_back({feed->first, feed->second, cause});
+}
+
+std::vector<nodes::HistoryReport::Loss> FeedLosses::report(const KnownFeeds& feeds) {
+  std::erase_if(losses_, [&](const auto& loss) {
+    const auto feed = feeds.all.find(loss.number);
+    return feed == feeds.all.end() || feed->second > loss.pinnings;
+  });
+  return losses_;
 }
 
 void PinnedRange::update(kv::RangeDescriptor current, kv::WallTime now) {
@@ -58,6 +90,9 @@ std::optional<PinDrop> PinnedRange::next_drop(const KnownFeeds& feeds, kv::WallT
     if (!pin.is_feed() && pin.expires_at <= now) {
       return PinDrop{PinName::of(pin), PinDrop::Reason::kExpired};
     }
+    if (!pin.is_feed() && feeds.has_removed_user_of(pin)) {
+      return PinDrop{PinName::of(pin), PinDrop::Reason::kDeleted};
+    }
     // A higher number belongs to a feed of which the registry here has not heard yet.
     if (pin.is_feed() && pin.id <= feeds.passed && !feeds.all.contains(pin.id)) {
       return PinDrop{PinName::of(pin), PinDrop::Reason::kDeleted};
@@ -66,7 +101,21 @@ std::optional<PinDrop> PinnedRange::next_drop(const KnownFeeds& feeds, kv::WallT
   if (condemned) return PinDrop{*condemned, PinDrop::Reason::kNodeLimit};
   const std::optional<PinName> oldest =
       use.bytes() > bytes_max ? first_to_go(use.holders()) : std::nullopt;
-  return oldest ? std::optional(PinDrop{*oldest, PinDrop::Reason::kRangeLimit}) : std::nullopt;
+  if (!oldest) return std::nullopt;
+  const auto is_extended = [&](const PinName& name) {
+    return std::ranges::any_of(descriptor.pins.parts(), [&](const kv::Pin& pin) {
+      return pin.is_feed() && PinName::of(pin) == name && pin.expires_at > now;
+    });
+  };
+  if (!is_extended(*oldest) || use.bytes() / kv::kBacklogLimitFactor > bytes_max) {
+    return PinDrop{*oldest, PinDrop::Reason::kRangeLimit};
+  }
+  for (const auto& [name, held] : use.holders()) {
+    if (held.bytes > bytes_max && !is_extended(name)) {
+      return PinDrop{name, PinDrop::Reason::kRangeLimit};
+    }
+  }
+  return std::nullopt;
 }
 
 }  // namespace multiraft::upkeep

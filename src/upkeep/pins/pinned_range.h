@@ -5,8 +5,11 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
+#include <vector>
 
 #include "kv/range_descriptor.h"
+#include "nodes/history_report.h"
 #include "registry/view.h"
 #include "upkeep/pins/history_use.h"
 #include "upkeep/pins/save_times.h"
@@ -23,16 +26,30 @@ struct KnownFeeds {
   uint64_t passed = 0;  ///< A feed with a number up to this one is in `all`, or was deleted.
   FeedPinnings all;
   FeedPinnings created;  ///< Those whose pins should be in all of their ranges.
+  /// The kv::Pin::user() of each user in the same state. nullopt: snapshots outlive their users.
+  std::optional<std::set<uint64_t>> users{};
 
   static KnownFeeds of(const registry::RegistryView& view, kv::WallTime now);
   /// The created feeds that have keys in the range, and no pin for some of these.
   FeedPinnings missing_in(const kv::RangeDescriptor& range) const;
+  bool has_removed_user_of(const kv::Pin& snapshot) const;
 };
 
 struct PinDrop {
   enum class Reason : uint8_t { kExpired, kDeleted, kRangeLimit, kNodeLimit, kEntryLimit };
   PinName pin;
   Reason reason = Reason::kExpired;
+};
+
+/// Why this node has dropped the pins of feeds that have not been restarted since.
+class FeedLosses {
+ public:
+  /// For a pin that has taken too much space.
+  void note(const PinDrop& drop, const KnownFeeds& feeds);
+  std::vector<nodes::HistoryReport::Loss> report(const KnownFeeds& feeds);
+
+ private:
+  std::vector<nodes::HistoryReport::Loss> losses_;  ///< At most one for each feed.
 };
 
 struct PinnedRange {

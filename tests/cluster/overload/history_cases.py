@@ -143,6 +143,13 @@ CASES: dict[str, Case] = {
         Shape("many at once", take_snapshot(prefix=LOCKED_KEY[0]), 200, 8,
               modes=Mode.FORWARDED | Mode.LOCKED),
     ],
+    "GET /v1/snapshots": [
+        Shape("many ranges", lambda c: Http("GET", "/v1/snapshots"), 100, needs=(many_ranges,)),
+    ],
+    "GET /v1/snapshots/{snapshot}": [
+        Shape("many ranges", lambda c: Http("GET", f"/v1/snapshots/{snapshot(c)['id']}"), 100,
+              needs=(many_ranges,), expected=GONE),
+    ],
     "PATCH /v1/snapshots/{snapshot}": [
         Shape("many ranges",
               lambda c: Http("PATCH", f"/v1/snapshots/{snapshot(c)['id']}", {"ttl": DAY_S}), 100,
@@ -181,6 +188,13 @@ CASES: dict[str, Case] = {
         Shape("many ranges", functools.partial(with_position, f"{WIDE_FEED}/ack"), 100,
               needs=(wide_feed,), expected=GONE),
         longest_position(f"{WIDE_FEED}/ack"),
+    ],
+    "POST /v1/feeds/{feed}/open": [longest_position(f"{WIDE_FEED}/open")],
+    "POST /v1/feeds/{feed}/read": [
+        Shape("first copy of many ranges", lambda c: Http("POST", f"{WIDE_FEED}/read", {}), 100,
+              modes=READS, waits=True, needs=(wide_feed,), meanwhile=write_to_each_range,
+              expected=GONE, alone=(READS,)),
+        longest_position(f"{WIDE_FEED}/read"),
     ],
     "POST /v1/feeds/{feed}/restart": [
         Shape("many ranges", lambda c: Http("POST", f"{WIDE_FEED}/restart"), 100,

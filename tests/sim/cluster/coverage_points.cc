@@ -123,6 +123,8 @@ constexpr const char* kRequiredPoints[] = {
     "sim: add returns its sum",
     "sim: backup of several ranges",
     "service: read waits for a lock",
+    "kv: a deletion skips the parts that are done",
+    "service: a member lacks space for remembered requests",
     "service: write meets a lock",
     "kv: a shared add is finished",
     "kv: an add passes locked adds",
@@ -199,6 +201,7 @@ constexpr const char* kRequiredPointsOfHistory[] = {
     "sim: a leader is deposed while it stands still",
     "sim: a leader is replaced during a survey",
     "sim: a transaction commits between two holds",
+    "sim: a cut succeeds beside a queue of transactions",
     "sim: split divides a pin",
     "sim: range with pins is absorbed",
     "sim: a merge would exceed the limit for saved values",
@@ -206,6 +209,7 @@ constexpr const char* kRequiredPointsOfHistory[] = {
     "sim: one write exceeds the limit of an entry",
     "cut: a hold finds locks",
     "cut: a hold refuses a lock",
+    "cut: a transaction is ended",
     "cut: a write is held",
     "cut: an attempt fails",
     "kv: a pinned span is deleted in pieces",
@@ -217,6 +221,12 @@ constexpr const char* kRequiredPointsOfHistory[] = {
     "upkeep: a range has too much history",
     "upkeep: a snapshot expires",
     "watch: reads saved rows",
+    "watch: a compact feed catches up",
+    "watch: a scan has several pages",
+    "kv: a feed becomes compact",
+    "kv: a load marks its span",
+    "kv: an acknowledgement divides a pin",
+    "sim: a first copy is resumed",
 };
 
 }  // namespace

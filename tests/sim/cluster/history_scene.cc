@@ -4,6 +4,7 @@
 
 #include "base/coverage.h"
 #include "kv/command.h"
+#include "kv/stored_value.h"
 #include "random_time.h"
 
 namespace multiraft::sim {
@@ -51,6 +52,7 @@ void HistoryScene::write_during(int64_t ns, uint64_t count) {
   for (; count > 0; --count) {
     machines_.later(draw_ns(random_, 0, ns), [this] {
       if (!provokes_writes_) return;
+      if (random_.chance(0.02)) return load_old_row();
       random_.chance(0.25) ? write_unusually() : writers_.write_once();
     });
   }
@@ -83,14 +85,15 @@ void HistoryScene::transact_with(const std::string& first) {
   if (provokes_writes_ && first != second) write_at(0, {first, second});
 }
 
-void HistoryScene::write_at(uint64_t node, const std::vector<std::string>& keys) {
+void HistoryScene::write_at(uint64_t node, const std::vector<std::string>& keys,
+                            std::function<void()> done) {
   std::vector<std::string> values(keys.size());
   kv::Transaction transaction;
   for (size_t i = 0; i < keys.size(); ++i) {
     values[i] = "u" + std::to_string(++writes_);
     transaction.then.push_back({kv::Operation::Kind::kPut, keys[i], values[i], /*ttl_seconds=*/1});
   }
-  send(transaction, node);
+  send(transaction, node, std::move(done));
 }
 
 void HistoryScene::write_unusually() {
@@ -107,14 +110,40 @@ void HistoryScene::write_unusually() {
   send(transaction);
 }
 
-void HistoryScene::send(const kv::Transaction& transaction, uint64_t node) {
+void HistoryScene::load_old_row() {
+  constexpr int64_t kLifeMs = 2'000;
+  const std::string value = "u" + std::to_string(++writes_);
+  const std::string key = draw_unusual_key() + value + kUnusualSuffix;
+  const kv::WallTime expires_at(
+      static_cast<uint64_t>(machines_.scheduler().clock().wall_ns() / env::kMillisecond + kLifeMs));
+  const std::string stored = std::string(kv::ValueHead(kv::Revision(1), expires_at).view()) + value;
+  for (const GroupId range : truth().ranges()) {
+    if (!truth().borders(range)->contains(key)) continue;
+    ++open_writes_;
+    calls_.call<service::WriteAnswer>(
+        [range, load = kv::encode_load({kv::Revision(1), {{key, stored}}})](
+            keyspace::Router& router, auto done) {
+          router.service().write(
+              router.local_caller(), range, load,
+              [done](service::Reply<service::WriteAnswer> reply) { done({std::move(reply)}); });
+        },
+        [this](const auto&) { --open_writes_; }, machines_.leader(range));
+  }
+}
+
+void HistoryScene::send(const kv::Transaction& transaction, uint64_t node,
+                        std::function<void()> done) {
   ++open_writes_;
   calls_.call<service::WriteAnswer>(
-      [bytes = kv::encode_transaction(transaction)](keyspace::Router& router, auto done) {
+      [bytes = kv::encode_transaction(transaction)](keyspace::Router& router, auto written) {
         const keyspace::ClientCommand command(bytes);
-        router.transact(router.local_caller(), command.view()->transaction, std::move(done));
+        router.transact(router.local_caller(), command.view()->transaction, std::move(written));
       },
-      [this](const auto&) { --open_writes_; }, node);
+      [this, then = std::move(done)](const auto&) {
+        --open_writes_;
+        if (then) then();
+      },
+      node);
 }
 
 bool HistoryScene::have_writes_ended(std::string& missing) const {
@@ -135,11 +164,11 @@ void HistoryScene::take_snapshot(const Span& span, uint32_t ttl_seconds, Snapsho
 }
 
 void HistoryScene::take_snapshot_at(uint64_t node, const Span& span, uint32_t ttl_seconds,
-                                    SnapshotDone done) {
+                                    SnapshotDone done, bool is_backup) {
   calls_.call<keyspace::Snapshot>(
-      [span, ttl_seconds](keyspace::Router& router, auto created) {
+      [span, ttl_seconds, is_backup](keyspace::Router& router, auto created) {
         router.snapshots().create(router.local_caller(), span.start, span.end, ttl_seconds,
-                                  std::move(created));
+                                  std::move(created), is_backup);
       },
       [this, span, ttl_seconds, done = std::move(done),
        called = truth().moment()](const auto& reply) {

@@ -15,6 +15,7 @@
 #include "operators.h"
 #include "placement/types.h"
 #include "placement_drill.h"
+#include "progress_drill.h"
 #include "range_clients.h"
 #include "range_judge.h"
 #include "sharing_drill.h"
@@ -91,6 +92,7 @@ class World {
       if (settings_.history) {
         cut_drill_.emplace(history_clients_.scene(), operators_, wiretap_).run(recovery_ns());
         run_merge_drill(history_clients_.scene(), operators_, recovery_ns());
+        run_progress_drill(history_clients_.scene(), operators_, recovery_ns());
       } else {
         drill();
         run_sharing_drill(machines_, operators_, sharing_clients_, range_clients_, recovery_ns());

@@ -1,0 +1,116 @@
+// Sends a transaction to its range, or to a coordinator if its keys are in several.
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "base/cluster_version.h"
+#include "keyspace/exactly_once.h"
+#include "keyspace/local_ranges.h"
+#include "keyspace/txn/coordinator.h"
+#include "keyspace/txn/read_rounds.h"
+
+namespace multiraft::keyspace {
+namespace {
+
+bool is_too_large(const RangeReply& reply) {
+  return reply.is_ok() && outcome_of(reply).code == kv::ResultCode::kTooLarge &&
+         !outcome_of(reply).replayed;
+}
+
+/// An overloaded node takes no further work, and an error with a reason is the home range's
+/// verdict.
+bool may_have_stored_response(const RangeReply& reply) {
+  if (reply.is_ok()) return is_too_large(reply);
+  const service::Error& error = reply.error();
+  if (error.code == StatusCode::kOverloaded) return error.reason == service::kRangeTooLarge;
+  return error.code != StatusCode::kUnknownOutcome || error.reason.empty();
+}
+
+/// A transaction that fails before its commit has not had its idempotency key looked up. But it may
+/// be a retry of one that was applied when the values were smaller or all ranges were available.
+RangeCaller::Done look_up_after_failure(RangeCaller& ranges, const Caller& caller,
+                                        RangeRequest request, RangeCaller::Done done) {
+  return [&ranges, caller, request = std::move(request),
+          done = std::move(done)](RangeReply failure) mutable {
+    if (has_stamps(ranges.peers) && may_have_stored_response(failure)) {
+      return prefer_stored_response(ranges, caller, request, std::move(failure), std::move(done));
+    }
+    if (!is_too_large(failure)) return done(std::move(failure));
+    // Without stamps, only the transaction itself can ask. The home range will not execute it.
+    call_once(ranges, caller, std::move(request),
+              [failure = std::move(failure), done = std::move(done)](RangeReply stored) mutable {
+                const bool is_new = !stored.is_ok() && stored.error().reason == kCrossRange;
+                done(is_new ? std::move(failure) : std::move(stored));
+              });
+  };
+}
+
+void coordinate(RangeCaller& ranges, Caller caller, SharedBytes command, RangeCaller::Done done) {
+  if (auto refused = upgrade_error(command, ranges.peers.cluster_version())) {
+    return done(failed_reply(std::move(*refused)));
+  }
+  auto plan = std::make_shared<Plan>(caller.account, std::move(command), ranges.clock.now());
+  Result<admission::Charge> memory = caller.account.charge(plan->memory_bytes());
+  if (!memory) {
+    ++ranges.options.transactions->failed;
+    return done(failed_reply({memory.status().code(), memory.status().message()}));
+  }
+  plan->memory = std::move(*memory);
+  plan->reservation = std::exchange(caller.reservation, 0);
+  plan->shares = has_feature(ranges.peers.cluster_version(), Feature::kSharedLocks);
+  const kv::Transaction& transaction = plan->transaction;
+  const auto is_get = [](const kv::Operation& each) {
+    return each.kind == kv::Operation::Kind::kGet;
+  };
+  plan->fails_early = can_read_parts(ranges) && transaction.writes() &&
+                      !transaction.compares.empty() &&
+                      std::ranges::all_of(transaction.otherwise, is_get);
+  if (!plan->transaction.token.empty()) {
+    if (caller.first_attempt_ms != 0 && !has_stamps(ranges.peers)) {
+      return done(failed_reply(no_stamps_error()));
+    }
+    done = look_up_after_failure(
+        ranges, caller, transaction_request(plan->transaction, plan->bytes), std::move(done));
+  }
+  run_plan(ranges, caller, std::move(plan), std::move(done));
+}
+
+}  // namespace
+
+void Router::transact(const Caller& caller, const kv::Transaction& transaction,
+                      Done<service::WriteAnswer> done) {
+  if (auto refused = service::authorize(caller, kFirstRangeGroup, transaction)) {
+    return done({{*refused}});
+  }
+  Caller allowed = service::authorized(caller);
+  if (allowed.reservation != 0 && !can_read_parts(*ranges_)) allowed.reservation = 0;
+  RangeCaller::Done respond = [done = std::move(done)](RangeReply reply) mutable {
+    done(reply_as<service::WriteAnswer>(std::move(reply)));
+  };
+  SharedBytes command = kv::encode_transaction(transaction);
+  RangeRequest request = transaction_request(transaction, command);
+  // An attempt needs keys to lock, so this is checked even if another node reports kCrossRange.
+  if (request.lowest_key == request.highest_key) {
+    return call_once(*ranges_, allowed, std::move(request), std::move(respond));
+  }
+  // Sending the request to its first range would only look up the idempotency key. The commit does
+  // that too, so a transaction that is known to cross ranges skips this round trip.
+  if (!request.token.empty()) {
+    const std::optional<service::KeyRange> range = find_range(service().ranges(), request);
+    if (range && crosses(*range, request) && can_coordinate()) {
+      return coordinate(*ranges_, allowed, std::move(command), std::move(respond));
+    }
+  }
+  call_once(*ranges_, allowed, std::move(request),
+            [this, allowed, command = std::move(command),
+             respond = std::move(respond)](RangeReply reply) mutable {
+              if (!reply.is_ok() && reply.error().reason == kCrossRange && can_coordinate()) {
+                return coordinate(*ranges_, allowed, std::move(command), std::move(respond));
+              }
+              respond(std::move(reply));
+            });
+}
+
+}  // namespace multiraft::keyspace
