@@ -96,6 +96,29 @@ def test_Orders_ThatShareSettingsAndACounter_AreCountedAtEveryInstant(nodes):
     assert min(seen) >= 1 and max(seen) == 300
 
 
+def test_LargePage_BesideABusyCounter_IsReturned(nodes):
+    for batch in range(4):
+        keys = (f"x/page/{batch}/{number}" for number in range(250))
+        transact(nodes[0], puts(*keys, value="v" * 3000))
+    is_done = threading.Event()
+
+    def count():
+        while not is_done.is_set():
+            transact(nodes[0], {"then": [*gets("a/page")["then"], add("x/visits")]}, once())
+
+    with concurrent.futures.ThreadPoolExecutor(8) as pool:
+        counters = [pool.submit(count) for _ in range(8)]
+        try:
+            for node in nodes * 5:
+                page = node.request("GET", "/v1/kv?prefix=x/page/&limit=1000", timeout=60)
+                assert page.status == 200, page
+                assert len(page.json()["items"]) == 1000
+        finally:
+            is_done.set()
+        for counter in counters:
+            counter.result()
+
+
 def test_AddWithoutItsSum_StillFailsForAValueThatIsNoCounter(nodes):
     transact(nodes[0], puts("x/text", value="text"))
     answer = nodes[0].request(

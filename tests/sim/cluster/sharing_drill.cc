@@ -63,6 +63,15 @@ class SharingDrill : public std::enable_shared_from_this<SharingDrill> {
     if (!come_to_rest()) return;
     contend();
     if (!come_to_rest()) return;
+    if (!draw_outage()) {
+      // A range has the nodes of its parent at first, so they would fail together.
+      const GroupId range = orders_.range_of(clients_.items().front());
+      const std::vector<uint64_t> voters = voters_of(clients_.items().front());
+      std::vector<uint64_t> spare = machines_.serving();
+      std::erase_if(spare, [&](uint64_t id) { return std::ranges::count(voters, id) > 0; });
+      if (!spare.empty()) operators_.move_replica(range, spare[random_.below(spare.size())]);
+      if (!machines_.pass(machines_.settings().election_ns()) || !come_to_rest()) return;
+    }
     lose_home();
     come_to_rest();
   }
