@@ -18,6 +18,7 @@
 #include "progress_drill.h"
 #include "range_clients.h"
 #include "range_judge.h"
+#include "sharing_drill.h"
 #include "shrunk_limits.h"
 #include "stop_drill.h"
 #include "store_clients.h"
@@ -85,6 +86,7 @@ class World {
     if (!operators_.found_cluster()) {
       machines_.violate("STUCK: the cluster is not founded");
     } else {
+      upgrade_with_locks(machines_, operators_, sharing_clients_);
       disturb();
       recover();
       if (settings_.history) {
@@ -93,11 +95,13 @@ class World {
         run_progress_drill(history_clients_.scene(), operators_, recovery_ns());
       } else {
         drill();
+        run_sharing_drill(machines_, operators_, sharing_clients_, range_clients_, recovery_ns());
         log_space_judge_.run_drill(recovery_ns());
         last_drill();
       }
     }
     if (machines_.violation().empty()) machines_.violate(clients_.judge());
+    if (machines_.violation().empty()) machines_.violate(sharing_clients_.judge());
     if (machines_.violation().empty()) machines_.violate(range_clients_.judge(backups_.saved()));
     if (machines_.violation().empty()) machines_.violate(history_clients_.judge());
     return {.violation = machines_.violation(),
@@ -129,6 +133,7 @@ class World {
   void disturb() {
     clients_.begin(operators_.groups(), think_ns(settings_.clients, settings_.operations));
     begin_range_clients();
+    sharing_clients_.begin();
     backups_.schedule(kBackupsUnderFaults,
                       static_cast<int64_t>(settings_.chaos_elections) * settings_.election_ns());
     watchers_.begin(operators_.groups());
@@ -207,8 +212,10 @@ class World {
     key_watchers_.calm_down();
     store_clients_.end();
     missing = "a request is not answered";
-    if (!machines_.wait([&] { return clients_.idle() && range_clients_.idle(); }, limit_ns))
-      return stuck("clients wait");
+    const auto are_idle = [&] {
+      return clients_.idle() && range_clients_.idle() && sharing_clients_.idle();
+    };
+    if (!machines_.wait(are_idle, limit_ns)) return stuck("clients wait");
     if (!machines_.wait([&] { return range_clients_.transactions_have_ended(missing); },
                         limit_ns)) {
       return stuck("a transaction does not end");
@@ -262,6 +269,7 @@ class World {
   WriteProbe probe_;
   Clients clients_;
   RangeClients range_clients_;
+  SharingClients sharing_clients_{machines_, range_clients_.serial()};
   Backups backups_;
   RangeJudge range_judge_;
   Watchers watchers_;
