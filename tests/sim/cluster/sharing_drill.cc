@@ -11,6 +11,7 @@
 
 #include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "base/small_limits.h"
 #include "kv/txn/txn_rows.h"
 #include "random_time.h"
 #include "range_orders.h"
@@ -141,12 +142,19 @@ class SharingDrill : public std::enable_shared_from_this<SharingDrill> {
         if (now - worker.since > patience_ns) starve(worker.what);
       }
       if (now - began < kContentionNs) continue;
+      if (!has_room_to_wait()) break;
       if (now - began > patience_ns && !has_expired()) starve("the expiry of a busy counter");
       if (has_expired() && std::ranges::all_of(workers_, has_response)) break;
     }
     MR_COVERAGE("sim: all clients get on under contention");
     is_contending_ = false;
     machines_.network().set_delay({});
+  }
+
+  /// A full queue refuses requests instead of giving them a turn.
+  bool has_room_to_wait() const {
+    return limit_of("waiters per key", workers_.size()) == workers_.size() &&
+           limit_of("waiters per range", workers_.size()) == workers_.size();
   }
 
   /// The passes of a read only race with commits if some ranges are farther away than others.
