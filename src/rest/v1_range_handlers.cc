@@ -58,6 +58,7 @@ void on_page(http::Exchange& exchange, const service::ScanAnswer& answer) {
                     [&](TextWriter& out) { write_page(out, page, scan.keys_only, token); });
 }
 
+template <bool kOnlyReads>
 void on_transaction(http::Exchange& exchange, const service::WriteAnswer& answer) {
   if (answer.outcome.code == kv::ResultCode::kTooLarge) {
     const service::Error error{StatusCode::kTooLarge,
@@ -67,7 +68,8 @@ void on_transaction(http::Exchange& exchange, const service::WriteAnswer& answer
     return fill_problem(exchange, api::status_problem(error, NodeId(), false));
   }
   if (!was_written(exchange, answer.outcome)) return;
-  fill_charged_json(exchange, [&](TextWriter& out) { write_outcome(out, answer.outcome); });
+  fill_charged_json(
+      exchange, [&](TextWriter& out) { write_outcome(out, answer.outcome); }, kOnlyReads);
 }
 
 void on_refresh(http::Exchange& exchange, const keyspace::RefreshAnswer& answer) {
@@ -163,12 +165,16 @@ void run_transaction(Call& call) {
       return send_problem(*call.exchange,
                           "Multiraft-Reservation must be the id that was sent to /v1/txn/refresh");
     }
+    using Done = keyspace::Router::Done<service::WriteAnswer>;
     return call.context.router.transact(
         call.caller, request.transaction,
-        answer_routed_with<on_transaction>(std::move(call.exchange)));
+        request.transaction.writes()
+            ? Done(answer_routed_with<on_transaction<false>>(std::move(call.exchange)))
+            : Done(answer_routed_with<on_transaction<true>>(std::move(call.exchange))));
   }
-  call.context.router.groups().transact(call.caller, call.path.group, request.transaction,
-                                        answer_with<on_transaction>(std::move(call.exchange)));
+  call.context.router.groups().transact(
+      call.caller, call.path.group, request.transaction,
+      answer_with<on_transaction<false>>(std::move(call.exchange)));
 }
 
 void refresh_transaction(Call& call) {

@@ -159,6 +159,23 @@ def test_Reservation_EndsWithoutItsClient_AndWithoutItsNode(nodes):
     assert nodes[3].request("PUT", "/v1/kv/a/left", "v").status == 204
 
 
+def test_TransactionThatWaitsForAReservation_KeepsNoOtherKeyLocked(nodes):
+    transact(nodes[0], puts("a/lease", "x/slow"))
+    reserve(nodes[0], 9, "x/slow")
+    body = {"compare": [{"key": "a/lease", "value": "v"}], **puts("x/slow", value="late")}
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        waiting = pool.submit(transact, nodes[1], body, once())
+        assert not concurrent.futures.wait([waiting], timeout=0.1).done
+        assert nodes[2].request("PUT", "/v1/kv/a/lease", "v").status == 204
+        assert nodes[2].request("GET", "/v1/kv/x/slow").body == b"v"
+        assert waiting.result()["succeeded"]
+
+
+def test_Refresh_WithOverlappingSpans_HasTheLimitsOfCounts(nodes):
+    refresh(nodes[0], [{"prefix": "none/"}] * 8)
+    refresh(nodes[0], [{"prefix": "none/"}] * 9, expect=413)
+
+
 def test_Refresh_OfTooManyKeys_HasNoResults(nodes):
     for first in "bj":
         transact(nodes[1], puts(*(f"{first}/many/{i}" for i in range(600))))

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "base/cluster_version.h"
 #include "keyspace/txn/ending.h"
 #include "kv/range_descriptor.h"
 #include "service/txn/refutation.h"
@@ -47,6 +48,27 @@ size_t Plan::memory_bytes() const {
   const size_t items =
       transaction.compares.size() + transaction.then.size() + transaction.otherwise.size();
   return 2 * bytes.size() + items * kItemBytes;
+}
+
+bool may_be_short(RangeCaller& ranges, const Plan& plan) {
+  // Only an idempotency key recovers the response of a lost decide. One that this node made up
+  // would displace those of clients.
+  if (plan.transaction.token.empty() || !plan.transaction.writes() ||
+      plan.bytes.size() > kShortBytesMax ||
+      !has_feature(ranges.peers.cluster_version(), Feature::kShortCommits)) {
+    return false;
+  }
+  const std::optional<service::KeyRange> home = ranges.service.ranges().find(plan.home);
+  if (!home) return false;
+  const auto awaited = ranges.awaited_homes.find(home->id);
+  if (awaited != ranges.awaited_homes.end() &&
+      ranges.clock.now() - awaited->second > kDecideOverdueNs)
+    return false;
+  const std::vector<service::MemberAddress> members = ranges.service.members_of(home->id);
+  const auto silent = std::ranges::count_if(members, [&](const service::MemberAddress& member) {
+    return member.node != ranges.service.node() && ranges.peers.is_silent(member.node);
+  });
+  return silent == 0 || 2 * silent < std::ssize(members);
 }
 
 Attempt::Attempt(RangeCaller& ranges, std::shared_ptr<Plan> plan, Transactions::Attempt running,
@@ -185,7 +207,10 @@ void Attempt::send_open() {
 void Attempt::answered(const Piece& piece, RangeReply reply) {
   if (!reply.is_ok()) return refused(piece, reply);
   kv::Outcome& outcome = std::get<service::WriteAnswer>(std::get<0>(reply.result)).outcome;
-  if (outcome.code == kv::ResultCode::kLocked) return end_with(End::kConflict);
+  if (outcome.code == kv::ResultCode::kLocked) {
+    contested_ = piece;
+    return end_with(End::kConflict);
+  }
   if (outcome.code == kv::ResultCode::kFenced) return end_with(End::kFenced);
   if (outcome.code == kv::ResultCode::kTooLarge) return end_with(End::kTooLarge);
   if (outcome.code == kv::ResultCode::kConditionFailed) {

@@ -37,6 +37,14 @@ struct Plan {
   uint64_t reservation = 0;  ///< See Caller.
 };
 
+/// Larger transactions gain little from saving two entries, and a conflict would waste more.
+inline constexpr size_t kShortBytesMax = limits::kMiB;
+inline constexpr int64_t kDecideOverdueNs = 200 * env::kMillisecond;
+
+/// A short attempt locks the other ranges before it hears from the home. Those locks would stay for
+/// as long as the home has no majority, so it is not made if that is likely.
+bool may_be_short(RangeCaller& ranges, const Plan& plan);
+
 class Attempt : public std::enable_shared_from_this<Attempt> {
  public:
   enum class End : uint8_t {
@@ -73,6 +81,8 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   const service::Error& error() const { return error_; }
   /// The range that has returned error(), if one has.
   const service::KeyRange& failed_range() const { return failed_range_; }
+  /// After kConflict: the keys that it could not get.
+  const Piece& contested() const { return contested_; }
   /// After kLocked: the answer for the client, without its revision.
   kv::Outcome take_outcome();
   /// Instead of that for a short attempt: its kDecide, without an idempotency key. The step points
@@ -107,6 +117,7 @@ class Attempt : public std::enable_shared_from_this<Attempt> {
   End end_ = End::kLocked;
   service::Error error_;
   service::KeyRange failed_range_;
+  Piece contested_;
 
   std::vector<kv::TxnPart> parts_;
   bool succeeded_ = true;

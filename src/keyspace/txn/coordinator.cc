@@ -33,33 +33,6 @@
 namespace multiraft::keyspace {
 namespace {
 
-/// Larger transactions gain little from saving two entries, and a conflict would waste more.
-constexpr size_t kShortBytesMax = limits::kMiB;
-constexpr int64_t kDecideOverdueNs = 200 * env::kMillisecond;
-
-/// A short attempt locks the other ranges before it hears from the home. Those locks would stay for
-/// as long as the home has no majority, so it is not made if that is likely.
-bool may_be_short(RangeCaller& ranges, const Plan& plan) {
-  // Only an idempotency key recovers the response of a lost decide. One that this node made up
-  // would displace those of clients.
-  if (plan.transaction.token.empty() || !plan.transaction.writes() ||
-      plan.bytes.size() > kShortBytesMax ||
-      !has_feature(ranges.peers.cluster_version(), Feature::kShortCommits)) {
-    return false;
-  }
-  const std::optional<service::KeyRange> home = ranges.service.ranges().find(plan.home);
-  if (!home) return false;
-  const auto awaited = ranges.awaited_homes.find(home->id);
-  if (awaited != ranges.awaited_homes.end() &&
-      ranges.clock.now() - awaited->second > kDecideOverdueNs)
-    return false;
-  const std::vector<service::MemberAddress> members = ranges.service.members_of(home->id);
-  const auto silent = std::ranges::count_if(members, [&](const service::MemberAddress& member) {
-    return member.node != ranges.service.node() && ranges.peers.is_silent(member.node);
-  });
-  return silent == 0 || 2 * silent < std::ssize(members);
-}
-
 class Coordination : public std::enable_shared_from_this<Coordination> {
  public:
   Coordination(RangeCaller& ranges, const Caller& caller, std::shared_ptr<Plan> plan,
@@ -120,15 +93,20 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     if (end == Attempt::End::kLocked) return attempt_->is_short() ? await_home() : commit();
     const service::Error error = attempt_->error();
     failed_range_ = attempt_->failed_range();
+    const Piece contested = attempt_->contested();
     attempt_->is_short() ? drop() : release(nullptr);
+    if (end == Attempt::End::kConflict && mode_ == Attempt::Mode::kInOrder &&
+        can_read_parts(ranges_)) {
+      return queue_for(contested);
+    }
     retry_or_fail(end, error);
   }
 
   void retry_or_fail(Attempt::End end, const service::Error& error = {}) {
     if (end == Attempt::End::kTooLarge) return refuse_size();
-    if (end == Attempt::End::kMustFail && plan_->transaction.otherwise.empty()) return reject({});
     if (end == Attempt::End::kMustFail || end == Attempt::End::kMayFail) {
       end_own_reservation();
+      if (end == Attempt::End::kMustFail && plan_->transaction.otherwise.empty()) return reject({});
       return confirm_failure(ranges_, plan_, evaluated_by(&Coordination::failure_checked));
     }
     if (end == Attempt::End::kConflict) end_own_reservation();
@@ -163,6 +141,18 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     if (const uint64_t id = std::exchange(plan_->reservation, 0)) {
       end_reservation(ranges_, id, plan_->claims);
     }
+  }
+
+  /// The keys are reserved by others. The transaction waits for its turn without any lock, and the
+  /// next attempt then finds them free.
+  void queue_for(const Piece& piece) {
+    MR_COVERAGE("transaction gives way to a reservation");
+    end_own_reservation();
+    reserve_piece(ranges_, *plan_, piece, [self = shared_from_this()](uint64_t reservation) {
+      self->plan_->reservation = reservation;
+      self->again({StatusCode::kUnavailable,
+                   "other transactions have reserved one of the keys for too long: try again"});
+    });
   }
 
   /// Gives the step the idempotency key.

@@ -107,4 +107,22 @@ void look_for_failure(RangeCaller& ranges, const std::shared_ptr<const Plan>& pl
   evaluate(ranges, plan, /*reads_then=*/false, ReadOrder::Goal::kGuess, std::move(done));
 }
 
+void reserve_piece(RangeCaller& ranges, const Plan& plan, const Piece& piece,
+                   Callback<void(uint64_t)> done) {
+  constexpr uint32_t kAttemptMs = 500;
+  const service::Reservation turn{
+      1 + ranges.new_number() % service::Reservation::kIdMax, kAttemptMs,
+      static_cast<uint32_t>((ranges.clock.now() - plan.asked) / env::kMillisecond)};
+  ReadOrder order{plan.account, {}, ReadOrder::Goal::kRecent, turn};
+  for (const kv::Claim& claim : plan.claims) {
+    if (!piece.has(claim.start, claim.end)) continue;
+    order.selectors.push_back({std::max(std::string(claim.start), piece.start),
+                               std::min(std::string(claim.end), piece.end), 1, 0, claim.mode});
+  }
+  read_ranges(ranges, std::move(order),
+              [id = turn.id, done = std::move(done)](const ReadResult& result) mutable {
+                done(result.is_reserved ? id : 0);
+              });
+}
+
 }  // namespace multiraft::keyspace

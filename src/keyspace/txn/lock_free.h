@@ -1,5 +1,6 @@
 #pragma once
-// Evaluates a transaction, or only its comparisons, without locks and log entries.
+// What a coordinator does without locks and log entries: it evaluates a transaction, or only its
+// comparisons, and waits for its turn.
 
 #include <memory>
 #include <optional>
@@ -19,5 +20,10 @@ void confirm_failure(RangeCaller& ranges, const std::shared_ptr<const Plan>& pla
 /// The same for one without `otherwise`, as far as the nearest replicas show it. It also waits for
 /// the locks that they have on the compared keys.
 void look_for_failure(RangeCaller& ranges, const std::shared_ptr<const Plan>& plan, Evaluated done);
+
+/// Queues for the transaction's keys within the piece. `done` gets the id of a reservation that
+/// lasts for one attempt; 0 if there is none.
+void reserve_piece(RangeCaller& ranges, const Plan& plan, const Piece& piece,
+                   Callback<void(uint64_t)> done);
 
 }  // namespace multiraft::keyspace

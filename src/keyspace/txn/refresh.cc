@@ -15,13 +15,21 @@ service::Refusal refusal_of_refresh(const RangeCaller& ranges, const Caller& cal
   for (const kv::Selector& keys : selectors) {
     const auth::Role role =
         keys.mode == kv::LockMode::kRead ? auth::Role::kReader : auth::Role::kWriter;
-    // A span is exclusive if the transaction writes one of its keys, which its commit must show.
     intervals.push_back(keys.is_span() ? auth::Interval{auth::Role::kReader, keys.start, keys.end}
                                        : auth::Interval::key(role, keys.start));
   }
   if (auto refused =
           service::authorize(caller, {auth::Role::kReader, kFirstRangeGroup, intervals})) {
     return refused;
+  }
+  // Each range gets a copy of the spans that reach it, so they have the limits of counts.
+  kv::Transaction counts;
+  for (const kv::Selector& keys : selectors) {
+    if (keys.is_span()) counts.compares.push_back(kv::count_compare(keys.start, keys.end, 0));
+  }
+  if (const Status fits = kv::check_limits(counts); !fits) {
+    return service::Error{StatusCode::kTooLarge,
+                          "the spans have the limits of a transaction's counts: " + fits.message()};
   }
   if (can_read_parts(ranges)) return std::nullopt;
   return service::Error{StatusCode::kUnsupported,
@@ -46,7 +54,12 @@ void Router::refresh(const Caller& caller, RefreshRequest request, Done<RefreshA
   }
   size_t bytes = 0;
   for (kv::Selector& keys : request.selectors) {
-    if (!request.reservation) keys.mode = kv::LockMode::kRead;
+    // A user may write only some keys of a span that it reads, and then keeps no reader out of it.
+    const bool is_read =
+        !request.reservation ||
+        (keys.is_span() &&
+         service::authorize(caller, kFirstRangeGroup, {auth::Role::kWriter, keys.start, keys.end}));
+    if (is_read) keys.mode = kv::LockMode::kRead;
     bytes += 4 * (sizeof keys + keys.start.size() + keys.end.size());
   }
   Result<admission::Charge> memory = caller.account.charge(bytes);

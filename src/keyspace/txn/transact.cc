@@ -85,7 +85,10 @@ void Router::transact(const Caller& caller, const kv::Transaction& transaction,
     return done({{*refused}});
   }
   Caller allowed = service::authorized(caller);
-  if (allowed.reservation != 0 && !can_read_parts(*ranges_)) allowed.reservation = 0;
+  // Only a commit with writes ends a reservation without a charge to its tenant.
+  if (allowed.reservation != 0 && (!transaction.writes() || !can_read_parts(*ranges_))) {
+    allowed.reservation = 0;
+  }
   RangeCaller::Done respond = [done = std::move(done)](RangeReply reply) mutable {
     done(reply_as<service::WriteAnswer>(std::move(reply)));
   };

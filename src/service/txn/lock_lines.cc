@@ -150,6 +150,18 @@ void LockLines::hold_span(Request& request, const kv::Claim& span, std::string_v
   held.end = end;
 }
 
+bool LockLines::is_awaited(const kv::Claim& claim) const {
+  const auto end = lines_.lower_bound(claim.behind());
+  for (auto line = lines_.lower_bound(claim.start); line != end; ++line) {
+    for (const Waiter& other : line->second) {
+      if (other.request->awaited() == &line->first && !kv::are_compatible(claim.mode, other.mode)) {
+        return true;
+      }
+    }
+  }
+  return false;
+}
+
 void LockLines::leave(Request& request) {
   for (const kv::Claim& held : request.passed_) {
     passed_[is_passing(request)][held.mode == kv::LockMode::kWrite].remove(held.start, held.end);

@@ -77,6 +77,8 @@ class LockLines {
   bool advance(Request& request, const kv::TxnTable& locks,
                std::span<const kv::Claim> inherited = {});
   void leave(Request& request);
+  /// True if a request that conflicts with this claim waits for one of its keys.
+  bool is_awaited(const kv::Claim& claim) const;
 
  private:
   bool is_turn(const Request& request, const kv::TxnTable& locks) const;

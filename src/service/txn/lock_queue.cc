@@ -18,6 +18,7 @@ constexpr int64_t kYieldToSpansNs = 200 * env::kMillisecond;
 /// A commit needs about this many rounds of replication until it has reached all of its ranges.
 constexpr int64_t kCommitRounds = 4;
 constexpr int64_t kCommitAllowanceNsMax = env::kSecond;
+constexpr int64_t kReservedWaitNs = 200 * env::kMillisecond;
 /// A read ends its turn itself. This is for one that waits long for the disk.
 constexpr uint32_t kReadTurnMs = 1'000;
 constexpr size_t kFewWaiting = 64;
@@ -184,8 +185,11 @@ bool LockQueue::grant(Range& range, Place place, bool is_frozen) {
   if (!is_frozen && range.reader->transactions()->changes_any(place->place.claims, [] {})) {
     return false;
   }
+  const auto has_time = [&](const kv::Claim& claim) {
+    return waste_.has_time(range.id, place->account.tenant(), claim, clock_.now());
+  };
   const bool is_denied =
-      place->is_reservation() && !waste_.has_time(range.id, place->account.tenant(), clock_.now());
+      place->is_reservation() && !std::ranges::all_of(place->place.claims, has_time);
   executor_.defer(
       [done = std::move(place->granted), id = is_denied ? 0 : place->turn]() mutable { done(id); });
   place->state = Entry::State::kGranted;
@@ -224,11 +228,12 @@ void LockQueue::end_turn(GroupId group, uint64_t id, uint32_t after_ms) {
 }
 
 void LockQueue::end_unused(Range& range, Place place) {
-  const auto waits = [](const Entry& other) { return other.state == Entry::State::kWaiting; };
   // While its coordinator still queues for other ranges, the client is not to blame.
-  if (place->is_reservation() && !place->coordinator && std::ranges::any_of(range.entries, waits)) {
-    const env::MonotonicTime now = clock_.now();
-    waste_.charge(range.id, place->account.tenant(), now - place->since, now);
+  if (place->is_reservation() && !place->coordinator) {
+    for (const kv::Claim& claim : place->place.claims) {
+      if (!range.lines.is_awaited(claim)) continue;
+      waste_.charge(range.id, place->account.tenant(), claim, place->since, clock_.now());
+    }
   }
   remove(range, place);
 }
@@ -329,7 +334,12 @@ bool LockQueue::look_at(Range& range, Place place, bool is_frozen, bool is_news,
       propose(range, place);
       return false;
     }
-    if (!place->command.may_wait) {
+    // A reservation may last for seconds, and the locks that the transaction has in other ranges
+    // would delay further requests meanwhile. Its coordinator drops them, and queues without any.
+    const bool gives_way = request.id && request.awaited() != nullptr &&
+                           now - place->arrival > kReservedWaitNs + kCommitRounds * proposal_ns_ &&
+                           range.reserved.contains(*request.awaited());
+    if (!place->command.may_wait || gives_way) {
       answer(range, place, with_outcome({.code = kv::ResultCode::kLocked, .revision = {}}));
       return false;
     }

@@ -71,8 +71,9 @@ class LockQueue {
         has_failed_(std::move(has_failed)),
         reservations_(reservations) {}
 
-  /// Proposes the command when it holds its keys. Only a step that must not wait gets kLocked, and
-  /// only one with Step::fails_early gets kConditionFailed.
+  /// Proposes the command when it holds its keys. Only a step that must not wait, or a kLock that
+  /// has waited long for a reservation, gets kLocked. Only one with Step::fails_early gets
+  /// kConditionFailed.
   /// At the deadline of its account it fails with kUnavailable, and was not applied. So does a
   /// waiting step whose coordinator has failed: each of those would hold the keys until it is
   /// swept.

@@ -211,5 +211,30 @@ TEST_F(SharedQueueTest, ReservationsOfAStalledClient_DelayOthersOnlyForTheirShar
   EXPECT_EQ(next(), "z");
 }
 
+TEST_F(SharedQueueTest, ReadersThatReserveTogether_WasteTheirTimeOnce_AndOnlyTheirOwnShare) {
+  const auto read_until = [&](int64_t ms) {
+    for (char name = 'a'; name < 'u'; ++name) take_turn(name, {"k"}, 2'000);
+    write('W', kv::encode_put("k", "v"));
+    const std::string granted = next(ms);
+    for (char name = 'a'; name < 'u'; ++name) end_turn(name);
+    next();
+    return granted.find('-') == std::string::npos;
+  };
+  EXPECT_TRUE(read_until(1'500));
+  EXPECT_TRUE(read_until(1'900));
+  take_turn('x', {"k"}, 100);
+  take_turn('y', {"l"}, 100);
+  reserve('z');
+  EXPECT_EQ(next(), "-yz");
+}
+
+TEST_F(SharedQueueTest, StepWhoseTransactionHasLocks_GivesWayToALongReservation) {
+  reserve('r', 2'000);
+  lock('a', LockMode::kWrite);
+  EXPECT_EQ(next(150), "r");
+  EXPECT_EQ(next(150), "a");
+  EXPECT_EQ(outcomes_['a'].code, kv::ResultCode::kLocked);
+}
+
 }  // namespace
 }  // namespace multiraft::service

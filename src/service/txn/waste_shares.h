@@ -1,14 +1,16 @@
 #pragma once
-// Limits how long the reservations of one tenant delay the requests of a range without ending in a
+// Limits how long the reservations of one tenant delay the requests for a key without ending in a
 // commit. A client that stalls or disappears therefore costs others little, however often it does.
 
 #include <algorithm>
 #include <cstdint>
 #include <map>
-#include <utility>
+#include <string>
+#include <tuple>
 
 #include "admission/share.h"
 #include "env/clock.h"
+#include "kv/txn/claim.h"
 #include "multiraft/types.h"
 
 namespace multiraft::service {
@@ -19,24 +21,40 @@ class WasteShares {
   static constexpr int64_t kShare = 4;
   static constexpr int64_t kBurstNs = 2 * env::kSecond;
 
-  bool has_time(GroupId range, const admission::Tenant& tenant, env::MonotonicTime now) const {
-    const auto found = paid_at_.find({range, &tenant});
-    return found == paid_at_.end() || found->second - now < kShare * kBurstNs;
+  bool has_time(GroupId range, const admission::Tenant& tenant, const kv::Claim& claim,
+                env::MonotonicTime now) const {
+    if (debts_.empty()) return true;
+    const auto found = debts_.find(debtor_of(range, tenant, claim));
+    return found == debts_.end() || found->second.paid_at - now < kShare * kBurstNs;
   }
-  void charge(GroupId range, const admission::Tenant& tenant, int64_t wasted_ns,
-              env::MonotonicTime now) {
-    if (paid_at_.size() > sweep_at_) {
-      std::erase_if(paid_at_, [now](const auto& debt) { return debt.second <= now; });
-      sweep_at_ = 2 * paid_at_.size();
+
+  /// Reservations that overlap in time delay others only once, and are charged once.
+  void charge(GroupId range, const admission::Tenant& tenant, const kv::Claim& claim,
+              env::MonotonicTime since, env::MonotonicTime now) {
+    if (debts_.size() > sweep_at_) {
+      std::erase_if(debts_, [now](const auto& debt) { return debt.second.paid_at <= now; });
+      sweep_at_ = 2 * debts_.size();
     }
-    env::MonotonicTime& paid_at = paid_at_.try_emplace({range, &tenant}, now).first->second;
-    // Reservations that are wasted at the same time must not add up to a debt of minutes.
-    paid_at = std::min(std::max(paid_at, now) + kShare * wasted_ns, now + 2 * kShare * kBurstNs);
+    Debt& debt =
+        debts_.try_emplace(debtor_of(range, tenant, claim), Debt{now, since}).first->second;
+    const int64_t wasted_ns = now - std::max(since, debt.charged_until);
+    debt = {std::max(debt.paid_at, now) + kShare * wasted_ns, now};
   }
 
  private:
-  /// When the waste so far will be within the share. The tenants are only compared.
-  std::map<std::pair<GroupId, const admission::Tenant*>, env::MonotonicTime> paid_at_;
+  /// Each mode has its own share, because a transaction that only reads never ends in a commit. All
+  /// spans of a range have one, under the empty key. The tenants are only compared.
+  using Debtor = std::tuple<GroupId, const admission::Tenant*, kv::LockMode, std::string>;
+  struct Debt {
+    env::MonotonicTime paid_at;  ///< When the waste so far will be within the share.
+    env::MonotonicTime charged_until;
+  };
+
+  static Debtor debtor_of(GroupId range, const admission::Tenant& tenant, const kv::Claim& claim) {
+    return {range, &tenant, claim.mode, claim.is_span() ? "" : std::string(claim.start)};
+  }
+
+  std::map<Debtor, Debt> debts_;
   size_t sweep_at_ = 0;
 };
 
