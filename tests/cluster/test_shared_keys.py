@@ -166,7 +166,7 @@ def test_TransactionThatWaitsForAReservation_KeepsNoOtherKeyLocked(nodes):
     with concurrent.futures.ThreadPoolExecutor() as pool:
         waiting = pool.submit(transact, nodes[1], body, once())
         assert not concurrent.futures.wait([waiting], timeout=0.1).done
-        assert nodes[2].request("PUT", "/v1/kv/a/lease", "v").status == 204
+        assert nodes[2].request("PUT", "/v1/kv/a/lease", b"v").status == 204
         assert nodes[2].request("GET", "/v1/kv/x/slow").body == b"v"
         assert waiting.result()["succeeded"]
 
