@@ -67,7 +67,7 @@ struct ChangeQuery {
   int64_t checkpoint_ns = 5 * env::kSecond;
   /// Otherwise an outage before the first event is a failure.
   bool waits_at_start = false;
-  bool is_backup = false;  ///< It claims the share that the cluster keeps for backups.
+  bool is_backup = false;           ///< It claims the share that the cluster keeps for backups.
   std::optional<FeedRoute> feed{};  ///< Otherwise the span is watched.
 };
 

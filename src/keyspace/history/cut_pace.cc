@@ -23,8 +23,8 @@ constexpr int64_t kFirstDrainNs = 250 * env::kMillisecond;
 CutLimits CutPace::limits_for(const Demand& demand) const {
   const int64_t trip_ns = round_trip_ns_;
   const int doublings = std::min(demand.failures, kHoldDoublingsMax);
-  const size_t learned_ns = limit_of("nanoseconds of a first hold",
-                                     static_cast<size_t>(first_hold_ns_), kShortestHoldNs);
+  const size_t learned_ns =
+      limit_of("nanoseconds of a first hold", static_cast<size_t>(first_hold_ns_), kShortestHoldNs);
   const int64_t first_ns = std::max(static_cast<int64_t>(learned_ns), 4 * trip_ns);
   const int64_t hold_ns_max =
       std::max(demand.may_hold_long ? kHoldNsMax : kUserHoldNsMax, 8 * trip_ns);
