@@ -106,16 +106,20 @@ type OpenedSnapshot interface {
 	Close()
 }
 
-// OpenSnapshot opens a snapshot by its [Snapshot.ID], in any process, and extends its life to ttl,
-// or to a minute if that is 0. It is not renewed after that, and stays in the cluster unless you close it.
+// OpenSnapshot opens a snapshot by its [Snapshot.ID], in any process, and renews it for ttl
+// unless that is 0. It is not renewed after that, and stays in the cluster unless you close it.
 func (k *Keyspace) OpenSnapshot(ctx context.Context, id string, ttl time.Duration) (OpenedSnapshot, error) {
+	method, body := http.MethodGet, any(nil)
+	if ttl != 0 {
+		method, body = http.MethodPatch, jsonSnapshot{TTL: wholeSeconds(ttl)}
+	}
 	if err := k.checkSnapshot(&ttl); err != nil {
 		return nil, err
 	}
 	if len(id) > snapshotIDBytesMax || !snapshotIDPattern.MatchString(id) {
 		return nil, invalid("the id of a snapshot must be the unchanged result of its ID")
 	}
-	a, err := k.callNewRoute(ctx, k.request(http.MethodPatch, "/snapshots/"+id, ""), jsonSnapshot{TTL: wholeSeconds(ttl)})
+	a, err := k.callNewRoute(ctx, k.request(method, "/snapshots/"+id, ""), body)
 	if err != nil {
 		return nil, err
 	}

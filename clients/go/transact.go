@@ -88,7 +88,8 @@ func (k *Keyspace) Transact(ctx context.Context, fn func(txn *Txn) error) error 
 		if clock()+pause >= lastStart {
 			return &Error{Kind: ErrUnavailable, Code: "conflict", cause: context.DeadlineExceeded,
 				Detail: "other writes kept changing the keys of the transaction; try again, raise the timeout, or use Add for a counter; " +
-					"inside the function, write through txn, because writes through the client conflict too"}
+					"inside the function, write through txn, because writes through the client conflict too; " +
+					"a function that needs more than two seconds cannot keep its turn"}
 		}
 		if err := k.caller.sleep(ctx, pause); err != nil && err.cause != context.DeadlineExceeded {
 			return err

@@ -217,6 +217,21 @@ def test_DetachedSnapshot_ServesOtherClients_UntilOneClosesIt(drivers, cluster, 
         assert db.handle().failure("open_snapshot", text=fields["id"]).kind == "SnapshotExpired"
 
 
+def test_OpeningASnapshot_ChangesItsExpiry_OnlyWithATtl(db, cluster, prefix):
+    def expiry():
+        listed = node.ask("GET", "/v1/snapshots").json()["snapshots"]
+        return next(each["expires_at"] for each in listed if each["id"] == made["id"])
+
+    node = cluster.nodes[1]
+    made = node.ask("POST", "/v1/snapshots", {"prefix": prefix.decode(), "ttl": 3600}).json()
+    before = expiry()
+    open_by_id(db, made["id"])
+    assert expiry() == before
+    opened = open_by_id(db, made["id"], ttl=600)
+    assert expiry() < before
+    opened.release()
+
+
 def test_BadSnapshotId_IsRefused(db):
     for text in "", "../feeds/x", "a b", "a&b=c", "abc\n", "x" * 20_000, "AAAA":
         assert db.handle().failure("open_snapshot", text=text).kind == "InvalidRequest", text[:9]

@@ -52,7 +52,8 @@ export function parseRetry(text: string): Retry {
     throw new InvalidRequest(
       "bad_retry_text",
       `the retry text must be a string, not ${typeName(text)}; pass the retryText of an ` +
-        "OutcomeUnknown error, if it has one. The outcome of its write is still unknown",
+        "OutcomeUnknown error, if it has one, or the text that a retry hook received. The " +
+        "outcome of its write is still unknown",
     );
   }
   const fields = text.trim().split(".", FIELDS.length + 2);
@@ -73,7 +74,8 @@ export function parseRetry(text: string): Retry {
   throw new InvalidRequest(
     "bad_retry_text",
     "the retry text is damaged, or from a newer library; pass the whole retryText of an " +
-      "OutcomeUnknown error. The outcome of its write is still unknown",
+      "OutcomeUnknown error, or the text that a retry hook received. The outcome of its write " +
+      "is still unknown",
   );
 }
 

@@ -20,6 +20,7 @@ export interface SnapshotOptions extends SpanOptions, CallOptions {
   ttl?: number;
 }
 
+/** Without a `ttl`, the snapshot keeps the time at which it expires. */
 export type OpenSnapshotOptions = Pick<SnapshotOptions, "ttl" | "signal">;
 
 /** Only the process that has taken a snapshot knows its position and time. */
@@ -91,10 +92,12 @@ export class Snapshot {
     checkOptions(options, "ttl", "signal");
     const { ttl = 60, signal } = options;
     check(routes, ttl);
+    const renewal = options.ttl === undefined ? undefined : { ttl };
     if (typeof id !== "string" || !/^[\w-]{1,12000}$/.test(id)) {
       throw invalid("the id of a snapshot must be the unchanged string of its id");
     }
-    await routes.callNewRoute(routes.request("PATCH", `snapshots/${id}`, ""), { ttl }, { signal });
+    const request = routes.request(renewal ? "PATCH" : "GET", `snapshots/${id}`, "");
+    await routes.callNewRoute(request, renewal, { signal });
     return new Snapshot(routes, held, toBounds({}), id);
   }
 

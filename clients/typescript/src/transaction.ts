@@ -24,7 +24,8 @@ const VERSION_CHECK_MS_MAX = 1000;
 const CONFLICT = unavailable(
   "conflict",
   "other writes kept changing the keys of the transaction; try it again later. Inside the " +
-    "function, write through txn, because writes through the client conflict too",
+    "function, write through txn, because writes through the client conflict too. A function " +
+    "that needs more than two seconds cannot keep its turn",
 );
 
 const lockLost = () =>

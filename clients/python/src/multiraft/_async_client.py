@@ -170,8 +170,8 @@ class AsyncKeyspace:
         """
         return AsyncSnapshot(View(self._keys, prefix, start, end, ttl))
 
-    async def open_snapshot(self, id: str, *, ttl: int = DEFAULT_TTL) -> AsyncSnapshot:
-        """Opens a snapshot by its `id`, in any process, and extends its life to `ttl` seconds.
+    async def open_snapshot(self, id: str, *, ttl: int | None = None) -> AsyncSnapshot:
+        """Opens a snapshot by its `id`, in any process, and renews it if you give a `ttl`.
 
         It is not renewed after that, and stays in the cluster unless you close it.
         """

@@ -173,8 +173,8 @@ class Keyspace:
         run(view.open())
         return Snapshot(view)
 
-    def open_snapshot(self, id: str, *, ttl: int = DEFAULT_TTL) -> Snapshot:
-        """Opens a snapshot by its `id`, in any process, and extends its life to `ttl` seconds.
+    def open_snapshot(self, id: str, *, ttl: int | None = None) -> Snapshot:
+        """Opens a snapshot by its `id`, in any process, and renews it if you give a `ttl`.
 
         It is not renewed after that, and stays in the cluster unless you close it.
         """

@@ -49,7 +49,8 @@ def parse_retry(text: str) -> Retry:
     if not isinstance(text, str):
         raise InvalidRequest(
             f"the retry text must be a str, not {type(text).__name__}: pass the retry_text of an "
-            "OutcomeUnknown error, if it has one; the outcome of its write is still unknown",
+            "OutcomeUnknown error, if it has one, or the text that a retry hook received; the "
+            "outcome of its write is still unknown",
             "bad_retry_text",
         )
     content, _, checksum = text.strip().rpartition(".")
@@ -65,7 +66,8 @@ def parse_retry(text: str) -> Retry:
             pass  # The body is not a transaction.
     raise InvalidRequest(
         "the retry text is damaged, or from a newer library: pass the whole retry_text of an "
-        "OutcomeUnknown error; the outcome of its write is still unknown",
+        "OutcomeUnknown error, or the text that a retry hook received; the outcome of its write "
+        "is still unknown",
         "bad_retry_text",
     )
 

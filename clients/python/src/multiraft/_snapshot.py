@@ -42,12 +42,16 @@ class View:
         self._is_borrowed = False  # It was opened by its id, and only close() releases it.
 
     @staticmethod
-    async def by_id(keys: Keys, snapshot_id: str, ttl: int) -> "View":
+    async def by_id(keys: Keys, snapshot_id: str, ttl: int | None) -> "View":
         """The view has no bounds of its own, so the nodes fill them in and check them."""
         if not (isinstance(snapshot_id, str) and ID.fullmatch(snapshot_id)):
             raise InvalidRequest("the id of a snapshot must be the unchanged str of its `id`")
-        view = View(keys, None, None, None, ttl)
-        await keys.caller.call(keys.json_request("PATCH", f"snapshots/{snapshot_id}", {"ttl": ttl}))
+        view = View(keys, None, None, None, DEFAULT_TTL if ttl is None else ttl)
+        route = f"snapshots/{snapshot_id}"
+        if ttl is None:
+            await keys.call_json("GET", route, None, None)
+        else:
+            await keys.caller.call(keys.json_request("PATCH", route, {"ttl": ttl}))
         view._keys, view._id, view._is_borrowed = keys.pinned(), snapshot_id, True
         return view
 

@@ -81,6 +81,7 @@ async def transact(keys: Keys, function: Callable[[Run], Awaitable[T]]) -> T:
     raise Unavailable(
         f"other writes changed the keys in all {conflicts} runs of the transaction: try again, "
         "raise the timeout, or use add for a counter; inside the function, write through txn, "
-        "because writes through the client conflict too",
+        "because writes through the client conflict too; a function that needs more than two "
+        "seconds cannot keep its turn",
         "conflict",
     )
