@@ -100,9 +100,10 @@ Exit find_snapshot_id(Session& session, const Arguments& arguments, std::string&
     if (bytes_in(snapshot, "number") == given) id = bytes_in(snapshot, "id");
   }
   if (exit != Exit::kOk || !id.empty()) return exit;
-  return session.fail(Exit::kFailure, "no snapshot has the number " + given +
-                                          (is_complete ? "" : " in the ranges that respond") +
-                                          "; it may have ended. See multiraftctl snapshot list");
+  return session.fail(is_complete ? Exit::kNotFound : Exit::kFailure,
+                      "no snapshot has the number " + given +
+                          (is_complete ? "" : " in the ranges that respond") +
+                          "; it may have ended. See multiraftctl snapshot list");
 }
 
 Exit run_snapshot_renew(Session& session, const Arguments& arguments) {

@@ -99,12 +99,51 @@ def test_FirstCopy_ContinuesWhereItWasInterrupted(sharded: Cluster, compact: boo
         runs += 1
         node = sharded[1 + runs % 4]
         assert copy.open(node).status == 200
-        received += len(copy.catch_up(node, changes_max=500))
+        received += sum(each.kind == "put" for each in copy.catch_up(node, changes_max=500))
         assert copy.acknowledge(node).status == 204
         put_all(node, [keys[0], keys[-1]], f"run {runs}")
     copy.catch_up(sharded[4])
     assert runs > 3 and received <= len(keys) + 2 * runs
     assert copy.keys == present(sharded[1], "copy/")
+
+
+def test_ResumedFirstCopy_DeletesKeysReceivedAfterThePosition(sharded: Cluster) -> None:
+    node = sharded[1]
+    put_all(node, numbered("ghost/", 1000), "x" * 2000)
+    copy = new_consumer(node, "ghost", compact=True)
+    copy.catch_up(node, changes_max=0)
+    before_any_key = copy.position
+    copy.catch_up(node, changes_max=100)
+    within = copy.position
+    assert 0 < len(copy.keys) < 1000
+    copy.catch_up(node)
+    for position, gone in (within, "?prefix=ghost/09"), (before_any_key, "/ghost/0000"):
+        delete(node, gone)
+        copy.position = position
+        copy.catch_up(sharded[4])
+        assert copy.keys == present(node, "ghost/")
+    delete(node, "?prefix=ghost/")
+    copy.position = before_any_key
+    copy.catch_up(node)
+    assert copy.keys == {}
+
+
+def test_LastEventId_TakesThePlaceOfThePosition(sharded: Cluster) -> None:
+    node = sharded[1]
+    put_all(node, numbered("header/", 3))
+    copy = new_consumer(node, "header", compact=False)
+    copy.catch_up(node)
+    older = copy.position
+    for in_body, key in (None, "header/0000"), (older, "header/0001"):
+        delete(node, f"/{key}")
+        copy.headers, copy.position = {"Last-Event-ID": str(copy.position)}, in_body
+        assert [(each.kind, each.data["key"]) for each in copy.catch_up(node)] == [("delete", key)]
+    copy.headers = {"Last-Event-ID": "7"}
+    assert refusal_of(copy.stream(node))[0] == 400
+
+    copy.headers = None
+    assert copy.acknowledge(node).status == 204
+    assert "take_over" in FeedCopy("header").open(node).json()["detail"]
 
 
 def test_Backlog_IsReleasedWhileItIsRead(new_cluster: NewCluster) -> None:

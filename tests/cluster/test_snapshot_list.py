@@ -51,7 +51,9 @@ def test_Snapshot_IsListedOnceAndOpenedOnAnyNode_ThroughSplitsAndMerges(new_clus
     assert ctl(node, "snapshot", "release", row["number"]).returncode == 0
     assert problem_of(cluster[4].ask("GET", snapshot.path)) == EXPIRED
     assert listed(node) == []
-    assert "no snapshot has the number" in ctl(node, "snapshot", "release", row["number"]).stderr
+    unknown = ctl(node, "snapshot", "release", row["number"])
+    assert unknown.returncode == 3 and "no snapshot has the number" in unknown.stderr
+    assert "GET /v1/snapshots" in node.ask("GET", f"/v1/snapshots/{row['number']}").json()["detail"]
 
 
 def test_ForgottenSnapshots_AreReported_AndStopNoBackup(new_cluster: Any, tmp_path: Any) -> None:

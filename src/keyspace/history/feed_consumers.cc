@@ -25,7 +25,7 @@ service::Error feed_in_use_error(const std::string& name) {
           "feed " + name +
               " belongs to another consumer, which would lose the changes that you acknowledge: "
               "continue from that consumer's position, create a feed of your own, or take this one "
-              "over",
+              "over with \"take_over\"",
           {},
           kFeedInUse};
 }

@@ -141,7 +141,7 @@ size_t MergedWatch::take_page(ChangeBatch& batch) {
   if (!page.changes.empty()) batch.owners.push_back(answer);
   has_unreported_updates_ = true;
   checkpoints_->advanced_at = hub_->clock.now();
-  batch.deleted_spans = page.deleted_spans;
+  batch.deleted_spans = spans_deleted_by(at, page);
   note_backlog(at, service::bytes_of(page));
   if (scans(part)) {
     move_past_scanned_keys(at, page);

@@ -43,6 +43,15 @@ bool MergedWatch::must_scan_wait(PartAt at) {
   return true;
 }
 
+std::vector<DeletedSpan> MergedWatch::spans_deleted_by(PartAt at,
+                                                       const kv::ChangesPage& page) const {
+  const bool may_have_keys = at->second.is_uncopied && is_resumed_ && feed_ && feed_->is_compact;
+  if (!may_have_keys || page.next == at->first) return page.deleted_spans;
+  // The consumer may have applied keys after it stored its position, and a first copy does not
+  // mention those that have been deleted since.
+  return {{at->first, page.next.value_or(at->second.end), page.through}};
+}
+
 void MergedWatch::move_past_scanned_keys(PartAt at, const kv::ChangesPage& page) {
   Part& part = at->second;
   if (page.next || page.through > part.position) part.retry.progress();

@@ -57,6 +57,8 @@ void MergedWatch::start(WatchSpec spec) {
   group_ = spec.group;
   ranges_max_ = spec.ranges_max;
   feed_ = spec.feed;
+  // A stream opens only after a page has added a revision to the mark.
+  is_resumed_ = spec.from != WatchPosition{{spec.start, kv::Revision(kUncopied)}};
   if (spec.checkpoint_ns != 0) make_checkpoints(spec);
   if (spec.from.empty()) add_part(spec.start, spec.end, std::nullopt, false);
   for (auto from = spec.from.begin(); from != spec.from.end() && !error_; ++from) {

@@ -178,6 +178,8 @@ class MergedWatch final : public ChangeStream {
   bool scans(const Part& part) const { return part.is_uncopied || (feed_ && feed_->is_compact); }
   /// True while the parts that earlier pages have left behind are too many.
   bool must_scan_wait(PartAt at);
+  /// The spans that the consumer must delete before it applies the page.
+  std::vector<DeletedSpan> spans_deleted_by(PartAt at, const kv::ChangesPage& page) const;
   void move_past_scanned_keys(PartAt at, const kv::ChangesPage& page);
 
   // -- The feeds.
@@ -210,6 +212,7 @@ class MergedWatch final : public ChangeStream {
   bool is_checking_leader_ = false;
   std::optional<Checkpoints> checkpoints_;
   std::optional<WatchedFeed> feed_;
+  bool is_resumed_ = false;  ///< An earlier stream may have delivered keys beyond the position.
   std::map<GroupId, Backlog> backlogs_;
   env::MonotonicTime scan_nudge_at_{INT64_MIN};
   std::deque<PartAt> catch_ups_;  ///< They want their next page.

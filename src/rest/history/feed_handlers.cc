@@ -103,8 +103,9 @@ bool take_feed_position(http::Exchange& exchange, ConsumerRequest& request) {
   if (!parts || !position) {
     send_problem(
         exchange,
-        "\"position\" does not belong to this feed: it must come from the feed, from a snapshot, "
-        "or from a watch with \"checkpoint\", of exactly the keys of the feed");
+        "\"position\" does not belong to this feed: it, or a Last-Event-ID in its place, must come "
+        "from the feed, from a snapshot, or from a watch with \"checkpoint\", of exactly the keys "
+        "of the feed");
     return false;
   }
   if (parts->history != request.history) {
@@ -121,6 +122,10 @@ void take_consumer_request(Call& call, api::ConsumerCall kind,
   ConsumerRequest request{call.caller, {}};
   const api::ConsumerBody& body = request.body;
   std::string wrong = api::parse_consumer_body(call.body, kind, request.body);
+  // A client that reconnects repeats its request and sends the last event that it has received.
+  if (kind == api::ConsumerCall::kRead && !call.head.last_event_id.empty()) {
+    request.body.position = call.head.last_event_id;
+  }
   if (wrong.empty() && kind == api::ConsumerCall::kAcknowledge && body.position.empty()) {
     wrong = "the field \"position\" is missing";
   }

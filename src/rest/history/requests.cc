@@ -37,7 +37,8 @@ std::string take_snapshot_id(std::string_view text, keyspace::SnapshotId& id) {
   if (!parsed) {
     return api::quoted_name(text) +
            " is not the id of a snapshot: use the id that POST /v1/snapshots or "
-           "`multiraftctl snapshot create` has returned";
+           "`multiraftctl snapshot create` has returned. GET /v1/snapshots lists the id for each "
+           "number of `multiraftctl snapshot list`";
   }
   id = std::move(*parsed);
   return {};
