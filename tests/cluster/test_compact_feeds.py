@@ -128,6 +128,17 @@ def test_ResumedFirstCopy_DeletesKeysReceivedAfterThePosition(sharded: Cluster) 
     assert copy.keys == {}
 
 
+def test_ConsumerThatIsBehind_SkipsTheOldValuesOfBusyKeys(sharded: Cluster) -> None:
+    node, keys = sharded[1], numbered("busy/", 20)
+    copy = new_consumer(node, "busy", compact=True)
+    copy.catch_up(node)
+    for number in range(20):
+        put_all(node, keys, f"{number:02000}")
+    delete(node, f"/{keys[0]}")
+    assert len(copy.catch_up(node)) <= 5 * len(keys)
+    assert copy.keys == present(node, "busy/")
+
+
 def test_LastEventId_TakesThePlaceOfThePosition(sharded: Cluster) -> None:
     node = sharded[1]
     put_all(node, numbered("header/", 3))

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <iterator>
 #include <set>
+#include <string_view>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -25,6 +27,48 @@ constexpr int kOutagesMax = 12;
 constexpr int64_t kBacklogNs = 500 * env::kMillisecond;
 /// The interval is longer by that much for each so many parts.
 constexpr size_t kPartsPerReportInterval = 1'024;
+
+/// Limits the time that one batch takes, and the memory that its dropped changes keep alive.
+constexpr size_t kOverwrittenBytesMax = 4 * limits::kMiB;
+constexpr size_t kOverwrittenChangeBytes = 128;
+
+/// Finds the changes of a batch that a later one replaces. Positions and checkpoints come only at
+/// the end of a batch, so they stay exact without these changes.
+class OverwrittenChanges {
+ public:
+  explicit OverwrittenChanges(std::vector<kv::Change>& changes)
+      : changes_(changes), noted_(changes.size()), first_(changes.size()) {}
+
+  /// Looks at the changes that were appended. Returns the room that they free in the batch.
+  size_t note_new() {
+    size_t freed = 0;
+    for (; noted_ < changes_.size(); ++noted_) {
+      const auto [last, is_first] = last_.try_emplace(changes_[noted_].key, noted_);
+      if (is_first) continue;
+      const kv::Change& old = changes_[std::exchange(last->second, noted_)];
+      const size_t bytes = old.key.size() + old.value.size();
+      passed_bytes_ += kOverwrittenChangeBytes + bytes;
+      if (passed_bytes_ <= kOverwrittenBytesMax) freed += bytes;
+    }
+    return freed;
+  }
+
+  void drop() {
+    if (passed_bytes_ == 0) return;
+    size_t kept = first_;
+    for (size_t each = first_; each < changes_.size(); ++each) {
+      if (last_.at(changes_[each].key) == each) changes_[kept++] = changes_[each];
+    }
+    changes_.erase(changes_.begin() + static_cast<ptrdiff_t>(kept), changes_.end());
+  }
+
+ private:
+  std::vector<kv::Change>& changes_;
+  std::unordered_map<std::string_view, size_t> last_;  ///< The index of each key's last change.
+  size_t noted_;
+  const size_t first_;
+  size_t passed_bytes_ = 0;
+};
 
 service::Error watch_unavailable(std::string detail) {
   return {StatusCode::kUnavailable, std::move(detail)};
@@ -326,6 +370,7 @@ void MergedWatch::report_position() {
 }
 
 void MergedWatch::read_sources(size_t bytes_max, ChangeBatch& batch) {
+  const bool is_compact = feed_ && feed_->is_compact;
   size_t bytes = 0;
   const auto is_full = [&] { return error_ || (bytes_max > 0 && bytes >= bytes_max); };
   // At most one page per call, so that the parts that have caught up are not starved.
@@ -333,6 +378,7 @@ void MergedWatch::read_sources(size_t bytes_max, ChangeBatch& batch) {
     bytes = std::min(take_page(batch), bytes_max / 2);
     if (!pages_.empty()) wake_soon();
   }
+  OverwrittenChanges overwritten(batch.changes);
   for (size_t turns = sources_.size(); turns > 0 && !is_full(); --turns) {
     auto turn = sources_.upper_bound(last_read_);
     if (turn == sources_.end()) turn = sources_.begin();
@@ -345,12 +391,15 @@ void MergedWatch::read_sources(size_t bytes_max, ChangeBatch& batch) {
       if (updates.parts.empty()) break;
       for (PartUpdate& part : updates.parts) bytes += take(part, batch);
       batch.owners.insert(batch.owners.end(), updates.owners.begin(), updates.owners.end());
+      // Otherwise a few busy keys would keep a slow consumer from ever catching up.
+      if (is_compact) bytes -= overwritten.note_new();
     }
     if (!works) leave(node);
     if (source.attempts > 0) continue;
     hub_->release(*this, node);
     sources_.erase(turn);
   }
+  overwritten.drop();
   ask_for_pages(bytes_max > 0);
 }
 

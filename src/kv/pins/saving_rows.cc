@@ -61,12 +61,12 @@ void SavingRows::leave_tombstone(std::string_view key) {
 
 /// The descriptor has room for only a few spans, so a deletion of a few keys does not take one.
 Status SavingRows::track_deletion(std::string_view start, std::string_view end) {
-  constexpr size_t kListedKeysMax = 32;
-  constexpr size_t kListedBytesMax = 256 * limits::kKiB;
-  const size_t keys_max = limit_of("tombstones for a span", kListedKeysMax);
+  constexpr size_t kTombstonesMax = 32;
+  constexpr size_t kTombstoneBytesMax = 256 * limits::kKiB;
+  const size_t keys_max = limit_of("tombstones for a span", kTombstonesMax);
   std::vector<std::string> keys;
   size_t bytes = 0;
-  const auto is_small = [&] { return keys.size() <= keys_max && bytes <= kListedBytesMax; };
+  const auto is_small = [&] { return keys.size() <= keys_max && bytes <= kTombstoneBytesMax; };
   MR_RETURN_IF_ERROR(rows_.walk(start, end.empty() ? keyspace_end() : end,
                                 [&](std::string_view key, size_t stored_bytes) {
                                   bytes += keys.emplace_back(key).size() + stored_bytes;
