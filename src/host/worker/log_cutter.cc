@@ -43,6 +43,10 @@ LogIndex LogCutter::common_index(const raft::Raft& core) {
 }
 
 void LogCutter::cut(const raft::Raft& core) {
+  // Waiting for the next tick would make the log copy these entries, and grow further by that.
+  if (overflowing_through_ >= log_.first_index() && overflowing_through_ <= durable_index()) {
+    cut_through(std::min(std::exchange(overflowing_through_, {}), snapshot_floor(core)));
+  }
   LogFootprint held;
   held.first = released_index() + 1;
   held.applied = state_machine_.applied_index();
@@ -140,6 +144,7 @@ bool LogCutter::vacate(const raft::Raft& core, uint64_t segments, Vacating what)
     const LogIndex durable = durable_index();
     through = std::min(unneeded, durable);
     if (durable < unneeded) make_state_durable(applied);
+    if (durable < unneeded && state_machine_.in_memory()) overflowing_through_ = unneeded;
   }
   if (through < log_.first_index()) return false;
   const bool is_missed = std::min(common_index(core), snapshot_floor(core)) < through;

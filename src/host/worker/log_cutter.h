@@ -115,6 +115,7 @@ class LogCutter {
   LogIndex last_when_trimmed_;  ///< The end of the log at the last trim_if_idle().
   LogIndex last_when_aged_;
   LogIndex old_through_;
+  LogIndex overflowing_through_;  ///< What vacate() would have deleted if the state had been saved.
   /// These two mean nothing once the start of the log has reached `released_`.
   LogIndex released_;
   uint64_t backlog_bytes_ = 0;
