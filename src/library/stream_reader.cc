@@ -112,12 +112,11 @@ class StreamReader::OnWorker : public std::enable_shared_from_this<OnWorker> {
   }
 
   void add_position(const keyspace::ChangeBatch& batch) {
-    using Kind = KeyEvent::Kind;
     std::vector<KeyEvent>& events = pending_.events;
     // Otherwise an idle stream would collect positions for as long as its caller waits.
     if (!events.empty() && events.back().kind == KeyEvent::Kind::kProgress) events.pop_back();
-    const Kind cut = batch.is_idle ? Kind::kIdle : Kind::kCheckpoint;
-    events.push_back({.kind = batch.checkpoint ? cut : Kind::kProgress,
+    const auto cut = batch.is_idle ? KeyEvent::Kind::kIdle : KeyEvent::Kind::kCheckpoint;
+    events.push_back({.kind = batch.checkpoint ? cut : KeyEvent::Kind::kProgress,
                       .position = public_position(stream_->position()),
                       .time_ms = batch.checkpoint.value_or(kv::WallTime()).value});
   }

@@ -144,12 +144,15 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   }
 
   /// The keys are reserved by others. The transaction waits for its turn without any lock, and the
-  /// next attempt then finds them free.
+  /// next attempt then finds them free. From the second time on it reserves all of its keys, or it
+  /// could lose its turn in one range whenever it waits in another.
   void queue_for(const Piece& piece) {
     MR_COVERAGE("transaction gives way to a reservation");
     end_own_reservation();
-    reserve_piece(ranges_, *plan_, piece, [self = shared_from_this()](uint64_t reservation) {
+    const Piece keys = ++times_given_way_ == 1 ? piece : Piece{{}, std::string(kv::keyspace_end())};
+    reserve_piece(ranges_, *plan_, keys, [self = shared_from_this()](uint64_t reservation) {
       self->plan_->reservation = reservation;
+      if (reservation != 0 && self->times_given_way_ <= 2) self->retry_.progress();
       self->again({StatusCode::kUnavailable,
                    "other transactions have reserved one of the keys for too long: try again"});
     });
@@ -501,6 +504,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   }
 
   void fail(service::Error error) {
+    if (times_given_way_ > 0) end_own_reservation();
     is_unsure_ = is_unsure_ || may_have_decided_;
     ++(is_unsure_ ? shared_.unknown : shared_.failed);
     if (is_unsure_) {
@@ -528,6 +532,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
   Retry commit_retry_;
   env::MonotonicTime last_cut_;
   int cuts_ = 0;
+  int times_given_way_ = 0;
   service::KeyRange failed_range_;  ///< The last one that has returned an error.
   bool is_unsure_ = false;          ///< A commit has got no answer.
   bool may_have_decided_ = false;   ///< A decide step has got no response.

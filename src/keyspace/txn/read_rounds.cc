@@ -57,7 +57,14 @@ class ReadRounds : public std::enable_shared_from_this<ReadRounds> {
     parts_.clear();
     Division division = divide_claims(ranges_.service.ranges(), borders_, claims_);
     if (division.is_too_wide) return finish(End::kRefused);
-    for (Piece& piece : division.pieces) parts_.push_back(part_of(std::move(piece)));
+    for (Piece& piece : division.pieces) {
+      Part& part = parts_.emplace_back(part_of(std::move(piece)));
+      Result<admission::Charge> memory = order_.account.charge(memory_of(part));
+      if (!memory) {
+        return retry_or_fail(failed_reply({memory.status().code(), memory.status().message()}));
+      }
+      part.memory = std::move(*memory);
+    }
     if (order_.reservation) return reserve_next();
     if (order_.goal == Goal::kGuess) return ask(all(), PartAction::kGuess, &ReadRounds::read_rest);
     if (order_.goal == Goal::kRecent || parts_.size() == 1) return read_rest();
@@ -77,7 +84,17 @@ class ReadRounds : public std::enable_shared_from_this<ReadRounds> {
     size_t bytes = 0;
     RangeReply source{};
     int changes = 0;  ///< In how many of the latest rounds it has had new rows, or met a lock.
+    admission::Charge memory{};
   };
+
+  /// The part, its request, and the bytes that are sent.
+  static size_t memory_of(const Part& part) {
+    size_t bytes = sizeof part + part.piece.start.size() + part.piece.end.size();
+    for (const kv::Selector& keys : part.selectors) {
+      bytes += 3 * (sizeof keys + keys.start.size() + keys.end.size());
+    }
+    return bytes;
+  }
 
   Part part_of(Piece piece) const {
     Part part{std::move(piece)};
@@ -89,6 +106,8 @@ class ReadRounds : public std::enable_shared_from_this<ReadRounds> {
       if (!selector.is_span()) continue;
       selector.start = std::max(selector.start, part.piece.start);
       selector.end = std::min(selector.end, part.piece.end);
+      selector.start.shrink_to_fit();
+      selector.end.shrink_to_fit();
     }
     return part;
   }

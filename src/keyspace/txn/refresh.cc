@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "auth/user_table.h"
 #include "base/cluster_version.h"
 #include "keyspace/txn/read_rounds.h"
 
@@ -38,6 +39,18 @@ service::Refusal refusal_of_refresh(const RangeCaller& ranges, const Caller& cal
                             ": upgrade all nodes first"};
 }
 
+/// A user who may only read a span must not keep other readers out of it.
+bool may_write_some(const Caller& caller, const kv::Selector& span) {
+  const auto may_write = [&](std::string_view key) {
+    return span.start <= key && key < span.end &&
+           !service::authorize(caller, kFirstRangeGroup,
+                               auth::Interval::key(auth::Role::kWriter, key));
+  };
+  return may_write(span.start) ||
+         (caller.user != nullptr &&
+          std::ranges::any_of(caller.user->grants, may_write, &auth::Grant::prefix));
+}
+
 bool fits_a_transaction(const std::vector<kv::SelectedRows>& all) {
   size_t count = 0;
   for (const kv::SelectedRows& rows : all) count += rows.size();
@@ -54,13 +67,10 @@ void Router::refresh(const Caller& caller, RefreshRequest request, Done<RefreshA
   }
   size_t bytes = 0;
   for (kv::Selector& keys : request.selectors) {
-    // A user may write only some keys of a span that it reads, and then keeps no reader out of it.
-    const bool is_read =
-        !request.reservation ||
-        (keys.is_span() &&
-         service::authorize(caller, kFirstRangeGroup, {auth::Role::kWriter, keys.start, keys.end}));
-    if (is_read) keys.mode = kv::LockMode::kRead;
-    bytes += 4 * (sizeof keys + keys.start.size() + keys.end.size());
+    if (!request.reservation || (keys.is_span() && !may_write_some(caller, keys))) {
+      keys.mode = kv::LockMode::kRead;
+    }
+    bytes += 3 * (sizeof keys + keys.start.size() + keys.end.size());
   }
   Result<admission::Charge> memory = caller.account.charge(bytes);
   if (!memory) return done({{service::Error{memory.status().code(), memory.status().message()}}});

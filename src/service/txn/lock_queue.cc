@@ -289,12 +289,28 @@ void LockQueue::look(GroupId group) {
   // A frozen range releases nothing. It refuses, and so sends the request to its heir.
   const bool is_frozen = is_news && range.reader->descriptor().frozen;
   if (is_news) look_at_reads(range, is_frozen);
+  note_long_reservations(range);
   bool has_waiters = !range.reads.empty();
   for (Place next = range.entries.begin(); next != range.entries.end();) {
     has_waiters |= look_at(range, next++, is_frozen, is_news);
   }
   if (has_waiters) expect_news(range);
   if (range.entries.empty() && range.reads.empty()) ranges_.erase(found);
+}
+
+void LockQueue::note_long_reservations(Range& range) const {
+  range.long_reserved = {};
+  if (range.reserved.empty()) return;
+  const env::MonotonicTime now = clock_.now();
+  for (const Entry& entry : range.entries) {
+    if (!entry.is_reservation() || entry.state != Entry::State::kGranted ||
+        now - entry.since <= kReservedWaitNs + kCommitRounds * proposal_ns_) {
+      continue;
+    }
+    for (const kv::Claim& claim : entry.place.claims) {
+      range.long_reserved.add(claim.start, claim.behind());
+    }
+  }
 }
 
 bool LockQueue::look_at(Range& range, Place place, bool is_frozen, bool is_news,
@@ -337,8 +353,8 @@ bool LockQueue::look_at(Range& range, Place place, bool is_frozen, bool is_news,
     // A reservation may last for seconds, and the locks that the transaction has in other ranges
     // would delay further requests meanwhile. Its coordinator drops them, and queues without any.
     const bool gives_way = request.id && request.awaited() != nullptr &&
-                           now - place->arrival > kReservedWaitNs + kCommitRounds * proposal_ns_ &&
-                           range.reserved.contains(*request.awaited());
+                           now - place->arrival > kReservedWaitNs &&
+                           range.long_reserved.contains(*request.awaited());
     if (!place->command.may_wait || gives_way) {
       answer(range, place, with_outcome({.code = kv::ResultCode::kLocked, .revision = {}}));
       return false;

@@ -142,7 +142,9 @@ class LockQueue {
     std::list<WaitingRead> reads;
     LockLines lines;
     std::map<std::string, size_t, std::less<>> reads_by_start;
-    kv::SpanCover reserved;               ///< The keys that reservations read or will read.
+    kv::SpanCover reserved;  ///< The keys that reservations read or will read.
+    kv::SpanCover
+        long_reserved;  ///< Those that one reservation had held for long at the last look.
     std::multiset<const char*> proposed;  ///< The first bytes of the commands that have waited.
     bool listens = false;
     bool will_look = false;
@@ -160,6 +162,7 @@ class LockQueue {
   /// Moves on all that can, in a task that follows the current one.
   void look_soon(Range& range, bool is_news);
   void look(GroupId group);
+  void note_long_reservations(Range& range) const;
   /// Returns true if the entry still waits for its keys or its timer.
   bool look_at(Range& range, Place place, bool is_frozen, bool is_news,
                std::span<const kv::Claim> inherited = {});

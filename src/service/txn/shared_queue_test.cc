@@ -236,5 +236,13 @@ TEST_F(SharedQueueTest, StepWhoseTransactionHasLocks_GivesWayToALongReservation)
   EXPECT_EQ(outcomes_['a'].code, kv::ResultCode::kLocked);
 }
 
+TEST_F(SharedQueueTest, StepThatWaitsForLocks_DoesNotGiveWayToAReservationBehindIt) {
+  lock('a', LockMode::kWrite);
+  lock('b', LockMode::kWrite);
+  reserve('r', 2'000);
+  next(400);
+  EXPECT_FALSE(outcomes_.contains('b'));
+}
+
 }  // namespace
 }  // namespace multiraft::service

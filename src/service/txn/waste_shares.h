@@ -42,16 +42,17 @@ class WasteShares {
   }
 
  private:
-  /// Each mode has its own share, because a transaction that only reads never ends in a commit. All
+  /// Reads have their own share, because a transaction that only reads never ends in a commit. All
   /// spans of a range have one, under the empty key. The tenants are only compared.
-  using Debtor = std::tuple<GroupId, const admission::Tenant*, kv::LockMode, std::string>;
+  using Debtor = std::tuple<GroupId, const admission::Tenant*, bool, std::string>;
   struct Debt {
     env::MonotonicTime paid_at;  ///< When the waste so far will be within the share.
     env::MonotonicTime charged_until;
   };
 
   static Debtor debtor_of(GroupId range, const admission::Tenant& tenant, const kv::Claim& claim) {
-    return {range, &tenant, claim.mode, claim.is_span() ? "" : std::string(claim.start)};
+    return {range, &tenant, claim.mode == kv::LockMode::kRead,
+            claim.is_span() ? "" : std::string(claim.start)};
   }
 
   std::map<Debtor, Debt> debts_;
