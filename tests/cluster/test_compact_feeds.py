@@ -31,7 +31,7 @@ def put_all(node: Node, keys: Iterable[str], value: str = "v") -> None:
     puts = [{"put": {"key": key, "value": value}} for key in keys]
     step = max(1, min(1000, 500_000 // len(value)))
     for first in range(0, len(puts), step):
-        answer = node.ask("POST", "/v1/batch", {"ops": puts[first : first + step]})
+        answer = node.ask("POST", "/v1/batch", {"ops": puts[first:first + step]})
         assert answer.status == 200 and b'"error"' not in answer.body, answer
 
 
