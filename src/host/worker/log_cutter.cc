@@ -137,6 +137,7 @@ bool LogCutter::vacate(const raft::Raft& core, uint64_t segments, Vacating what)
   const LogIndex last = log_.last_index_in_oldest(segments);
   if (last < log_.first_index()) return false;
   LogIndex through = std::min(last, released_index());
+  LogIndex after_save;
   if (what != Vacating::kBacklog) {
     const LogIndex applied = state_machine_.applied_index();
     const LogIndex unneeded =
@@ -144,10 +145,13 @@ bool LogCutter::vacate(const raft::Raft& core, uint64_t segments, Vacating what)
     const LogIndex durable = durable_index();
     through = std::min(unneeded, durable);
     if (durable < unneeded) make_state_durable(applied);
-    if (durable < unneeded && state_machine_.in_memory()) overflowing_through_ = unneeded;
+    if (state_machine_.in_memory() && std::max(durable, overflowing_through_) < unneeded) {
+      overflowing_through_ = after_save = unneeded;
+    }
   }
-  if (through < log_.first_index()) return false;
-  const bool is_missed = std::min(common_index(core), snapshot_floor(core)) < through;
+  const LogIndex deleted = std::max(through, after_save);
+  if (deleted < log_.first_index()) return false;
+  const bool is_missed = std::min(common_index(core), snapshot_floor(core)) < deleted;
   if (is_missed) MR_COVERAGE("entries that a member lacks overflow the log");
   cut_through(through);
   shorten_backlog(core);

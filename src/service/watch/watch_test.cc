@@ -126,9 +126,11 @@ TEST_F(WatchTest, SmallBatch_DividesOnlyLargeEntries) {
   const auto all = watch({"", true, kv::Revision(0)});
   for (int i = 0; i < 43; ++i) write({{"a", "1"}, {"b", "1"}, {"c", "1"}});
   write(std::vector<std::pair<std::string, std::string>>(1'000, {"k", ""}));
+  write(std::vector<std::pair<std::string, std::string>>(2'500, {"k", ""}));
   EXPECT_THAT(next(*all, 16 * limits::kKiB), SizeIs(3 * 43));
-  EXPECT_THAT(next(*all, 16 * limits::kKiB), SizeIs(128));
-  EXPECT_THAT(next(*all, 16 * limits::kKiB), SizeIs(128));
+  EXPECT_THAT(next(*all, 16 * limits::kKiB), SizeIs(1'000));
+  EXPECT_THAT(next(*all, 16 * limits::kKiB), SizeIs(limits::kTransactionItemsMax));
+  EXPECT_THAT(next(*all, 16 * limits::kKiB), SizeIs(limits::kTransactionItemsMax));
 }
 
 TEST_F(WatchTest, Silence_IsBrokenByProgress) {
