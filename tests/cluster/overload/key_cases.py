@@ -274,6 +274,25 @@ def counts_in_each_range(client: Client) -> Http:
     return Http("POST", "/v1/txn", {"compare": spans, "then": [put(client.key("g/0"))]})
 
 
+def spans_of_each_range(client: Client) -> list[Json]:
+    return [{"start": SPLIT_PREFIX, "end": boundaries(client.bed)[RANGES - 1]}] * OVERLAPS
+
+
+def refresh_each_range(client: Client) -> Http:
+    return Http("POST", "/v1/txn/refresh", {"keys": spans_of_each_range(client)})
+
+
+def reserve_many_keys(client: Client) -> Http:
+    """No other client needs these keys, and no commit follows."""
+    keys = [{"key": f"c/{client.number}/reserved/{n}", "mode": "write"} for n in range(1024)]
+    reserve = {"id": str(1 + client.number), "ms": 2000}
+    return Http("POST", "/v1/txn/refresh", {"keys": keys, "reserve": reserve})
+
+
+def release_each_range(client: Client) -> Http:
+    return Http("POST", "/v1/txn/release", {"id": "1", "keys": spans_of_each_range(client)})
+
+
 def write_to_each_range(bed: Testbed) -> None:
     """The watches may hold all memory of their tenant, so another node forwards the writes."""
     for key in boundaries(bed):
@@ -331,6 +350,13 @@ ACROSS_RANGES = {
               needs=(many_ranges,), alone=ONLY_LOCKED),
         Shape("counts of many ranges", counts_in_each_range, 60, modes=KEYSPACE.writes,
               needs=(many_ranges,), expected=("413",)),
+    ],
+    "POST /v1/txn/refresh": [
+        Shape("spans of many ranges", refresh_each_range, 200, needs=(many_ranges,)),
+        Shape("many reserved keys", reserve_many_keys, 200, variants=0),
+    ],
+    "POST /v1/txn/release": [
+        Shape("spans of many ranges", release_each_range, 200, needs=(many_ranges,)),
     ],
     "GET /v1/watch": [
         Shape("many ranges", lambda c: Http("GET", f"/v1/watch?prefix={SPLIT_PREFIX}"), 200,
