@@ -1,6 +1,6 @@
 // The snapshots of the keyspace, with who holds them and the space that they take.
 
-import { type Api, change, getAll } from "../lib/api";
+import { type Api, getAll, send } from "../lib/api";
 import { duration, size, time } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { useUser } from "../lib/user";
@@ -16,7 +16,7 @@ function release({ id, number, backup }: Snapshot): Action {
     plan: [backup ? "The backup that is being saved from it will have to start again."
       : "A program that still reads it will get an error, and has to take a new snapshot."],
     run: async () => {
-      await change("DELETE", `/v1/snapshots/${id}`);
+      await send("DELETE", `/v1/snapshots/${id}`);
     },
   };
 }
