@@ -3,6 +3,7 @@
 import outage
 import pytest
 from driver import REPLY_DEADLINE_S, ClientError, at_once, outcome
+from fault_proxy import problem
 from harness import eventually
 
 WAITING_CALLS = 300  # A client has 128 slots.
@@ -82,7 +83,12 @@ def test_Write_WithoutAMajority_IsUnavailable_AndNeverApplied(drivers, nodes, fr
     assert not {item["key"] for item in keyspace.scan()} & set(not_applied)
 
 
-def test_Transactions_ThatConflictUntilTheirDeadline_AreNotInDoubt(driver, nodes, prefix):
+def test_Transactions_ThatConflictUntilTheirDeadline_AreNotInDoubt(driver, nodes, new_proxy,
+                                                                   prefix):
+    def refuse_refreshes(request):
+        """With reservations, all of these transactions would commit."""
+        return problem(404, "no_such_path") if request.is_for("txn/refresh") else None
+
     def only_conflicts():
         writer = rival.begin("load", hot, seconds=1, workers=2, write=True)
         transfer = {"from": hot, "to": prefix + b"other", "amount": 1}
@@ -95,7 +101,8 @@ def test_Transactions_ThatConflictUntilTheirDeadline_AreNotInDoubt(driver, nodes
             kind == "Unavailable" for kind, _ in failures)
 
     hot = prefix + b"hot"
-    rival, db = driver.open(endpoints_of(nodes)), driver.open(endpoints_of(nodes), timeout=0.7)
+    rival = driver.open(endpoints_of(nodes))
+    db = driver.open([new_proxy(nodes[1], choose=refuse_refreshes).address], timeout=0.7)
     for key in hot, prefix + b"other":
         rival.put(key, b"0")
     # On a busy machine, the response to a commit can take longer than the margin that it has.

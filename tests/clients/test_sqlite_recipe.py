@@ -26,10 +26,10 @@ import multiraft, sqlite_copy
 
 def die_at(function):
     calls = itertools.count(1)
-    def wrapper(*arguments):
+    def wrapper(*arguments, **named):
         if next(calls) == int(sys.argv[3]):
             signal.raise_signal(signal.SIGKILL)
-        return function(*arguments)
+        return function(*arguments, **named)
     return wrapper
 
 if sys.argv[2] in ("collect", "apply"):
