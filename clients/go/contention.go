@@ -8,7 +8,8 @@ import (
 
 const (
 	reserveFromConflict    = 2
-	reserveAllFromConflict = 8
+	reserveAllFromConflict = 16
+	reservePartFromStreak  = 3
 	reservationMargin      = 50 * time.Millisecond
 	reservationMax         = 2 * time.Second
 )
@@ -26,6 +27,7 @@ type contention struct {
 
 	conflicts, reservedConflicts int
 	previous, history            footprint
+	streak                       int // So many of the latest runs have had stable keys.
 }
 
 // readWait is how long a run has waited for one request, and what that request has read.
@@ -82,7 +84,17 @@ func (c *contention) choose(used footprint, hasWrites, shouldReserve bool) []sel
 	case c.conflicts >= reserveAllFromConflict:
 		return c.history.selectors(footprint{})
 	}
-	return used.sharedWith(previous).selectors(c.history)
+	stable := used.sharedWith(previous)
+	selectors := stable.selectors(c.history)
+	if c.streak++; len(selectors) == 0 {
+		c.streak = 0
+	}
+	// A function that picks its keys at random repeats some by chance, which is no pattern.
+	isSame := len(stable.reads().selectors(footprint{})) == len(used.reads().selectors(footprint{}))
+	if isSame || c.streak >= reservePartFromStreak {
+		return selectors
+	}
+	return nil
 }
 
 func (c *contention) reservationTime(lost *Txn) time.Duration {

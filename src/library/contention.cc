@@ -12,7 +12,9 @@ namespace {
 
 constexpr uint64_t kConflictsBeforeReservation = 2;
 /// A function that uses other keys in each run then reserves those of all its runs.
-constexpr uint64_t kConflictsBeforeReservingAll = 8;
+constexpr uint64_t kConflictsBeforeReservingAll = 16;
+/// A function that picks its keys at random repeats some by chance, which is no pattern.
+constexpr uint64_t kStreakBeforeReservingAPart = 3;
 constexpr int64_t kHoldMarginMs = 50;
 
 bool overlaps_any(const Usage& usage, const std::string& start, const std::string& end) {
@@ -26,6 +28,11 @@ Usage stable_part(Usage last, const Usage& previous) {
   std::erase_if(last.spans,
                 [&](const auto& span) { return !overlaps_any(previous, span.first, span.second); });
   return last;
+}
+
+size_t reads_of(const Usage& usage) {
+  const auto is_read = [](const auto& key) { return key.second.is_read; };
+  return usage.spans.size() + static_cast<size_t>(std::ranges::count_if(usage.keys, is_read));
 }
 
 kv::LockMode mode_for(const Usage::Key& key) {
@@ -89,10 +96,12 @@ std::optional<keyspace::RefreshRequest> Contention::after(Usage run, int64_t fun
   const bool reserves = ++conflicts_ >= kConflictsBeforeReservation;
   all_.include(run);
   if (all_.keys.size() + all_.spans.size() > limits::kTransactionItemsMax) all_ = run;
-  const Usage wanted = !reserves ? run
-                       : run.writes && conflicts_ < kConflictsBeforeReservingAll
-                           ? stable_part(run, previous_)
-                           : all_;
+  Usage wanted = reserves ? all_ : run;
+  if (reserves && run.writes && conflicts_ < kConflictsBeforeReservingAll) {
+    wanted = stable_part(run, previous_);
+    streak_ = wanted.keys.empty() && wanted.spans.empty() ? 0 : streak_ + 1;
+    if (reads_of(wanted) < reads_of(run) && streak_ < kStreakBeforeReservingAPart) wanted = {};
+  }
   keyspace::RefreshRequest request{selectors_for(wanted, reserves), !run.writes};
   if (!run.writes) {
     for (kv::Selector& selector : request.selectors) selector.mode = kv::LockMode::kRead;

@@ -39,6 +39,7 @@ class Contention {
 
  private:
   uint64_t conflicts_ = 0;
+  uint64_t streak_ = 0;  ///< So many of the latest runs have had stable keys.
   Usage previous_;
   Usage all_;
   uint32_t hold_ms_ = 0;  ///< Of the last reservation.

@@ -215,15 +215,24 @@ def test_Cancellation_DuringARefresh_ReleasesItsReservation(drivers, cluster, pr
             eventually(is_released, f"a release by {driver.language}")
 
 
-def test_EighthConflict_ReservesTheKeysOfAllRuns(db, cluster, prefix):
+def test_SixteenthConflict_ReservesTheKeysOfAllRuns(db, cluster, prefix):
     steps = []
-    for run in range(1, 9):
-        key = prefix + b"%d" % run
+    for run in range(1, 17):
+        key = prefix + b"%x" % (run - 1)
         steps += [step("get", key, runs=[run]), step("put", key, b"", runs=[run])]
         steps += [interfere(key, run)]
-    assert db.transact(steps=steps)["runs"] == 9
+    assert db.transact(steps=steps)["runs"] == 17
     _, refresh = bodies(cluster, "txn/refresh")
-    assert selectors(refresh, prefix) == dict.fromkeys("12345678", ("write", True))
+    assert selectors(refresh, prefix) == dict.fromkeys("0123456789abcdef", ("write", True))
+
+
+def test_StableKey_BesideChangingReads_IsReservedAtTheFourthConflict(db, cluster, prefix):
+    hot = prefix + b"hot"
+    steps = [step("get", prefix + b"%d" % run, runs=[run]) for run in range(1, 6)]
+    steps += [step("get", hot), step("put", hot, b""), interfere(hot, 1, 2, 3, 4)]
+    assert db.transact(steps=steps)["runs"] == 5
+    _, refresh = bodies(cluster, "txn/refresh")
+    assert selectors(refresh, prefix) == {"hot": ("write", True)}
 
 
 def test_Refresh_ThatIsLost_DoesNotFailTheTransaction(db, cluster, prefix):

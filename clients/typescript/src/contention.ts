@@ -6,7 +6,8 @@ import type { Limits } from "./request";
 import type { Routes } from "./routes";
 
 const RESERVE_FROM_CONFLICT = 2;
-const RESERVE_ALL_FROM_CONFLICT = 8;
+const RESERVE_ALL_FROM_CONFLICT = 16;
+const RESERVE_PART_FROM_STREAK = 3;
 const RESERVATION_MARGIN_MS = 50;
 const RESERVATION_MS_MAX = 2000;
 
@@ -34,6 +35,8 @@ export class Contention {
   reservation?: Reservation;
   #conflicts = 0;
   #reservedConflicts = 0;
+  /** So many of the latest runs have had stable keys. */
+  #streak = 0;
   #previous = new Footprint();
   #history = new Footprint();
 
@@ -88,7 +91,12 @@ export class Contention {
     if (!shouldReserve) return used.reads().selectors();
     if (!hasWrites) return this.#history.reads().selectors();
     if (this.#conflicts >= RESERVE_ALL_FROM_CONFLICT) return this.#history.selectors();
-    return used.sharedWith(previous).selectors(this.#history);
+    const stable = used.sharedWith(previous);
+    const selectors = stable.selectors(this.#history);
+    this.#streak = selectors.length > 0 ? this.#streak + 1 : 0;
+    // A function that picks its keys at random repeats some by chance, which is no pattern.
+    const isSame = stable.reads().selectors().length === used.reads().selectors().length;
+    return isSame || this.#streak >= RESERVE_PART_FROM_STREAK ? selectors : [];
   }
 
   #reservationMs(selectors: Selector[], { ms, waits }: LostRun): number {

@@ -8,7 +8,8 @@ from ._system import now
 from ._values import Json
 
 RESERVE_FROM_CONFLICT = 2
-RESERVE_ALL_FROM_CONFLICT = 8
+RESERVE_ALL_FROM_CONFLICT = 16
+RESERVE_PART_FROM_STREAK = 3
 RESERVATION_MARGIN_MS = 50
 RESERVATION_MS_MAX = 2000
 
@@ -26,6 +27,7 @@ class Contention:
         self._began_at = began_at
         self._conflicts = 0
         self._reserved_conflicts = 0
+        self._streak = 0  # So many of the latest runs have had stable keys.
         self._previous = Footprint()
         self._history = Footprint()
 
@@ -71,7 +73,12 @@ class Contention:
             return history.reads().selectors()
         if self._conflicts >= RESERVE_ALL_FROM_CONFLICT:
             return history.selectors()
-        return used.shared_with(previous).selectors(history)
+        stable = used.shared_with(previous)
+        selectors = stable.selectors(history)
+        self._streak = self._streak + 1 if selectors else 0
+        # A function that picks its keys at random repeats some by chance, which is no pattern.
+        is_same = len(stable.reads().selectors()) == len(used.reads().selectors())
+        return selectors if is_same or self._streak >= RESERVE_PART_FROM_STREAK else []
 
     def _reservation_ms(self, selectors: list[Selector], seconds: float, waits: list[Wait]) -> int:
         supplied = Cover(each.span for each in selectors)
