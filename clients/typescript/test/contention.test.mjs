@@ -3,8 +3,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { connect, refuse, startNode } from "./mock_node.mjs";
 
-/** Runs `body` until its ninth run, which throws. Returns the bodies of refreshes and releases. */
-async function conflict(t, body) {
+/** Runs `body` until `lastRun`, which throws. Returns the bodies of refreshes and releases. */
+async function conflict(t, body, lastRun = 9) {
   const [refreshes, releases] = [[], []];
   const node = await startNode(t, {
     async handle(response, request) {
@@ -17,7 +17,7 @@ async function conflict(t, body) {
   });
   let runs = 0;
   await assert.rejects(connect(t, node).transact((txn) => {
-    if (++runs === 9) throw new Error("stop");
+    if (++runs === lastRun) throw new Error("stop");
     return body(txn, runs);
   }), /stop/);
   return { refreshes, releases };
@@ -38,7 +38,7 @@ test("the keys of earlier runs are forgotten beyond the limit of a refresh", asy
   const { refreshes } = await conflict(t, (txn, run) => {
     for (let i = 0; i < 300; i++) txn.put(`${run}/${i}`, "");
     return txn.get("a");
-  });
-  // The history has started again with the fourth and the seventh run.
+  }, 18);
+  // The history has started again with every third run, last with the 16th.
   assert.equal(refreshes.at(-1).keys.length, 601);
 });
