@@ -44,6 +44,6 @@ def test_Reservation_OmitsTheWaits_ThatTheRefreshSaves(conflict):
 
 
 def test_KeysOfEarlierRuns_AreForgotten_BeyondTheLimitOfARefresh(conflict):
-    for run in range(8):
-        selectors, _ = conflict([b"%d/%d" % (run, number) for number in range(300)])
-    assert {selector.span.start[:1] for selector in selectors} == {b"6", b"7"}
+    for run in range(17):
+        selectors, _ = conflict([b"%02d/%d" % (run, number) for number in range(300)])
+    assert {selector.span.start[:2] for selector in selectors} == {b"15", b"16"}

@@ -351,13 +351,6 @@ ACROSS_RANGES = {
         Shape("counts of many ranges", counts_in_each_range, 60, modes=KEYSPACE.writes,
               needs=(many_ranges,), expected=("413",)),
     ],
-    "POST /v1/txn/refresh": [
-        Shape("spans of many ranges", refresh_each_range, 200, needs=(many_ranges,)),
-        Shape("many reserved keys", reserve_many_keys, 200, variants=0),
-    ],
-    "POST /v1/txn/release": [
-        Shape("spans of many ranges", release_each_range, 200, needs=(many_ranges,)),
-    ],
     "GET /v1/watch": [
         Shape("many ranges", lambda c: Http("GET", f"/v1/watch?prefix={SPLIT_PREFIX}"), 200,
               modes=READS, waits=True, needs=(many_ranges,), meanwhile=write_to_each_range,
@@ -380,6 +373,13 @@ ORIGINAL_ROUTES = {
 CASES: dict[str, list[Shape]] = {
     **{route: shapes + ACROSS_RANGES.get(route, []) for route, shapes in KEYSPACE.cases().items()},
     **mostly_mixed(EXPLICIT.cases() | ORIGINAL_ROUTES),
+    "POST /v1/txn/refresh": [
+        Shape("spans of many ranges", refresh_each_range, 200, needs=(many_ranges,)),
+        Shape("many reserved keys", reserve_many_keys, 200, variants=0),
+    ],
+    "POST /v1/txn/release": [
+        Shape("spans of many ranges", release_each_range, 200, needs=(many_ranges,)),
+    ],
     "POST /v1/batch": [
         Shape("largest value", largest_batch, 80, modes=KEYSPACE.writes, alone=()),
         Shape("many operations", longest_batch, 800, variants=0, modes=KEYSPACE.writes,
