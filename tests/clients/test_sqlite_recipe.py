@@ -101,6 +101,8 @@ def test_Copy_AppliesEachChangeOnce_WhereverItsConsumerIsKilled(shop):
         assert shop.copy() == {}
     shop.close_account(ACCOUNTS[100])
     shop.consume("ack", 1)
+    # That ack may have been for a part of the first copy, whose rest would get newer values.
+    shop.consume()
     for step, call in ("collect", 5), ("apply", 1), ("apply", 8), ("ack", 1), ("apply", 12):
         shop.move(4)
         shop.consume(step, call)
