@@ -97,7 +97,7 @@ void SegmentSupply::retire(uint64_t id) {
   const uint64_t next = segments_.active_id() + 1;
   const uint64_t room =
       segments_.size_max() - std::min<uint64_t>(segments_.size_max(), segments_.size());
-  // A preparation that is under way takes another file, so a spare would exceed the log's share.
+  // The segment that is being prepared uses another file, so a spare would exceed the log's share.
   const bool is_too_late = preparing_ && room == 0 && !failed_;
   const bool wanted = (!segments_.contains(next) || !segments_.at(next).file) && !is_too_late;
   thread_->post(

@@ -18,8 +18,8 @@ constexpr int64_t kFirstDrainNs = 250 * env::kMillisecond;
 }  // namespace
 
 // A hold needs up to three round trips: the leader commits its last entries, its report reaches the
-// coordinator, and the check comes back. A transaction that has its locks needs five to end
-// by itself. After the grace period, an abort and a finish need four.
+// coordinator, and the check comes back. A transaction that has its locks needs five to
+// complete. After the grace period, an abort and a finish need four.
 CutLimits CutPace::limits_for(const Demand& demand) const {
   const int64_t trip_ns = round_trip_ns_;
   const int doublings = std::min(demand.failures, kHoldDoublingsMax);
