@@ -193,6 +193,7 @@ bool LockQueue::grant(Range& range, Place place, bool is_frozen) {
   executor_.defer(
       [done = std::move(place->granted), id = is_denied ? 0 : place->turn]() mutable { done(id); });
   place->state = Entry::State::kGranted;
+  place->granted_at = clock_.now();
   start_timer(*place, place->hold_ms);
   if (is_denied) {
     MR_COVERAGE("service: reservations have wasted their share");
@@ -228,11 +229,12 @@ void LockQueue::end_turn(GroupId group, uint64_t id, uint32_t after_ms) {
 }
 
 void LockQueue::end_unused(Range& range, Place place) {
-  // While its coordinator still queues for other ranges, the client is not to blame.
-  if (place->is_reservation() && !place->coordinator) {
+  // The time in which its coordinator queued for other ranges counts too, because it may have stood
+  // behind another unused reservation of the same client.
+  if (place->is_reservation() && !is_orphan(*place)) {
     for (const kv::Claim& claim : place->place.claims) {
       if (!range.lines.is_awaited(claim)) continue;
-      waste_.charge(range.id, place->account.tenant(), claim, place->since, clock_.now());
+      waste_.charge(range.id, place->account.tenant(), claim, place->granted_at, clock_.now());
     }
   }
   remove(range, place);

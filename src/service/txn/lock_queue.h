@@ -120,6 +120,7 @@ class LockQueue {
     Granted granted{};
     uint64_t turn = 0;
     uint32_t hold_ms = 0;
+    env::MonotonicTime granted_at{};
     env::MonotonicTime since{};  ///< When its timer was started.
     env::MonotonicTime until{};
 

@@ -46,8 +46,9 @@ class SharedQueueTest : public ::testing::Test {
     env_.advance(1);
   }
   /// A reservation has its name as its id.
-  void take_turn(char name, kv::Selector keys, uint32_t hold_ms = 0) {
-    const Reservation reservation{hold_ms != 0 ? static_cast<uint64_t>(name) : 0, hold_ms};
+  void take_turn(char name, kv::Selector keys, uint32_t hold_ms = 0, NodeId coordinator = {}) {
+    const Reservation reservation{hold_ms != 0 ? static_cast<uint64_t>(name) : 0, hold_ms, 0,
+                                  coordinator};
     executor_->run_and_wait([&] {
       queue_.take_turn(account_, range_, ranges_["k"].reader(),
                        std::make_shared<std::vector<kv::Selector>>(1, std::move(keys)), reservation,
@@ -61,8 +62,12 @@ class SharedQueueTest : public ::testing::Test {
   void reserve(char name, uint32_t ms = 500) {
     take_turn(name, {"k", {}, 1, 0, LockMode::kWrite}, ms);
   }
-  void end_turn(char name) {
-    executor_->run_and_wait([&] { queue_.end_turn(range_, turns_.at(name)); });
+  /// Its coordinator goes on to queue for other ranges.
+  void reserve_first_part(char name) {
+    take_turn(name, {"k", {}, 1, 0, LockMode::kWrite}, Reservation::kHoldMsMax, NodeId(2));
+  }
+  void end_turn(char name, uint32_t after_ms = 0) {
+    executor_->run_and_wait([&] { queue_.end_turn(range_, turns_.at(name), after_ms); });
   }
   void finish(std::string_view names) {
     for (const char name : names) {
@@ -209,6 +214,21 @@ TEST_F(SharedQueueTest, ReservationsOfAStalledClient_DelayOthersOnlyForTheirShar
   next(1'000);
   reserve('z');
   EXPECT_EQ(next(), "z");
+}
+
+TEST_F(SharedQueueTest, ReservationsThatEndWhileTheyQueueElsewhere_UseUpTheirShare) {
+  for (const char name : {'a', 'b', 'c', 'd'}) reserve_first_part(name);
+  EXPECT_EQ(next(2'500), "a---");
+}
+
+TEST_F(SharedQueueTest, UnusedReservations_AreChargedForTheirWaitInOtherRanges) {
+  for (const char name : {'a', 'b', 'c', 'd'}) reserve_first_part(name);
+  std::string granted;
+  for (const char name : {'a', 'b'}) {
+    granted += next(1'800);
+    end_turn(name, 1);
+  }
+  EXPECT_EQ(granted + next(100), "ab--");
 }
 
 TEST_F(SharedQueueTest, ReadersThatReserveTogether_WasteTheirTimeOnce_AndOnlyTheirOwnShare) {
