@@ -92,6 +92,11 @@ set(packaging ${PROJECT_SOURCE_DIR}/packaging)
 install(TARGETS multiraft multiraftctl multiraft-log COMPONENT programs)
 install(DIRECTORY ${packaging}/container ${packaging}/grafana ${packaging}/prometheus
         DESTINATION ${CMAKE_INSTALL_DATADIR}/multiraft USE_SOURCE_PERMISSIONS COMPONENT programs)
+# In the checkout, the chart's alerts are a link, which would break in a copy of the installed chart.
+install(DIRECTORY ${packaging}/chart DESTINATION ${CMAKE_INSTALL_DATADIR}/multiraft
+        COMPONENT programs PATTERN multiraft.rules.yml EXCLUDE)
+install(FILES ${packaging}/prometheus/multiraft.rules.yml
+        DESTINATION ${CMAKE_INSTALL_DATADIR}/multiraft/chart COMPONENT programs)
 install(FILES ${packaging}/multiraft.conf ${packaging}/backup.env
         DESTINATION ${CMAKE_INSTALL_DATADIR}/multiraft COMPONENT programs)
 # systemd looks in lib, also where libraries are in lib64.

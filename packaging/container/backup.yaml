@@ -1,9 +1,20 @@
-# A continuous backup of the cluster of kubernetes.yaml; see docs/operate/continuous-backup.md.
-# Set the location below, and create two Secrets first. The file `token` belongs to a user with the
-# role `backup`. Keep a copy of the file `key` elsewhere, because a restore needs it.
+# Generated from the Helm chart by scripts/manifests. You can edit a copy.
 #
-#   kubectl create secret generic multiraft-backup --from-file=ca.crt,token,key
+# A continuous backup of the cluster of kubernetes.yaml; see docs/operate/containers.md. Set the
+# location below. For storage other than Amazon's, add the argument --s3-endpoint=URL.
+#
+# Create two Secrets first. The file `token` belongs to a user with the role `backup`. Keep a copy
+# of the file `key` elsewhere, because a restore needs it. `aws.env` sets AWS_REGION,
+# AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Omit the two keys if the service account has a role.
+#
+#   kubectl create secret generic multiraft-backup --from-file=token,key
 #   kubectl create secret generic multiraft-backup-s3 --from-env-file=aws.env
+# It has no permissions in Kubernetes. A role for S3 can trust it.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: multiraft-backup
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -17,6 +28,7 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: multiraft-backup}
     spec:
+      serviceAccountName: multiraft-backup
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
@@ -35,37 +47,43 @@ spec:
                   matchLabels: {app.kubernetes.io/name: multiraft-backup}
       containers:
         - name: follower
-          image: multiraft:0.5.0-dev
+          image: "multiraft:0.5.0-dev"
           command: [multiraftctl, backup, follow]
-          # For storage other than Amazon's, add --s3-endpoint=URL.
           args:
-            - s3://BUCKET/PREFIX
+            - "s3://BUCKET/PREFIX"
             - --every=5s
             - --base-every=24h
             - --keep=7d
             - --key-file=/etc/multiraft/backup/key
           env:
             - {name: MULTIRAFTCTL_ENDPOINTS, value: "multiraft:9090"}
-            - {name: MULTIRAFTCTL_CACERT, value: /etc/multiraft/backup/ca.crt}
+            - {name: MULTIRAFTCTL_CACERT, value: /etc/multiraft/ca/ca.crt}
             - {name: MULTIRAFTCTL_TOKEN_FILE, value: /etc/multiraft/backup/token}
             - {name: TMPDIR, value: /var/tmp}
-          # AWS_REGION, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. In EKS, omit the two keys, and
-          # give the pod a serviceAccountName that has an IAM role.
           envFrom:
-            - secretRef: {name: multiraft-backup-s3}
+            - secretRef: {name: "multiraft-backup-s3"}
           terminationMessagePolicy: FallbackToLogsOnError
           resources:
-            requests: {cpu: 250m, memory: 512Mi}
-            limits: {memory: 2Gi}
+            limits:
+              memory: 2Gi
+            requests:
+              cpu: 250m
+              memory: 512Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: credentials, mountPath: /etc/multiraft/backup, readOnly: true}
+            - {name: ca, mountPath: /etc/multiraft/ca, readOnly: true}
             - {name: scratch, mountPath: /var/tmp}
       volumes:
         - name: credentials
-          secret: {secretName: multiraft-backup, defaultMode: 0440}
+          secret: {secretName: "multiraft-backup", defaultMode: 0440}
+        # The followers see only this file of the nodes' Secret.
+        - name: ca
+          secret:
+            secretName: multiraft-security
+            items: [{key: ca.crt, path: ca.crt}]
         - name: scratch
           emptyDir: {}

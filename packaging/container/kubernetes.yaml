@@ -1,5 +1,67 @@
+# Generated from the Helm chart by scripts/manifests. You can edit a copy.
+#
 # Three nodes in three zones, with TLS and credentials, for any namespace. To run without zones,
 # delete the two marked blocks. See docs/operate/containers.md.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: multiraft
+spec:
+  # Do not raise this with the replicas: two pods of different zones can be a majority of a range.
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: multiraft}
+---
+# It has no permissions. Before Kubernetes 1.35, find-zone needs the permission to get nodes.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: multiraft
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: multiraft-security
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: multiraft-security
+rules:
+  - {apiGroups: [""], resources: [secrets], verbs: [create]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: multiraft-security
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: multiraft-security}
+subjects:
+  - {kind: ServiceAccount, name: multiraft-security}
+---
+# Names for the pods. They must resolve before the pods are ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: multiraft-nodes
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app.kubernetes.io/name: multiraft}
+  ports:
+    - {name: raft, port: 8080}
+    - {name: gossip, port: 8080, protocol: UDP}
+    - {name: api, port: 9090}
+---
+# For clients: any node that is ready.
+apiVersion: v1
+kind: Service
+metadata:
+  name: multiraft
+spec:
+  selector: {app.kubernetes.io/name: multiraft}
+  ports:
+    - {name: api, port: 9090, appProtocol: https}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -60,7 +122,7 @@ spec:
       initContainers:
         # This is a separate container so that the server has no token for Kubernetes.
         - name: find-zone
-          image: multiraft:0.5.0-dev
+          image: "multiraft:0.5.0-dev"
           command:
             - /usr/share/multiraft/container/find-zone
             - /etc/multiraft/zone/name
@@ -89,7 +151,7 @@ spec:
       # END ZONES
       containers:
         - name: multiraft
-          image: multiraft:0.5.0-dev
+          image: "multiraft:0.5.0-dev"
           command: [/usr/share/multiraft/container/start-node]
           env:
             - name: CLUSTER_SIZE
@@ -138,8 +200,8 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
           resources:
-            requests: {cpu: "1", memory: 2Gi}
-            limits: {memory: 2Gi}
+            requests: {cpu: "1", memory: "2Gi"}
+            limits: {memory: "2Gi"}
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true
@@ -166,56 +228,16 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          requests: {storage: 20Gi}
----
-# It has no permissions. Before Kubernetes 1.35, find-zone needs the permission to get nodes.
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: multiraft
----
-# Names for the pods. They must resolve before the pods are ready.
-apiVersion: v1
-kind: Service
-metadata:
-  name: multiraft-nodes
-spec:
-  clusterIP: None
-  publishNotReadyAddresses: true
-  selector: {app.kubernetes.io/name: multiraft}
-  ports:
-    - {name: raft, port: 8080}
-    - {name: gossip, port: 8080, protocol: UDP}
-    - {name: api, port: 9090}
----
-# For clients: any node that is ready.
-apiVersion: v1
-kind: Service
-metadata:
-  name: multiraft
-spec:
-  selector: {app.kubernetes.io/name: multiraft}
-  ports:
-    - {name: api, port: 9090, appProtocol: https}
----
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: multiraft
-spec:
-  # Do not raise this with the replicas: two pods of different zones can be a majority of a range.
-  maxUnavailable: 1
-  selector:
-    matchLabels: {app.kubernetes.io/name: multiraft}
+          requests: {storage: "20Gi"}
 ---
 # Creates the Secret of the nodes unless it exists; their pods wait for it. The CA keys and the
 # admin's token go into the Secret multiraft-security-admin, which no pod mounts.
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: multiraft-security
+  # The pod of a Job cannot be changed, so another pod gets another name.
+  name: multiraft-security-dcedbbfe
 spec:
-  # A Job cannot be changed, so it must be gone before this file is applied with another image.
   ttlSecondsAfterFinished: 30
   template:
     spec:
@@ -229,7 +251,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: create-secret
-          image: multiraft:0.5.0-dev
+          image: "multiraft:0.5.0-dev"
           command:
             - /usr/share/multiraft/container/create-secret
             - multiraft-security
@@ -251,23 +273,3 @@ spec:
       volumes:
         - name: scratch
           emptyDir: {medium: Memory}
----
-apiVersion: v1
-kind: ServiceAccount
-metadata:
-  name: multiraft-security
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-metadata:
-  name: multiraft-security
-rules:
-  - {apiGroups: [""], resources: [secrets], verbs: [create]}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-metadata:
-  name: multiraft-security
-roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: multiraft-security}
-subjects:
-  - {kind: ServiceAccount, name: multiraft-security}

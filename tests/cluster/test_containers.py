@@ -1,5 +1,5 @@
-"""packaging/container/start-node with the settings of the StatefulSet. A pod is a network namespace
-with a host name, and its volume a folder."""
+"""packaging/container/start-node with the settings of the StatefulSet that the chart generates. A
+pod is a network namespace with a host name, and its volume a folder."""
 
 import json
 import os
@@ -16,7 +16,7 @@ from networks import Network
 
 CONTAINER = ROOT / "packaging/container"
 MANIFESTS = list(yaml.safe_load_all((CONTAINER / "kubernetes.yaml").read_text()))
-SET = MANIFESTS[0]["spec"]
+(SET,) = (each["spec"] for each in MANIFESTS if each["kind"] == "StatefulSet")
 (JOB,) = (each["spec"]["template"]["spec"] for each in MANIFESTS if each["kind"] == "Job")
 (TEMPLATE,) = SET["template"]["spec"]["containers"]
 ORDINALS = range(SET["replicas"])
@@ -30,6 +30,7 @@ class Pods:
     def __init__(self, folder, network):
         self.folder, self.network = folder, network
         self.running = {}
+        self.container = TEMPLATE
         self.security = folder / "security"
         subprocess.run([BIN / "multiraftctl", "security", "init", self.security], check=True)
         hosts = JOB["containers"][0]["command"][-1].replace("$(NAMESPACE)", "db")
@@ -45,11 +46,11 @@ class Pods:
         for ordinal in ordinals:
             zone_file = self.folder / f"{ordinal}.zone"
             zone_file.write_text(f"eu-west-1{'abc'[ordinal]}\n")
-            environment = environment_of({"metadata": {"namespace": "db"}}, TEMPLATE)
-            assert "ZONE_FILE" in environment
+            environment = environment_of({"metadata": {"namespace": "db"}}, self.container)
+            if "ZONE_FILE" in environment:
+                environment["ZONE_FILE"] = zone_file
             environment |= {"PATH": PATH, "MULTIRAFT_STATE_DIR": self.folder / str(ordinal),
-                            "MULTIRAFT_SECURITY_DIR": self.folder / "secret",
-                            "ZONE_FILE": zone_file, **changes}
+                            "MULTIRAFT_SECURITY_DIR": self.folder / "secret", **changes}
             with (self.folder / f"{ordinal}.log").open("w") as log:
                 self.running[ordinal] = subprocess.Popen(
                     ["ip", "netns", "exec", self.network.namespace(ordinal + 1), "unshare", "--uts",
@@ -83,7 +84,7 @@ class Pods:
                          "--cacert", self.security / "ca.crt", *options)
 
     def probe(self, ordinal, kind):
-        path = TEMPLATE[f"{kind}Probe"]["httpGet"]["path"]
+        path = self.container[f"{kind}Probe"]["httpGet"]["path"]
         return self.curl(ordinal, f"http://{self.network.address(ordinal + 1)}:9090{path}")
 
     def wait_for_one_cluster(self):
@@ -209,5 +210,7 @@ def test_Manifests_NameTheImageOfThisRelease():
     version = re.search(r"project\(multiraft VERSION (\S+)", build)[1]
     suffix = re.search(r"set\(MR_VERSION \$\{PROJECT_VERSION\}(\S*)\)", build)[1]
     for name in ("Containerfile", "compose.yaml", "kubernetes.yaml", "backup.yaml"):
-        tags = re.findall(r"multiraft:(\d+\.\S*)", (CONTAINER / name).read_text())
+        tags = re.findall(r"multiraft:(\d+\.[\w.-]*)", (CONTAINER / name).read_text())
         assert set(tags) == {version + suffix}, name
+    chart = yaml.safe_load((ROOT / "packaging/chart/Chart.yaml").read_text())
+    assert chart["version"] == chart["appVersion"] == version + suffix

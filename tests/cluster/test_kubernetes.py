@@ -1,20 +1,23 @@
-"""packaging/container/kubernetes.yaml on a real API server, scheduler and controller manager."""
+"""The chart and its plain manifests on a real API server, scheduler and controller manager."""
 
 import collections
 import contextlib
 import itertools
+import shutil
 import subprocess
 
+import chart
 import kubernetes
 import pytest
+from chart import CHART, MANUAL, VALUES_OF_MANUAL
 from harness import ROOT, launch
 from kubernetes import ZONE, environment_of, eventually
 
 pytestmark = pytest.mark.skipif(not kubernetes.INSTALLED, reason=kubernetes.MISSING)
+needs_helm = pytest.mark.skipif(not chart.INSTALLED, reason=chart.MISSING)
 
 CONTAINER = ROOT / "packaging/container"
 MANIFEST = (CONTAINER / "kubernetes.yaml").read_text()
-MANUAL = (ROOT / "docs/operate/containers.md").read_text()
 NUMBERS = itertools.count()
 
 
@@ -39,6 +42,13 @@ class Site(kubernetes.Namespace):
                          "capacity": {"storage": "20Gi"}, "local": {"path": "/disk"},
                          "nodeAffinity": {"required": {
                              "nodeSelectorTerms": [{"matchExpressions": [here]}]}}}})
+
+    def helm(self, verb, *words, **options):
+        return chart.helm(verb, "release", *words, f"--namespace={self.name}",
+                          environment=self.plane.environment, **options)
+
+    def pod_ids(self):
+        return [pod["metadata"]["uid"] for pod in self.members()]
 
     def members(self):
         return self.pods("app.kubernetes.io/name=multiraft")
@@ -126,6 +136,7 @@ def plane():
                          "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}},
             "provisioner": "kubernetes.io/no-provisioner",
             "volumeBindingMode": "WaitForFirstConsumer"})
+        chart.define_monitoring_kinds(made)
         yield made
 
 
@@ -133,8 +144,8 @@ def plane():
 def site(plane, tmp_path):
     made = Site(plane, tmp_path)
     yield made
-    for path in (made.set_path, f"{made.path}/pods?gracePeriodSeconds=0", "/api/v1/nodes",
-                 "/api/v1/persistentvolumes"):
+    for path in (made.set_path.removesuffix("/multiraft"), f"{made.path}/pods?gracePeriodSeconds=0",
+                 "/api/v1/nodes", "/api/v1/persistentvolumes"):
         plane.call("DELETE", path)
 
 
@@ -143,6 +154,14 @@ def with_replicas(count):
     return (MANIFEST.replace("replicas: 3", f"replicas: {count}")
             .replace('value: "3"', f'value: "{count}"')
             .replace("maxSkew: 1", f"maxSkew: {-(-count // 3)}", 1))
+
+
+def manifests_of_040():
+    if subprocess.run(["git", "cat-file", "-e", "5abda7d"], cwd=ROOT).returncode != 0:
+        pytest.skip("needs the history of 0.4.0: run git fetch --unshallow")
+    names = (f"5abda7d:packaging/container/{name}.yaml" for name in ("kubernetes", "backup"))
+    return "---\n".join(
+        subprocess.check_output(["git", "show", name], cwd=ROOT, text=True) for name in names)
 
 
 def command_of_manual(start):
@@ -238,3 +257,74 @@ def test_StatefulSetOf030_TakesTheManifest_AndAVolumeInACrowdedZoneIsReplaced(si
     name = crowded["metadata"]["name"]
     site.kubectl("delete", f"pvc/state-{name}", f"pod/{name}")
     site.wait_for_zones(a=1, b=1, c=1)
+
+
+def test_ObjectsOf040_TakeTheManifests_WhileTheirJobExists_AndNoPodRestarts(site):
+    site.add_machines("a1", "b1", "c1")
+    site.apply(manifests_of_040())
+    site.wait_for_zones(a=1, b=1, c=1)
+    before = site.pod_ids()
+    site.apply(f"{MANIFEST}---\n{(CONTAINER / 'backup.yaml').read_text()}")
+    site.wait_for_controller()
+    assert site.pod_ids() == before
+    assert "multiraft:0.4.0" not in site.kubectl(
+        "get", "statefulsets,deployments", "--output=jsonpath={..image}")
+
+
+@needs_helm
+def test_Chart_Installs_UpgradesToANewVersion_AndLeavesTheVolumes(site, tmp_path):
+    site.add_machines("a1", "b1", "c1")
+    assert "NO " not in site.helm("install", CHART, values=VALUES_OF_MANUAL)
+    pod = site.wait_for_zones(a=1, b=1, c=1)[0]
+    # Kubernetes 1.34 does not copy the label by default, so this needs the chart's ClusterRole.
+    del pod["metadata"]["labels"][ZONE]
+    eventually(lambda: site.initialize(pod).returncode == 0, "the pod finds its zone")
+    before = site.pod_ids()
+
+    # A version in an immutable field breaks every upgrade: helm/charts#7803, helm/charts#22618.
+    newer = shutil.copytree(CHART, tmp_path / "newer")
+    (newer / "Chart.yaml").write_text("{apiVersion: v2, name: multiraft, version: 9.0.0, "
+                                      "appVersion: 9.0.0}")
+    site.helm("upgrade", newer, values=VALUES_OF_MANUAL)
+    site.wait_for_controller()
+    assert site.pod_ids() == before
+    images = site.kubectl("get", "statefulsets,deployments", "--output=jsonpath={..image}")
+    assert set(images.split()) == {VALUES_OF_MANUAL["image"]["repository"] + ":9.0.0"}
+
+    site.helm("uninstall")
+    assert len(site.plane.call("GET", f"{site.path}/persistentvolumeclaims")["items"]) == 3
+
+
+@needs_helm
+def test_Upgrade_ThatWouldDropNodesOrChangeWhatIsFixed_ChangesNothing(site):
+    values = {"replicas": 6, "workers": 4, "storage": {"size": "1024Gi", "className": "local"}}
+    notes = site.helm("install", CHART, values=values)
+    assert "NO BACKUP" in notes and "NO ALERTS" in notes
+    for setting, said in (("replicas=3,scaleDownFrom=4", "then set scaleDownFrom=6"),
+                          ("workers=2", "set workers=4"),
+                          ("storage.size=20Gi", "set storage.size=1Ti"),
+                          ("storage.className=", 'storage.className="local"')):
+        assert said in site.helm("upgrade", CHART, f"--set={setting}", values=values, status=1)
+    assert site.plane.call("GET", site.set_path)["metadata"]["generation"] == 1
+    site.helm("upgrade", CHART, "--set=replicas=5,scaleDownFrom=6", values=values)
+    assert site.plane.call("GET", site.set_path)["spec"]["replicas"] == 5
+
+
+@needs_helm
+def test_ObjectsOf040_AreTakenOverByTheChart_OnlyOnRequest(site):
+    site.add_machines("a1", "b1", "c1")
+    site.apply(manifests_of_040())
+    site.wait_for_zones(a=1, b=1, c=1)
+    before = site.pod_ids()
+    values = {"image": {"tag": "new"}, "backup": VALUES_OF_MANUAL["backup"]}
+    site.kubectl("delete", "--wait=false", "deployment", "multiraft-backup")
+    assert "cannot be imported" in site.helm("install", CHART, values=values, status=1)
+    # After a server-side apply, kubectl would still own the fields, and the upgrade would fail.
+    flags = "--take-ownership --server-side=false"
+    assert flags in MANUAL
+    site.helm("install", CHART, *flags.split(), values=values)
+    site.helm("upgrade", CHART, "--set=image.tag=newer,memory=4Gi", values=values)
+    site.wait_for_controller()
+    assert site.pod_ids() == before
+    images = site.kubectl("get", "statefulsets,deployments", "--output=jsonpath={..image}")
+    assert set(images.split()) == {"multiraft:newer"}

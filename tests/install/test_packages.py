@@ -47,6 +47,8 @@ def test_Programs_ComeWithWhatAnOperatorNeeds(unpacked, tree):
         "share/multiraft/container/start-node",
         "share/multiraft/backup.env",
         "share/multiraft/container/backup.yaml",
+        "share/multiraft/chart/Chart.yaml",
+        "share/multiraft/chart/templates/nodes.yaml",
         "share/multiraft/grafana/multiraft.json",
         "share/doc/multiraft/CHANGELOG.md",
         "share/doc/multiraft/openapi.json",
@@ -54,6 +56,8 @@ def test_Programs_ComeWithWhatAnOperatorNeeds(unpacked, tree):
     ):
         assert (unpacked / tree / name).stat().st_size > 0, name
     alerts = (unpacked / tree / "share/multiraft/prometheus/multiraft.rules.yml").read_text()
+    in_chart = unpacked / tree / "share/multiraft/chart/multiraft.rules.yml"
+    assert not in_chart.is_symlink() and in_chart.read_text() == alerts
     pages = set(re.findall(r"docs/[\w/-]+\.md", alerts))
     assert pages and all((unpacked / tree / "share/doc/multiraft" / p).exists() for p in pages)
 

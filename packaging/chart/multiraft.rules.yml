@@ -1,0 +1,1 @@
+../prometheus/multiraft.rules.yml

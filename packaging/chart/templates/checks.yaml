@@ -1,0 +1,71 @@
+{{- /* This template has no objects. It refuses values that the schema cannot, or cannot explain. */}}
+
+{{- if regexMatch `(:[^/]*|@.*)$` .Values.image.repository }}
+  {{- fail "image.repository must not include a tag; put that into image.tag" }}
+{{- end }}
+{{- if and .Values.zones.enabled (lt (int .Values.replicas) 3) }}
+  {{- fail "three zones need at least 3 replicas; raise replicas, or set zones.enabled=false" }}
+{{- end }}
+{{- if lt (include "multiraft.bytes" .Values.memory | int64) (mul 640 1048576) }}
+  {{- fail "memory must be a whole number with a unit, such as 2Gi or 1536Mi, and at least 640Mi" }}
+{{- end }}
+{{- $storageBytes := include "multiraft.bytes" .Values.storage.size }}
+{{- if eq $storageBytes "0" }}
+  {{- fail "storage.size must be a whole number with a unit, such as 20Gi" }}
+{{- end }}
+
+{{- $ownFlags := list "id" "raft" "api" "advertise_raft" "advertise_api" "join" "bootstrap" "replace_lost_disk" "state_dir" "security_dir" "tls_names" }}
+{{- range $name, $value := .Values.settings }}
+  {{- if not (regexMatch `^[a-z][a-z0-9_]*$` $name) }}
+    {{- fail (printf "settings.%s: write the name of a flag without its dash, such as election_ms" $name) }}
+  {{- else if eq $name "workers" }}
+    {{- fail "settings.workers: set the value `workers` instead" }}
+  {{- else if has $name $ownFlags }}
+    {{- fail (printf "settings.%s: the chart chooses this flag for each node; remove it" $name) }}
+  {{- else if and (eq $name "labels") $.Values.zones.enabled (regexMatch `(^|,) *zone *=` (toString $value)) }}
+    {{- fail "settings.labels: each node gets the zone of its machine; remove the label `zone`" }}
+  {{- end }}
+{{- end }}
+
+{{- with .Values.backup }}
+  {{- if and .location (not (regexMatch `^s3://[^/]+` .location)) }}
+    {{- fail "backup.location must have the form s3://BUCKET/PREFIX, because the followers have no volume" }}
+  {{- end }}
+  {{- if and (not .location) (compact (values .s3)) }}
+    {{- fail "backup.s3 is set, but there would be no backup; also set backup.location" }}
+  {{- end }}
+  {{- range $name, $value := pick . "every" "baseEvery" "keep" }}
+    {{- $isDuration := regexMatch `^([0-9]+(\.[0-9]+)?(ms|s|m|h|d))+$` (toString $value) }}
+    {{- if not (or $isDuration (and (eq $name "keep") (eq (toString $value) ""))) }}
+      {{- fail (printf "backup.%s must be a duration with a unit, such as 30s, 12h or 7d" $name) }}
+    {{- end }}
+  {{- end }}
+  {{- if and .s3.roleArn .s3.keysSecret }}
+    {{- fail "set only one of backup.s3.roleArn and backup.s3.keysSecret, because keys would take precedence over the role" }}
+  {{- end }}
+  {{- if and .s3.stsEndpoint (not .s3.roleArn) }}
+    {{- fail "backup.s3.stsEndpoint is only used to assume a role; also set backup.s3.roleArn" }}
+  {{- end }}
+{{- end }}
+
+{{- /*
+An upgrade with `--set` but without its values file gets the defaults for all other values. These
+checks stop it before it changes anything. `helm template` and `helm rollback` do not run them.
+*/}}
+{{- with (lookup "apps/v1" "StatefulSet" .Release.Namespace "multiraft").spec }}
+  {{- $running := int .replicas }}
+  {{- if and (lt (int $.Values.replicas) $running) (ne (int $.Values.scaleDownFrom) $running) }}
+    {{- fail (printf "the cluster has %d nodes, and replicas=%d would stop some that may have data. Set replicas=%d, or run `multiraftctl node remove` for the ids above %d and then set scaleDownFrom=%d" $running (int $.Values.replicas) $running (int $.Values.replicas) $running) }}
+  {{- end }}
+  {{- range (first .template.spec.containers).env }}
+    {{- if and (eq .name "MULTIRAFT_WORKERS") (ne (int .value) (int $.Values.workers)) }}
+      {{- fail (printf "the number of workers is fixed once a volume has been initialized; set workers=%s" .value) }}
+    {{- end }}
+  {{- end }}
+  {{- $claim := (first .volumeClaimTemplates).spec }}
+  {{- $size := $claim.resources.requests.storage }}
+  {{- $class := $claim.storageClassName | default "" }}
+  {{- if or (ne (include "multiraft.bytes" $size) $storageBytes) (ne $class ($.Values.storage.className | default "")) }}
+    {{- fail (printf "Kubernetes cannot change the storage of a StatefulSet; set storage.size=%s and storage.className=%q. To grow the volumes, edit their PersistentVolumeClaims" $size $class) }}
+  {{- end }}
+{{- end }}

@@ -1,0 +1,199 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: multiraft
+spec:
+  replicas: {{ int .Values.replicas }} # Change CLUSTER_SIZE and the first maxSkew together with this.
+  serviceName: multiraft-nodes
+  # No pod is ready without a majority, so none may wait for another one.
+  podManagementPolicy: Parallel
+  # A rolling update would stop a pod although another one is down or behind. After a change of the
+  # template, the script `rollout` replaces the pods. The null removes an earlier default.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
+  minReadySeconds: 10
+  selector:
+    matchLabels: {app.kubernetes.io/name: multiraft}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: multiraft}
+      {{- with .Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
+    spec:
+      {{- include "multiraft.optionalPodFields" (list . .Values) }}
+      serviceAccountName: multiraft
+      automountServiceAccountToken: false
+      # The variables of the Service would look like settings: MULTIRAFT_PORT and so on.
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: 20
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 10001
+        runAsGroup: 10001
+        fsGroup: 10001
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: {app.kubernetes.io/name: multiraft}
+      {{- if .Values.zones.enabled }}
+      # BEGIN ZONES
+      topologySpreadConstraints:
+        # No zone gets more pods than this. Set it to a third of the replicas, rounded up.
+        - maxSkew: {{ div (add .Values.replicas 2) 3 }}
+          # With fewer zones than minDomains, maxSkew limits the pods of each zone instead of the
+          # difference between zones. A limit on the difference would keep a restarted pod from
+          # returning to its volume while another zone is down.
+          minDomains: 1000
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: multiraft}
+        # Within that limit, a new pod prefers the zone that has the fewest.
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: multiraft}
+      initContainers:
+        # This is a separate container so that the server has no token for Kubernetes.
+        - name: find-zone
+          image: {{ include "multiraft.image" . | quote }}
+          command:
+            - /usr/share/multiraft/container/find-zone
+            - /etc/multiraft/zone/name
+            - /etc/multiraft/kubernetes
+          env:
+            - name: POD_ZONE
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
+            - name: NODE_NAME
+              valueFrom:
+                fieldRef: {fieldPath: spec.nodeName}
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
+          terminationMessagePolicy: FallbackToLogsOnError
+          resources:
+            requests: {cpu: 50m, memory: 64Mi}
+            limits: {memory: 64Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: zone, mountPath: /etc/multiraft/zone}
+            - {name: kubernetes, mountPath: /etc/multiraft/kubernetes, readOnly: true}
+      # END ZONES
+      {{- end }}
+      containers:
+        - name: multiraft
+          image: {{ include "multiraft.image" . | quote }}
+          command: [/usr/share/multiraft/container/start-node]
+          env:
+            - name: CLUSTER_SIZE
+              value: "{{ int .Values.replicas }}"
+            - name: NAMESPACE
+              valueFrom:
+                fieldRef: {fieldPath: metadata.namespace}
+            - name: CLUSTER_DOMAIN
+              value: multiraft-nodes.$(NAMESPACE).svc
+            {{- if .Values.zones.enabled }}
+            # BEGIN ZONES
+            - name: ZONE_FILE
+              value: /etc/multiraft/zone/name
+            # END ZONES
+            {{- end }}
+            # The node gets 80% of this as -memory_mb.
+            - name: MEMORY_LIMIT_MB
+              valueFrom:
+                resourceFieldRef: {resource: limits.memory, divisor: 1Mi}
+            - name: MULTIRAFT_STATE_DIR
+              value: /var/lib/multiraft/state
+            - name: MULTIRAFT_SECURITY_DIR
+              value: /etc/multiraft/security
+            # Only used if the Secret has ca.key instead of tls.crt, as that of version 0.2.0 has.
+            - name: MULTIRAFT_TLS_NAMES
+              value: multiraft,multiraft.$(NAMESPACE),multiraft.$(NAMESPACE).svc,multiraft.$(NAMESPACE).svc.cluster.local
+            # Fixed at the first start of a volume. Without it, a pod that has no CPU limit starts
+            # one worker per core of its machine.
+            - name: MULTIRAFT_WORKERS
+              value: "{{ int .Values.workers }}"
+            {{- range $name, $value := .Values.settings }}
+            - name: MULTIRAFT_{{ upper $name }}
+              value: {{ include "multiraft.text" $value }}
+            {{- end }}
+          ports:
+            - {name: raft, containerPort: 8080}
+            - {name: gossip, containerPort: 8080, protocol: UDP}
+            - {name: api, containerPort: 9090}
+          # Both paths answer without TLS and credentials. A start reads the log first.
+          startupProbe:
+            httpGet: {path: /livez, port: api}
+            periodSeconds: 2
+            failureThreshold: 300
+          livenessProbe:
+            httpGet: {path: /livez, port: api}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            # The disruption budget counts ready pods, so a pod that catches up must not be ready.
+            httpGet: {path: "/readyz?caught_up", port: api}
+            periodSeconds: 2
+            timeoutSeconds: 2
+          resources:
+            requests: {cpu: {{ quote .Values.cpu }}, memory: {{ quote .Values.memory }}}
+            limits: {memory: {{ quote .Values.memory }}}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: state, mountPath: /var/lib/multiraft}
+            - {name: security, mountPath: /etc/multiraft/security, readOnly: true}
+            - {name: zone, mountPath: /etc/multiraft/zone, readOnly: true}
+      volumes:
+        - name: security
+          secret: {secretName: multiraft-security, defaultMode: 0440}
+        - name: zone
+          emptyDir: {}
+        - name: kubernetes
+          projected:
+            sources:
+              - serviceAccountToken: {path: token}
+              - configMap: {name: kube-root-ca.crt}
+  # A volume ties its pod to a zone, so its StorageClass must wait for the scheduler
+  # (volumeBindingMode: WaitForFirstConsumer).
+  {{- /* Kubernetes refuses any change here or in the selector, so neither may name a version. */}}
+  volumeClaimTemplates:
+    - metadata:
+        name: state
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ quote .Values.storage.size }}}
+---
+# It has no permissions. Before Kubernetes 1.35, find-zone needs the permission to get nodes.
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: multiraft
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: multiraft
+spec:
+  # Do not raise this with the replicas: two pods of different zones can be a majority of a range.
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: multiraft}

@@ -1,0 +1,18 @@
+{{- $lacksLabel := semverCompare "<1.35.0-0" .Capabilities.KubeVersion.Version }}
+{{- if and .Values.zones.enabled .Values.zones.clusterRole $lacksLabel }}
+# This version of Kubernetes does not tell a pod its zone, so find-zone reads it from the Node.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: multiraft-{{ .Release.Namespace }}
+rules:
+  - {apiGroups: [""], resources: [nodes], verbs: [get]}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: multiraft-{{ .Release.Namespace }}
+roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: multiraft-{{ .Release.Namespace }}}
+subjects:
+  - {kind: ServiceAccount, name: multiraft, namespace: {{ quote .Release.Namespace }}}
+{{- end }}

@@ -1,0 +1,92 @@
+# docs/operate/containers.md shows how to install this chart. The objects have fixed names, so each
+# cluster needs its own namespace.
+
+image:
+  repository: multiraft
+  # The default is the version of the chart.
+  tag: ""
+  # The names of Secrets for your container registry.
+  pullSecrets: []
+
+# The number of nodes. Add three at a time, so that the zones stay equal.
+replicas: 3
+# To lower `replicas`, first remove the nodes with `multiraftctl node remove`. Then confirm that by
+# setting this to the previous value of `replicas`, for one upgrade.
+scaleDownFrom: 0
+
+zones:
+  # Spreads the nodes over three zones, and labels each with its zone.
+  enabled: true
+  # Before Kubernetes 1.35, a pod has to read its zone from the Node object, and the chart creates a
+  # ClusterRole for that. Turn this off if somebody else grants the permission.
+  clusterRole: true
+
+# The resources of each node. It gets 80% of the memory as -memory_mb.
+cpu: 1
+memory: 2Gi
+# The number of workers and the storage cannot be changed after the installation.
+workers: 2
+storage:
+  size: 20Gi
+  # The class must have `volumeBindingMode: WaitForFirstConsumer`. Empty means the default class.
+  className: ""
+
+# Flags of the server without their dash, such as {election_ms: 2000, labels: disk=ssd}.
+settings: {}
+
+# These apply to the pods of the nodes.
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+podAnnotations: {}
+
+security:
+  # Further names for the certificate of the nodes, such as that of a load balancer. They are only
+  # used when the Secret multiraft-security is created.
+  hosts: []
+  # Deletes the Job that creates this Secret that many seconds after it has finished. 0 keeps it.
+  jobTtlSeconds: 0
+
+backup:
+  # s3://BUCKET/PREFIX. Without a location, there is no backup.
+  location: ""
+  every: 5s
+  baseEvery: 24h
+  # How far back you can restore. Empty means the period last used for this location, or 7d.
+  keep: ""
+  # The Secret with the files `token`, of a user with the role backup, and `key`, for encryption.
+  secret: multiraft-backup
+  s3:
+    region: ""
+    # The URL of storage other than Amazon's.
+    endpoint: ""
+    # Set at most one of roleArn and keysSecret. With neither, the followers need the role that EKS
+    # Pod Identity associates with their service account, which is multiraft-backup.
+    #
+    # A role that trusts this service account as a web identity.
+    roleArn: ""
+    # The URL at which to assume that role, if it is not one of Amazon's.
+    stsEndpoint: ""
+    # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+    keysSecret: ""
+  # Further options of `multiraftctl backup follow`, such as --groups-every=1h.
+  extraArgs: []
+  # Further variables, such as https_proxy. AWS_CA_BUNDLE can name another file of the Secret above,
+  # which is mounted at /etc/multiraft/backup.
+  env: {}
+  resources:
+    requests: {cpu: 250m, memory: 512Mi}
+    limits: {memory: 2Gi}
+  nodeSelector: {}
+  tolerations: []
+
+monitoring:
+  # Creates a PodMonitor and a PrometheusRule with the alerts. Both need the Prometheus Operator.
+  enabled: false
+  # The Secret with the file `token` of a user with the role monitor.
+  secret: multiraft-monitor
+  interval: 15s
+  # The labels by which your Prometheus selects both objects, such as {release: prometheus}.
+  labels: {}
+  # The names of alerts to leave out.
+  disabledAlerts: []

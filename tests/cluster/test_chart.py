@@ -1,0 +1,151 @@
+"""What the Helm chart renders and refuses. test_kubernetes.py installs it on an API server."""
+
+import re
+import shutil
+import subprocess
+
+import chart
+import pytest
+import yaml
+from chart import CHART, VALUES_OF_MANUAL, helm, objects_of, pod_of, render
+from harness import ROOT
+from test_kubernetes import with_replicas
+
+pytestmark = pytest.mark.skipif(not chart.INSTALLED, reason=chart.MISSING)
+
+RULES = "packaging/prometheus/multiraft.rules.yml"
+MONITORED = {"monitoring": {"enabled": True}}
+PLAIN = {"zones": {"clusterRole": False}, "security": {"jobTtlSeconds": 30}}
+
+
+@pytest.fixture
+def checkout(tmp_path):
+    shutil.copytree(ROOT / "packaging", tmp_path / "packaging", symlinks=True)
+    (tmp_path / "scripts").mkdir()
+    shutil.copy(ROOT / "scripts/manifests", tmp_path / "scripts")
+    return tmp_path
+
+
+def alerts_of(groups):
+    return {rule["alert"]: rule for group in groups for rule in group["rules"]}
+
+
+def rendered_alerts(values, **options):
+    return alerts_of(render(values, **options)["PrometheusRule/multiraft"]["spec"]["groups"])
+
+
+@pytest.mark.smoke
+def test_Manifests_AreThoseOfTheChart():
+    done = subprocess.run([ROOT / "scripts/manifests", "--check"], capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+
+
+def test_ChangedChart_FailsTheCheck_UntilTheManifestsAreGenerated(checkout):
+    values = checkout / "packaging/chart/values.yaml"
+    values.write_text(values.read_text().replace("every: 5s", "every: 6s"))
+    script = checkout / "scripts/manifests"
+    done = subprocess.run([script, "--check"], capture_output=True, text=True)
+    assert done.returncode == 1 and "backup.yaml is out of date" in done.stderr
+    subprocess.run([script], check=True)
+    assert "--every=6s" in (checkout / "packaging/container/backup.yaml").read_text()
+
+
+@pytest.mark.parametrize("values", [{}, VALUES_OF_MANUAL], ids=["defaults", "manual"])
+def test_Chart_PassesLint(values):
+    helm("lint", "--strict", CHART, values=values)
+
+
+@pytest.mark.parametrize("count", [4, 6])
+def test_Replicas_ChangeWhatTheManualChangesInThePlainManifest(count):
+    assert render(PLAIN | {"replicas": count}) == objects_of(with_replicas(count))
+
+
+def test_NoZones_DeletesTheMarkedBlocks_AndNeedsNoClusterRole():
+    plain = re.sub(r"# BEGIN ZONES.*?# END ZONES", "", with_replicas(3), flags=re.S)
+    values = PLAIN | {"zones": {"enabled": False}}
+    assert render(values, "--kube-version=1.30.0") == objects_of(plain)
+
+
+@pytest.mark.parametrize("version, needed", [("1.30.2-eks-1", True), ("1.35.0-gke.1", False)])
+def test_ClusterRole_IsOnlyCreatedForVersionsThatNeedIt(version, needed):
+    assert ("ClusterRole/multiraft-db" in render({}, f"--kube-version={version}")) == needed
+
+
+def test_Pods_GetTheImage_AndTheirOwnPlacement():
+    toleration = {"key": "database", "operator": "Exists"}
+    objects = render({
+        "image": {"repository": "localhost:5000/db", "tag": "1", "pullSecrets": ["pull"]},
+        "nodeSelector": {"pool": "db"}, "tolerations": [toleration], "priorityClassName": "high",
+        "security": {"hosts": ["db.example.com"]},
+        "backup": {"location": "s3://b/p", "nodeSelector": {"pool": "other"}}})
+    pods = {each["kind"]: pod_of(each) for each in objects.values()
+            if "template" in each.get("spec", {})}
+    for pod in pods.values():
+        containers = pod["containers"] + pod.get("initContainers", [])
+        assert {each["image"] for each in containers} == {"localhost:5000/db:1"}
+        assert pod["imagePullSecrets"] == [{"name": "pull"}]
+    assert {kind: (pod["nodeSelector"]["pool"], pod.get("tolerations"))
+            for kind, pod in pods.items()} == {
+        "StatefulSet": ("db", [toleration]), "Job": ("db", [toleration]),
+        "Deployment": ("other", None)}
+    assert pods["StatefulSet"]["priorityClassName"] == "high"
+    assert pods["Job"]["containers"][0]["command"][-1].endswith(".svc,db.example.com")
+
+
+def test_Job_IsNoHook_BecauseThePodsWaitForIt():
+    # helm/charts#5266
+    assert "kind: Job" in helm("template", "any", CHART, "--no-hooks")
+
+
+def test_Alerts_AreThoseOfTheFile_LimitedToTheNamespace():
+    original = alerts_of(yaml.safe_load((ROOT / RULES).read_text())["groups"])
+    rendered = rendered_alerts(MONITORED)
+    assert list(rendered) == list(original)
+    for name, rule in rendered.items():
+        # Without the limited selectors, the lists of labels and the functions, no name may remain.
+        rest = re.sub(r'\w+\{namespace="db"[^}]*\}|\b(by|without|on|ignoring) \([^)]*\)', "",
+                      rule["expr"])
+        names = set(re.findall(r"\b[a-z_]\w*\b(?! *\()", rest))
+        assert names <= {"and", "or", "unless", "bool", "offset", "group_left"}, rule["expr"]
+        assert rule["labels"].pop("namespace") == "db"
+        rule["expr"] = re.sub(r'\{namespace="db"\}|namespace="db",', "", rule["expr"])
+        assert rule == original[name]
+
+
+def test_NewAlert_IsPackagedWithTheChart_AndAnotherCanBeLeftOut(checkout):
+    with (checkout / RULES).open("a") as rules:
+        rules.write("      - {alert: New, expr: multiraft_new > 0}\n")
+    helm("package", checkout / "packaging/chart", "--destination", checkout)
+    (archive,) = checkout.glob("*.tgz")
+    values = {"monitoring": {"enabled": True, "disabledAlerts": ["MultiraftNodeDown"]}}
+    alerts = rendered_alerts(values, chart=archive)
+    assert alerts["New"]["expr"] == 'multiraft_new{namespace="db"} > 0'
+    assert "MultiraftNodeDown" not in alerts and "MultiraftNoMetrics" in alerts
+
+
+@pytest.mark.parametrize("setting, said", [
+    ("replica=5", "'replica' not allowed"),
+    ("backup.locaton=s3://b/p", "'locaton' not allowed"),
+    ("replicas=three", "'/replicas': got string, want integer"),
+    ("replicas=2", "set zones.enabled=false"),
+    ("workers=0", "'/workers': minimum"),
+    ("cpu=lots", "'/cpu'"),
+    ("memory=639Mi", "at least 640Mi"),
+    ("memory=2GB", "such as 2Gi"),
+    ("storage.size=20m", "such as 20Gi"),
+    ("storage=null", "missing property 'storage'"),
+    ("image.repository=multiraft:1", "put that into image.tag"),
+    ("settings.-merge=true", "without its dash"),
+    ("settings.workers=4", "set the value `workers`"),
+    ("settings.state_dir=/data", "the chart chooses this flag"),
+    ("settings.labels=zone=a", "remove the label `zone`"),
+    ("backup.location=/backups", "s3://BUCKET/PREFIX"),
+    ("backup.s3.region=eu-west-1", "also set backup.location"),
+    ("backup.keep=7", "backup.keep must be a duration with a unit"),
+    ("backup.every=", "backup.every must be a duration with a unit"),
+    ("backup.location=s3://b,backup.s3.roleArn=arn:a,backup.s3.keysSecret=k", "set only one"),
+    ("backup.location=s3://b,backup.s3.stsEndpoint=http://localhost", "also set backup.s3.roleArn"),
+    ("monitoring.enabled=true,monitoring.disabledAlerts={NodeDown}", "there is no alert NodeDown"),
+])
+def test_BadValue_IsRefused(setting, said):
+    assert said in helm("template", "any", CHART, f"--set={setting}", status=1)
