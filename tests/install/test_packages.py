@@ -49,6 +49,10 @@ def test_Programs_ComeWithWhatAnOperatorNeeds(unpacked, tree):
         "share/multiraft/container/backup.yaml",
         "share/multiraft/grafana/multiraft.json",
         "share/doc/multiraft/CHANGELOG.md",
+        "share/doc/multiraft/html/index.html",
+        "share/doc/multiraft/html/api/python.html",
+        "share/doc/multiraft/html/assets/search-index.js",
+        "share/doc/multiraft/html/assets/minisearch-license.txt",
         "share/doc/multiraft/openapi.json",
         "share/doc/multiraft/third-party/rocksdb/LICENSE.Apache",
     ):

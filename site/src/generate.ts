@@ -1,0 +1,118 @@
+// Writes the site with Eleventy.
+
+import fs from "node:fs";
+import { dirname, join, posix, relative } from "node:path";
+import { fileURLToPath } from "node:url";
+import Eleventy from "@11ty/eleventy";
+import { collect, type Page } from "./collect";
+import { brokenLinks } from "./links";
+import { markdown, textOf } from "./markdown";
+import { type Chapter, chaptersOf, type Item, itemOf } from "./navigation";
+import { fileOf, INDEX, Refusal, type Source, urlOf } from "./page";
+import { searchScript } from "./search_index";
+
+/** The bundles of this code are in site/generated. */
+const SITE = fileURLToPath(new URL("..", import.meta.url));
+const SEARCH_INDEX = "assets/search-index.js";
+const ASSETS = {
+  "assets/style.css": "theme/style.css",
+  "assets/icon.svg": "../console/src/icon.svg",
+  "assets/site.js": "generated/browser.js",
+  "assets/minisearch-license.txt": "node_modules/minisearch/LICENSE.txt",
+  "assets/stemmer-license.txt": "node_modules/stemmer/license",
+};
+
+export interface Input {
+  /** The top of the repository. */
+  root: string;
+  generated: Source[];
+  version: string;
+}
+
+/** What theme/layout.njk shows around the text of a page. */
+function frameOf(page: Page, chapters: Chapter[]): object {
+  const items = chapters.flatMap((chapter) => chapter.items);
+  const current = itemOf(page, items);
+  const position = items.findIndex(({ path }) => path === page.path);
+  const link = (item: Item | undefined): object | undefined => item && {
+    ...item,
+    url: urlOf(page.path, { path: item.path, anchor: "" }),
+    isCurrent: item === current,
+  };
+  const levels = page.symbols ? ["h2"] : ["h2", "h3"];
+  return {
+    title: page.title,
+    top: posix.relative(`/${posix.dirname(page.path)}`, "/") || ".",
+    isGenerated: Boolean(page.symbols),
+    chapters: chapters.map(({ title, items }) => ({ title, items: items.map(link) })),
+    previous: link(items[position - 1]),
+    next: position < 0 ? undefined : link(items[position + 1]),
+    outline: page.tokens.flatMap((token, i) =>
+      token.type === "heading_open" && levels.includes(token.tag)
+        ? [{ tag: token.tag, id: token.attrGet("id"), text: textOf(page.tokens[i + 1]) }]
+        : []),
+  };
+}
+
+function copy(from: string, to: string): void {
+  fs.mkdirSync(dirname(to), { recursive: true });
+  fs.writeFileSync(to, fs.readFileSync(from));
+}
+
+async function write({ root, generated, version }: Input, out: string): Promise<number> {
+  const { pages, pictures } = collect(root, generated);
+  const index = pages.get(INDEX);
+  if (!index) throw new Refusal(`${root} has no ${INDEX}, from which the navigation is made`);
+  const chapters = chaptersOf(index, pages);
+
+  const eleventy = new Eleventy(relative(".", join(SITE, "theme")), relative(".", out), {
+    quietMode: true,
+    configPath: false,
+    config(configuration) {
+      configuration.setTemplateFormats(["md"]);
+      configuration.setIncludesDirectory(".");
+      // Given the whole parser, Eleventy would turn off the code blocks that are indented.
+      configuration.setLibrary("md", { render: markdown.render.bind(markdown) });
+      for (const page of pages.values()) {
+        const { path, symbols } = page;
+        configuration.addTemplate(`${fileOf(path)}.md`, page.markdown, {
+          layout: "layout.njk",
+          permalink: fileOf(path),
+          // Braces in a page are text, such as those of Prometheus's templates.
+          templateEngineOverride: "md",
+          source: { path, symbols },
+          version,
+          frame: frameOf(page, chapters),
+        });
+      }
+    },
+  });
+  eleventy.disableLogger();
+  await eleventy.write();
+
+  for (const path of pictures) copy(join(root, path), join(out, path));
+  for (const [to, from] of Object.entries(ASSETS)) copy(join(SITE, from), join(out, to));
+  fs.writeFileSync(join(out, SEARCH_INDEX), searchScript(pages.values()));
+
+  const sources = new Map([...pages.keys()].map((path) => [fileOf(path), path]));
+  const broken = brokenLinks(out).map(({ file, problem }) => `${sources.get(file)}: ${problem}`);
+  if (broken.length > 0) throw new Refusal(`broken links:\n${[...new Set(broken)].join("\n")}`);
+  return pages.size;
+}
+
+/** Replaces `out` only if the new site has no broken link. Returns the number of pages. */
+export async function generate(input: Input, out: string): Promise<number> {
+  const isReplaceable = !fs.existsSync(out) || fs.existsSync(join(out, SEARCH_INDEX)) ||
+    (fs.statSync(out).isDirectory() && fs.readdirSync(out).length === 0);
+  if (!isReplaceable) throw new Refusal(`${out} is not an earlier site; choose a new directory`);
+  fs.mkdirSync(dirname(out), { recursive: true });
+  const work = fs.mkdtempSync(`${out}.`);
+  try {
+    const count = await write(input, join(work, "site"));
+    fs.rmSync(out, { recursive: true, force: true });
+    fs.renameSync(join(work, "site"), out);
+    return count;
+  } finally {
+    fs.rmSync(work, { recursive: true });
+  }
+}

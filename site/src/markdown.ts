@@ -1,0 +1,115 @@
+// Renders Markdown as GitHub does, with the same anchors, so that a page works in both places.
+
+import hljs from "highlight.js/lib/core";
+import bash from "highlight.js/lib/languages/bash";
+import cmake from "highlight.js/lib/languages/cmake";
+import cpp from "highlight.js/lib/languages/cpp";
+import go from "highlight.js/lib/languages/go";
+import ini from "highlight.js/lib/languages/ini";
+import json from "highlight.js/lib/languages/json";
+import nginx from "highlight.js/lib/languages/nginx";
+import python from "highlight.js/lib/languages/python";
+import typescript from "highlight.js/lib/languages/typescript";
+import yaml from "highlight.js/lib/languages/yaml";
+import MarkdownIt from "markdown-it";
+import type Token from "markdown-it/lib/token.mjs";
+import { resolve, type Source, urlOf } from "./page";
+
+const LANGUAGES = { bash, cmake, cpp, go, ini, json, nginx, python, typescript, yaml };
+for (const [name, language] of Object.entries(LANGUAGES)) hljs.registerLanguage(name, language);
+
+/** What the rules get from the caller of parse() and render(). */
+interface Environment {
+  source: Source;
+}
+
+export const markdown = new MarkdownIt({ html: true });
+const { escapeHtml } = markdown.utils;
+
+export const parse = (source: Source): Token[] => markdown.parse(source.markdown, { source });
+
+/** The text of an inline token without its markup. */
+export function textOf(inline: Token | undefined): string {
+  return (inline?.children ?? []).map(({ type, content }) =>
+    type.endsWith("break") ? " " : type === "html_inline" ? "" : content).join("");
+}
+
+/** Unlike in prose, case matters in the name of a symbol. */
+export const symbolAnchor = (name: string): string =>
+  name.replaceAll("::", ".").replace(/[^\w.]+/g, "-").replace(/^-|-$/g, "");
+
+const headingAnchor = (text: string): string =>
+  text.toLowerCase().replace(/[^\p{L}\p{N}_ -]/gu, "").replaceAll(" ", "-");
+
+/** The flag, code or field that a list item or a table row defines: it begins with that name. */
+export function termAt(tokens: Token[], i: number): string | undefined {
+  if (!["list_item_open", "tr_open"].includes(tokens[i]?.type ?? "")) return undefined;
+  const first = tokens[i + 2]?.children?.find(({ content }) => content);
+  return first?.type === "code_inline" && /^[-\w]/.test(first.content) ? first.content : undefined;
+}
+
+markdown.core.ruler.push("anchors", ({ tokens, env }) => {
+  const anchorOf = (env as Environment).source.symbols ? symbolAnchor : headingAnchor;
+  const taken = new Set<string>();
+  const name = (token: Token, wanted: string): void => {
+    let id = wanted;
+    for (let repeats = 1; taken.has(id); repeats++) id = `${wanted}-${repeats}`;
+    taken.add(id);
+    token.attrSet("id", id);
+  };
+  tokens.forEach((token, i) => {
+    const term = termAt(tokens, i);
+    if (token.type === "heading_open") name(token, anchorOf(textOf(tokens[i + 1])));
+    else if (term) name(token, `term-${symbolAnchor(term)}`);
+  });
+});
+
+const { rules } = markdown.renderer;
+
+// Comments are for the tests of the manual. Of other HTML, only explicit anchors take effect.
+rules.html_block = rules.html_inline = (tokens, i) => {
+  const html = tokens[i]?.content.replace(/<!--.*?-->/gs, "") ?? "";
+  return /^(<a id="[\w-]+">|<\/a>|\s)*$/.test(html) ? html : escapeHtml(html);
+};
+
+function localUrl(source: Source, href: string): string {
+  const target = resolve(source.path, href);
+  return target ? urlOf(source.path, target) : href;
+}
+
+rules.link_open = (tokens, i, _options, { source }: Environment) =>
+  `<a href="${escapeHtml(localUrl(source, tokens[i]?.attrGet("href") ?? ""))}">`;
+
+rules.image = (tokens, i, _options, { source }: Environment) => {
+  const url = localUrl(source, tokens[i]?.attrGet("src") ?? "");
+  return `<img src="${escapeHtml(url)}" alt="${escapeHtml(textOf(tokens[i]))}">`;
+};
+
+rules.heading_close = (tokens, i) => {
+  const id = tokens[i - 2]?.attrGet("id");
+  return `<a class="anchor" href="#${id}" aria-label="Link to this section"></a>` +
+    `</${tokens[i]?.tag}>\n`;
+};
+
+// Wide tables and code scroll, which the keyboard can do only if they take the focus.
+rules.table_open = () => '<div class="table" tabindex="0"><table>\n';
+rules.table_close = () => "</table></div>\n";
+
+/** Links the types in a signature, so that a reader gets from a method to its options. */
+function linkSymbols(html: string, source: Source): string {
+  return html.replace(/<[^>]*>|&#?\w+;|(?<![\w.:])[A-Z]\w+\b(?!\()/g, (word) => {
+    const href = source.symbols?.get(word);
+    return href ? `<a href="${localUrl(source, href)}">${word}</a>` : word;
+  });
+}
+
+rules.fence = (tokens, i, _options, { source }: Environment) => {
+  const { info = "", content = "" } = tokens[i] ?? {};
+  const [language = "", role] = info.split(" ");
+  const html = hljs.getLanguage(language)
+    ? hljs.highlight(content, { language, ignoreIllegals: true }).value
+    : escapeHtml(content);
+  const code = role === "signature" ? linkSymbols(html, source) : html;
+  const label = role ? ` class="${escapeHtml(role)}"` : "";
+  return `<pre${label} tabindex="0"><code>${code}</code></pre>\n`;
+};

@@ -1,0 +1,93 @@
+// The generator, on small manuals that the tests write.
+
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { after, test } from "node:test";
+import { parseFiles } from "../src/api/syntax";
+import { generate } from "../src/generate";
+
+const scratch = fs.mkdtempSync(join(tmpdir(), "multiraft-site-"));
+after(() => fs.rmSync(scratch, { recursive: true }));
+
+class Manual {
+  readonly root = fs.mkdtempSync(join(scratch, "manual "));
+  readonly out = join(this.root, "out");
+
+  async build(files: Record<string, string>): Promise<this> {
+    const all = { "README.md": "# Home", "docs/README.md": "# Index", ...files };
+    for (const [path, text] of Object.entries(all)) {
+      fs.mkdirSync(dirname(join(this.root, path)), { recursive: true });
+      fs.writeFileSync(join(this.root, path), text);
+    }
+    await generate({ root: this.root, generated: [], version: "1.0" }, this.out);
+    return this;
+  }
+
+  read(file: string): string {
+    return fs.readFileSync(join(this.out, file), "utf8");
+  }
+}
+
+test("every broken link is reported with its page, and the earlier site stays", async () => {
+  const manual = await new Manual().build({ "docs/a.md": "# Earlier" });
+  const links = [
+    "[1](gone.md)", "[2](README.md#gone)", "[3](#absent)", "![4](gone.png)", "[5](../../up.md)",
+    "![6](https://example.com/a.png)", "[7](site:api/gone.md)", "[8][name]", "[9](100%.md)",
+    "[fine](https://example.com)", "\n[name]: named.md",
+  ];
+  const broken = { "docs/a.md": `# A\n${links.join("\n")}` };
+  await assert.rejects(manual.build(broken), (error: Error) => {
+    assert.deepEqual(error.message.split("\n").slice(1).map((line) => line.split(";")[0]), [
+      "there is no docs/gone.html",
+      "docs/index.html has no heading #gone",
+      "docs/a.html has no heading #absent",
+      "there is no docs/gone.png",
+      "there is no up.html",
+      "https://example.com/a.png would be loaded from the network",
+      "there is no api/gone.html",
+      "there is no docs/named.html",
+      "there is no docs/100%.html",
+    ].map((problem) => `docs/a.md: ${problem}`));
+    return true;
+  });
+  assert.match(manual.read("docs/a.html"), /Earlier/);
+});
+
+test("a page that is added to the index appears in the navigation", async () => {
+  const manual = await new Manual().build({
+    "docs/README.md": "# Index\n## Use\n|a|b|\n|-|-|\n|[New](use/new.md)|see [this](b.md)|",
+    "docs/use/new.md": "# A new page",
+    "docs/b.md": "# Title of B",
+  });
+  const [navigation = ""] = /<p>Use<.*?<\/nav>/s.exec(manual.read("docs/b.html")) ?? [];
+  assert.match(navigation, /<li><a href="use\/new.html">New</);
+  assert.match(navigation, /"nested"><a href="b.html" aria-current="page">Title of B</);
+});
+
+test("pages mean what they mean on GitHub", async () => {
+  const manual = await new Manual().build({
+    "docs/a.md": [
+      "# A", "## `-a_b`, C++ & [more](#a)", "## Twice", "## Twice", '<a id="old"></a>',
+      "[1](#-a_b-c--more) [2](#twice-1) [3](#old) [4](../main.cc)", "<!-- test: hidden -->",
+      "{{ braces }} {% stay %} <script>", "    indented",
+    ].join("\n\n"),
+    "main.cc": "#include <vector>\n",
+  });
+  const html = manual.read("docs/a.html");
+  assert.match(html, /{{ braces }} {% stay %} &lt;script&gt;.*<pre><code>indented/s);
+  assert.doesNotMatch(html, /test: hidden/);
+  assert.match(manual.read("main.cc.html"), /&lt;vector&gt;/);
+});
+
+test("a directory with other files is not replaced", async () => {
+  const manual = new Manual();
+  await assert.rejects(manual.build({ "out/mine": "kept" }), /choose a new directory/);
+  assert.equal(manual.read("mine"), "kept");
+});
+
+test("code that cannot be parsed is not left out silently", async () => {
+  fs.writeFileSync(join(scratch, "bad.h"), "int fine();\nstruct ) {\n");
+  await assert.rejects(parseFiles("cpp", scratch, /\.h$/), /bad\.h:2: /);
+});
