@@ -24,11 +24,15 @@ DEADLINE_S = 180
 PART = re.compile(
     r"<!-- test: (?P<step>.*?) -->"
     r"|(?P<skipped><!-- not run: \S[^\n]* -->\n)?"
-    r"^ *```(?P<language>\w*)\n(?P<body>.*?)^ *```$"
+    r"^ *```(?P<language>\w*)(?P<output> output)?\n(?P<body>.*?)^ *```$"
     r"|\n\n(?P<indented>    )\S",
     re.M | re.S,
 )
 COMMENT = re.compile(r"\s+# (?:(prints|fails with) (.*)|.*)$")
+SHELLS = ("sh", "bash", "shell", "console")
+FILE_NAME = re.compile(r"# (\w+\.py)\n")
+# show_output of manual.sh prints these lines.
+SHOWN = re.compile(r"^--- output\n(.*?)^--- end of output$", re.M | re.S)
 
 
 @dataclass
@@ -36,6 +40,7 @@ class Page:
     has_cluster: bool = True
     calls: list[str] = field(default_factory=list)  # Of the functions in manual.sh.
     skipped: int = 0
+    outputs: list[re.Match[str]] = field(default_factory=list)  # The blocks ```text output.
 
 
 def pages() -> list[str]:
@@ -76,6 +81,7 @@ def calls_of(block: str) -> list[str]:
 
 def parse(text: str) -> Page:
     page = Page()
+    has_example = False
     for part in PART.finditer(text):
         if part["step"] == "no cluster":
             page.has_cluster = False
@@ -83,10 +89,17 @@ def parse(text: str) -> Page:
             page.calls += calls_of(part["step"])
         elif part["skipped"]:
             page.skipped += 1
-        elif part["language"] in ("sh", "bash", "shell", "console"):
-            page.calls += calls_of(part["body"])
+        elif part["language"] in SHELLS:
+            page.calls += ["begin_example", *calls_of(part["body"])]
+        elif part["output"]:
+            assert has_example, f"an output must follow a block that is run: {part[0]}"
+            page.calls.append("show_output")
+            page.outputs.append(part)
+        elif part["language"] == "python" and (name := FILE_NAME.match(part["body"])):
+            page.calls.append(f"printf %s {shlex.quote(part['body'])} >{name[1]}")
         else:
             assert part["language"], f"a block needs ```sh, ```text or the like: {part[0]}"
+        has_example = part["language"] in SHELLS and not part["skipped"]
     return page
 
 
@@ -95,11 +108,10 @@ def unshare() -> list[str]:
     return ["unshare", *user, "--net", "--pid", "--mount-proc", "--kill-child"]
 
 
-def run(text: str, slowdown: int = SLOWDOWN) -> str:
-    """Returns what has gone wrong, or nothing."""
-    page = parse(text)
+def execute(page: Page, slowdown: int) -> tuple[str, list[str]]:
+    """Returns what has gone wrong or nothing, and the real text of each of the page's outputs."""
     if not page.calls:
-        return ""
+        return "", []
     with tempfile.TemporaryDirectory(prefix="multiraft-test-") as folder:
         script = [
             f"manual_slowdown={slowdown}",
@@ -119,4 +131,36 @@ def run(text: str, slowdown: int = SLOWDOWN) -> str:
             errors="replace",
             timeout=DEADLINE_S * slowdown,
         )
-    return f"status {done.returncode}\n{done.stdout}" if done.returncode else ""
+    failure = f"status {done.returncode}\n{done.stdout}" if done.returncode else ""
+    shown = [output.expandtabs().strip("\n") for output in SHOWN.findall(done.stdout)]
+    return failure, [re.sub(r"[ \r]+$", "", output, flags=re.M) + "\n" for output in shown]
+
+
+def missing_words(recorded: str, real: str) -> list[str]:
+    """Numbers, times, ids and positions differ between runs, so only plain words are compared."""
+    words = set(re.findall(r"[\w-]+", recorded)) - set(re.findall(r"[\w-]+", real))
+    return sorted(word for word in words if re.fullmatch(r"[A-Z]?[a-z_-]{3,20}|[A-Z]{4,}", word))
+
+
+def run(text: str, slowdown: int = SLOWDOWN) -> str:
+    """Returns what has gone wrong, or nothing."""
+    page = parse(text)
+    failure, outputs = execute(page, slowdown)
+    if failure:
+        return failure
+    for block, real in zip(page.outputs, outputs, strict=True):
+        if not block["body"].strip():
+            return "an output is empty; run scripts/record_output"
+        if missing := missing_words(block["body"], real):
+            return f"the output lacks {missing}; if intended, run scripts/record_output\n{real}"
+    return ""
+
+
+def record(text: str) -> tuple[str, str]:
+    """Returns what has gone wrong or nothing, and the page with the outputs of this run."""
+    page = parse(text)
+    failure, outputs = execute(page, SLOWDOWN) if page.outputs else ("", [])
+    if not failure:
+        for block, real in reversed(list(zip(page.outputs, outputs, strict=True))):
+            text = text[:block.start("body")] + real + text[block.end("body"):]
+    return failure, text

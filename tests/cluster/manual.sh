@@ -19,6 +19,7 @@ prepare() {
   mkdir -p "$manual_files/bin" "$3"/checkout/{scripts,build/release}
   cd "$3/checkout"
   ln -s "$1"/scripts/{quickstart,demo_load} scripts
+  ln -s "$1/clients" clients
   ln -s "$2" build/release/bin
   touch build/release/build.ninja
   ln -s /bin/true scripts/deps
@@ -77,7 +78,8 @@ run_failing() {
 # For a command that ends with `&`. It counts as started once it has printed something.
 run_in_background() {
   begin "$1"
-  eval "$1 >$manual_output 2>&1 &"
+  # The function multiraftctl would put a shell in between, which `kill $!` would end instead.
+  eval "${1/#multiraftctl /timeout $((40 * manual_slowdown)) multiraftctl } >$manual_output 2>&1 &"
   eventually "test -s $manual_output"
   manual_background+=("grep -qF -- ${2@Q} $manual_output")
 }
@@ -85,6 +87,20 @@ run_in_background() {
 check_background() {
   local condition
   for condition in "${manual_background[@]}"; do eventually "$condition"; done
+}
+
+begin_example() { manual_example_start=$((manual_count + 1)); }
+
+# Prints what the commands of the last block have printed, in the order of the commands.
+show_output() {
+  local number
+  check_background
+  echo "--- output"
+  for ((number = manual_example_start; number <= manual_count; ++number)); do
+    # Unlike cat, awk ends the last line.
+    awk 1 "$(printf '%s/%03d' "$manual_files" "$number")"
+  done
+  echo "--- end of output"
 }
 
 # A node would occupy its terminal. It is left running once it is ready.

@@ -46,7 +46,20 @@ def test_Page_WithAWrongCommand_Fails(namespaces, command, failure):
     assert failure in manual.run(f"<!-- test: no cluster -->\n```sh\n{command}\n```\n")
 
 
-@pytest.mark.parametrize("text", ["```\nls\n```\n", "Type:\n\n    ls\n", "```sh\nsudo ls\n```\n"])
+def test_Output_IsRecorded_AndFailsWhenItsWordsChange(namespaces):
+    page = "<!-- test: no cluster -->\n```sh\necho before\n```\n"
+    page += "```python\n# a.py\nprint('red')\n```\n"
+    page += "```sh\npython3 a.py\nprintf 'id %s ' 17\n```\n\n```text output\n{}```\n"
+    assert "is empty" in manual.run(page.format(""))
+    assert manual.record(page.format("old\n")) == ("", page.format("red\nid 17\n"))
+    assert manual.run(page.format("red\nid 18\n")) == ""
+    assert "lacks ['blue']" in manual.run(page.format("blue\nid 17\n"))
+
+
+@pytest.mark.parametrize("text", [
+    "```\nls\n```\n", "Type:\n\n    ls\n", "```sh\nsudo ls\n```\n",
+    "```text output\nmade up\n```\n",
+])
 def test_Block_ThatWouldEscapeOrNeedsRoot_IsRefused(text):
     with pytest.raises(AssertionError):
         manual.parse(text)
@@ -72,3 +85,11 @@ def test_Reference_HasEveryMetricOfTheSources():
     page = (ROOT / "docs/reference/metrics.md").read_text()
     missing = set(re.findall(r'"(multiraft_\w+[a-z])"', text)) - set(re.findall(r"- `(\w+)", page))
     assert not missing, "run scripts/reference; if they are still missing, extend its scrape()"
+
+
+@pytest.mark.smoke
+def test_PictureOfTheArchitecture_HasEveryModuleOnce():
+    table = (ROOT / "ARCHITECTURE.md").read_text().split("| module |")[1].split("\n\n")[0]
+    rows = re.findall(r'"monospace">(.*?)<', (ROOT / "docs/pictures/modules.svg").read_text())
+    drawn = re.findall(r"[\w/]+", " ".join(rows))
+    assert sorted(drawn) == sorted(re.findall(r"^\| `(.*?)`", table, re.M))
