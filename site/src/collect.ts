@@ -22,7 +22,10 @@ const isFile = (path: string): boolean =>
   fs.statSync(path, { throwIfNoEntry: false })?.isFile() ?? false;
 
 function read(root: string, path: string): Source {
-  const text = fs.readFileSync(join(root, path), "utf8");
+  // A directory is shown as the list of its entries.
+  const text = isFile(join(root, path))
+    ? fs.readFileSync(join(root, path), "utf8")
+    : fs.readdirSync(join(root, path)).sort().join("\n");
   if (path.endsWith(".md")) {
     return { path, markdown: text.replace(/^<!-- site:\s(.*?)\s-->$/gms, "$1") };
   }
@@ -52,7 +55,7 @@ export function collect(root: string, generated: Source[]): Contents {
   const add = (path: string, parent?: Page): void => {
     if (pages.has(path)) return;
     let source = generated.find((each) => each.path === path);
-    if (!source && (path.startsWith("../") || !isFile(join(root, path)))) return;
+    if (!source && (path.startsWith("../") || !fs.existsSync(join(root, path)))) return;
     if (isPicture(path)) return void pictures.add(path);
     source ??= read(root, path);
     const tokens = parse(source);

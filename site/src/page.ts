@@ -29,7 +29,8 @@ export function resolve(from: string, href: string): Target | undefined {
   const [, scheme, name = "", anchor = ""] = /^(\w+:|\/\/)?([^#]*)(.*)$/s.exec(href) ?? [];
   if (scheme && scheme !== "site:") return undefined;
   if (!name) return { path: from, anchor };
-  return { path: posix.join(scheme ? "" : posix.dirname(from), decodeURI(name)), anchor };
+  const path = posix.join(scheme ? "" : posix.dirname(from), decodeURI(name));
+  return { path: path.replace(/\/$/, ""), anchor };
 }
 
 export function fileOf(path: string): string {

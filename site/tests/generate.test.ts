@@ -70,15 +70,17 @@ test("pages mean what they mean on GitHub", async () => {
   const manual = await new Manual().build({
     "docs/a.md": [
       "# A", "## `-a_b`, C++ & [more](#a)", "## Twice", "## Twice", '<a id="old"></a>',
-      "[1](#-a_b-c--more) [2](#twice-1) [3](#old) [4](../main.cc)", "<!-- test: hidden -->",
-      "{{ braces }} {% stay %} <script>", "    indented",
+      "[1](#-a_b-c--more) [2](#twice-1) [3](#old) [4](../main.cc) [5](../src/)",
+      "<!-- test: hidden -->", "{{ braces }} {% stay %} <script>", "    indented",
     ].join("\n\n"),
     "main.cc": "#include <vector>\n",
+    "src/part.h": "",
   });
   const html = manual.read("docs/a.html");
   assert.match(html, /{{ braces }} {% stay %} &lt;script&gt;.*<pre><code>indented/s);
   assert.doesNotMatch(html, /test: hidden/);
   assert.match(manual.read("main.cc.html"), /&lt;vector&gt;/);
+  assert.match(manual.read("src.html"), /part\.h/);
 });
 
 test("a directory with other files is not replaced", async () => {
