@@ -121,7 +121,10 @@ def find_place(mutant, text):
     begin, end = 0, len(text)
     if mutant.within:
         begin, end = find_once(text, mutant.within, begin, end, "'within'")
-    return find_once(text, mutant.original, begin, end, "'original'")
+    span = find_once(text, mutant.original, begin, end, "'original'")
+    if text[:span[0]].endswith((".", "->", "::")):
+        raise ValueError("'original' begins in the middle of a name, so its switch cannot compile")
+    return span
 
 
 def find_places(mutants, root):

@@ -67,6 +67,10 @@ class Table(unittest.TestCase):
     def test_does_not_take_a_part_of_a_word_for_the_word(self):
         self.assertEqual(self.findings("votes + vote", mutant("one", "vote", "c")), [])
 
+    def test_reports_a_member_without_its_object(self):
+        (finding,) = self.findings("if (lock.term == b)", mutant("one", "term == b", "true"))
+        self.assertIn("begins in the middle of a name", finding)
+
     def test_reports_what_does_not_match_exactly_once(self):
         self.assertIn("0 times", self.findings("a", mutant("one", "b", "c"))[0])
         self.assertIn("2 times", self.findings("b b", mutant("one", "b", "c"))[0])
