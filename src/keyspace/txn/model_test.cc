@@ -492,7 +492,10 @@ TEST_F(ShortCommit, HomeThatHasJustLostItsMajority_LeavesNoLockElsewhere) {
   world_.held_up = kv::Step::Kind::kBegin;
   bank_.run(4 * env::kSecond, [&] {
     send(adds_);
-    world_.after(300 * env::kMillisecond, [&] { EXPECT_FALSE(world_.ranges.has_transactions()); });
+    world_.after(300 * env::kMillisecond, [&] {
+      EXPECT_EQ(value_of("v"), "none") << "the home was sent a decision, which keeps the locks";
+      EXPECT_FALSE(world_.ranges.has_transactions());
+    });
   });
   EXPECT_EQ(value_of("v") + value_of("z"), "12");
 }

@@ -129,7 +129,7 @@ TEST_F(SharedQueueTest, ReaderAndExpiryOfABusyCounter_GetTheirTurns) {
   lock('c', LockMode::kAdd);
   EXPECT_EQ(next(), "a");
   finish("a");
-  EXPECT_EQ(next(), "r");
+  EXPECT_EQ(next(200), "r");
   end_turn('r');
   EXPECT_EQ(next(), "b");
   finish("b");
@@ -180,6 +180,7 @@ TEST_F(SharedQueueTest, StaleTransactions_LeaveWithoutATurn) {
 }
 
 TEST_F(SharedQueueTest, ComparisonThatALockMakesTrue_Waits) {
+  ranges_.run("k", kv::encode_put("k", "0"));
   lock('a', LockMode::kWrite);
   EXPECT_EQ(next(), "a");
   lock('b', {{{kv::Compare::Kind::kRevision, "k", outcomes_['a'].revision}}, {}, {}});
