@@ -322,7 +322,7 @@ void Acceptor::accepted(std::unique_ptr<env::Stream> stream) {
     return;
   }
   auto handshake = std::make_shared<PendingHandshake>(*this, places_.count(std::move(stream)));
-  handshakes_.emplace(handshake.get(), handshake);
+  handshakes_.add(handshake.get(), handshake);
   handshake->place = strangers_.insert(strangers_.end(), handshake.get());
   strangers_by_source_.add(handshake->source);
   handshake->start();
@@ -353,7 +353,7 @@ void Acceptor::forget_stranger(PendingHandshake& handshake) {
 void Acceptor::gone(PendingHandshake& handshake) {
   if (!handshakes_.contains(&handshake)) return;
   forget_stranger(handshake);
-  handshakes_.erase(&handshake);
+  handshakes_.remove(&handshake);
 }
 
 void Acceptor::refused(const Status& why, const std::string& whom) {
@@ -396,7 +396,7 @@ void Acceptor::close() {
   closed_ = true;
   if (listener_) listener_->close();
   while (!strangers_.empty()) forget_stranger(*strangers_.front());
-  for (auto& [handshake, held] : std::exchange(handshakes_, {})) held->close();
+  for (auto& [number, held] : handshakes_.remove_all()) held->close();
 }
 
 }  // namespace multiraft::transport

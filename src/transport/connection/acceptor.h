@@ -12,6 +12,7 @@
 #include "transport/connection/connection_limits.h"
 #include "transport/connection/frame_reader.h"
 #include "transport/connection/frame_writer.h"
+#include "transport/connection/open_set.h"
 #include "transport/context.h"
 #include "transport/timer.h"
 #include "wire/handshake.h"
@@ -83,7 +84,7 @@ class Acceptor final : public std::enable_shared_from_this<Acceptor> {
   Admit admit_;
   IncarnationTable incarnations_;
   std::unique_ptr<env::Listener> listener_;
-  absl::flat_hash_map<PendingHandshake*, std::shared_ptr<PendingHandshake>> handshakes_;
+  OpenSet<PendingHandshake> handshakes_;
   /// Handshakes without an accepted hello, oldest first. Only these are closed to make room.
   std::list<PendingHandshake*> strangers_;
   SourceCount strangers_by_source_;

@@ -164,7 +164,7 @@ void RpcServer::adopt(const wire::Hello& hello, std::unique_ptr<env::Stream> str
     return;
   }
   auto caller = std::make_shared<Caller>(*this, hello, std::move(stream), known);
-  callers_.emplace(caller.get(), caller);
+  callers_.add(caller.get(), caller);
   if (!known) strangers_.add(caller->source);
   caller->start();
 }
@@ -181,13 +181,13 @@ bool RpcServer::answer(NodeId to, wire::Response response) {
 void RpcServer::gone(Caller& caller) {
   waiting_.erase(caller.id());
   if (!caller.known() && callers_.contains(&caller)) strangers_.remove(caller.source);
-  callers_.erase(&caller);
+  callers_.remove(&caller);
 }
 
 void RpcServer::close() {
   closed_ = true;
   waiting_.clear();
-  for (auto& [caller, held] : std::exchange(callers_, {})) held->close();
+  for (auto& [number, held] : callers_.remove_all()) held->close();
 }
 
 }  // namespace multiraft::transport

@@ -7,6 +7,7 @@
 
 #include "env/network.h"
 #include "transport/connection/connection_limits.h"
+#include "transport/connection/open_set.h"
 #include "transport/context.h"
 #include "wire/handshake.h"
 
@@ -33,7 +34,7 @@ class RpcServer final : public std::enable_shared_from_this<RpcServer> {
   void gone(Caller& caller);
 
   const std::shared_ptr<Context> context_;
-  absl::flat_hash_map<Caller*, std::shared_ptr<Caller>> callers_;
+  OpenSet<Caller> callers_;
   absl::flat_hash_map<uint64_t, Caller*> waiting_;  ///< By the new id.
   SourceCount strangers_;                           ///< Callers by address.
   uint64_t next_id_;

@@ -22,11 +22,11 @@ void SnapshotStreams::send(NodeId to, const env::Address& address, wire::Snapsho
   auto sender = std::make_shared<OutgoingSnapshot>(
       context_, throttle_, to, address, std::move(header), std::move(source),
       [this](OutgoingSnapshot& finished, Status status) {
-        auto node = sending_.extract(&finished);
+        auto sending = sending_.remove(&finished);
         count();
-        if (node) node.mapped().done(std::move(status));
+        if (sending) sending->done(std::move(status));
       });
-  sending_.emplace(sender.get(), Sending{sender, std::move(done)});
+  sending_.add(sender.get(), Sending{sender, std::move(done)});
   count();
   sender->start();
 }
@@ -39,11 +39,11 @@ void SnapshotStreams::adopt(const wire::Hello& hello, std::unique_ptr<env::Strea
         return snapshot_of(from, header);
       },
       [this](SnapshotReceiveConnection& gone) {
-        receive_connections_.erase(&gone);
+        receive_connections_.remove(&gone);
         count();
       });
   const bool full = receive_connections_.size() >= kTakingMax;
-  receive_connections_.emplace(connection.get(), connection);
+  receive_connections_.add(connection.get(), connection);
   if (!full) {
     connection->start();
   } else {
@@ -112,11 +112,11 @@ void SnapshotStreams::count() {
 
 void SnapshotStreams::close() {
   closed_ = true;
-  for (auto& [key, sending] : std::exchange(sending_, {})) {
+  for (auto& [number, sending] : sending_.remove_all()) {
     sending.sender->close();
     sending.done(Status(StatusCode::kCancelled, "this node is shutting down"));
   }
-  for (auto& [key, connection] : std::exchange(receive_connections_, {})) connection->close();
+  for (auto& [number, connection] : receive_connections_.remove_all()) connection->close();
   for (const auto& snapshot : std::exchange(arriving_, {})) snapshot->close();
   count();
 }

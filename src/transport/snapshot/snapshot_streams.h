@@ -1,12 +1,11 @@
 #pragma once
 // All snapshots that are being sent or received.
 
-#include <absl/container/flat_hash_map.h>
-
 #include <memory>
 #include <vector>
 
 #include "env/network.h"
+#include "transport/connection/open_set.h"
 #include "transport/context.h"
 #include "transport/snapshot/incoming_snapshot.h"
 #include "transport/snapshot/outgoing_snapshot.h"
@@ -45,9 +44,8 @@ class SnapshotStreams final : public std::enable_shared_from_this<SnapshotStream
 
   const std::shared_ptr<Context> context_;
   SnapshotThrottle throttle_;
-  absl::flat_hash_map<OutgoingSnapshot*, Sending> sending_;
-  absl::flat_hash_map<SnapshotReceiveConnection*, std::shared_ptr<SnapshotReceiveConnection>>
-      receive_connections_;
+  OpenSet<OutgoingSnapshot, Sending> sending_;
+  OpenSet<SnapshotReceiveConnection> receive_connections_;
   /// Oldest first. Includes those without a connection, and finished ones whose result is kept.
   std::vector<std::shared_ptr<IncomingSnapshot>> arriving_;
   bool closed_ = false;
