@@ -1,0 +1,130 @@
+#pragma once
+// The client of the cluster's records of backups (/v1/backups). A record says what a location can
+// restore, and health judges it. The functions block, keep no state, and send each request once.
+// All times are milliseconds since 1970 on the cluster's clock, and 0 means "none".
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "backup/failure.h"
+#include "multiraft/client.h"
+#include "multiraft/types.h"
+
+namespace multiraft::continuous {
+
+/// The restore points of the keys. Each point from the oldest to the newest can be restored.
+struct Period {
+  uint64_t oldest_ms = 0;
+  uint64_t newest_ms = 0;
+  friend bool operator==(const Period&, const Period&) = default;
+};
+
+/// An explicit group or an etcd store.
+struct SavedGroup {
+  GroupId group{};
+  uint64_t saved_ms = 0;  ///< When it was last saved or found unchanged. 0: it has no copy yet.
+  friend bool operator==(const SavedGroup&, const SavedGroup&) = default;
+};
+
+/// The record keeps the value of each field that is absent.
+struct Report {
+  std::string name{};
+  std::optional<std::string> location{};  ///< For people. It must not contain a secret.
+  /// The random id that is stored in the location: 1 to 64 letters and digits. The record keeps the
+  /// first one, and refuses any other. Empty until the follower has read or written it.
+  std::string location_id{};
+
+  // -- The turn. If the record has a follower, either `follower` or `replaces` must name it.
+  std::optional<std::string> follower{};  ///< Empty text gives up the turn.
+  std::string replaces{};
+  /// False leaves Record::reports as it is, so that a standby takes over.
+  bool renews_turn = true;
+
+  // -- What the follower promises. 0 promises nothing.
+  std::optional<uint64_t> max_age_seconds{};         ///< Of the newest restore point.
+  std::optional<uint64_t> base_max_age_seconds{};    ///< Include the time that saving takes.
+  std::optional<uint64_t> groups_max_age_seconds{};  ///< Of each group, and of the users.
+  std::optional<uint64_t> keep_seconds{};
+
+  // -- What the location has.
+  /// Only raises the newest point, as `backup save` does. A follower gives `period` instead.
+  uint64_t restore_point_ms = 0;
+  /// Replaces the record's period, and may be empty. Health reports lost history if the period
+  /// loses points that are younger than `keep_seconds`, so leave it out while it is unknown.
+  std::optional<Period> period{};
+  std::optional<uint64_t> base_ms{};   ///< Of the newest complete base.
+  std::optional<uint64_t> users_ms{};  ///< Like SavedGroup::saved_ms.
+  /// All groups that the cluster has. The record keeps their number and the 64 oldest.
+  std::optional<std::vector<SavedGroup>> groups{};
+  /// Record::base_requests as it was before the newest complete base began. It never falls.
+  uint64_t base_requests_served = 0;
+  /// What is failing now. Empty text says that nothing is. It is shortened and made printable.
+  std::optional<std::string> error{};
+};
+
+struct Record {
+  std::string name{};
+  std::string location{};
+  std::string location_id{};
+  std::string follower{};
+  uint64_t reports = 0;
+  uint64_t reported_ms = 0;  ///< Until there is a restore point, that of the first report.
+  uint64_t max_age_seconds = 0;
+  Period period{};  ///< Without details, only `newest_ms` is known.
+  bool is_stale = false;
+  /// The clock of the node that has responded. 0 if it runs 0.4.0 and the response does not tell.
+  uint64_t now_ms = 0;
+
+  /// False below cluster version 6, where the record has none of the following.
+  bool has_details = false;
+  uint64_t keep_seconds = 0;
+  uint64_t base_ms = 0;
+  uint64_t users_ms = 0;
+  std::vector<SavedGroup> groups{};  ///< The oldest first.
+  uint64_t base_requests = 0;        ///< How often `backup now` or `verify` has asked for a base.
+  uint64_t base_requests_served = 0;
+  std::string last_error{};
+  uint64_t last_error_ms = 0;
+  bool is_failing = false;
+  uint64_t verified_ms = 0;    ///< Of the last `verify`, whatever its result.
+  std::string verify_error{};  ///< Empty if it has passed.
+
+  bool wants_base() const { return base_requests > base_requests_served; }
+  /// The last `verify` has found damage, and no base has been saved in response yet.
+  bool is_damaged() const { return !verify_error.empty() && wants_base(); }
+};
+
+/// `record` is nullopt if there is none of that name.
+backup::MaybeFailure read_record(client::Client& client, const std::string& name,
+                                 std::optional<Record>& record);
+/// For a follower that cannot read its name from the location, and looks for its `location`.
+backup::MaybeFailure list_records(client::Client& client, std::vector<Record>& records);
+
+/// Creates the record if there is none, and sets `record` to its state afterwards. A cluster below
+/// version 6 gets only the fields that 0.4.0 knows.
+backup::MaybeFailure send_report(client::Client& client, const Report& report, Record& record);
+/// Another follower has the turn, or the cluster has too many records to add one.
+bool is_turn_taken(const backup::Failure& failure);
+/// The record expects another location id, until `backup forget` deletes it.
+bool is_wrong_location(const backup::Failure& failure);
+
+/// Deletes the record if it has neither a location id nor a restore point. A follower calls this
+/// for the name that it has guessed, when its location turns out to have another one.
+backup::MaybeFailure discard_unused_record(client::Client& client, const std::string& name);
+
+// -- These need no turn, and create no record. Below cluster version 6, they fail in a way that
+// backup::is_too_old() recognizes.
+
+backup::MaybeFailure request_base(client::Client& client, const std::string& name, Record& record);
+/// `error` is empty if the location is intact; otherwise, this also requests a base. An empty
+/// `location_id` is that of a location of 0.4.0.
+backup::MaybeFailure report_verification(client::Client& client, const std::string& name,
+                                         const std::string& location_id, const std::string& error);
+
+/// Makes a cluster that was restored from `source` report that it has no backup of its own.
+backup::MaybeFailure expect_backup(client::Client& client, const std::string& source,
+                                   bool was_continuous);
+
+}  // namespace multiraft::continuous
