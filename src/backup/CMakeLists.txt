@@ -22,7 +22,7 @@ mr_module(backup COLD
 
 mr_test(backup_test
   SOURCES archive_test.cc restore_test.cc stream_format_test.cc
-  DEPS mr_backup mr_env_sim Boost::json)
+  DEPS mr_backup mr_storage_testing mr_env_sim Boost::json)
 mr_test(backup_steps_test
   SOURCES balance_wait_test.cc cut_renewer_test.cc restore_obstacles_test.cc
           feed_reader_test.cc parallel_test.cc

@@ -9,6 +9,7 @@
 #include "backup/state_reader.h"
 #include "env/sim/sim_environment.h"
 #include "kv/stored_value.h"
+#include "storage/testing/memory_storage.h"
 
 namespace multiraft::backup {
 namespace {
@@ -122,6 +123,21 @@ TEST_F(ArchiveDirectoryTest, TwoWriters_OnlyTheLaterOneWrites) {
   EXPECT_EQ(writer_.remove("registry").code(), StatusCode::kConflict);
   EXPECT_EQ(writer_.finish({}).code(), StatusCode::kConflict);
   EXPECT_EQ(*read_archive(*storage_), kArchive);
+}
+
+TEST(ArchiveWriter, StorageThatForbidsDeletion_GetsACompleteBackup) {
+  storage::MemoryStorage storage;
+  storage.set_hook([](storage::MemoryStorage::Call call, const std::string&) {
+    const bool is_removal = call == storage::MemoryStorage::Call::kRemove;
+    return is_removal ? Status(StatusCode::kIoError, "access denied") : Status::ok();
+  });
+  ArchiveWriter writer(storage, "first");
+  ASSERT_TRUE(writer.begin().is_ok());
+  storage.put("range-9", "of a range that was split meanwhile");
+  EXPECT_TRUE(writer.remove("range-9").is_ok());
+  ASSERT_TRUE(writer.finish(kArchive).is_ok());
+  EXPECT_EQ(*read_archive(storage), kArchive);
+  EXPECT_THAT(ArchiveWriter(storage, "second").begin().message(), HasSubstr("a complete backup"));
 }
 
 TEST_F(ArchiveDirectoryTest, FileOfAnotherBackup_FailsTheChecksumInTheList) {

@@ -68,7 +68,9 @@ Status ArchiveWriter::commit(storage::FileWriter& file) {
 
 Status ArchiveWriter::remove(const std::string& name) {
   MR_RETURN_IF_ERROR(check_claim());
-  return storage_.remove(name);
+  // A file that the MANIFEST does not list is never read, so write-once storage may keep it.
+  Status removed = storage_.remove(name);
+  return removed.code() == StatusCode::kIoError ? Status::ok() : removed;
 }
 
 Status ArchiveWriter::finish(const Archive& archive) {
@@ -77,7 +79,9 @@ Status ArchiveWriter::finish(const Archive& archive) {
   MR_RETURN_IF_ERROR(storage::write_small(storage_, list_name, encode(archive)));
   Status claimed = check_claim();
   if (claimed.code() == StatusCode::kConflict) (void)storage_.remove(list_name);
-  return claimed ? storage_.remove(kClaimName) : claimed;
+  // The backup is complete, and the MANIFEST keeps other writers out, even if the claim stays.
+  if (claimed) (void)storage_.remove(kClaimName);
+  return claimed;
 }
 
 }  // namespace multiraft::backup

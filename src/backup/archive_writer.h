@@ -23,6 +23,7 @@ class ArchiveWriter {
   Result<std::unique_ptr<storage::FileWriter>> create(const std::string& name);
   /// Finishes a file from create().
   Status commit(storage::FileWriter& file);
+  /// Also succeeds if the storage forbids it.
   Status remove(const std::string& name);
   /// From here on the backup is complete, also after a crash.
   Status finish(const Archive& archive);
