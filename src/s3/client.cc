@@ -49,6 +49,14 @@ Status not_from_s3(const std::string& what) {
           "the response " + what + "; check that the endpoint is the S3 API of the service"};
 }
 
+Status too_large_for_proxy(size_t bytes) {
+  return {StatusCode::kIoError,
+          absl::StrCat("HTTP 413: the service, or a proxy before it, refuses a body of ", bytes,
+                       " bytes as too large. Raise its limit to at least ",
+                       storage::PartOptions().part_bytes >> 20,
+                       " MiB; in nginx, that is client_max_body_size")};
+}
+
 void pause_for(int64_t duration_ns) {
   Mutex mutex;
   const MutexLock lock(mutex);
@@ -121,11 +129,28 @@ Client::Client(env::Environment& env, Address address, CredentialOrigin credenti
 Status Client::put(const std::string& key, std::string_view body) {
   HttpRequest request{Method::kPut, address_.url_of(key, {}), body};
   add_content_md5(request);
-  return retry("write " + describe(key), [&](Attempt& attempt) {
-    MR_RETURN_IF_ERROR(exchange(request, attempt));
+  uint32_t attempts = 0;
+  Status status = retry("write " + describe(key), [&](Attempt& attempt) {
+    ++attempts;
+    Status exchanged = exchange(request, attempt);
+    // A proxy may close the connection after this response, while the body is still being sent.
+    if (attempt.transfer.head.status == 413) return too_large_for_proxy(body.size());
+    if (!exchanged) return exchanged;
     // The web console of a service may return 200 for anything, without storing it.
     return attempt.transfer.head.etag.empty() ? not_from_s3("has no ETag") : Status::ok();
   });
+  // If only the response to an earlier attempt was lost, a write-once bucket refuses the retry.
+  const bool may_be_stored = status.code() == StatusCode::kIoError && attempts > 1;
+  return may_be_stored && has_content(key, body) ? Status::ok() : status;
+}
+
+bool Client::has_content(const std::string& key, std::string_view content) {
+  const Status read = get(key, [&](std::string_view bytes) {
+    if (!content.starts_with(bytes)) return Status(StatusCode::kConflict, "it differs");
+    content.remove_prefix(bytes.size());
+    return Status::ok();
+  });
+  return read && content.empty();
 }
 
 Status Client::get(const std::string& key, storage::ByteSink sink) {

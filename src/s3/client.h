@@ -56,6 +56,7 @@ class Client {
   Status send(const HttpRequest& request, Attempt& attempt, BodySink sink);
   /// Sends a request whose response is small, and fails if that response is an error.
   Status exchange(const HttpRequest& request, Attempt& attempt);
+  bool has_content(const std::string& key, std::string_view content);
   Status continue_download(Download& download, Attempt& attempt);
   Status refusal(const Attempt& attempt, const ErrorBody& error);
   Status rejected_credentials(const Attempt& attempt, const ErrorBody& error,
