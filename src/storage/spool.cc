@@ -1,10 +1,12 @@
 #include "storage/spool.h"
 
-#include <algorithm>
+#include <array>
 #include <span>
 #include <utility>
 
+#include "base/bytes.h"
 #include "env/unnamed_file.h"
+#include "storage/cipher.h"
 
 namespace multiraft::storage {
 namespace {
@@ -12,9 +14,27 @@ namespace {
 /// A node waits at least this long for a client to read.
 constexpr int64_t kSlowWriteNs = 10 * env::kSecond;
 constexpr uint64_t kSpaceCheckBytes = uint64_t{1} << 20;
-constexpr size_t kDrainBytes = size_t{256} << 10;
+/// A frame of the temporary file is its size, its encrypted bytes and their tag.
+constexpr size_t kSpoolHeadBytes = sizeof(uint64_t);
+
+Status damaged_spool() {
+  return {StatusCode::kIoError, "a temporary file is damaged; set TMPDIR to another disk"};
+}
+
+Status read_exactly(env::File& file, uint64_t& offset, size_t size, std::string& bytes) {
+  bytes.resize(size);
+  const Result<size_t> count = file.read_at(offset, bytes);
+  if (!count) return count.status();
+  offset += size;
+  return *count == size ? Status::ok() : damaged_spool();
+}
 
 }  // namespace
+
+Spool::Spool(env::Environment& env, Spooling& spooling, FileWriter& file)
+    : env_(env), spooling_(spooling), file_(file) {}
+
+Spool::~Spool() = default;
 
 Status Spool::append(std::string_view bytes) {
   if (spooling_.is_storage_slow && obstacle_.is_ok()) {
@@ -28,13 +48,24 @@ Status Spool::append(std::string_view bytes) {
   return Status::ok();
 }
 
+Status Spool::begin_temporary() {
+  EncryptionKey key;
+  for (unsigned char& byte : key.bytes) byte = static_cast<unsigned char>(env_.random_u64());
+  // The key is used for one file, so the salt need not vary.
+  const std::string salt(FileCipher::kSaltBytes, '\0');
+  for (std::unique_ptr<FileCipher>* cipher : {&sealer_, &opener_}) {
+    auto derived = FileCipher::derive(key, salt);
+    if (!derived) return derived.status();
+    *cipher = std::move(*derived);
+  }
+  auto created = env::create_unnamed_file(env_, spooling_.temporary_directory);
+  if (created) temporary_ = std::move(*created);
+  return created.status();
+}
+
 Status Spool::collect(std::string_view bytes) {
   const std::string& directory = spooling_.temporary_directory;
-  if (!temporary_) {
-    auto created = env::create_unnamed_file(env_, directory);
-    if (!created) return created.status();
-    temporary_ = std::move(*created);
-  }
+  if (!temporary_) MR_RETURN_IF_ERROR(begin_temporary());
   if (collected_bytes_ >= next_space_check_bytes_) {
     next_space_check_bytes_ = collected_bytes_ + kSpaceCheckBytes;
     // A node may keep its state on the same disk.
@@ -43,24 +74,32 @@ Status Spool::collect(std::string_view bytes) {
       return {StatusCode::kNoSpace, "it needs more than half of the free space in " + directory};
     }
   }
-  MR_RETURN_IF_ERROR(temporary_->write_at(collected_bytes_, std::span(&bytes, 1)));
-  collected_bytes_ += bytes.size();
+  std::string head;
+  ByteWriter(head).u64(bytes.size());
+  std::string payload(bytes);
+  const std::string tag = sealer_->seal(head, payload, /*is_last=*/false);
+  const std::array<std::string_view, 3> frame = {head, payload, tag};
+  MR_RETURN_IF_ERROR(temporary_->write_at(collected_bytes_, frame));
+  collected_bytes_ += head.size() + payload.size() + tag.size();
   return Status::ok();
 }
 
 Status Spool::drain() {
   const std::unique_ptr<env::File> temporary = std::move(temporary_);
   const uint64_t size = std::exchange(collected_bytes_, 0);
-  std::string buffer;
-  for (uint64_t offset = 0; offset < size; offset += buffer.size()) {
+  std::string head;
+  std::string payload;
+  for (uint64_t offset = 0; offset < size;) {
     MR_RETURN_IF_ERROR(spooling_.check_running());
-    buffer.resize(std::min<uint64_t>(kDrainBytes, size - offset));
-    const Result<size_t> count = temporary->read_at(offset, buffer);
-    if (!count) return count.status();
-    if (*count != buffer.size()) {
-      return {StatusCode::kIoError, "a temporary file is truncated; set TMPDIR to another disk"};
-    }
-    MR_RETURN_IF_ERROR(file_.append(buffer));
+    MR_RETURN_IF_ERROR(read_exactly(*temporary, offset, kSpoolHeadBytes, head));
+    const auto payload_bytes = ByteReader(head).number<uint64_t>();
+    if (payload_bytes > size) return damaged_spool();
+    MR_RETURN_IF_ERROR(
+        read_exactly(*temporary, offset, payload_bytes + FileCipher::kTagBytes, payload));
+    std::string tag = payload.substr(payload_bytes);
+    payload.resize(payload_bytes);
+    if (!opener_->open(head, payload, /*is_last=*/false, std::move(tag))) return damaged_spool();
+    MR_RETURN_IF_ERROR(file_.append(payload));
   }
   return Status::ok();
 }

@@ -2,6 +2,11 @@
 
 #include <gtest/gtest.h>
 
+#include <filesystem>
+#include <fstream>
+#include <iterator>
+
+#include "env/posix/posix_env.h"
 #include "env/sim/sim_environment.h"
 
 namespace multiraft::storage {
@@ -69,6 +74,33 @@ TEST_F(SpoolTest, WithoutItsDirectoryOrOnAFullDisk_NothingIsLost) {
   ASSERT_TRUE(other.append("b"));
   EXPECT_EQ(other.obstacle().code(), StatusCode::kNotFound);
   EXPECT_TRUE(written_ == piece + piece + "b");
+}
+
+/// The path by which this process can open the unnamed file of a spool.
+std::filesystem::path find_unnamed_file() {
+  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd")) {
+    std::error_code error;
+    const std::string name = std::filesystem::read_symlink(entry, error).filename();
+    if (name.starts_with("multiraft-") && name.ends_with("(deleted)")) return entry;
+  }
+  return {};
+}
+
+TEST_F(SpoolTest, TemporaryFile_IsEncrypted_AndItsDamageIsNoticed) {
+  const auto env = env::make_posix_environment();
+  spooling_.temporary_directory = testing::TempDir();
+  spooling_.is_storage_slow = true;
+  Spool spool(*env, spooling_, *this);
+  ASSERT_TRUE(spool.append("a first secret"));
+  ASSERT_TRUE(spool.append("a second secret"));
+  std::fstream file(find_unnamed_file(), std::ios::in | std::ios::out | std::ios::binary);
+  const std::string stored(std::istreambuf_iterator<char>(file), {});
+  ASSERT_GT(stored.size(), 29);
+  EXPECT_EQ(stored.find("secret"), std::string::npos);
+  const size_t changed = stored.size() - 20;
+  file.seekp(static_cast<std::streamoff>(changed)).put(static_cast<char>(~stored[changed])).flush();
+  EXPECT_EQ(spool.drain().code(), StatusCode::kIoError);
+  EXPECT_EQ(written_, "a first secret");
 }
 
 TEST_F(SpoolTest, Drain_EndsWhenTheBackupIsStopped) {
