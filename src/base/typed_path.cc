@@ -24,13 +24,12 @@ Status check_local_path(std::string_view path) {
             "or directory; if it is really named -, write ./-"};
   }
   if (!begins_with_url_scheme(typed)) return Status::ok();
-  // The rest of a URL may contain a password.
-  const std::string scheme = typed.substr(0, typed.find('/'));
+  // A password may follow the first colon.
   return {StatusCode::kInvalidArgument,
-          "\"" + scheme +
-              "/...\" is a URL, but only local files and directories are supported. Give a local "
-              "path, and copy the data with another tool; if a directory is really named " +
-              scheme + ", put ./ before the path"};
+          "\"" + typed.substr(0, typed.find(':')) +
+              ":...\" is a URL, but only local files and directories are supported. Give a local "
+              "path, and copy the data with another tool; if a directory really has this name, "
+              "put ./ before the path"};
 }
 
 }  // namespace multiraft

@@ -26,7 +26,9 @@ TEST(LocalPath, OtherNames_Pass) {
 }
 
 TEST(LocalPath, PasswordInAUrl_IsNotRepeated) {
-  EXPECT_THAT(check_local_path("s3://key:secret@bucket/x").message(), Not(HasSubstr("secret")));
+  for (const char* path : {"s3://key:secret@bucket/x", "me:secret@host:/x"}) {
+    EXPECT_THAT(check_local_path(path).message(), Not(HasSubstr("secret"))) << path;
+  }
 }
 
 }  // namespace

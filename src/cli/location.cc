@@ -1,5 +1,8 @@
 #include "cli/location.h"
 
+#include <absl/strings/ascii.h>
+
+#include <algorithm>
 #include <array>
 #include <cstdlib>
 #include <utility>
@@ -26,37 +29,88 @@ std::string aws_variable(const std::string& name) {
   return value == nullptr ? "" : value;
 }
 
+Status invalid_location(const std::string& why) {
+  return {StatusCode::kInvalidArgument, "LOCATION: " + why};
+}
+
+/// True for the colons of "backup-2031-01-31T12:00:00+01:00", unlike that of "10.0.0.15:9000".
+bool is_colon_of_time(std::string_view name, size_t colon) {
+  const auto is_digit = [&](size_t at) {
+    return at < name.size() && absl::ascii_isdigit(static_cast<unsigned char>(name[at]));
+  };
+  return is_digit(colon - 2) && is_digit(colon - 1) && is_digit(colon + 1) &&
+         name[colon + 1] < '6' && is_digit(colon + 2) && !is_digit(colon + 3);
+}
+
+/// Recognizes how rclone, restic, scp, Windows and the consoles of services name a remote place.
+bool is_remote_address(std::string_view path) {
+  const std::string_view first = path.substr(0, path.find('/'));
+  for (size_t at = 0; at < first.size(); ++at) {
+    if (first[at] == ':' && (!is_colon_of_time(first, at) || first.find('@') < at)) return true;
+  }
+  constexpr std::array<std::string_view, 5> kDomains = {
+      ".amazonaws.com", ".googleapis.com", ".core.windows.net", ".r2.cloudflarestorage.com",
+      ".backblazeb2.com"};
+  return path.starts_with("\\\\") || path.starts_with("s3//") ||
+         std::ranges::any_of(kDomains, [&](auto domain) { return first.ends_with(domain); });
+}
+
+/// No message repeats the location, because it may contain a password.
 Status check_backup_directory(const Arguments& arguments) {
   const std::string& location = arguments.text(kLocation.name);
   const std::string_view typed = trim_blanks(location);
-  const auto invalid = [](const std::string& why) {
-    return Status(StatusCode::kInvalidArgument, "LOCATION: " + why);
-  };
-  if (typed.empty()) return invalid("it is empty; give a directory, or s3://BUCKET/PREFIX");
-  if (const Status local = check_local_path(location); !local) {
-    if (typed == "-") return invalid(local.message());
-    // The rest of a URL may contain a password.
-    const std::string scheme(typed.substr(0, typed.find('/')));
-    return invalid("\"" + scheme +
-                   "/...\" is a URL, but only directories and s3://BUCKET/PREFIX are supported. "
-                   "Give an S3-compatible server with --s3-endpoint; if a directory is really "
-                   "named " +
-                   scheme + ", put ./ before the path");
+  if (typed.empty()) {
+    return invalid_location("it is empty; give a directory, or s3://BUCKET/PREFIX");
+  }
+  if (typed == "-") return invalid_location(check_local_path(typed).message());
+  if (typed.find_first_of("~$\"'") == 0) {
+    return invalid_location(
+        "it begins with ~, a variable or a quote, which only a shell replaces. Write the full "
+        "path; if a directory really has this name, put ./ before the path");
+  }
+  if (typed != location) {
+    return invalid_location(
+        "it begins or ends with whitespace. Remove that; if a directory really has this name, put "
+        "./ before the path, or / after it");
+  }
+  if (is_remote_address(typed)) {
+    return invalid_location(
+        "it is a URL or a remote address, but only directories and s3://BUCKET/PREFIX are "
+        "supported. Give an S3-compatible server with --s3-endpoint; if a directory really has "
+        "this name, put ./ before the path");
   }
   // Otherwise a forgotten s3:// would leave the backup on this machine.
   for (const OptionSpec& option : kS3Options) {
     if (!arguments.has(option.name)) continue;
-    return invalid("--" + std::string(option.name) + " needs a location like s3://BUCKET/PREFIX");
+    return invalid_location("--" + std::string(option.name) +
+                            " needs a location like s3://BUCKET/PREFIX");
   }
   return Status::ok();
+}
+
+/// A query would become part of the prefix, and a secret in it would reach logs and the cluster's
+/// record. Such a prefix may already hold a backup, so "/." at the end makes it literal.
+Result<std::string> checked_s3_url(const std::string& url) {
+  if (url.ends_with("/.")) return url.substr(0, url.size() - 1);
+  const std::string literal = "; if the prefix really has this name, put /. after the URL";
+  if (url.find('?') != std::string::npos) {
+    return invalid_location(
+        "an S3 URL takes no query after a ?. Use --s3-endpoint and --s3-region, and put the "
+        "credentials into AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY" +
+        literal);
+  }
+  if (trim_blanks(url) == url) return url;
+  return invalid_location("the S3 URL ends with whitespace. Remove that" + literal);
 }
 
 Result<std::unique_ptr<storage::Storage>> open_unpacked(env::Environment& env,
                                                         const Arguments& arguments) {
   const std::string& location = arguments.text(kLocation.name);
   if (s3::is_s3_url(location)) {
+    const Result<std::string> url = checked_s3_url(location);
+    if (!url) return url.status();
     return s3::open_bucket(
-        env, {.url = location,
+        env, {.url = *url,
               .endpoint = arguments.text("s3-endpoint"),
               .region = arguments.text("s3-region"),
               .credentials_file = arguments.text("s3-credentials"),
