@@ -6,6 +6,7 @@
 
 #include "base/assert.h"
 #include "continuous/layout.h"
+#include "continuous/retention_files.h"
 #include "continuous/times.h"
 #include "fuzz/input.h"
 
@@ -17,6 +18,12 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     MR_ASSERT(encode(*identity) == bytes);
   }
   if (const auto start = continuous::decode_start(bytes)) MR_ASSERT(encode(*start) == bytes);
+  if (const auto ages = continuous::decode_ages(bytes)) {
+    MR_ASSERT(continuous::encode_ages(*ages) == bytes);
+  }
+  if (const auto file = continuous::KeepFile::parse(bytes)) MR_ASSERT(file->path() == bytes);
+  if (const auto file = continuous::AgesFile::parse(bytes)) MR_ASSERT(file->path() == bytes);
+  if (const auto file = continuous::HoldFile::parse(bytes)) MR_ASSERT(file->path() == bytes);
   if (const auto id = continuous::RunId::parse(bytes)) MR_ASSERT(id->text() == bytes);
   if (const auto point = continuous::Point::parse({}, bytes)) {
     MR_ASSERT(point->path().ends_with(bytes));

@@ -10,6 +10,7 @@ mr_module(cli COLD
           rows/import.cc lock/guard.cc lock/lock_key.cc lock/lock_commands.cc store_options.cc
           lock/guard_process.cc lock/lock_watch.cc lock/process_tree.cc lock/signals.cc
           rows/json_lines.cc rows/two_pass_file.cc set_aside_commands.cc key_request.cc
+          expire_command.cc
           rows/import_pipeline.cc rows/json_entry.cc rows/entry_decoder.cc rows/json_document.cc
           rows/import_batch.cc rows/mark_file.cc rows/export_file.cc revocation_commands.cc
           location.cc follow_command.cc live_restore.cc restore_points.cc

@@ -333,6 +333,7 @@ std::vector<Command> backup_commands() {
             kParallelOption}),
        run_save},
       follow_command(),
+      expire_command(),
       {"backup inspect",
        "Lists the contents of a backup, or the times that a continuous backup can restore.",
        {kLocation},

@@ -40,5 +40,6 @@ bool is_live_restore(const Arguments& arguments);
 Exit restore_keys_live(Session& session, const Arguments& arguments, storage::Storage& location);
 
 Command follow_command();
+Command expire_command();
 
 }  // namespace multiraft::cli

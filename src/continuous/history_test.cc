@@ -5,8 +5,8 @@
 #include <set>
 
 #include "base/prng.h"
+#include "continuous/obsolete.h"
 #include "continuous/point_source.h"
-#include "continuous/retention.h"
 #include "continuous/test_location.h"
 #include "env/posix/posix_env.h"
 
@@ -147,6 +147,11 @@ TEST(ContinuousHistory, AFileFromAnotherChain_IsRefused) {
   EXPECT_EQ(source.status().code(), StatusCode::kCorruption);
 }
 
+std::vector<Obsolete> obsolete_by_times(const Catalog& catalog, uint64_t now_ms, uint64_t keep_ms) {
+  return find_obsolete(
+      catalog, oldest_needed_segment(catalog, now_ms, keep_ms, [](const Point&) { return true; }));
+}
+
 /// What a restore to each moment would read.
 std::map<uint64_t, std::string> plans_since(const Catalog& catalog, uint64_t from_ms,
                                             uint64_t until_ms) {
@@ -176,7 +181,7 @@ TEST(ContinuousHistory, Retention_KeepsEachMomentOfThePeriod_WhereverItIsInterru
       const Catalog catalog = history.location.catalog();
       ASSERT_EQ(plans_since(catalog, from_ms, history.now_ms), plans);
       for (const Status& problem : catalog.problems()) FAIL() << problem.message();
-      const std::vector<Obsolete> obsolete = find_obsolete(catalog, 1'000'000'000, kKeepMs);
+      const std::vector<Obsolete> obsolete = obsolete_by_times(catalog, 1'000'000'000, kKeepMs);
       if (obsolete.empty()) break;
       storage.set_hook([&, before = storage.files().size()](auto, const auto&) {
         return storage.files().size() < before ? Status(StatusCode::kCancelled, "") : Status::ok();
@@ -195,7 +200,7 @@ TEST(ContinuousHistory, Retention_KeepsTheLastCopyOfAGroup_UntilThereIsANewOne) 
   location.unavailable = {GroupId(7)};
   const Point partial = location.add_base(400, location.add_base(300, whole));
   const auto bases_left = [&] {
-    for (const Obsolete& obsolete : find_obsolete(location.catalog(), 1'000, 0)) {
+    for (const Obsolete& obsolete : obsolete_by_times(location.catalog(), 1'000, 0)) {
       EXPECT_TRUE(remove_obsolete(location.storage, obsolete).is_ok());
     }
     EXPECT_TRUE(location.catalog().problems().empty());
@@ -213,8 +218,8 @@ TEST(ContinuousHistory, Retention_IsNotMovedByALabelFromTheFuture) {
   TestLocation location;
   const Point first = location.add_changes(location.add_base(100), 110);
   location.add_changes(location.add_base(120, first), 900'000);
-  EXPECT_TRUE(find_obsolete(location.catalog(), 130, 20).empty());
-  EXPECT_EQ(find_obsolete(location.catalog(), 140, 20).size(), 2);
+  EXPECT_TRUE(obsolete_by_times(location.catalog(), 130, 20).empty());
+  EXPECT_EQ(obsolete_by_times(location.catalog(), 140, 20).size(), 2);
 }
 
 }  // namespace

@@ -1,92 +1,224 @@
 #include "continuous/retention.h"
 
-#include <algorithm>
-#include <limits>
-#include <map>
-#include <set>
+#include <absl/strings/str_cat.h>
 
-#include "backup/archive.h"
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "continuous/times.h"
 
 namespace multiraft::continuous {
 namespace {
 
-/// The time of the oldest restore point that must stay, or 0 if all must.
-uint64_t oldest_needed_ms(const Catalog& catalog, uint64_t now_ms, uint64_t keep_ms) {
-  const std::vector<Point> points = catalog.restore_points();
-  if (points.empty()) return 0;
-  const uint64_t newest_ms = std::min(now_ms, points.back().time_ms);
-  if (newest_ms < keep_ms) return 0;
-  const auto later = std::ranges::upper_bound(points, newest_ms - keep_ms, {}, &Point::time_ms);
-  return later == points.begin() ? 0 : std::prev(later)->time_ms;
+constexpr uint64_t kDefaultKeepMs = 7 * kDayMs;
+constexpr int64_t kRoundNsMax = 3'600 * env::kSecond;
+constexpr int64_t kFirstRoundNs = 60 * env::kSecond;
+
+/// For a location without recorded ages, such as one of 0.4.0. Followers have run at least during
+/// the short pauses between restore points. A jump of a clock looks like an outage, and does not
+/// count. The margin covers jumps that are too small to be seen.
+Ages estimate_ages(const Catalog& catalog) {
+  constexpr uint64_t kPauseMsMax = 35'000;
+  constexpr uint64_t kMarginMs = 3'600'000;
+  Ages ages;
+  uint64_t run_ms = 0;
+  const auto note = [&](const Point& point) {
+    if (run_ms > kMarginMs) ages[point.path()] = run_ms - kMarginMs;
+  };
+  for (auto at = catalog.segments().rbegin(); at != catalog.segments().rend(); ++at) {
+    const auto& [id, segment] = *at;
+    note(last_point(id, segment));
+    const uint64_t every_ms = segment.start ? segment.start->every_ms : 0;
+    for (size_t i = 1; i < segment.changes.size(); ++i) {
+      const uint64_t from_ms = segment.changes[i - 1].time_ms;
+      const uint64_t until_ms = segment.changes[i].time_ms;
+      if (until_ms > from_ms && until_ms - from_ms <= 2 * every_ms + kPauseMsMax) {
+        run_ms += until_ms - from_ms;
+      }
+    }
+    if (!segment.changes.empty()) note(segment.changes.front());
+    note(Point{id});
+  }
+  return ages;
 }
 
-/// The bases with the last copies of the groups that the newest base lacks.
-std::set<RunId> bases_with_last_copies(const Catalog& catalog) {
-  std::set<RunId> bases;
-  std::optional<std::vector<GroupId>> wanted;
-  for (auto at = catalog.bases().rbegin(); at != catalog.bases().rend(); ++at) {
-    const auto& [id, base] = *at;
-    if (!base.state) continue;
-    if (!wanted) wanted = base.missing;
-    const auto has_copy = [&missing = base.missing](GroupId group) {
-      return std::ranges::count(missing, group) == 0;
-    };
-    if (std::erase_if(*wanted, has_copy) > 0) bases.insert(id);
+/// The files whose ages decide anything.
+std::vector<std::string> aging_paths(const Catalog& catalog, const RetentionFiles& files) {
+  std::vector<std::string> paths = files.leftovers;
+  for (const HoldFile& hold : files.holds) paths.push_back(hold.path());
+  for (const Point& point : first_restore_points(catalog)) paths.push_back(point.path());
+  for (const auto& [id, segment] : catalog.segments()) {
+    paths.push_back(last_point(id, segment).path());
   }
-  return bases;
+  return paths;
 }
 
 }  // namespace
 
-std::vector<Obsolete> find_obsolete(const Catalog& catalog, uint64_t now_ms, uint64_t keep_ms) {
-  const uint64_t oldest_ms = oldest_needed_ms(catalog, now_ms, keep_ms);
-  // Only the oldest segments are removed, so that a missing one among the others is damage.
-  RunId oldest_segment{std::numeric_limits<uint64_t>::max()};
-  for (const auto& [id, segment] : catalog.segments()) {
-    if (last_point(id, segment).time_ms >= oldest_ms) oldest_segment = std::min(oldest_segment, id);
-  }
-  std::set<RunId> needed_bases = bases_with_last_copies(catalog);
-  std::map<RunId, std::string> markers;  // By their bases.
-  for (auto at = catalog.segments().rbegin(); at != catalog.segments().rend(); ++at) {
-    const auto& [id, segment] = *at;
-    if (segment.is_marked_saved && segment.start && segment.start->base) {
-      markers[*segment.start->base] = segment_directory(id) + "/" + kSavedFile;
-    }
-    if (id < oldest_segment || !segment.start) continue;
-    if (segment.start->base) needed_bases.insert(*segment.start->base);
-    if (!segment.has_base && segment.start->previous) {
-      oldest_segment = std::min(oldest_segment, segment.start->previous->segment);
-    }
-  }
+uint64_t grace_ms(uint64_t keep_ms) { return std::min(keep_ms / 4, kDayMs); }
 
-  // Bases go first. Their segments then are no restore points while they lose their files.
-  std::vector<Obsolete> obsolete;
-  for (const auto& [id, base] : catalog.bases()) {
-    if (base.has_manifest && (needed_bases.contains(id) || id.time_ms >= oldest_ms)) continue;
-    // The marker of a lost base remains with its segment, so that verify keeps reporting the loss.
-    const bool is_unmarked = !needed_bases.contains(id) && markers.contains(id);
-    obsolete.push_back({base_directory(id), true, is_unmarked ? markers.at(id) : ""});
-  }
-  RunId oldest_groups;
-  for (const auto& [id, groups] : catalog.group_sets()) {
-    if (groups.state && groups.missing.empty() && groups.taken_ms <= oldest_ms) oldest_groups = id;
-  }
-  for (const auto& [id, groups] : catalog.group_sets()) {
-    if (!groups.has_manifest || id < oldest_groups)
-      obsolete.push_back({groups_directory(id), true});
-  }
-  for (const auto& [id, segment] : catalog.segments()) {
-    if (id < oldest_segment) obsolete.push_back({segment_directory(id)});
-  }
-  return obsolete;
+Retention::Retention(env::Environment& env, storage::Storage& storage, Options options)
+    : env_(env),
+      storage_(storage),
+      options_(std::move(options)),
+      began_(env.clock().now()),
+      ages_saved_at_(began_) {}
+
+/// The first rounds follow each other quickly, so that a follower that is often restarted still
+/// passes on most of its running time.
+int64_t Retention::interval_ns() const {
+  const int64_t usual_ns =
+      std::clamp(static_cast<int64_t>(keep_ms_ / 4) * env::kMillisecond, env::kSecond, kRoundNsMax);
+  return std::min(usual_ns, std::max(kFirstRoundNs, (env_.clock().now() - began_) / 2));
 }
 
-Status remove_obsolete(storage::Storage& storage, const Obsolete& obsolete) {
-  if (!obsolete.marker.empty()) MR_RETURN_IF_ERROR(storage.remove(obsolete.marker));
-  if (obsolete.is_archive) {
-    MR_RETURN_IF_ERROR(storage.remove(obsolete.directory + "/" + std::string(backup::kListName)));
+Status Retention::apply(const Catalog& catalog, const std::set<std::string>& busy) {
+  const Result<RetentionFiles> files = RetentionFiles::list(storage_);
+  if (files || keep_ms_ == 0) {
+    choose_period((files ? *files : RetentionFiles()).recorded_keep_ms(catalog));
   }
-  return storage.remove_tree(obsolete.directory);
+  Status read = files ? update_ages(catalog, *files) : files.status();
+  warn_once(is_read_failure_noted_, "cannot look for old files", read);
+  if (!read) return read;
+  Status removed = remove_old(catalog, *files, busy);
+  remove_own_files(*files);
+  Status written = write_own_files(*files);
+  warn_once(is_write_failure_noted_, "cannot record the state of retention", written);
+  return removed ? written : removed;
+}
+
+void Retention::choose_period(uint64_t recorded_ms) {
+  uint64_t keep_ms = std::max(recorded_ms, options_.keep_ms);
+  if (keep_ms == 0) keep_ms = kDefaultKeepMs;
+  if (keep_ms_.exchange(keep_ms) == keep_ms) return;
+  options_.log("restore points are kept for " + rough_duration(keep_ms));
+  if (options_.keep_ms == 0 || options_.keep_ms == keep_ms) return;
+  const std::string given = keep_text(options_.keep_ms);
+  options_.log(absl::StrCat("warning: --keep ", given, " means ", rough_duration(options_.keep_ms),
+                            ", which is shorter than the period of this location, so it has no "
+                            "effect. To delete the older restore points, run multiraftctl backup "
+                            "expire ",
+                            storage_.describe(""), " --keep ", given));
+}
+
+Status Retention::update_ages(const Catalog& catalog, const RetentionFiles& files) {
+  Ages ages;
+  if (files.ages.empty()) {
+    if (is_first_round_) ages = estimate_ages(catalog);
+  } else if (files.ages.back() != known_ages_) {
+    Result<Ages> read = files.read_ages(storage_);
+    if (read.status().code() == StatusCode::kUnavailable) return read.status();
+    if (read) {
+      ages = std::move(*read);
+    } else {
+      options_.log("warning: old files will be removed later than usual, because " +
+                   read.status().message());
+    }
+    known_ages_ = files.ages.back();
+  }
+  is_first_round_ = false;
+  // Each age is a lower bound, so the larger one is right. Ages are never added to each other,
+  // because two followers may have measured the same time.
+  const env::MonotonicTime now = env_.clock().now();
+  std::map<std::string, env::MonotonicTime> written_by;
+  for (std::string& path : aging_paths(catalog, files)) {
+    const auto stored = ages.find(path);
+    const auto stored_ms = static_cast<int64_t>(stored == ages.end() ? 0 : stored->second);
+    env::MonotonicTime time = now + -stored_ms * env::kMillisecond;
+    if (const auto own = written_by_.find(path); own != written_by_.end()) {
+      time = std::min(time, own->second);
+    }
+    written_by.emplace(std::move(path), time);
+  }
+  written_by_ = std::move(written_by);
+  return Status::ok();
+}
+
+uint64_t Retention::age_ms(const std::string& path) const {
+  return static_cast<uint64_t>((env_.clock().now() - written_by_.at(path)) / env::kMillisecond);
+}
+
+Status Retention::remove_old(const Catalog& catalog, const RetentionFiles& files,
+                             const std::set<std::string>& busy) {
+  const uint64_t keep_ms = keep_ms_;
+  const RunId unheld = oldest_needed_segment(catalog, UINT64_MAX, keep_ms, [&](const Point& point) {
+    return age_ms(point.path()) >= keep_ms + grace_ms(keep_ms);
+  });
+  std::vector<HoldFile> holds = files.holds;
+  std::erase_if(holds, [&](const HoldFile& hold) { return age_ms(hold.path()) >= kHoldMs; });
+  const RunId oldest = with_holds(catalog, unheld, holds);
+  if (!std::exchange(is_held_, oldest != unheld) && is_held_) {
+    options_.log("a restore still needs the files since " + time_text(oldest.time_ms) +
+                 ", so they are kept for now");
+  }
+
+  std::set<std::string> removed;
+  // The later entries of a kind are younger, so a storage that protects one also protects them.
+  std::map<Obsolete::Kind, Status> failures;
+  for (const Obsolete& obsolete : find_obsolete(catalog, oldest)) {
+    if (busy.contains(obsolete.directory) || failures.contains(obsolete.kind)) continue;
+    if (!obsolete.is_complete_base && removed_.contains(obsolete.directory)) {
+      removed.insert(obsolete.directory);
+      continue;
+    }
+    MR_RETURN_IF_ERROR(options_.confirm_turn());
+    Status status = obsolete.kind == Obsolete::Kind::kUnfinished
+                        ? Status::ok()
+                        : check_no_new_hold(storage_, oldest, files.holds);
+    if (status.code() == StatusCode::kConflict) return Status::ok();
+    if (status) status = remove_obsolete(storage_, obsolete);
+    if (!status) {
+      failures.emplace(obsolete.kind, std::move(status));
+      continue;
+    }
+    removed.insert(obsolete.directory);
+    if (obsolete.is_complete_base) options_.log("removed " + storage_.describe(obsolete.directory));
+  }
+  removed_ = std::move(removed);
+  warn_once(is_removal_failure_noted_, "cannot remove old files, so the location keeps growing",
+            failures.empty() ? Status::ok() : failures.begin()->second);
+  // An unfinished archive is young, so write-once storage is expected to refuse it for a while.
+  failures.erase(Obsolete::Kind::kUnfinished);
+  return failures.empty() ? Status::ok() : failures.begin()->second;
+}
+
+/// They are small, and write-once storage refuses to remove them while they are young, so a failure
+/// is not worth a warning.
+void Retention::remove_own_files(const RetentionFiles& files) {
+  const auto remove_all_but_last = [this](const auto& list) {
+    for (size_t i = 0; i + 1 < list.size(); ++i) {
+      if (!storage_.remove(list[i].path())) return;
+    }
+  };
+  remove_all_but_last(files.ages);
+  remove_all_but_last(files.keeps);
+  std::vector<std::string> paths = files.leftovers;
+  for (const HoldFile& hold : files.holds) paths.push_back(hold.path());
+  for (const std::string& path : paths) {
+    if (age_ms(path) >= kHoldMs && !storage_.remove(path)) return;
+  }
+}
+
+Status Retention::write_own_files(const RetentionFiles& files) {
+  if (files.keeps.empty() || files.keeps.back().keep_ms != keep_ms_) {
+    MR_RETURN_IF_ERROR(files.record_keep(storage_, keep_ms_));
+  }
+  const env::MonotonicTime now = env_.clock().now();
+  if (now - ages_saved_at_ < interval_ns() / 2) return Status::ok();
+  Ages ages;
+  for (const auto& [path, time] : written_by_) ages[path] = age_ms(path);
+  const AgesFile file{files.ages.empty() ? 1 : files.ages.back().sequence + 1, env_.random_u64()};
+  MR_RETURN_IF_ERROR(storage::write_small(storage_, file.path(), encode_ages(ages)));
+  known_ages_ = file;
+  ages_saved_at_ = now;
+  return Status::ok();
+}
+
+void Retention::warn_once(bool& is_noted, const std::string& subject, const Status& status) const {
+  if (std::exchange(is_noted, !status) || status) return;
+  options_.log("warning: " + subject + ": " + status.message() +
+               ". The follower keeps trying, without further warnings");
 }
 
 }  // namespace multiraft::continuous

@@ -1,0 +1,144 @@
+// backup expire: shortens the history of a continuous backup.
+
+#include <absl/strings/ascii.h>
+#include <absl/strings/str_cat.h>
+
+#include <algorithm>
+
+#include "base/typed_duration.h"
+#include "cli/continuous_commands.h"
+#include "cli/location.h"
+#include "continuous/expiry.h"
+#include "continuous/times.h"
+
+namespace multiraft::cli {
+namespace {
+
+Result<uint64_t> read_keep_ms(const Arguments& arguments) {
+  const std::string& text = arguments.text("keep");
+  const Result<int64_t> keep_ns = typed_duration(text);
+  if (keep_ns && *keep_ns >= env::kSecond && std::ranges::any_of(text, absl::ascii_isalpha)) {
+    return static_cast<uint64_t>(*keep_ns / env::kMillisecond);
+  }
+  return Status(StatusCode::kInvalidArgument,
+                "give the new period with --keep, as a duration with the unit s, m (minutes), h or "
+                "d, such as 12h or 90d, and of at least 1s");
+}
+
+json::object describe_points(const std::vector<continuous::Point>& points) {
+  json::object document{{"points", points.size()}};
+  if (points.empty()) return document;
+  document["from"] = continuous::time_text(points.front().time_ms);
+  document["until"] = continuous::time_text(points.back().time_ms);
+  return document;
+}
+
+json::object describe_expiry(const continuous::ExpiryPlan& plan) {
+  json::array directories;
+  for (const continuous::Obsolete& obsolete : plan.obsolete) {
+    directories.emplace_back(obsolete.directory);
+  }
+  json::array holds;
+  for (const continuous::HoldFile& hold : plan.holds) {
+    holds.push_back(json::object{{"from", continuous::time_text(hold.segment.time_ms)},
+                                 {"renewed_at", continuous::time_text(hold.written_ms)}});
+  }
+  return {{"keep", continuous::keep_text(plan.keep_ms)},
+          {"deleted", describe_points(plan.deleted)},
+          {"kept", describe_points(plan.kept)},
+          {"directories", std::move(directories)},
+          {"holds", std::move(holds)}};
+}
+
+std::string points_phrase(const std::vector<continuous::Point>& points) {
+  if (points.empty()) return "no restore point";
+  const std::string first = continuous::time_text(points.front().time_ms);
+  if (points.size() == 1) return "the restore point " + first;
+  return absl::StrCat(points.size(), " restore points from ", first, " to ",
+                      continuous::time_text(points.back().time_ms));
+}
+
+std::string expiry_sentences(const continuous::ExpiryPlan& plan) {
+  std::string text = "This will set the period of the backup to " +
+                     continuous::rough_duration(plan.keep_ms) +
+                     (plan.recorded_keep_ms == 0 || plan.recorded_keep_ms == plan.keep_ms
+                          ? ""
+                          : " instead of " + continuous::rough_duration(plan.recorded_keep_ms)) +
+                     ".\nIt deletes " + points_phrase(plan.deleted);
+  const auto bases = std::ranges::count_if(plan.obsolete, &continuous::Obsolete::is_complete_base);
+  if (bases > 0) absl::StrAppend(&text, ", with ", bases, bases == 1 ? " base" : " bases");
+  text += ".\nIt keeps " + points_phrase(plan.kept) + ".";
+  for (const continuous::HoldFile& hold : plan.holds) {
+    text += "\nA restore that was running at " + continuous::time_text(hold.written_ms) +
+            " needs the files since " + continuous::time_text(hold.segment.time_ms) +
+            (plan.ignores_holds ? ". It will fail, and cannot be continued."
+                                : ", so they stay. If it was given up, add --ignore-holds.");
+  }
+  return text;
+}
+
+Exit run_expire(Session& session, const Arguments& arguments) {
+  const Result<uint64_t> keep_ms = read_keep_ms(arguments);
+  if (!keep_ms) return session.refuse_usage(keep_ms.status().message());
+  const auto opened = open_location(session.environment(), arguments);
+  if (!opened) return session.refuse_usage(opened.status().message());
+  storage::Storage& location = **opened;
+  const Result<bool> is_continuous = continuous::is_continuous(location);
+  if (!is_continuous) return explain_backup_error(session, is_continuous.status());
+  if (!*is_continuous) {
+    return session.fail(
+        Exit::kNotFound,
+        location.describe("") + " is no continuous backup; give the location of backup follow");
+  }
+  const Result<continuous::Catalog> catalog = continuous::Catalog::load(location);
+  if (!catalog) return explain_backup_error(session, catalog.status());
+  const Result<continuous::ExpiryPlan> plan =
+      continuous::plan_expiry(location, *catalog,
+                              {*keep_ms, continuous::wall_ms(session.environment().clock()),
+                               arguments.has("ignore-holds")});
+  if (!plan) return explain_backup_error(session, plan.status());
+  // The files that go might be the only intact ones.
+  for (const Status& problem : catalog->problems()) {
+    session.complain("warning: the backup is damaged: " + problem.message());
+  }
+  if (arguments.has("dry-run")) {
+    session.show(expiry_sentences(*plan) + "\n", describe_expiry(*plan));
+    return Exit::kOk;
+  }
+  if (!session.is_confirmed(arguments, expiry_sentences(*plan))) return Exit::kUsage;
+  const Status expired = continuous::expire(
+      location, *plan, [&](const std::string& text) { session.show_progress(text); });
+  session.show_progress("");
+  if (!expired) {
+    return explain_backup_error(
+        session, {expired.code(), expired.message() +
+                                      ". The period is unchanged, and the newer restore points "
+                                      "are intact; run the command again to see what is left"});
+  }
+  session.show(
+      "deleted " + points_phrase(plan->deleted) + "\nkept " + points_phrase(plan->kept) + "\n",
+      describe_expiry(*plan));
+  if (!plan->holds.empty() && !plan->ignores_holds) {
+    session.complain("a restore holds older files; if it was given up, add --ignore-holds");
+  }
+  if (plan->keep_ms < plan->recorded_keep_ms) {
+    session.complain("a follower with a longer --keep lengthens the period again");
+  }
+  return Exit::kOk;
+}
+
+}  // namespace
+
+Command expire_command() {
+  return {
+      "backup expire",
+      "Shortens the period of a continuous backup, and deletes its older restore points.",
+      {kLocation},
+      location_options({{"keep", "DURATION", "the new period, such as 12h or 90d (required)"},
+                        {"ignore-holds", "", "also delete files that an unfinished restore needs"},
+                        {"dry-run", "", "show what would be deleted, but change nothing"},
+                        {"yes", "", "do not ask for confirmation"}}),
+      run_expire};
+}
+
+}  // namespace multiraft::cli
