@@ -32,15 +32,14 @@ class StoppableClient final : public client::Client {
 std::unique_ptr<client::Client> Clients::make(int64_t timeout_ms_max) const {
   client::Options limits = limits_;
   limits.timeout_ms = std::min(limits.timeout_ms, timeout_ms_max);
-  return std::make_unique<StoppableClient>(client::make_client(env_, access_, limits), *this);
+  return std::make_unique<StoppableClient>(connect_(env_, access_, limits), *this);
 }
 
 std::unique_ptr<client::Client> Clients::make_for(std::vector<env::Address> endpoints) const {
   client::Access access = access_;
   access.endpoints = std::move(endpoints);
   access.starts_at_random = false;
-  return std::make_unique<StoppableClient>(client::make_client(env_, std::move(access), limits_),
-                                           *this);
+  return std::make_unique<StoppableClient>(connect_(env_, std::move(access), limits_), *this);
 }
 
 Status Clients::check_running() const {

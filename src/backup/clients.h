@@ -3,6 +3,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -16,9 +17,15 @@ namespace multiraft::backup {
 /// It outlives its clients. Its methods may be called on any thread.
 class Clients {
  public:
-  /// `env` outlives it. Only the time limits of `limits` count.
-  Clients(env::Environment& env, client::Access access, client::Options limits)
-      : env_(env), access_(std::move(access)), limits_(std::move(limits)) {}
+  using Connect = std::function<decltype(client::make_client)>;
+
+  /// `env` outlives it. Only the time limits of `limits` count. A simulation replaces `connect`.
+  Clients(env::Environment& env, client::Access access, client::Options limits,
+          Connect connect = client::make_client)
+      : env_(env),
+        access_(std::move(access)),
+        limits_(std::move(limits)),
+        connect_(std::move(connect)) {}
 
   env::Environment& environment() const { return env_; }
   std::unique_ptr<client::Client> make(int64_t timeout_ms_max = INT64_MAX) const;
@@ -38,6 +45,7 @@ class Clients {
   env::Environment& env_;
   const client::Access access_;
   const client::Options limits_;
+  const Connect connect_;
   std::atomic<bool> stops_{false};
 };
 

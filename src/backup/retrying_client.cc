@@ -1,10 +1,10 @@
 #include "backup/retrying_client.h"
 
-#include <future>
 #include <memory>
 #include <utility>
 
 #include "base/backoff.h"
+#include "base/mutex.h"
 
 namespace multiraft::backup {
 namespace {
@@ -19,10 +19,21 @@ bool may_pass(const Result<client::Response>& answer) {
 
 void wait_for(env::Environment& env, int64_t duration_ns) {
   const env::MonotonicTime until = env.clock().now() + duration_ns;
-  std::promise<void> over;
+  Mutex mutex;
+  Condition changed;
+  bool is_over = false;
   const std::unique_ptr<env::Executor> timer = env.start_executor("pause");
-  timer->post([&] { timer->run_at(until, [&over] { over.set_value(); }); });
-  over.get_future().wait();
+  timer->post([&] {
+    timer->run_at(until, [&] {
+      const MutexLock lock(mutex);
+      is_over = true;
+      changed.notify_one();
+    });
+  });
+  {
+    const MutexLock lock(mutex);
+    while (!is_over) changed.wait(mutex);
+  }
   timer->stop();
 }
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <latch>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -22,17 +21,12 @@ Status run_parallel(env::Environment& env, size_t workers, size_t count,
   };
   // The calling thread is one of the workers.
   const size_t others = std::max<size_t>(std::min(workers, count), 1) - 1;
-  std::latch ended(static_cast<std::ptrdiff_t>(others));
   std::vector<std::unique_ptr<env::Executor>> threads;
   while (threads.size() < others) {
     threads.push_back(env.start_blocking_executor("backup"));
-    threads.back()->post([&work, &ended] {
-      work();
-      ended.count_down();
-    });
+    threads.back()->post(work);
   }
   work();
-  ended.wait();
   for (const auto& thread : threads) thread->stop();
   return first_error;
 }
