@@ -329,3 +329,16 @@ def test_PrivateCa_IsTrustedOnlyIfNamed(tmp_path):
         assert not mock.requests
         env = {"AWS_CA_BUNDLE": str(authority.write(tmp_path, "ca")[0])}
         assert succeed(mock, "put", "f", "get", "f", data=CONTENT, env=env) == CONTENT
+
+
+def test_BodyThatAProxyRefuses_IsExplained(mock):
+    mock.faults.append(respond(Response(413, b"<html>Request Entity Too Large</html>")))
+    assert "300000 bytes as too large" in fail(mock, "put", "f", data=CONTENT)
+
+
+def test_RetryThatAWriteOnceBucketRefuses_SucceedsOnlyIfTheObjectIsStored(mock):
+    locked = error(403, "RetentionPolicyNotMet")
+    mock.faults += [lose_response, locked]
+    succeed(mock, "put", "f", data=CONTENT)
+    mock.faults += [error(503, "SlowDown"), locked]
+    assert "RetentionPolicyNotMet" in fail(mock, "put", "f", data=CONTENT[:-1])

@@ -1,0 +1,126 @@
+"""Shortening a continuous backup, holds of restores, write-once buckets and mistyped locations.
+src/continuous/retention_test.cc has the cases that need days."""
+
+import json
+import os
+import pathlib
+import signal
+import subprocess
+from collections.abc import Callable, Iterator
+
+import pytest
+from following import Location
+from harness import Cluster, Node, eventually
+from lockers import ctl_words
+from s3_mock import MockS3, Request, Response, error_response
+from test_backup_faults import one_node
+from test_continuous_backup import keys_of, put
+
+HURRIED = ("--every", "100ms", "--base-every", "1s")
+NewCluster = Callable[..., Cluster]
+
+
+class WriteOnceS3(MockS3):
+    def serve(self, request: Request) -> Response:
+        is_stored = request.path.split("/", 2)[-1] in self.objects
+        if request.method in ("DELETE", "POST") or (request.method == "PUT" and is_stored):
+            return error_response(403, "RetentionPolicyNotMet")
+        return super().serve(request)
+
+
+@pytest.fixture
+def node(new_cluster: NewCluster) -> Node:
+    started: Node = one_node(new_cluster)
+    return started
+
+
+@pytest.fixture
+def location(tmp_path: pathlib.Path) -> Iterator[Location]:
+    with Location(tmp_path / "backup", tmp_path) as made:
+        yield made
+
+
+@pytest.mark.smoke
+def test_ShorterKeep_DeletesNothing_UntilExpireIsConfirmed(node: Node, location: Location) -> None:
+    assert "no continuous backup" in location.run(node, "expire", "--keep=1d", status=3).stderr
+    follower = location.follow([node], *HURRIED, "--keep", "30d")
+    location.wait_logged(follower, "saved the base", times=3)
+    follower.terminate()
+    follower.wait()
+    oldest = location.points(node)[0]
+    follower = location.follow([node], "--every", "100ms", "--keep", "1s")
+    location.wait_logged(follower, "backup expire")
+    location.next_point(node)
+
+    for options in (), ("--keep", "7"), ("--keep", "6M"):
+        assert "--keep" in location.run(node, "expire", "--yes", *options, status=2).stderr
+    assert f"from {oldest}" in location.run(node, "expire", "--keep=1s", status=2).stderr
+    plan = json.loads(location.run(node, "expire", "--keep=1s", "--dry-run", "-o", "json").stdout)
+    assert plan["deleted"]["from"] == location.points(node)[0] == oldest
+    location.run(node, "expire", "--keep=1s", "--yes")
+    assert location.points(node)[0] >= plan["kept"]["from"] > oldest
+    location.next_point(node)
+    location.run(node, "verify")
+
+
+def test_RestoreThatWaitsForItsConfirmation_KeepsItsPoint(node: Node, location: Location) -> None:
+    put(node, b"orders/1")
+    follower = location.follow([node], *HURRIED, "--keep", "2s")
+    moment = location.next_point(node)
+    follower.send_signal(signal.SIGSTOP)
+    assert node.ask("DELETE", "/v1/kv/orders/1").status == 204
+    terminal, other_end = os.openpty()
+    command = [*ctl_words([node]), "backup", "restore", *location.words, "--at", moment,
+               "--prefix", "orders/"]
+    with subprocess.Popen(command, stdin=other_end, stderr=subprocess.PIPE, text=True) as restore:
+        try:
+            assert restore.stderr and any("This will" in line for line in restore.stderr)
+            follower.send_signal(signal.SIGCONT)
+            location.wait_logged(follower, "a restore still needs")
+            assert "--ignore-holds" in location.run(node, "expire", "--keep=2s", "--yes").stderr
+            os.write(terminal, b"yes\n")
+            assert restore.wait(60) == 0
+        finally:
+            restore.kill()
+            os.close(terminal)
+            os.close(other_end)
+    assert b"orders/1" in keys_of(node)
+    eventually(lambda: (location.points(node) or [""])[0] > moment, "the point is removed")
+
+
+def test_WriteOnceBucket_GetsItsBases_AndOneWarning(node: Node, tmp_path: pathlib.Path) -> None:
+    with WriteOnceS3() as s3, Location("s3://backups/p", tmp_path, (), s3.environment()) as bucket:
+        follower = bucket.follow([node], *HURRIED, "--keep", "1s")
+        bucket.wait_logged(follower, "cannot remove old files")
+        bases = bucket.log_of(follower).count("saved the base")
+        bucket.wait_logged(follower, "saved the base", times=bases + 2)
+        assert bucket.log_of(follower).count("cannot") == 1
+        bucket.run(node, "verify")
+        refused = bucket.run(node, "expire", "--keep=1s", "--yes", status=1)
+        assert "RetentionPolicyNotMet" in refused.stderr
+
+
+def test_RemoteAddress_IsRefusedByEachCommand_WithoutItsSecret(
+        node: Node, tmp_path: pathlib.Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    here = tmp_path / "here"
+    here.mkdir()
+    monkeypatch.chdir(here)
+    with MockS3() as s3:
+        def run(name: str, *words: str, status: int = 2) -> str:
+            done = Location(name, tmp_path, (), s3.environment()).run(node, *words, status=status)
+            assert "hunter2" not in done.stdout + done.stderr
+            return done.stderr
+
+        for name in ("s3:backups/prod", "arn:aws:s3:::backups", "me@nas:prod", "me:hunter2@nas:/x",
+                     "127.0.0.15:9000/backups", "s3.amazonaws.com/backups", r"\\nas\backups",
+                     "~/backups", "$HOME/backups", " s3://backups/p", "s3://backups/p ", "prod ",
+                     "s3://backups?key=hunter2", "https://me:hunter2@localhost/backups"):
+            assert "LOCATION" in run(name, "save"), name
+        for words in ["follow"], ["inspect"], ["verify"], ["restore"], ["expire", "--keep=1d"]:
+            assert "remote address" in run("offsite:prod", *words)
+            assert "no query" in run("s3://backups/p?AWS_SECRET_ACCESS_KEY=hunter2", *words)
+        assert not list(here.iterdir()) and not s3.requests
+
+        for name in "./s3:prod", "backup-2031-01-31T12:00:00+01:00", "s3://backups/why?/.":
+            run(name, "save", status=0)
+        assert (here / "s3:prod/MANIFEST").exists() and "why?/MANIFEST" in s3.objects
