@@ -3,6 +3,7 @@
 import re
 
 from roots import CHECKOUT, Root, Sandbox, first_program, run
+from s3_mock import MockS3
 
 PROJECT = """
 cmake_minimum_required(VERSION 3.25)
@@ -33,7 +34,9 @@ export MULTIRAFTCTL_ENDPOINTS=127.0.0.1:9090
 until multiraftctl cluster status; do kill -0 $!; sleep 0.1; done
 multiraftctl put colour blue
 multiraftctl get colour
+multiraftctl backup save saved
 """
+VERIFY = "/project/build/_deps/multiraft-build/bin/multiraftctl backup verify s3://backups/prod"
 
 
 def test_Sources_FromAGitUrl_BuildWithoutWarnings_AndRun(folder):
@@ -50,3 +53,11 @@ def test_Sources_FromAGitUrl_BuildWithoutWarnings_AndRun(folder):
     assert re.findall(r"(?im)^.*\b(?:warning|error)\b:? .*", log) == []
     used = root.shell(USE, sandbox)
     assert "highest: 10" in used and f"(commit {commit[:12]})" in used and "blue" in used
+
+    # This uses the system's libcurl. The mock checks each signature, also of a continuation token.
+    with MockS3() as s3:
+        s3.page_size = 1
+        s3.objects = {f"prod/{file.name}": file.read_bytes() for file in folder.glob("saved/*")}
+        variables = {name: value for name, value in s3.environment().items() if "AWS_" in name}
+        root.shell(VERIFY, Sandbox(sandbox.mounts, variables, network="host"))
+        assert any("continuation-token" in request.query for request in s3.requests)
