@@ -154,7 +154,7 @@ Status Retention::remove_old(const Catalog& catalog, const RetentionFiles& files
   }
 
   std::set<std::string> removed;
-  // The later entries of a kind are younger, so a storage that protects one also protects them.
+  // The later entries of a kind are newer, so a storage that protects one also protects them.
   std::map<Obsolete::Kind, Status> failures;
   for (const Obsolete& obsolete : find_obsolete(catalog, oldest)) {
     if (busy.contains(obsolete.directory) || failures.contains(obsolete.kind)) continue;
