@@ -3,11 +3,13 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <string>
 
 #include "base/assert.h"
 #include "continuous/layout.h"
 #include "continuous/retention_files.h"
 #include "continuous/times.h"
+#include "continuous/typed_moment.h"
 #include "fuzz/input.h"
 
 using namespace multiraft;
@@ -31,6 +33,22 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (const auto time_ms = continuous::typed_time(bytes)) {
     const auto again = continuous::typed_time(continuous::time_text(*time_ms));
     MR_ASSERT(again && *again == *time_ms);
+  }
+  // The abbreviation of a fixed zone is its offset, which reaches no code for named zones.
+  static const absl::TimeZone kZone = [] {
+    absl::TimeZone zone;
+    absl::LoadTimeZone("Europe/Berlin", &zone);
+    return zone;
+  }();
+  if (const auto moment = continuous::typed_moment(bytes, kZone)) {
+    constexpr uint64_t kNowMs = 1'927'627'200'000;
+    const uint64_t time_ms = moment->resolve(kNowMs);
+    MR_ASSERT(moment->form != continuous::Moment::Form::kRelative || time_ms <= kNowMs);
+    for (const std::string& text :
+         {continuous::time_text(time_ms), continuous::compact_time(time_ms)}) {
+      const auto again = continuous::typed_moment(text, kZone);
+      MR_ASSERT(again && again->resolve(0) == time_ms);
+    }
   }
   return 0;
 }

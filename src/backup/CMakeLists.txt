@@ -6,7 +6,7 @@ mr_module(backup COLD
          set_aside.h stream_format.h restore_journal.h restore_json.h store_snapshot.h
          archive_writer.h clients.h progress.h source.h source_check.h workers.h
          group_fetcher.h key_cover.h key_loader.h load_pipeline.h low_water_mark.h node_clients.h
-         piece.h
+         piece.h cluster_clock.h lock_value.h range_recovery.h
   SOURCES answers.cc archive.cc restore.cc save.cc state_reader.cc stream_format.cc
           key_loader.cc restore_journal.cc restore_json.cc restore_keys.cc
           retrying_client.cc restore_users.cc restore_stores.cc placer.cc
@@ -15,7 +15,7 @@ mr_module(backup COLD
           change_reader.cc failure.cc feed_reader.cc json_fields.cc key_span.cc snapshot_holder.cc
           archive_writer.cc clients.cc progress.cc source.cc source_check.cc workers.cc
           group_fetcher.cc key_cover.cc load_pipeline.cc low_water_mark.cc node_clients.cc
-          range_saver.cc
+          range_saver.cc cluster_clock.cc lock_value.cc range_recovery.cc
   DEPS mr_storage mr_auth mr_kv mr_registry mr_env mr_base
   PRIVATE_DEPS mr_client mr_etcd_snapshot mr_mvcc Boost::headers Boost::json absl::strings
                absl::time)

@@ -7,6 +7,8 @@
 #include <boost/json/serialize.hpp>
 
 #include "backup/answers.h"
+#include "backup/cluster_clock.h"
+#include "backup/range_recovery.h"
 #include "backup/restore_obstacles.h"
 #include "backup/source_check.h"
 #include "base/range_groups.h"
@@ -50,10 +52,12 @@ Status Restorer::run() {
     if (journal_.restores() == seen) break;
     is_started = start(former);
   }
+  if (is_started && options_.is_dry) warn_of_expired_keys();
   if (!is_started || !*is_started) return is_started.status();
   if (options_.on_started) options_.on_started();
   const Status restored = restore(former);
   options_.progress("");
+  if (restored) warn_of_expired_keys();
   if (!restored && !withdraw(restored)) {
     options_.warn(journal_.is_recorded()
                       ? "the keys of an unfinished restore are unavailable until it is resumed "
@@ -100,7 +104,10 @@ Result<bool> Restorer::start(const registry::RegistryView& former) {
   MR_RETURN_IF_ERROR(find_stores(former));
   MR_RETURN_IF_ERROR(skip_unused_default_group());
   // A restore that is already recorded has nothing to gain from a refusal.
-  if (journal_.unfinished() == nullptr) MR_RETURN_IF_ERROR(check_obstacles(former));
+  if (journal_.unfinished() == nullptr) {
+    MR_RETURN_IF_ERROR(check_has_keys(former));
+    MR_RETURN_IF_ERROR(check_obstacles(former));
+  }
   if (!options_.goes_on) MR_RETURN_IF_ERROR(check_all_empty(former));
   if (options_.is_dry) return false;
 
@@ -120,6 +127,20 @@ Status Restorer::skip_unused_default_group() {
   }
   MR_RETURN_IF_ERROR(summarize({*file}));
   if (summaries_.at(file->name).keys == 0) archive_.files.erase(file);
+  return Status::ok();
+}
+
+Status Restorer::check_has_keys(const registry::RegistryView& former) {
+  if (!options_.only_keys || !options_.only_groups.empty() || has_chosen_keys_) return Status::ok();
+  const std::string empty = options_.source->describe() + " has none of the chosen keys";
+  if (has_range_recovery(registry::RegistryView(), former)) {
+    return {StatusCode::kNotFound,
+            empty +
+                ", so nothing was changed. It was saved after a recovery had replaced a lost range "
+                "by an empty one. Use a backup from before that recovery, or choose such a time "
+                "with --at"};
+  }
+  options_.warn("warning: " + empty + ". Check --start, --end and the time of the backup");
   return Status::ok();
 }
 
@@ -292,7 +313,7 @@ Status Restorer::choose_files() {
 
 Status Restorer::summarize(std::vector<ArchiveFile> files) {
   std::erase_if(files, [this](const ArchiveFile& file) { return summaries_.contains(file.name); });
-  const auto read = check_files(env_, *options_.source, files, options_.progress);
+  const auto read = check_files(env_, *options_.source, files, options_.progress, key_counter());
   if (!read) return read.status();
   for (size_t i = 0; i < files.size(); ++i) summaries_[files[i].name] = (*read)[i];
   return Status::ok();
@@ -324,13 +345,16 @@ Status Restorer::check() {
   if (*cluster == archive_.cluster && !is_part()) {
     return {StatusCode::kConflict,
             "this is the cluster that was saved: a backup is restored into a new one. To restore "
-            "data that this cluster has lost, select it with --prefix, with --only, or with "
-            "--start and --end"};
+            "data that this cluster has lost, select it with --only, or with --start and --end. To "
+            "undo a mistake, use multiraftctl backup rollback"};
   }
+  ClusterClock clock(env_.clock());
+  clock.synchronize(*direct_client_);
+  began_ms_ = clock.now_ms();
   if (is_part()) {
     MR_RETURN_IF_ERROR(choose_files());
   } else if (!options_.is_checked || archive_.files.empty()) {
-    const auto read = check_source(env_, *options_.source, options_.progress);
+    const auto read = check_source(env_, *options_.source, options_.progress, key_counter());
     if (!read) return read.status();
     for (size_t i = 0; i < read->size(); ++i) summaries_[archive_.files[i].name] = (*read)[i];
   }

@@ -2,6 +2,7 @@
 // Brings a backup into a new cluster, or some of its groups and ranges into any cluster. What gets
 // the keys must still be empty.
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -20,6 +21,7 @@
 #include "backup/restore_journal.h"
 #include "backup/retrying_client.h"
 #include "backup/source.h"
+#include "backup/source_check.h"
 #include "backup/state_reader.h"
 #include "backup/store_snapshot.h"
 #include "env/env.h"
@@ -64,7 +66,7 @@ class Restorer {
   /// Changes nothing before backup and cluster have been checked. kConflict: the cluster has keys
   /// already, or is the one that was saved and gets all of the backup, or the backup is partial,
   /// or this run contradicts the cluster's record of restores. kUnavailable names the nodes that
-  /// the restore needs if they are down.
+  /// the restore needs if they are down. kNotFound: the backup lacks the chosen part.
   Status run();
 
   /// The snapshot of a single store or of an etcd, and the new group that gets it.
@@ -85,6 +87,11 @@ class Restorer {
   Status choose_files();
   /// Reads those of the files that have no entry in summaries_ yet.
   Status summarize(std::vector<ArchiveFile> files);
+  /// Counts the chosen keys of the rows that it gets.
+  RowObserver key_counter();
+  /// Refuses to take the empty range that a recovery has left for the keys that were lost.
+  Status check_has_keys(const registry::RegistryView& former);
+  void warn_of_expired_keys() const;
   Status check_all_empty(const registry::RegistryView& former);
   /// Reads the recorded restores. A partial restore waits while another one makes progress.
   Status await_turn();
@@ -121,7 +128,7 @@ class Restorer {
   Status raise_floors(const registry::RegistryView& former, kv::Revision floor, bool closes);
   Status load_files();
   Status load(std::vector<LoadPipeline::File> files);
-  RowSource rows_of(const ArchiveFile& file) const;
+  RowSource rows_of(const ArchiveFile& file);
   // -- restore_stores.cc
   /// Fills stores_, and drops from the archive the stores that need or can get no restoration.
   Status find_stores(const registry::RegistryView& former);
@@ -150,6 +157,9 @@ class Restorer {
   std::map<std::string, Span> chosen_keys_;  ///< By the name of a file. The default is all keys.
   std::map<GroupId, registry::StoreSettings> stores_;
   kv::Revision floor_;
+  uint64_t began_ms_ = 0;  ///< By the cluster's clock.
+  std::atomic<bool> has_chosen_keys_ = false;
+  std::atomic<uint64_t> expired_keys_ = 0;
   bool has_groups_ = false;  ///< The groups exist, so keys may have been closed or loaded.
   // -- Set by connect_to_nodes().
   std::optional<NodeClients> nodes_;

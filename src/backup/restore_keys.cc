@@ -3,10 +3,13 @@
 #include <algorithm>
 
 #include "backup/answers.h"
+#include "backup/key_span.h"
+#include "backup/lock_value.h"
 #include "backup/restore.h"
 #include "backup/workers.h"
 #include "base/cluster_version.h"
 #include "base/range_groups.h"
+#include "kv/stored_value.h"
 
 namespace multiraft::backup {
 namespace {
@@ -67,9 +70,40 @@ Status Restorer::raise_floors(const registry::RegistryView& former, kv::Revision
   });
 }
 
-RowSource Restorer::rows_of(const ArchiveFile& file) const {
-  return [source = options_.source, file](const RecordSink& sink) {
-    return source->read(file, sink).status();
+RowObserver Restorer::key_counter() {
+  const KeySpan span =
+      options_.only_keys ? KeySpan{options_.only_keys->start, options_.only_keys->end} : KeySpan();
+  return [this, span](const ArchiveFile& file, const kv::Record& row) {
+    const bool is_chosen =
+        span.contains(row.key) || std::ranges::count(options_.only_groups, file.group) > 0;
+    if (row.space != kv::Space::kData || !is_chosen) return;
+    if (!has_chosen_keys_) has_chosen_keys_ = true;
+    const std::optional<kv::StoredValue> stored = kv::decode_stored(row.stored);
+    const uint64_t expires_ms = stored ? stored->expires_at.value : 0;
+    if (expires_ms > archive_.snapshot_ms && expires_ms <= began_ms_ &&
+        !is_lock_value(stored->value)) {
+      ++expired_keys_;
+    }
+  };
+}
+
+void Restorer::warn_of_expired_keys() const {
+  if (expired_keys_ == 0) return;
+  options_.warn("warning: " + std::to_string(expired_keys_) +
+                " keys of the backup have expired since it was saved, so the restore does not "
+                "bring them back. In the sharded keyspace, multiraftctl backup rollback "
+                "--keep-existing --include-expired does");
+}
+
+RowSource Restorer::rows_of(const ArchiveFile& file) {
+  // The keys are counted while they are checked, unless the caller has done the checking.
+  const RowObserver count = options_.is_checked ? key_counter() : nullptr;
+  return [source = options_.source, file, count](const RecordSink& sink) {
+    const RecordSink counting_sink = [&](const kv::Record& row) {
+      count(file, row);
+      return sink(row);
+    };
+    return source->read(file, count ? counting_sink : sink).status();
   };
 }
 

@@ -15,13 +15,16 @@ constexpr size_t kFilesAtOnce = 4;
 
 Result<std::vector<StateSummary>> check_files(env::Environment& env, Source& source,
                                               const std::vector<ArchiveFile>& files,
-                                              const Progress& progress) {
+                                              const Progress& progress, const RowObserver& on_row) {
   std::vector<StateSummary> summaries(files.size());
   Meter meter(env, progress, "checking", "files", files.size());
   MR_RETURN_IF_ERROR(run_parallel(env, kFilesAtOnce, files.size(), [&](size_t index) {
     if (files[index].name != kRegistryFile) {
-      Result<StateSummary> summary =
-          source.read(files[index], reporting_sink([&](size_t bytes) { meter.add_bytes(bytes); }));
+      const RecordSink report = reporting_sink([&](size_t bytes) { meter.add_bytes(bytes); });
+      Result<StateSummary> summary = source.read(files[index], [&](const kv::Record& row) {
+        if (on_row) on_row(files[index], row);
+        return report(row);
+      });
       if (!summary) return summary.status();
       summaries[index] = std::move(*summary);
     }
@@ -32,11 +35,13 @@ Result<std::vector<StateSummary>> check_files(env::Environment& env, Source& sou
 }
 
 Result<std::vector<StateSummary>> check_source(env::Environment& env, Source& source,
-                                               const Progress& progress) {
+                                               const Progress& progress,
+                                               const RowObserver& on_row) {
   const Archive& archive = source.archive();
   const Result<registry::RegistryView> registry = source.read_registry();
   if (!registry) return registry.status();
-  Result<std::vector<StateSummary>> summaries = check_files(env, source, archive.files, progress);
+  Result<std::vector<StateSummary>> summaries =
+      check_files(env, source, archive.files, progress, on_row);
   if (!summaries) return summaries;
   bool has_hole = false;
   std::optional<std::string> next_key;  // Where the next range must begin, if there must be one.

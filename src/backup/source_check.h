@@ -1,6 +1,7 @@
 #pragma once
 // Reads the files of a source, several at once, before anything depends on them.
 
+#include <functional>
 #include <vector>
 
 #include "backup/progress.h"
@@ -8,15 +9,20 @@
 
 namespace multiraft::backup {
 
+/// Gets each row that is checked, on several threads at once.
+using RowObserver = std::function<void(const ArchiveFile&, const kv::Record&)>;
+
 /// The summaries of `files`, in their order.
 Result<std::vector<StateSummary>> check_files(env::Environment& env, Source& source,
                                               const std::vector<ArchiveFile>& files,
-                                              const Progress& progress);
+                                              const Progress& progress,
+                                              const RowObserver& on_row = nullptr);
 
 /// Reads all of a backup, and checks that its files belong together: it has a registry, its ranges
 /// cover the keyspace unless it is partial, and nothing is damaged. Returns a summary for each file
 /// of the archive; that of the registry is empty. `progress` may be null.
 Result<std::vector<StateSummary>> check_source(env::Environment& env, Source& source,
-                                               const Progress& progress);
+                                               const Progress& progress,
+                                               const RowObserver& on_row = nullptr);
 
 }  // namespace multiraft::backup

@@ -11,6 +11,7 @@
 #include "backup/save.h"
 #include "backup/source.h"
 #include "base/cluster_version.h"
+#include "base/range_groups.h"
 #include "base/typed_text.h"
 #include "cli/continuous_commands.h"
 #include "cli/input.h"
@@ -99,7 +100,15 @@ void show(Session& session, const backup::Archive& archive) {
   show(session, archive, std::move(files));
 }
 
+/// It is not refused, because scripts may have set MULTIRAFTCTL_GROUP for their other commands.
+void warn_of_group_option(Session& session, const std::string& instead) {
+  if (!session.options().group.empty()) session.complain("warning: --group is ignored: " + instead);
+}
+
 Exit run_save(Session& session, const Arguments& arguments) {
+  warn_of_group_option(session,
+                       "a backup has all groups and ranges. backup restore --only GROUP restores "
+                       "one of them, and export saves the keys of one");
   const Result<size_t> parallel = read_parallel(arguments);
   if (!parallel) return session.refuse_usage(parallel.status().message());
   const Result<uint64_t> max_age = read_max_age_seconds(arguments);
@@ -220,33 +229,75 @@ backup::Restorer::Options restorer_options(Session& session, const Arguments& ar
   return options;
 }
 
+std::string span_text(const std::string& start, const std::string& end) {
+  const std::string from = start.empty() ? "" : " from \"" + printable(start) + "\"";
+  if (end.empty())
+    return start.empty() ? "all keys of the sharded keyspace" : "the keys" + from + " on";
+  return "the keys" + from + " before \"" + printable(end) + "\"";
+}
+
+/// Says what a restore does, and which keys become unavailable. Follows "This restores".
+Result<std::string> restore_plan(Session& session, continuous::PointSource& source,
+                                 const backup::Restorer::Options& options) {
+  const backup::Archive& archive = source.archive();
+  const std::string route = " of cluster " + to_string(archive.cluster) + " into the cluster at " +
+                            session.options().client.endpoints.front();
+  if (!options.only_keys && options.only_groups.empty()) {
+    return std::to_string(archive.files.size() - 1) + " groups and ranges" + route +
+           ", which must be new. All its keys are unavailable until the restore ends. To undo a "
+           "mistake in a cluster that is in use, run backup rollback instead.";
+  }
+  std::string parts;
+  if (options.only_keys) parts = span_text(options.only_keys->start, options.only_keys->end);
+  for (const GroupId group : options.only_groups) {
+    parts += parts.empty() ? "" : ", and ";
+    const auto file = std::ranges::find(archive.files, group, &backup::ArchiveFile::group);
+    if (!is_range_group(group) || file == archive.files.end()) {
+      parts += "all keys of group " + to_string(group);
+      continue;
+    }
+    const Result<backup::KeySpan> keys = source.keys_of(*file);
+    if (!keys) return keys.status();
+    parts += span_text(keys->start, keys->end);
+  }
+  return "a part" + route + ". These keys are unavailable until the restore ends: " + parts +
+         ". Watches on their groups and ranges end. backup rollback restores keys of the sharded "
+         "keyspace without making them unavailable.";
+}
+
 Exit run_restore(Session& session, const Arguments& arguments) {
   const Result<size_t> parallel = read_parallel(arguments);
   if (!parallel) return session.refuse_usage(parallel.status().message());
+  if (is_spelled_rollback(arguments)) return run_spelled_rollback(session, arguments);
+  if (arguments.has("include-expired")) {
+    return session.refuse_usage(
+        "a restore keeps each key's expiry time. To bring back expired keys, run backup rollback "
+        "--keep-existing --include-expired afterwards");
+  }
   const auto location = open_location(session.environment(), arguments);
   if (!location) return session.refuse_usage(location.status().message());
-  if (is_live_restore(arguments)) return restore_keys_live(session, arguments, **location);
   backup::Restorer::Options options = restorer_options(session, arguments);
   if (const std::string wrong = read_part(arguments, options); !wrong.empty()) {
     return session.refuse_usage(wrong);
   }
+  if (!arguments.has("only")) warn_of_group_option(session, "choose groups with --only");
   const bool is_part = options.only_keys || !options.only_groups.empty();
-  std::unique_ptr<continuous::PointSource> source;
-  const bool has_groups = !options.only_keys || !options.only_groups.empty();
-  const Exit opened = open_restore_point(session, arguments, **location, {}, has_groups, source);
+  const PointRequest request{.has_keys = !is_part || options.only_keys ||
+                                         std::ranges::any_of(options.only_groups, is_range_group),
+                             .has_groups = !options.only_keys || !options.only_groups.empty()};
+  OpenedPoint point;
+  const Exit opened = open_restore_point(session, arguments, **location, request, point);
   if (opened != Exit::kOk) return opened;
   options.is_dry = arguments.has("dry-run");
-  const backup::Archive& archive = source->archive();
-  const std::string what =
-      is_part ? "the chosen part" : std::to_string(archive.files.size() - 1) + " groups and ranges";
-  const std::string plan =
-      "This restores " + what + " of cluster " + to_string(archive.cluster) +
-      " into the cluster at " + session.options().client.endpoints.front() +
-      (is_part
-           ? ""
-           : ", which must be new. To bring keys back into a cluster that is in use, add --prefix");
-  if (!options.is_dry && !session.is_confirmed(arguments, plan)) return Exit::kUsage;
-  options.source = source.get();
+  const backup::Archive& archive = point.source->archive();
+  const Result<std::string> plan = restore_plan(session, *point.source, options);
+  if (!plan) return explain(session, plan.status());
+  if (options.is_dry) {
+    session.complain("this would restore " + *plan);
+  } else if (!session.is_confirmed(arguments, "This restores " + *plan)) {
+    return Exit::kUsage;
+  }
+  options.source = point.source.get();
   options.parallel = *parallel;
   options.accepts_partial = arguments.has("partial");
   options.repeats = arguments.has("again");
@@ -350,10 +401,7 @@ std::vector<Command> backup_commands() {
        {kLocation},
        location_options(
            {kAtOption,
-            {"prefix", "PREFIX", "only keys with this prefix, while the cluster serves all keys"},
-            {"to-prefix", "PREFIX", "with --prefix: write the keys under this prefix instead"},
-            {"replace", "", "also overwrite and delete keys, so that they equal the backup"},
-            {"dry-run", "", "check the files and show what would change, but change nothing"},
+            {"dry-run", "", "check the files and the cluster, but change nothing"},
             {"continue", "", "resume an interrupted restore, or keep the keys that exist"},
             {"again", "", "like --continue, even if the same restore has already ended"},
             {"only", "GROUPS", "only these groups and ranges of the backup, such as 7,8"},
@@ -361,8 +409,13 @@ std::vector<Command> backup_commands() {
             {"end", "KEY", "only the keys of the sharded keyspace before this key"},
             {"partial", "", "accept a partial backup; the missing parts stay empty"},
             kParallelOption,
+            {"prefix", "PREFIX", "run backup rollback instead, for a prefix that has no keys"},
+            {"replace", "", "run backup rollback instead, even if keys exist"},
+            {"to-prefix", "PREFIX", "with --prefix: as for backup rollback"},
+            {"include-expired", "", "with --prefix or --replace: bring back expired keys too"},
             {"yes", "", "do not ask for confirmation"}}),
        run_restore},
+      rollback_command(),
       {"backup status",
        "Lists the restores of this cluster, with their progress.",
        {},

@@ -238,6 +238,12 @@ std::string find_command(const Parser& parser, std::span<const char* const> word
         std::ranges::find_if(below, [&](const CLI::App* each) { return each->check_name(word); });
     if (found == below.end()) {
       for (const CLI::App* each : below) known.push_back(each->get_name());
+      // These are etcdctl's commands for backups.
+      if (verb == " snapshot" && (word == "save" || word == "restore")) {
+        return "there is no command \"snapshot " + word + "\"; did you mean \"backup " + word +
+               "\"?\nA snapshot stays in the cluster, and only serves reads. For a file of "
+               "`etcdctl snapshot save`, see `multiraftctl help group restore`.";
+      }
       return unknown_word("command", "", word, known, verb);
     }
     app = *found;

@@ -5,14 +5,13 @@
 #include <optional>
 
 #include "backup/key_span.h"
+#include "cli/at_option.h"
 #include "cli/session.h"
 #include "continuous/catalog.h"
 #include "continuous/point_source.h"
 
 namespace multiraft::cli {
 
-inline const OptionSpec kAtOption = {
-    "at", "TIME", "the last restore point at or before this time, such as 2031-01-31T12:00:00Z"};
 inline const OptionSpec kParallelOption = {
     "parallel", "N", "requests at once, from 1 to 64; the default grows with the cluster"};
 inline const OptionSpec kMaxAgeOption = {
@@ -29,16 +28,31 @@ void report_saved(Session& session, const storage::Storage& location,
 Exit inspect_continuous(Session& session, const Arguments& arguments, storage::Storage& location);
 Exit verify_continuous(Session& session, storage::Storage& location);
 
-/// Opens the state that --at chooses, or a saved backup, for the keys in `span`. Says on stderr to
-/// which time the keys return, and with `has_groups` also the rest. Explains a failure.
+/// What a command is going to do with a restore point.
+struct PointRequest {
+  bool is_rollback = false;
+  backup::KeySpan span{};  ///< Only these keys will be read.
+  bool has_keys = true;    ///< It reads keys of the sharded keyspace.
+  bool has_groups = true;  ///< It reads explicit groups or stores.
+  bool needs_at = false;   ///< The newest point of a continuous backup is no sensible default.
+};
+
+struct OpenedPoint {
+  std::unique_ptr<continuous::PointSource> source;
+  /// For --at: the time that chooses this point again. Empty for the output of `backup save`.
+  std::string at;
+};
+
+/// Opens the state that --at chooses, or a saved backup. Says on stderr to which time the data
+/// returns. Explains a failure. `location` outlives `opened`.
 Exit open_restore_point(Session& session, const Arguments& arguments, storage::Storage& location,
-                        const backup::KeySpan& span, bool has_groups,
-                        std::unique_ptr<continuous::PointSource>& source);
+                        const PointRequest& request, OpenedPoint& opened);
 
-/// True if `backup restore` is to write keys into a live cluster, with restore_keys_live().
-bool is_live_restore(const Arguments& arguments);
-Exit restore_keys_live(Session& session, const Arguments& arguments, storage::Storage& location);
+/// True for the options that make `backup restore` the older spelling of `backup rollback`.
+bool is_spelled_rollback(const Arguments& arguments);
+Exit run_spelled_rollback(Session& session, const Arguments& arguments);
 
+Command rollback_command();
 Command follow_command();
 Command expire_command();
 

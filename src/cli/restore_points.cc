@@ -2,9 +2,11 @@
 
 #include <utility>
 
+#include "backup/answers.h"
 #include "backup/restore_journal.h"
 #include "cli/continuous_commands.h"
 #include "cli/input.h"
+#include "continuous/recovery_search.h"
 #include "continuous/times.h"
 #include "continuous/verify.h"
 
@@ -14,20 +16,6 @@ namespace {
 using continuous::time_text;
 
 constexpr uint64_t kClockToleranceMs = 60'000;
-
-/// Nothing without --at.
-Result<std::optional<uint64_t>> read_at(Session& session, const Arguments& arguments) {
-  if (!arguments.has("at")) return std::optional<uint64_t>();
-  const Result<uint64_t> at_ms = continuous::typed_time(arguments.text("at"));
-  if (!at_ms) return Status(at_ms.status().code(), "--at " + at_ms.status().message());
-  // With a wrong time zone, the newest state would silently include the mistake that is to be
-  // undone.
-  const uint64_t now_ms = continuous::wall_ms(session.environment().clock());
-  if (*at_ms <= now_ms + kClockToleranceMs) return std::optional(*at_ms);
-  return Status(StatusCode::kInvalidArgument,
-                "--at is " + time_text(*at_ms) + ", but it is only " + time_text(now_ms) +
-                    ": check the time zone, or leave out --at for the newest restore point");
-}
 
 std::string keys_sentence(const continuous::RestorePlan& plan, uint64_t asked_ms, bool has_at) {
   const uint64_t time_ms = plan.point.time_ms;
@@ -108,10 +96,32 @@ Result<continuous::RestorePlan> plan_to_repeat(Session& session, const Arguments
   if (earlier_ms == 0) return plan;
   if (is_full && !at_ms) plan = catalog.plan(earlier_ms);
   if (plan && plan->point.time_ms == earlier_ms) return plan;
-  return Status(StatusCode::kConflict,
-                "a restore to " + time_text(earlier_ms) + " has already run in this cluster. " +
-                    (is_full ? "To restore another time, start a new cluster, or use --prefix"
-                             : "Choose the time with --at, or pass --again"));
+  return Status(
+      StatusCode::kConflict,
+      "a restore to " + time_text(earlier_ms) + " has already run in this cluster. " +
+          (is_full ? "To restore another time, start a new cluster, or use backup rollback"
+                   : "Choose the time with --at, or pass --again"));
+}
+
+/// The follower has saved what a recovery has left, so the newest point lacks the keys that were
+/// lost. Only the user knows whether those are wanted, or the writes since.
+Status check_for_recovery(Session& session, storage::Storage& location,
+                          const continuous::Catalog& catalog, const continuous::Point& point,
+                          bool is_chosen) {
+  const auto before = continuous::last_point_before_recovery(location, catalog, point);
+  if (!before || !*before) return before.status();
+  const std::string advice =
+      "the restore point " + time_text(point.time_ms) +
+      " is from after an unsafe recovery, so it lacks the keys that were lost. The last point "
+      "before that recovery is --at " +
+      time_text((*before)->time_ms);
+  const Result<ClusterId> cluster = backup::ask_cluster(session.client());
+  if (!cluster) return cluster.status();
+  if (!is_chosen && *cluster == catalog.segments().at(point.segment).start->cluster) {
+    return {StatusCode::kConflict, advice + ". To use the newer point anyway, give its time"};
+  }
+  session.complain("warning: " + advice);
+  return Status::ok();
 }
 
 json::object describe_point(const continuous::RestorePlan& plan) {
@@ -190,23 +200,24 @@ void show_catalog(Session& session, const continuous::Catalog& catalog, bool lis
 }  // namespace
 
 Exit inspect_continuous(Session& session, const Arguments& arguments, storage::Storage& location) {
-  const auto at_ms = read_at(session, arguments);
-  if (!at_ms) return session.refuse_usage(at_ms.status().message());
+  const Result<ChosenTime> at = read_at(session, arguments, ClusterUse::kIfNeeded);
+  if (!at) return session.refuse_usage(at.status().message());
   Result<continuous::Catalog> catalog = continuous::Catalog::load(location);
   // Retention may have removed files while they were listed.
   if (catalog && !catalog->problems().empty()) catalog = continuous::Catalog::load(location);
   if (!catalog) return explain_backup_error(session, catalog.status());
-  if (!*at_ms) {
+  const std::optional<uint64_t> at_ms = at->limit_in(*catalog);
+  if (!at_ms) {
     const std::vector<Status> problems = catalog->problems();
     show_catalog(session, *catalog, arguments.has("points"), problems);
     const bool is_partial = warn_of_missing_groups(session, catalog->plan(std::nullopt));
     return problems.empty() && !is_partial ? Exit::kOk : Exit::kUnhealthy;
   }
-  const Result<continuous::RestorePlan> plan = catalog->plan(*at_ms);
+  const Result<continuous::RestorePlan> plan = catalog->plan(at_ms);
   if (!plan) return explain_backup_error(session, plan.status());
-  session.show(keys_sentence(*plan, **at_ms, true) + "\n" + groups_sentence(*plan) + "\n",
+  session.show(keys_sentence(*plan, *at_ms, true) + "\n" + groups_sentence(*plan) + "\n",
                describe_point(*plan));
-  if (const std::string gap = gap_sentence(*catalog, **at_ms); !gap.empty()) session.complain(gap);
+  if (const std::string gap = gap_sentence(*catalog, *at_ms); !gap.empty()) session.complain(gap);
   return Exit::kOk;
 }
 
@@ -226,45 +237,60 @@ Exit verify_continuous(Session& session, storage::Storage& location) {
 }
 
 Exit open_restore_point(Session& session, const Arguments& arguments, storage::Storage& location,
-                        const backup::KeySpan& span, bool has_groups,
-                        std::unique_ptr<continuous::PointSource>& source) {
-  const auto take = [&](Result<std::unique_ptr<continuous::PointSource>> opened) {
+                        const PointRequest& request, OpenedPoint& opened) {
+  const auto take = [&](Result<std::unique_ptr<continuous::PointSource>> source) {
     session.show_progress("");
-    if (!opened) return explain_backup_error(session, opened.status());
-    source = std::move(*opened);
+    if (!source) return explain_backup_error(session, source.status());
+    opened.source = std::move(*source);
     return Exit::kOk;
   };
-  const auto at_ms = read_at(session, arguments);
-  if (!at_ms) return session.refuse_usage(at_ms.status().message());
+  const Result<ChosenTime> at = read_at(session, arguments, ClusterUse::kAlways);
+  if (!at) return session.refuse_usage(at.status().message());
   const Result<bool> is_continuous = continuous::is_continuous(location);
   if (!is_continuous) return explain_backup_error(session, is_continuous.status());
   if (!*is_continuous) {
-    const Exit opened = take(continuous::PointSource::open_saved(location));
-    if (opened != Exit::kOk || !*at_ms) return opened;
+    const Exit exit = take(continuous::PointSource::open_saved(location));
+    if (exit != Exit::kOk || !at->moment) return exit;
     return session.refuse_usage(location.describe("") +
                                 " is from backup save, so it has only one state: leave out --at");
   }
+  if (request.needs_at && !at->moment) {
+    return session.refuse_usage(
+        "the newest restore point probably contains the mistake: choose an earlier time, as in "
+        "--at '10m ago', or pass --at now");
+  }
+  const bool is_repeated =
+      !request.is_rollback && (arguments.has("continue") || arguments.has("again"));
+  if (is_repeated && at->is_relative()) {
+    return session.refuse_usage(
+        "a relative time would choose another restore point in each run: with --continue or "
+        "--again, give the time itself. backup status shows that of an unfinished restore");
+  }
   const Result<continuous::Catalog> catalog = continuous::Catalog::load(location);
   if (!catalog) return explain_backup_error(session, catalog.status());
-  const bool is_repeated =
-      !is_live_restore(arguments) && (arguments.has("continue") || arguments.has("again"));
+  const std::optional<uint64_t> at_ms = at->limit_in(*catalog);
   const Result<continuous::RestorePlan> plan =
-      is_repeated ? plan_to_repeat(session, arguments, *catalog, *at_ms) : catalog->plan(*at_ms);
+      is_repeated ? plan_to_repeat(session, arguments, *catalog, at_ms) : catalog->plan(at_ms);
   if (!plan) return explain_backup_error(session, plan.status());
+  // A rollback to a chosen time undoes a mistake, and an earlier recovery is of no concern to it.
+  if (request.has_keys && !(request.is_rollback && at_ms)) {
+    const Status checked =
+        check_for_recovery(session, location, *catalog, plan->point, at_ms.has_value());
+    if (!checked) return explain_backup_error(session, checked);
+  }
+  opened.at = time_text(plan->point.time_ms);
   for (const Status& problem : catalog->problems())
     session.complain("warning: " + problem.message());
-  env::Environment& env = session.environment();
-  session.complain(
-      keys_sentence(*plan, at_ms->value_or(continuous::wall_ms(env.clock())), at_ms->has_value()));
-  if (has_groups) {
+  session.complain(keys_sentence(*plan, at_ms.value_or(at->now_ms), at_ms.has_value()));
+  if (request.has_groups) {
     session.complain(groups_sentence(*plan));
     warn_of_missing_groups(session, plan);
   }
-  if (const std::string gap = gap_sentence(*catalog, at_ms->value_or(0)); !gap.empty())
+  if (const std::string gap = gap_sentence(*catalog, at_ms.value_or(0)); !gap.empty())
     session.complain(gap);
-  return take(
-      continuous::PointSource::open(env, location, *plan, span, temporary_directory(),
-                                    [&](const std::string& text) { session.show_progress(text); }));
+  return take(continuous::PointSource::open(
+      session.environment(), location, *plan, request.span, temporary_directory(),
+      [&](const std::string& text) { session.show_progress(text); }));
 }
 
 }  // namespace multiraft::cli

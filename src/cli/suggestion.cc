@@ -7,11 +7,12 @@ namespace multiraft::cli {
 namespace {
 
 constexpr std::pair<std::string_view, std::string_view> kWordsOfOthers[] = {
-    {"delete", "del"},    {"rm", "del"},        {"remove", "del"},      {"set", "put"},
-    {"list", "scan"},     {"ls", "scan"},       {"status", "health"},   {"rm", "remove"},
-    {"delete", "remove"}, {"remove", "delete"}, {"rm", "delete"},       {"get", "show"},
-    {"add", "create"},    {"create", "add"},    {"add", "set"},         {"restore", "backup"},
-    {"dump", "export"},   {"load", "import"},   {"count-only", "count"}};
+    {"delete", "del"},    {"rm", "del"},        {"remove", "del"},       {"set", "put"},
+    {"list", "scan"},     {"ls", "scan"},       {"status", "health"},    {"rm", "remove"},
+    {"delete", "remove"}, {"remove", "delete"}, {"rm", "delete"},        {"get", "show"},
+    {"add", "create"},    {"create", "add"},    {"add", "set"},          {"restore", "backup"},
+    {"dump", "export"},   {"load", "import"},   {"count-only", "count"}, {"rollback", "backup"},
+    {"undo", "rollback"}};
 
 /// Insertions, deletions, replacements and swaps of neighbours.
 size_t edits_between(std::string_view a, std::string_view b) {

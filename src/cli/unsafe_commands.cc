@@ -6,10 +6,12 @@
 #include <string>
 #include <utility>
 
+#include "backup/cluster_clock.h"
 #include "base/typed_text.h"
 #include "cli/revocation_notes.h"
 #include "cli/session.h"
 #include "client/problem.h"
+#include "continuous/times.h"
 
 namespace multiraft::cli {
 namespace {
@@ -56,8 +58,10 @@ void warn_if_provisional(Session& session, const json::value& plan) {
   }
 }
 
-/// Says what the table of the recovered groups does not.
-void explain_losses(Session& session, const json::value& answer, bool removes) {
+/// Says what the table of the recovered groups does not. `began_ms` is a time before the recovery.
+void explain_losses(Session& session, const json::value& answer, bool removes, uint64_t began_ms) {
+  // A follower soon saves the state that the recovery has left.
+  const std::string at = ". For a continuous backup, add --at " + continuous::time_text(began_ms);
   const json::value* survivor = find_field(answer, "registry_survivor");
   if (survivor != nullptr) {
     session.complain("the registry continues from the copy of node " + json::serialize(*survivor));
@@ -66,12 +70,13 @@ void explain_losses(Session& session, const json::value& answer, bool removes) {
     session.complain("no copy is left of the groups " + json::serialize(gone) +
                      (removes ? ". Explicit groups among them are deleted"
                               : ". Delete the explicit groups among them") +
-                     "; backup restore DIR --only GROUP restores one of them");
+                     "; backup restore DIR --only GROUP restores one of them" + at);
   }
   if (const json::array& emptied = list_in(answer, "emptied"); !emptied.empty()) {
-    session.complain("these keys start empty: " + json::serialize(emptied) +
-                     ". backup restore DIR --start KEY --end KEY restores them. After the "
-                     "recovery, set-aside list shows whether a node has kept an older copy");
+    session.complain(
+        "these keys start empty: " + json::serialize(emptied) +
+        ". backup restore DIR --start KEY --end KEY restores them" + at +
+        ". After the recovery, set-aside list shows whether a node has kept an older copy");
   }
   if (const json::array& inherited = list_in(answer, "inherited"); !inherited.empty()) {
     session.complain(
@@ -165,8 +170,11 @@ Exit run_recover(Session& session, const Arguments& arguments) {
     for (const char* name : {"emptied", "refilled", "inherited"}) plan.as_object().erase(name);
   }
   warn_if_provisional(session, plan);
+  backup::ClusterClock clock(session.environment().clock());
+  clock.synchronize(session.client());
+  const uint64_t began_ms = clock.now_ms();
   if (arguments.has("dry-run") || !arguments.has("yes")) {
-    explain_losses(session, plan, removes);
+    explain_losses(session, plan, removes, began_ms);
     session.show_rows(kRecoveredColumns, plan, "groups");
   }
   if (arguments.has("dry-run")) return Exit::kOk;
@@ -181,7 +189,7 @@ Exit run_recover(Session& session, const Arguments& arguments) {
   json::value total = recovered.json();
   if (!total.is_object()) return Exit::kFailure;
   const Exit exit = complete_recovery(session, *lost, removes, total);
-  explain_losses(session, total, removes);
+  explain_losses(session, total, removes, began_ms);
   warn_of_rights_after_recovery(session);
   if (removes && !lost->empty() && list_in(total, "removed").empty()) {
     session.complain(

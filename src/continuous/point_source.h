@@ -36,6 +36,8 @@ class PointSource final : public backup::Source {
   /// Passes on the keys in `span` with their rows, in order, and reads only the files that have
   /// them. kConflict if a partial backup lacks some of the span.
   Status read_keys(const backup::KeySpan& span, ChangeSink sink);
+  /// The boundaries of a range. Reads only the beginning of its file.
+  Result<backup::KeySpan> keys_of(const backup::ArchiveFile& file);
 
  private:
   struct Part {
@@ -46,8 +48,6 @@ class PointSource final : public backup::Source {
   PointSource() = default;
   static Result<Part> open_part(storage::Storage& storage, const std::string& directory);
   backup::Source& groups() { return groups_.source ? *groups_.source : *base_.source; }
-  /// Reads only the beginning of a range's file.
-  Result<backup::KeySpan> keys_of(const backup::ArchiveFile& file);
 
   std::string name_;
   uint64_t edition_ = 0;

@@ -5,6 +5,7 @@
 
 #include "backup/answers.h"
 #include "backup/change_reader.h"
+#include "backup/cluster_clock.h"
 #include "backup/json_fields.h"
 #include "base/limits.h"
 #include "continuous/conditional_writer.h"
@@ -13,9 +14,6 @@
 
 namespace multiraft::continuous {
 namespace {
-
-/// A write gives its time to live in whole seconds, and counts it from the leader's clock.
-constexpr uint64_t kExpiryToleranceMs = 10'000;
 
 /// The present keys of a span, in order. It reads a page only when the one before it is used up, so
 /// it does not meet the writes of the rollback.
@@ -57,21 +55,34 @@ class LiveKeys {
   std::deque<backup::KeyChange> page_;
 };
 
-bool is_same_row(const backup::KeyChange& live, const kv::StoredValue& saved) {
-  if (live.value != saved.value || live.expires_at.empty() != !saved.expires_at) return false;
-  if (!saved.expires_at) return true;
-  const Result<uint64_t> live_ms = typed_time(live.expires_at);
-  return live_ms && *live_ms + kExpiryToleranceMs >= saved.expires_at.value &&
-         saved.expires_at.value + kExpiryToleranceMs >= *live_ms;
+Result<std::optional<KeyState>> state_of(const backup::KeyChange* live) {
+  if (live == nullptr) return std::optional<KeyState>();
+  const Result<uint64_t> expires_ms =
+      live->expires_at.empty() ? Result<uint64_t>(0) : typed_time(live->expires_at);
+  if (expires_ms) return std::optional(KeyState{live->value, *expires_ms});
+  return Status(StatusCode::kInternal,
+                "a key has no valid expiry time; check the endpoint and any proxy before it");
+}
+
+/// Returns true if a rollback may write the key.
+bool add_to_counts(Difference difference, RollbackCounts& counts) {
+  counts.missing += difference == Difference::kMissing ? 1 : 0;
+  counts.changed += difference == Difference::kChanged ? 1 : 0;
+  counts.extra += difference == Difference::kExtra ? 1 : 0;
+  counts.equal += difference == Difference::kEqual ? 1 : 0;
+  counts.expired += difference == Difference::kExpired ? 1 : 0;
+  counts.locks += difference == Difference::kLock ? 1 : 0;
+  return difference == Difference::kMissing || difference == Difference::kChanged ||
+         difference == Difference::kExtra;
 }
 
 }  // namespace
 
 struct Rollback::Found {
-  Difference difference;
+  KeyComparison comparison;
   std::string_view key;
-  std::string_view etag;         ///< Empty for kMissing.
-  const kv::StoredValue* saved;  ///< Null for kExtra.
+  std::string_view etag;   ///< Empty for kMissing.
+  std::string_view value;  ///< The saved one; not for kExtra.
 };
 
 Result<RollbackCounts> Rollback::walk(const char* verb,
@@ -82,29 +93,38 @@ Result<RollbackCounts> Rollback::walk(const char* verb,
   RollbackCounts counts;
   uint64_t keys = 0;
   env::MonotonicTime report_at = env_.clock().now() + env::kSecond;
-  const auto count = [&](uint64_t& counter) {
-    ++counter;
-    if (++keys % 1'024 != 0 || !options_.progress || env_.clock().now() < report_at) return;
-    report_at = env_.clock().now() + env::kSecond;
-    options_.progress(std::string(verb) + ": " + std::to_string(keys) + " keys");
+  backup::ClusterClock clock(env_.clock());
+  clock.synchronize(client_);
+  const auto compare_one = [&](std::string_view key, const std::optional<KeyState>& saved,
+                               const backup::KeyChange* present) -> Status {
+    if (++keys % 1'024 == 0 && options_.progress && env_.clock().now() >= report_at) {
+      report_at = env_.clock().now() + env::kSecond;
+      options_.progress(std::string(verb) + ": " + std::to_string(keys) + " keys");
+    }
+    const Result<std::optional<KeyState>> state = state_of(present);
+    if (!state) return state.status();
+    const KeyComparison comparison =
+        compare_key(saved, *state,
+                    {source_.archive().snapshot_ms, clock.now_ms(), options_.revived_ttl_seconds});
+    if (!add_to_counts(comparison.difference, counts)) return Status::ok();
+    Found found{comparison, key, {}, {}};
+    if (present != nullptr) found.etag = present->etag;
+    if (saved) found.value = saved->value;
+    return on_found(found);
   };
   // Returns the first live key at or after `end`. An empty `end` passes all of them.
   const auto pass_extra_keys = [&](std::string_view end) -> Result<const backup::KeyChange*> {
     for (;; live.pop()) {
       Result<const backup::KeyChange*> next = live.front();
       if (!next || *next == nullptr || (!end.empty() && (*next)->key >= end)) return next;
-      count(counts.extra);
-      MR_RETURN_IF_ERROR(on_found({Difference::kExtra, (*next)->key, (*next)->etag, nullptr}));
+      MR_RETURN_IF_ERROR(compare_one((*next)->key, std::nullopt, *next));
     }
   };
   Status stopped;
   const auto compare_row = [&](std::string_view saved_key, std::string_view row) -> Status {
     const std::optional<kv::StoredValue> saved = kv::decode_stored(row);
     if (!saved) return {StatusCode::kCorruption, "a row of the backup is malformed"};
-    if (saved->expires_at && saved->expires_at.value <= wall_ms(env_.clock())) {
-      count(counts.expired);
-      return Status::ok();
-    }
+    ++counts.saved;
     const std::string key =
         options_.new_prefix + std::string(saved_key.substr(options_.prefix.size()));
     if (key.size() > limits::kKeyBytesMax) {
@@ -112,14 +132,10 @@ Result<RollbackCounts> Rollback::walk(const char* verb,
     }
     const Result<const backup::KeyChange*> next = pass_extra_keys(key);
     if (!next) return next.status();
-    if (*next == nullptr || (*next)->key != key) {
-      count(counts.missing);
-      return on_found({Difference::kMissing, key, "", &*saved});
-    }
-    const bool is_same = is_same_row(**next, *saved);
-    count(is_same ? counts.equal : counts.changed);
-    if (!is_same) MR_RETURN_IF_ERROR(on_found({Difference::kChanged, key, (*next)->etag, &*saved}));
-    live.pop();
+    const bool exists = *next != nullptr && (*next)->key == key;
+    MR_RETURN_IF_ERROR(compare_one(key, KeyState{saved->value, saved->expires_at.value},
+                                   exists ? *next : nullptr));
+    if (exists) live.pop();
     return Status::ok();
   };
   // The source would put the name of its file before an error of the cluster.
@@ -134,7 +150,7 @@ Result<RollbackCounts> Rollback::walk(const char* verb,
 
 Result<RollbackCounts> Rollback::compare(const OnDifference& on_difference) {
   return walk("comparing", [&](const Found& found) {
-    if (on_difference) on_difference(found.difference, found.key);
+    if (on_difference) on_difference(found.comparison.difference, found.key);
     return Status::ok();
   });
 }
@@ -142,14 +158,11 @@ Result<RollbackCounts> Rollback::compare(const OnDifference& on_difference) {
 Result<RollbackCounts> Rollback::apply() {
   ConditionalWriter writer(client_);
   Result<RollbackCounts> counts = walk("restoring", [&](const Found& found) {
-    if (!options_.replaces && found.difference != Difference::kMissing) return Status::ok();
-    ConditionalWrite write{std::string(found.key), std::string(found.etag), std::nullopt};
-    if (found.saved != nullptr) write.value = found.saved->value;
-    if (found.saved != nullptr && found.saved->expires_at) {
-      const uint64_t expiry_ms = found.saved->expires_at.value;
-      const uint64_t left_ms = expiry_ms - std::min(expiry_ms, wall_ms(env_.clock()));
-      write.ttl_seconds = std::max<uint64_t>((left_ms + 999) / 1'000, 1);
-    }
+    const Difference difference = found.comparison.difference;
+    if (!options_.replaces && difference != Difference::kMissing) return Status::ok();
+    ConditionalWrite write{std::string(found.key), std::string(found.etag), std::nullopt,
+                           found.comparison.ttl_seconds};
+    if (difference != Difference::kExtra) write.value = found.value;
     return writer.add(std::move(write));
   });
   if (!counts) return counts;

@@ -4,29 +4,27 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 
 #include "backup/key_span.h"
 #include "backup/progress.h"
+#include "continuous/key_comparison.h"
 #include "continuous/point_source.h"
 #include "multiraft/client.h"
 
 namespace multiraft::continuous {
 
-enum class Difference : uint8_t {
-  kMissing,  ///< Only the backup has the key.
-  kChanged,  ///< It has another value or expiry time now.
-  kExtra,    ///< Only the cluster has it.
-};
-
+/// The number of keys with each Difference.
 struct RollbackCounts {
   uint64_t missing = 0;
   uint64_t changed = 0;
   uint64_t extra = 0;
   uint64_t equal = 0;
-  uint64_t expired =
-      0;               ///< Keys of the backup whose time to live has passed. They count as absent.
+  uint64_t expired = 0;
+  uint64_t locks = 0;
+  uint64_t saved = 0;  ///< All keys that the backup has in the span.
   uint64_t raced = 0;  ///< Differences that were left, because a client wrote the key meanwhile.
 };
 
@@ -37,6 +35,7 @@ struct RollbackOptions {
   std::string new_prefix{};
   bool replaces = false;  ///< Otherwise only missing keys are written.
   backup::Progress progress{};
+  std::optional<uint64_t> revived_ttl_seconds{};  ///< See ExpiryRules.
 };
 
 /// Blocks; one thread. Its memory does not depend on the number of keys.
@@ -49,7 +48,8 @@ class Rollback {
            const RollbackOptions& options)
       : env_(env), client_(client), source_(source), options_(options) {}
 
-  /// Checks the files, and changes nothing. `on_difference` may be null.
+  /// Checks the files, and changes nothing. `on_difference` gets the keys that are missing,
+  /// changed or extra, and may be null.
   Result<RollbackCounts> compare(const OnDifference& on_difference);
   /// It is not atomic. After a failure, another run does the rest.
   Result<RollbackCounts> apply();

@@ -1,0 +1,34 @@
+#pragma once
+// The option --at, which chooses a restore point.
+
+#include <cstdint>
+#include <optional>
+
+#include "cli/session.h"
+#include "continuous/catalog.h"
+#include "continuous/typed_moment.h"
+
+namespace multiraft::cli {
+
+inline const OptionSpec kAtOption = {
+    "at", "TIME",
+    "the last restore point at or before this time, such as 2031-01-31T12:00:00Z or '10m ago'"};
+
+struct ChosenTime {
+  std::optional<continuous::Moment> moment{};  ///< Nothing without --at.
+  uint64_t now_ms = 0;
+
+  bool is_relative() const { return moment && moment->form == continuous::Moment::Form::kRelative; }
+  /// The limit for Catalog::plan(). The name of a base or of a set of groups has the time at which
+  /// its saving began, and stands for the state that it contains.
+  std::optional<uint64_t> limit_in(const continuous::Catalog& catalog) const;
+};
+
+/// A command that also works without a cluster asks for the cluster's time only if it matters.
+enum class ClusterUse : uint8_t { kAlways, kIfNeeded };
+
+/// Takes the present from the cluster's clock, or from this machine's if no node responds. Refuses
+/// a time in the future.
+Result<ChosenTime> read_at(Session& session, const Arguments& arguments, ClusterUse use);
+
+}  // namespace multiraft::cli
