@@ -298,6 +298,7 @@ Exit run_restore(Session& session, const Arguments& arguments) {
     return Exit::kUsage;
   }
   options.source = point.source.get();
+  options.on_started = [&point] { point.begin_changes(); };
   options.parallel = *parallel;
   options.accepts_partial = arguments.has("partial");
   options.repeats = arguments.has("again");
@@ -305,6 +306,7 @@ Exit run_restore(Session& session, const Arguments& arguments) {
   backup::Clients clients = clients_of(session);
   const Status restored = backup::Restorer(clients, std::move(options)).run();
   if (!restored) return explain_remote(session, restored);
+  point.finish();
   session.show_progress("");
   if (arguments.has("dry-run")) {
     if (!is_part) show(session, archive);

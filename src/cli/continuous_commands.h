@@ -6,9 +6,11 @@
 
 #include "backup/key_span.h"
 #include "cli/at_option.h"
+#include "cli/exit_cleanup.h"
 #include "cli/session.h"
 #include "continuous/catalog.h"
 #include "continuous/point_source.h"
+#include "continuous/restore_hold.h"
 
 namespace multiraft::cli {
 
@@ -41,6 +43,14 @@ struct OpenedPoint {
   std::unique_ptr<continuous::PointSource> source;
   /// For --at: the time that chooses this point again. Empty for the output of `backup save`.
   std::string at;
+  /// Keeps retention from removing the point. Empty for a dry run and for a saved backup.
+  std::optional<continuous::RestoreHold> hold;
+  std::optional<ExitCleanup> release_at_signal;
+
+  /// Call it before the cluster is first changed. The point then stays held after a failure or a
+  /// signal, so that the command can be run again, until finish() is called.
+  void begin_changes();
+  void finish();
 };
 
 /// Opens the state that --at chooses, or a saved backup. Says on stderr to which time the data

@@ -236,6 +236,15 @@ Exit verify_continuous(Session& session, storage::Storage& location) {
   return session.fail(Exit::kOk, "all files are intact");
 }
 
+void OpenedPoint::begin_changes() {
+  release_at_signal.reset();
+  if (hold) hold->keep();
+}
+
+void OpenedPoint::finish() {
+  if (hold) hold->release();
+}
+
 Exit open_restore_point(Session& session, const Arguments& arguments, storage::Storage& location,
                         const PointRequest& request, OpenedPoint& opened) {
   const auto take = [&](Result<std::unique_ptr<continuous::PointSource>> source) {
@@ -279,6 +288,11 @@ Exit open_restore_point(Session& session, const Arguments& arguments, storage::S
     if (!checked) return explain_backup_error(session, checked);
   }
   opened.at = time_text(plan->point.time_ms);
+  if (!arguments.has("dry-run")) {
+    opened.hold.emplace(session.environment(), location, *plan,
+                        [&session](const std::string& text) { session.complain(text); });
+    opened.release_at_signal.emplace(session.environment(), [&opened] { opened.hold->release(); });
+  }
   for (const Status& problem : catalog->problems())
     session.complain("warning: " + problem.message());
   session.complain(keys_sentence(*plan, at_ms.value_or(at->now_ms), at_ms.has_value()));

@@ -232,7 +232,9 @@ Exit roll_back(Session& session, const Arguments& arguments, const RollbackSpell
   if (spelling.existing == ExistingKeys::kRefuseAll) {
     how_to_repeat += point.at.empty() ? " with --continue" : " and --continue";
   }
+  point.begin_changes();
   const Result<RollbackCounts> done = rollback.apply();
+  if (done && (done->raced == 0 || !replaces)) point.finish();
   if (done) return show_rollback(session, *done, replaces, how_to_repeat);
   return fail(
       {done.status().code(), done.status().message() +
