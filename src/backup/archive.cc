@@ -75,6 +75,9 @@ std::string encode(const Archive& archive) {
   }
   for (const GroupId group : archive.missing) text += "missing " + to_string(group) + "\n";
   for (const GroupId range : archive.undecided) text += "undecided " + to_string(range) + "\n";
+  for (const UnchangedGroup& same : archive.unchanged) {
+    text += "unchanged " + to_string(same.group) + " " + to_string(same.revision) + "\n";
+  }
   return text + checksum_line(text);
 }
 
@@ -109,6 +112,9 @@ Result<Archive> decode_archive(std::string_view text) {
       archive.missing.emplace_back(words.number());
     } else if (kind == "undecided") {
       archive.undecided.emplace_back(words.number());
+    } else if (kind == "unchanged") {
+      const GroupId group(words.number());
+      archive.unchanged.push_back({group, kv::Revision(words.number())});
     } else if (kind == "file") {
       ArchiveFile file;
       file.name = words.next();

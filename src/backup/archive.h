@@ -24,6 +24,13 @@ struct ArchiveFile {
   friend bool operator==(const ArchiveFile&, const ArchiveFile&) = default;
 };
 
+/// A group that still had the revision of its copy in an earlier archive.
+struct UnchangedGroup {
+  GroupId group;
+  kv::Revision revision;
+  friend bool operator==(const UnchangedGroup&, const UnchangedGroup&) = default;
+};
+
 struct Archive {
   ClusterId cluster;
   uint64_t taken_ms = 0;  ///< When it was complete, since 1970.
@@ -36,6 +43,7 @@ struct Archive {
   /// The time of the snapshot of the sharded keyspace, since 1970; 0 if there was none. Only stored
   /// if `is_packed`.
   uint64_t snapshot_ms = 0;
+  std::vector<UnchangedGroup> unchanged{};  ///< Only in a continuous backup's sets of groups.
 
   bool is_partial() const { return !missing.empty() || !undecided.empty(); }
   friend bool operator==(const Archive&, const Archive&) = default;

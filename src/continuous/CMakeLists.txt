@@ -4,7 +4,7 @@ mr_module(continuous COLD
          point_source.h reporter.h rollback.h sorted_records.h times.h verify.h
          expiry.h obsolete.h restore_hold.h retention.h retention_files.h
          key_comparison.h recovery_search.h typed_moment.h
-  SOURCES archiver.cc catalog.cc change_file.cc change_set.cc conditional_writer.cc
+  SOURCES archiver.cc catalog.cc catalog_plans.cc change_file.cc change_set.cc conditional_writer.cc
           deleted_spans.cc follower.cc layout.cc point_source.cc recorder.cc reporter.cc
           retention.cc rollback.cc segment_writer.cc sorted_records.cc times.cc verify.cc
           expiry.cc obsolete.cc restore_hold.cc retention_files.cc

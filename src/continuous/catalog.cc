@@ -2,17 +2,15 @@
 
 #include <algorithm>
 #include <limits>
+#include <tuple>
 #include <utility>
 
 #include "backup/source.h"
+#include "continuous/change_file.h"
 #include "continuous/times.h"
-#include "kv/snapshot_format.h"
 
 namespace multiraft::continuous {
 namespace {
-
-/// While nothing changes, a follower adds a point after at most this time.
-constexpr uint64_t kIdlePauseMs = 35'000;
 
 /// One file that cannot be read, for whatever reason, must not keep the others from being restored.
 bool is_damage(const Status& error) {
@@ -40,6 +38,10 @@ Result<std::vector<RunId>> list_runs(storage::Storage& storage, const std::strin
   return ids;
 }
 
+bool is_suspect(const storage::Listing& listing, const std::string& name) {
+  return std::ranges::binary_search(listing.files, name + kSuspectSuffix);
+}
+
 Result<SavedArchive> load_archive(storage::Storage& storage, const std::string& directory) {
   const auto inner = storage::subdirectory(storage, directory);
   const auto source = backup::open_archive(*inner);
@@ -50,10 +52,18 @@ Result<SavedArchive> load_archive(storage::Storage& storage, const std::string& 
   const Result<storage::Listing> listing = inner->list("");
   if (!listing) return listing.status();
   SavedArchive saved{Status::ok(), true, archive.taken_ms, 0, archive.missing};
+  saved.unchanged = archive.unchanged;
+  saved.files = listing->files.size();
   for (const backup::ArchiveFile& file : archive.files) {
     saved.bytes += file.bytes;
-    if (std::ranges::binary_search(listing->files, file.name)) continue;
-    saved.state = Status(StatusCode::kCorruption, inner->describe(file.name) + " is missing");
+    if (file.name.starts_with("group-")) saved.groups.push_back(file);
+    if (!std::ranges::binary_search(listing->files, file.name)) {
+      saved.state = Status(StatusCode::kCorruption, inner->describe(file.name) + " is missing");
+    } else if (saved.state && is_suspect(*listing, file.name)) {
+      const Status read = (*source)->read(file, nullptr).status();
+      if (!read && !is_damage(read)) return read;
+      if (!read) saved.state = Status(StatusCode::kCorruption, read.message());
+    }
   }
   return saved;
 }
@@ -76,13 +86,19 @@ Status list_changes(storage::Storage& storage, const RunId& id, uint64_t number_
   const Result<storage::Listing> listing = storage.list(segment_directory(id));
   if (!listing) return listing.status();
   segment.changes.clear();
+  segment.files = listing->files.size();
   segment.unbroken = 0;
+  segment.damage = Status::ok();
   segment.is_marked_saved = std::ranges::binary_search(listing->files, kSavedFile);
   for (const std::string& name : listing->files) {
     const std::optional<Point> point = Point::parse(id, name);
     if (!point || point->number > number_max) continue;
     if (segment.unbroken == segment.changes.size() && segment.unbroken + 1 == point->number) {
-      ++segment.unbroken;
+      const Status read =
+          is_suspect(*listing, name) ? check_change_file(storage, *point).status() : Status::ok();
+      if (!read && !is_damage(read)) return read;
+      if (read) ++segment.unbroken;
+      if (!read) segment.damage = Status(StatusCode::kCorruption, read.message());
     }
     segment.changes.push_back(*point);
     segment.written = point->number;
@@ -107,18 +123,6 @@ Result<Segment> load_segment(storage::Storage& storage, const RunId& id) {
   return segment;
 }
 
-bool is_usable(const RunId& id, const SavedArchive& groups, const RestorePlan& plan,
-               uint64_t by_ms) {
-  return groups.state && groups.missing.empty() && id > plan.base && groups.taken_ms <= by_ms;
-}
-
-void use_groups(const RunId& id, const SavedArchive& groups, RestorePlan& plan) {
-  plan.groups = id;
-  plan.groups_from_ms = id.time_ms;
-  plan.groups_until_ms = groups.taken_ms;
-  plan.missing.clear();
-}
-
 }  // namespace
 
 Result<std::optional<Identity>> read_identity(storage::Storage& storage) {
@@ -138,12 +142,23 @@ Result<bool> is_continuous(storage::Storage& storage) {
   return !segments->empty();
 }
 
+Result<uint64_t> read_last_sequence(storage::Storage& storage) {
+  uint64_t last = 0;
+  for (const std::string& directory : {kChangesDirectory, kBasesDirectory, kGroupsDirectory}) {
+    const auto ids = list_runs(storage, directory);
+    if (!ids) return ids.status();
+    for (const RunId& id : *ids) last = std::max(last, id.sequence);
+  }
+  return last;
+}
+
 Point last_point(const RunId& id, const Segment& segment) {
   return segment.changes.empty() ? Point{id, 0, id.time_ms} : segment.changes.back();
 }
 
-/// Segments are read before bases, and in the order of their times. Whatever a segment refers to
-/// was written before it, so a follower that writes meanwhile cannot make a file look missing.
+/// Segments are read in their order, then the sets, and then the bases. Whatever a segment or a set
+/// refers to was written before it, so a follower that writes meanwhile cannot make a file look
+/// missing.
 Result<Catalog> Catalog::load(storage::Storage& storage) {
   const auto identity = read_identity(storage);
   if (!identity && identity.status().code() != StatusCode::kCorruption) return identity.status();
@@ -155,10 +170,35 @@ Result<Catalog> Catalog::load(storage::Storage& storage) {
     if (!segment) return segment.status();
     catalog.segments_.emplace(id, std::move(*segment));
   }
-  MR_RETURN_IF_ERROR(load_archives(storage, kBasesDirectory, catalog.bases_));
   MR_RETURN_IF_ERROR(load_archives(storage, kGroupsDirectory, catalog.group_sets_));
+  MR_RETURN_IF_ERROR(load_archives(storage, kBasesDirectory, catalog.bases_));
+  catalog.count_eras();
   for (auto& [id, segment] : catalog.segments_) catalog.link(id, segment);
   return catalog;
+}
+
+/// A follower that was replaced can add points to its segment after the next one has begun. So a
+/// segment is compared with the point that it continues, and only without one with the last point.
+void Catalog::count_eras() {
+  uint64_t era = 0;
+  uint64_t latest_ms = 0;
+  for (auto& [id, segment] : segments_) {
+    segment.era = era;
+    if (!segment.start && segment.changes.empty()) continue;
+    const bool has_previous = segment.start && segment.start->previous;
+    if (id.sequence > 0 &&
+        id.time_ms <= (has_previous ? segment.start->previous->time_ms : latest_ms)) {
+      segment.era = ++era;
+      latest_ms = 0;
+    }
+    latest_ms = std::max(latest_ms, last_point(id, segment).time_ms);
+  }
+  for (auto* archives : {&bases_, &group_sets_}) {
+    for (auto& [id, saved] : *archives) {
+      const auto later = segments_.upper_bound(id);
+      if (later != segments_.begin()) saved.era = std::prev(later)->second.era;
+    }
+  }
 }
 
 /// Earlier segments are already linked.
@@ -166,7 +206,7 @@ void Catalog::link(const RunId& id, Segment& segment) {
   // An interrupted retention leaves segments that are older than all bases, with any files missing.
   const auto oldest_base =
       std::ranges::find_if(bases_, [](const auto& base) { return base.second.has_manifest; });
-  segment.lacks_any_base = oldest_base != bases_.end() && id.time_ms < oldest_base->first.time_ms;
+  segment.lacks_any_base = oldest_base != bases_.end() && id < oldest_base->first;
   if (!segment.start) {
     const bool is_missing = segment.start.status().code() == StatusCode::kNotFound;
     segment.foundation = Status(StatusCode::kCorruption,
@@ -214,6 +254,7 @@ Status Catalog::missing_base(const RunId& base) const {
 }
 
 Status Catalog::missing_file(const RunId& segment, uint64_t number) const {
+  MR_RETURN_IF_ERROR(segments_.at(segment).damage);
   return {StatusCode::kCorruption, "change file " + std::to_string(number) + " of " +
                                        storage_->describe(segment_directory(segment)) +
                                        " is missing"};
@@ -231,6 +272,11 @@ Status Catalog::check_chain(const Point& point) const {
                                           : missing_file(point.segment, segment.unbroken + 1);
 }
 
+bool Catalog::is_before(const Point& a, const Point& b) const {
+  return std::tie(segments_.at(a.segment).era, a.time_ms) <
+         std::tie(segments_.at(b.segment).era, b.time_ms);
+}
+
 std::vector<Point> Catalog::restore_points() const {
   std::vector<Point> points;
   for (const auto& [id, segment] : segments_) {
@@ -238,7 +284,8 @@ std::vector<Point> Catalog::restore_points() const {
     if (segment.has_base) points.push_back({id, 0, id.time_ms});
     std::copy_n(segment.changes.begin(), segment.unbroken, std::back_inserter(points));
   }
-  std::ranges::stable_sort(points, {}, &Point::time_ms);
+  std::ranges::stable_sort(points,
+                           [this](const Point& a, const Point& b) { return is_before(a, b); });
   return points;
 }
 
@@ -248,8 +295,9 @@ std::vector<Period> Catalog::periods() const {
     const SegmentStart& start = *segments_.at(point.segment).start;
     // Before the first point of a follower or of a chain, nobody saw whether the keys changed.
     const bool is_first = start.base ? point.number == 0 && !start.previous : point.number == 1;
-    const uint64_t pause_ms_max = 2 * start.every_ms + (is_first ? 0 : kIdlePauseMs);
-    if (periods.empty() || point.time_ms - periods.back().last_ms > pause_ms_max) {
+    const uint64_t pause_ms = 2 * start.every_ms + (is_first ? 0 : kIdlePauseMs);
+    if (periods.empty() || point.time_ms < periods.back().last_ms ||
+        point.time_ms - periods.back().last_ms > pause_ms) {
       periods.push_back({point.time_ms});
     }
     periods.back().last_ms = point.time_ms;
@@ -264,7 +312,7 @@ std::optional<Point> Catalog::tip() const {
   for (const auto& [id, segment] : segments_) {
     if (!segment.start && segment.changes.empty()) continue;
     const Point last = last_point(id, segment);
-    if (!tip || last.time_ms >= tip->time_ms) tip = last;
+    if (!tip || !is_before(last, *tip)) tip = last;
   }
   return tip;
 }
@@ -295,122 +343,16 @@ std::vector<Status> Catalog::problems() const {
       if (saved.has_manifest) add(saved.state);
     }
   }
-  return problems;
-}
-
-Status Catalog::check_nothing_later(const std::optional<Point>& chosen, uint64_t at_ms) const {
-  const uint64_t chosen_ms = chosen ? chosen->time_ms : 0;
-  const auto is_skipped = [&](uint64_t time_ms) { return time_ms > chosen_ms && time_ms <= at_ms; };
-  for (const auto& [id, segment] : segments_) {
-    for (const Point& point : segment.changes) {
-      if (is_skipped(point.time_ms)) return check_chain(point);
-    }
-    if (!segment.start) continue;
-    if (segment.start->base && !segment.foundation && is_skipped(id.time_ms)) {
-      return segment.foundation;
-    }
-    if (!chosen) continue;
-    // The time of a missing file is unknown, so any moment after its predecessor may be after it.
-    const uint64_t intact_ms =
-        segment.unbroken == 0 ? id.time_ms : segment.changes[segment.unbroken - 1].time_ms;
-    if (segment.written > segment.unbroken && intact_ms >= chosen_ms && intact_ms < at_ms) {
-      return missing_file(id, segment.unbroken + 1);
-    }
-    const std::optional<Point>& previous = segment.start->previous;
-    if (previous && !segments_.contains(previous->segment) && previous->time_ms > chosen_ms &&
-        previous->segment.time_ms <= at_ms) {
-      return check_chain(*previous);
-    }
-  }
-  return Status::ok();
-}
-
-Result<RestorePlan> Catalog::plan(std::optional<uint64_t> at_ms) const {
-  const uint64_t limit_ms = at_ms.value_or(std::numeric_limits<uint64_t>::max());
   const std::vector<Point> points = restore_points();
-  const auto later = std::ranges::upper_bound(points, limit_ms, {}, &Point::time_ms);
-  std::optional<Point> chosen;
-  if (later != points.begin()) chosen = *std::prev(later);
-
-  const Status skipped = check_nothing_later(chosen, limit_ms);
-  // While the first base of a chain is being saved, the newest restore point is an earlier one.
-  const bool is_acceptable = !at_ms && chosen && skipped.code() == StatusCode::kNotFound;
-  if (!skipped && !is_acceptable) {
-    const std::string subject =
-        at_ms ? "the state at " + time_text(*at_ms) : std::string("the newest state");
-    const std::string remedy =
-        chosen ? "The last intact restore point before it is --at " + time_text(chosen->time_ms)
-               : "backup inspect lists the times that can be restored";
-    return Status(skipped.code(),
-                  subject + " cannot be restored: " + skipped.message() + ". " + remedy);
+  if (points.empty()) return problems;
+  const RestorePlan newest = plan_for(points.back(), UINT64_MAX);
+  for (const auto& [group, copy] : newest.copies) {
+    if (!copy.is_outdated) continue;
+    add({StatusCode::kCorruption, "the newest copy of group " + to_string(group) +
+                                      " is lost, so a restore takes the one of " +
+                                      time_text(copy.current_ms)});
   }
-  if (chosen) return plan_for(*chosen, limit_ms);
-  return Status(
-      StatusCode::kNotFound,
-      storage_->describe("") +
-          (points.empty() ? " has no restore point yet: wait until the follower has saved a base"
-                          : " has no restore point that early: the oldest is " +
-                                time_text(points.front().time_ms)));
-}
-
-uint64_t RestorePlan::edition() const {
-  return std::max<uint64_t>(kv::crc64(encode_fields(base, groups)), 1);
-}
-
-RestorePlan Catalog::plan_for(const Point& point, uint64_t groups_by_ms) const {
-  return *plan_past(0, point, groups_by_ms);
-}
-
-std::optional<RestorePlan> Catalog::find_plan(
-    const Point& point, uint64_t groups_by_ms,
-    absl::FunctionRef<bool(uint64_t edition)> is_wanted) const {
-  constexpr size_t kBasesMax = 3;
-  for (size_t bases = 0; bases < kBasesMax; ++bases) {
-    std::optional<RestorePlan> plan = plan_past(bases, point, 0);
-    if (!plan) break;
-    for (auto at = group_sets_.rbegin(); at != group_sets_.rend(); ++at) {
-      const auto& [id, saved] = *at;
-      if (!is_usable(id, saved, *plan, groups_by_ms)) continue;
-      if (!is_wanted(RestorePlan{.base = plan->base, .groups = id}.edition())) continue;
-      use_groups(id, saved, *plan);
-      return plan;
-    }
-    if (is_wanted(plan->edition())) return plan;
-  }
-  return std::nullopt;
-}
-
-std::optional<RestorePlan> Catalog::plan_past(size_t bases, const Point& point,
-                                              uint64_t groups_by_ms) const {
-  RestorePlan plan{point};
-  for (Point at = point;;) {
-    const Segment& segment = segments_.at(at.segment);
-    for (uint64_t number = at.number; number > 0; --number) {
-      plan.changes.push_back(segment.changes.at(number - 1));
-    }
-    if (!segment.has_base || bases > 0) {
-      if (segment.has_base) --bases;
-      const std::optional<Point>& previous = segment.start->previous;
-      if (!previous || !check_chain(*previous) ||
-          (at == point && at.number == 0 && segment.has_base)) {
-        return std::nullopt;
-      }
-      at = *previous;
-      continue;
-    }
-    plan.base = *segment.start->base;
-    plan.base_ms = at.segment.time_ms;
-    plan.position = segment.start->position;
-    break;
-  }
-  std::ranges::reverse(plan.changes);
-  plan.groups_from_ms = std::min(plan.base.time_ms, plan.base_ms);
-  plan.groups_until_ms = plan.base_ms;
-  plan.missing = bases_.at(plan.base).missing;
-  for (const auto& [id, saved] : group_sets_) {
-    if (is_usable(id, saved, plan, groups_by_ms)) use_groups(id, saved, plan);
-  }
-  return plan;
+  return problems;
 }
 
 }  // namespace multiraft::continuous

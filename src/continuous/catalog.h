@@ -4,13 +4,18 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
+#include "backup/archive.h"
 #include "continuous/layout.h"
 #include "storage/storage.h"
 
 namespace multiraft::continuous {
+
+/// While nothing changes, a follower adds a point after at most this time.
+inline constexpr uint64_t kIdlePauseMs = 35'000;
 
 /// A base or a set of groups.
 struct SavedArchive {
@@ -19,7 +24,11 @@ struct SavedArchive {
   bool has_manifest = false;  ///< Otherwise it is still being saved, or was interrupted.
   uint64_t taken_ms = 0;
   uint64_t bytes = 0;
-  std::vector<GroupId> missing{};  ///< The explicit groups and stores that were unavailable.
+  std::vector<GroupId> missing{};  ///< The explicit groups and stores that it has left out.
+  std::vector<backup::ArchiveFile> groups{};  ///< The files of explicit groups and stores.
+  std::vector<backup::UnchangedGroup> unchanged{};
+  uint64_t era = 0;  ///< That of the last segment before it.
+  size_t files = 0;  ///< In its listing.
 };
 
 struct Segment {
@@ -28,14 +37,27 @@ struct Segment {
   std::vector<Point> changes{};
   /// The highest number that is known to have been written, also from later segments.
   uint64_t written = 0;
-  /// The files 1 to this number exist.
+  /// The files 1 to this number exist, and none of them is known to be damaged.
   uint64_t unbroken = 0;
+  Status damage{};  ///< Of the file after those, if it exists.
+  /// How often the cluster's clock had gone back before it. Times order the points of one era.
+  uint64_t era = 0;
+  size_t files = 0;              ///< In its listing.
   bool is_marked_saved = false;  ///< Its own base was finished, and is not obsolete.
   bool has_base = false;         ///< Its own base is complete.
   /// Ok if it has a base, or if its previous point can be restored.
   Status foundation{};
   /// Its chain has no base yet, or not any more, so a failed `foundation` is no damage.
   bool lacks_any_base = false;
+};
+
+/// Where a restore finds an explicit group or a store.
+struct GroupCopy {
+  std::string directory;
+  backup::ArchiveFile file;
+  uint64_t current_ms = 0;     ///< It has all writes before this time.
+  std::string confirmed_in{};  ///< The later set that has found it unchanged; or empty.
+  bool is_outdated = false;    ///< A set refers to a later copy, which is lost.
 };
 
 /// The files that make up one point.
@@ -45,13 +67,21 @@ struct RestorePlan {
   uint64_t base_ms = 0;
   std::string position{};        ///< Where the first of `changes` begins.
   std::vector<Point> changes{};  ///< In the order in which they apply.
-  /// If this is set, the registry and the explicit groups come from there instead of the base.
+  /// If this is set, the registry with the users comes from this set instead of the base.
   std::optional<RunId> groups{};
-  /// Each of them was saved at a moment of its own between these two.
+  uint64_t users_ms = 0;                  ///< Like GroupCopy::current_ms.
+  std::map<GroupId, GroupCopy> copies{};  ///< The newest one of each group in that registry.
+  /// The registry and each group are restored as of a moment of their own between these two.
   uint64_t groups_from_ms = 0;
   uint64_t groups_until_ms = 0;
-  std::vector<GroupId> missing{};  ///< The groups that it lacks.
+  std::vector<GroupId> missing{};  ///< The groups of which there is no copy.
+  /// The cluster's clock has shown the requested time twice, and this is the earlier state.
+  bool is_ambiguous = false;
 
+  /// The base or the set with the registry.
+  std::string registry_directory() const;
+  /// The directories of all bases and sets that it relies on.
+  std::set<std::string> archives() const;
   /// See backup::Source::edition().
   uint64_t edition() const;
 };
@@ -69,6 +99,9 @@ Result<std::optional<Identity>> read_identity(storage::Storage& storage);
 /// True if a follower has written to the location.
 Result<bool> is_continuous(storage::Storage& storage);
 
+/// The highest sequence number of the location's directories.
+Result<uint64_t> read_last_sequence(storage::Storage& storage);
+
 /// A view of a location, made from its listings and small files. A follower may write meanwhile.
 class Catalog {
  public:
@@ -81,33 +114,50 @@ class Catalog {
 
   /// Ok if all files for this point exist. For number 0: if later points can build on it.
   Status check_chain(const Point& point) const;
-  /// All points whose files exist, by time.
+  /// True if `a` has an earlier state than `b`. Their segments must exist.
+  bool is_before(const Point& a, const Point& b) const;
+  /// All points whose files exist, from the earliest state to the latest. Their times fall where
+  /// the cluster's clock has gone back.
   std::vector<Point> restore_points() const;
   std::vector<Period> periods() const;
   /// The point that was written last, whether or not it can be restored.
   std::optional<Point> tip() const;
-  /// Files that are missing or damaged, as far as listings show it.
+  /// Files that are missing or damaged, as far as listings and an earlier `verify` show it.
   std::vector<Status> problems() const;
 
   /// Chooses the last point at or before `at_ms`, and fails rather than take an earlier one in
   /// place of one whose files are incomplete. Without a time it chooses the newest of
-  /// restore_points().
+  /// restore_points(). If the cluster's clock has shown `at_ms` twice, the first time counts.
   Result<RestorePlan> plan(std::optional<uint64_t> at_ms) const;
+  /// The latest restore point that has exactly this time.
+  std::optional<Point> find_point(uint64_t time_ms) const;
   /// For a point that passes check_chain(). The groups are the newest that ended by `groups_by_ms`.
   RestorePlan plan_for(const Point& point, uint64_t groups_by_ms) const;
   /// Finds that plan, or one that the point had before newer archives were finished, by its
   /// edition.
   std::optional<RestorePlan> find_plan(const Point& point, uint64_t groups_by_ms,
                                        absl::FunctionRef<bool(uint64_t edition)> is_wanted) const;
+  /// The directories of the bases and sets from which this point and all later moments can take
+  /// their groups, apart from later bases. For a point that passes check_chain().
+  std::set<std::string> archives_since(const Point& oldest) const;
 
  private:
   explicit Catalog(storage::Storage& storage) : storage_(&storage) {}
   void link(const RunId& id, Segment& segment);
+  void count_eras();
+  /// The last of `points` that is not after the first moment at which the clock showed `at_ms`.
+  std::optional<Point> choose(const std::vector<Point>& points, uint64_t at_ms) const;
   /// Fails if a point after `chosen` and not after `at_ms` may have been written.
-  Status check_nothing_later(const std::optional<Point>& chosen, uint64_t at_ms) const;
-  /// Leads past so many complete bases. Nothing if the files before them are gone.
-  std::optional<RestorePlan> plan_past(size_t bases, const Point& point,
-                                       uint64_t groups_by_ms) const;
+  Status check_nothing_later(const std::optional<Point>& chosen, std::optional<uint64_t> at_ms,
+                             bool is_ambiguous) const;
+  /// Leads past so many complete bases, and leaves the groups open. Nothing if the files before
+  /// those bases are gone.
+  std::optional<RestorePlan> plan_keys(size_t bases, const Point& point) const;
+  bool has_ended_by(const SavedArchive& set, const Point& point, uint64_t by_ms) const;
+  /// Takes each group from the newest of the plan's base, and of the sets and the earlier bases
+  /// that `is_eligible` accepts.
+  void plan_groups(RestorePlan& plan,
+                   absl::FunctionRef<bool(const RunId&, const SavedArchive&)> is_eligible) const;
   /// For a base that is not complete.
   Status missing_base(const RunId& base) const;
   Status missing_file(const RunId& segment, uint64_t number) const;

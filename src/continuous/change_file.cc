@@ -61,6 +61,7 @@ Result<ChangeFileHeader> read_change_file(storage::Storage& storage, const Point
   }));
   Result<ChangeFileHeader> header = parser.finish();
   if (!header) return in_file(header.status());
+  header->point.segment.sequence = point.segment.sequence;
   if (header->point == point) return header;
   return in_file(malformed_changes("it was saved under the name " + header->point.path()));
 }

@@ -2,24 +2,19 @@
 
 #include <absl/strings/numbers.h>
 #include <absl/strings/str_cat.h>
+#include <absl/strings/str_split.h>
+
+#include <vector>
 
 #include "continuous/times.h"
 
 namespace multiraft::continuous {
-
-template <class Io, MaybeConst<Identity> T>
-void fields(Io& io, T& identity) {
-  io(identity.cluster, identity.name);
-  io.require(!identity.name.empty());
-}
 
 template <class Io, MaybeConst<SegmentStart> T>
 void fields(Io& io, T& start) {
   io(start.cluster, start.id, start.position, start.previous, start.base, start.every_ms,
      start.keep_ms);
   io.require(start.previous || start.base);
-  // Because times fall along the links, they cannot form a cycle.
-  io.require(!start.previous || start.previous->time_ms < start.id.time_ms);
   io.require(!start.previous || start.previous->segment.time_ms <= start.previous->time_ms);
 }
 
@@ -27,31 +22,32 @@ namespace {
 
 constexpr std::string_view kIdentityMagic = "MRMTCONT";
 constexpr std::string_view kStartMagic = "MRMTSEGM";
+constexpr uint32_t kVersionWithId = 2;
+constexpr uint32_t kVersionWithSequences = 2;
 
 std::string change_file_name(const Point& point) {
   return absl::StrCat(absl::Dec(point.number, absl::kZeroPad10), "-", compact_time(point.time_ms));
 }
 
-template <class Record>
-Result<Record> decode_small_file(std::string_view bytes, std::string_view magic) {
-  MR_RETURN_IF_ERROR(check_preamble(bytes, magic));
-  Record record;
-  if (decode_fields(bytes.substr(kPreambleBytes), record)) return record;
-  return Status(StatusCode::kCorruption, "it is malformed");
-}
+Status malformed_file() { return {StatusCode::kCorruption, "it is malformed"}; }
 
 }  // namespace
 
 std::string RunId::text() const {
-  return absl::StrCat(compact_time(time_ms), "-", absl::Hex(nonce, absl::kZeroPad8));
+  const std::string label =
+      absl::StrCat(compact_time(time_ms), "-", absl::Hex(nonce, absl::kZeroPad8));
+  return sequence == 0 ? label : absl::StrCat(absl::Dec(sequence, absl::kZeroPad10), "-", label);
 }
 
 std::optional<RunId> RunId::parse(std::string_view text) {
-  const size_t dash = text.find('-');
-  if (dash == std::string_view::npos) return std::nullopt;
-  RunId id{parse_compact_time(text.substr(0, dash)).value_or(0)};
-  if (!absl::SimpleHexAtoi(std::string(text.substr(dash + 1)), &id.nonce)) return std::nullopt;
-  return id.text() == text ? std::optional(id) : std::nullopt;
+  std::vector<std::string> parts = absl::StrSplit(std::string(text), '-');
+  if (parts.size() == 2) parts.insert(parts.begin(), "0");
+  if (parts.size() != 3) return std::nullopt;
+  RunId id{parse_compact_time(parts[1]).value_or(0)};
+  // The limit leaves room for all later numbers, whatever a stray directory is called.
+  const bool is_valid = absl::SimpleAtoi(parts[0], &id.sequence) && id.sequence <= INT64_MAX &&
+                        absl::SimpleHexAtoi(parts[2], &id.nonce) && id.text() == text;
+  return is_valid ? std::optional(id) : std::nullopt;
 }
 
 std::string Point::path() const {
@@ -87,19 +83,53 @@ Status check_preamble(std::string_view bytes, std::string_view magic) {
 }
 
 std::string encode(const Identity& identity) {
-  return preamble(kIdentityMagic) + encode_fields(identity);
+  const std::string common = encode_fields(identity.cluster, identity.name);
+  if (identity.id.empty()) return preamble(kIdentityMagic) + common;
+  return preamble(kIdentityMagic, kVersionWithId) + common + encode_fields(identity.id);
 }
 
 std::string encode(const SegmentStart& start) {
-  return preamble(kStartMagic) + encode_fields(start);
+  if (start.id.sequence == 0) return preamble(kStartMagic) + encode_fields(start);
+  return preamble(kStartMagic, kVersionWithSequences) +
+         encode_fields(start, start.id.sequence, start.previous.value_or(Point()).segment.sequence,
+                       start.base.value_or(RunId()).sequence);
 }
 
 Result<Identity> decode_identity(std::string_view bytes) {
-  return decode_small_file<Identity>(bytes, kIdentityMagic);
+  const bool has_id = bytes.starts_with(preamble(kIdentityMagic, kVersionWithId));
+  if (!has_id) MR_RETURN_IF_ERROR(check_preamble(bytes, kIdentityMagic));
+  bytes.remove_prefix(kPreambleBytes);
+  Identity identity;
+  const bool is_decoded = has_id
+                              ? decode_fields(bytes, identity.cluster, identity.name, identity.id)
+                              : decode_fields(bytes, identity.cluster, identity.name);
+  if (!is_decoded || identity.name.empty() || has_id == identity.id.empty())
+    return malformed_file();
+  return identity;
 }
 
 Result<SegmentStart> decode_start(std::string_view bytes) {
-  return decode_small_file<SegmentStart>(bytes, kStartMagic);
+  const bool has_sequences = bytes.starts_with(preamble(kStartMagic, kVersionWithSequences));
+  if (!has_sequences) MR_RETURN_IF_ERROR(check_preamble(bytes, kStartMagic));
+  bytes.remove_prefix(kPreambleBytes);
+  SegmentStart start;
+  uint64_t own = 0;
+  uint64_t of_previous = 0;
+  uint64_t of_base = 0;
+  const bool is_decoded = has_sequences ? decode_fields(bytes, start, own, of_previous, of_base)
+                                        : decode_fields(bytes, start);
+  if (!is_decoded || (!start.previous && of_previous > 0) || (!start.base && of_base > 0)) {
+    return malformed_file();
+  }
+  start.id.sequence = own;
+  if (start.previous) start.previous->segment.sequence = of_previous;
+  if (start.base) start.base->sequence = of_base;
+  // Because the links lead only to earlier segments, they cannot form a cycle.
+  const bool leads_back = has_sequences
+                              ? of_previous < own
+                              : !start.previous || start.previous->time_ms < start.id.time_ms;
+  if (!leads_back) return malformed_file();
+  return start;
 }
 
 }  // namespace multiraft::continuous

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <tuple>
 
 #include "base/field_codec.h"
 #include "multiraft/status.h"
@@ -20,18 +21,27 @@ inline const std::string kChangesDirectory = "changes";
 inline const std::string kStartFile = "START";
 /// An empty file in a segment, which tells a base that was lost from one that was never finished.
 inline const std::string kSavedFile = "SAVED";
+/// Ends the name of an empty file beside one that `verify` has found damaged. It is only a reason
+/// to read that file, so it does no harm once the file has been repaired.
+inline const std::string kSuspectSuffix = ".suspect";
 /// A position takes at most 4 MiB.
 inline constexpr size_t kSmallFileBytesMax = size_t{5} << 20;
 
 /// Names a directory that only one process ever writes: a segment, a base or a set of groups.
 struct RunId {
-  uint64_t time_ms = 0;
+  uint64_t time_ms = 0;  ///< A label from the cluster's clock.
   uint32_t nonce = 0;
+  /// Above that of all directories that the location had before. 0 if 0.4.0 has written it.
+  uint64_t sequence = 0;
 
-  /// "20310131T120000.000Z-0a1b2c3d".
+  /// "0000000007-20310131T120000.000Z-0a1b2c3d", without the first part for the sequence 0.
   std::string text() const;
   static std::optional<RunId> parse(std::string_view text);
-  friend auto operator<=>(const RunId&, const RunId&) = default;
+  friend bool operator==(const RunId&, const RunId&) = default;
+  /// The order in which the directories were begun.
+  friend std::strong_ordering operator<=>(const RunId& a, const RunId& b) {
+    return std::tie(a.sequence, a.time_ms, a.nonce) <=> std::tie(b.sequence, b.time_ms, b.nonce);
+  }
 };
 
 /// The state of the keyspace after the change files 1 to `number` of a segment. Number 0 is the
@@ -56,6 +66,7 @@ std::string groups_directory(const RunId& groups);
 struct Identity {
   ClusterId cluster;
   std::string name;  ///< Of the feed, and of the cluster's record of this backup.
+  std::string id{};  ///< Random. Empty if 0.4.0 has written the file.
   friend bool operator==(const Identity&, const Identity&) = default;
 };
 
@@ -65,13 +76,14 @@ struct SegmentStart {
   ClusterId cluster{};
   RunId id{};
   std::string position{};           ///< The first change file has the changes after it.
-  std::optional<Point> previous{};  ///< Has the same position, and an earlier time than `id`.
+  std::optional<Point> previous{};  ///< Has the same position, and is in an earlier segment.
   std::optional<RunId> base{};      ///< Its keys are those at the time of `id`.
   uint64_t every_ms = 0;            ///< The interval of the checkpoints.
   uint64_t keep_ms = 0;             ///< The retention, for a follower that is not given one.
   friend bool operator==(const SegmentStart&, const SegmentStart&) = default;
 };
 
+/// The sequence is stored only where it is not known from the name of the file.
 template <class Io, MaybeConst<RunId> T>
 void fields(Io& io, T& id) {
   io(id.time_ms, id.nonce);

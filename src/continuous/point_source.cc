@@ -43,19 +43,13 @@ Result<std::unique_ptr<PointSource>> PointSource::open(env::Environment& env,
   Result<Part> base = open_part(storage, base_directory(plan.base));
   if (!base) return base.status();
   self->base_ = std::move(*base);
-  if (plan.groups) {
-    Result<Part> groups = open_part(storage, groups_directory(*plan.groups));
-    if (!groups) return groups.status();
-    self->groups_ = std::move(*groups);
-  }
+  MR_RETURN_IF_ERROR(self->open_groups(storage, plan));
   Result<ChangeSet> changes =
       ChangeSet::collect(env, storage, plan, span, temporary_directory, progress);
   if (!changes) return changes.status();
   self->changes_ = std::move(*changes);
 
   backup::Archive& archive = self->archive_;
-  archive = self->groups().archive();
-  std::erase_if(archive.files, is_range_file);
   for (backup::ArchiveFile file : self->base_.source->archive().files) {
     file.revision = std::max(file.revision, self->changes_->highest_revision());
     if (is_range_file(file)) archive.files.push_back(std::move(file));
@@ -65,6 +59,38 @@ Result<std::unique_ptr<PointSource>> PointSource::open(env::Environment& env,
   self->edition_ = plan.edition();
   archive.snapshot_ms = plan.point.time_ms;
   return self;
+}
+
+Status PointSource::open_groups(storage::Storage& storage, const RestorePlan& plan) {
+  const auto take = [&](GroupId group, const std::string& directory) -> Status {
+    if (!archives_.contains(directory)) {
+      Result<Part> part = open_part(storage, directory);
+      if (!part) return part.status();
+      archives_.emplace(directory, std::move(*part));
+    }
+    sources_[group] = archives_.at(directory).source.get();
+    return Status::ok();
+  };
+  MR_RETURN_IF_ERROR(take(registry::kRegistryGroup, plan.registry_directory()));
+  archive_ = source_of(registry::kRegistryGroup).archive();
+  std::erase_if(archive_.files,
+                [](const auto& file) { return file.name != backup::kRegistryFile; });
+  archive_.missing = plan.missing;
+  archive_.unchanged.clear();
+  for (const auto& [group, copy] : plan.copies) {
+    MR_RETURN_IF_ERROR(take(group, copy.directory));
+    archive_.files.push_back(copy.file);
+  }
+  return Status::ok();
+}
+
+backup::Source& PointSource::source_of(GroupId group) {
+  const auto found = sources_.find(group);
+  return found != sources_.end() ? *found->second : *base_.source;
+}
+
+Result<registry::RegistryView> PointSource::read_registry() {
+  return source_of(registry::kRegistryGroup).read_registry();
 }
 
 Result<backup::KeySpan> PointSource::keys_of(const backup::ArchiveFile& file) {
@@ -81,7 +107,7 @@ Result<backup::KeySpan> PointSource::keys_of(const backup::ArchiveFile& file) {
 
 Result<backup::StateSummary> PointSource::read(const backup::ArchiveFile& file,
                                                const backup::RecordSink& sink) {
-  if (!is_range_file(file)) return groups().read(file, sink);
+  if (!is_range_file(file)) return source_of(file.group).read(file, sink);
   const std::vector<backup::ArchiveFile>& saved = base_.source->archive().files;
   const auto original = std::ranges::find(saved, file.name, &backup::ArchiveFile::name);
   MR_ASSERT(original != saved.end());

@@ -1,6 +1,7 @@
 #pragma once
 // The state of a cluster at a restore point, read as if it were one saved backup.
 
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -29,7 +30,7 @@ class PointSource final : public backup::Source {
   std::string describe() const override { return name_; }
   const backup::Archive& archive() const override { return archive_; }
   uint64_t edition() const override { return edition_; }
-  Result<registry::RegistryView> read_registry() override { return groups().read_registry(); }
+  Result<registry::RegistryView> read_registry() override;
   Result<backup::StateSummary> read(const backup::ArchiveFile& file,
                                     const backup::RecordSink& sink) override;
 
@@ -47,13 +48,15 @@ class PointSource final : public backup::Source {
 
   PointSource() = default;
   static Result<Part> open_part(storage::Storage& storage, const std::string& directory);
-  backup::Source& groups() { return groups_.source ? *groups_.source : *base_.source; }
+  Status open_groups(storage::Storage& storage, const RestorePlan& plan);
+  backup::Source& source_of(GroupId group);
 
   std::string name_;
   uint64_t edition_ = 0;
   Part base_;
-  Part groups_;                       ///< Empty if they come from the base.
-  std::optional<ChangeSet> changes_;  ///< Empty for the output of `backup save`.
+  std::map<std::string, Part> archives_;        ///< Those with groups, by their directories.
+  std::map<GroupId, backup::Source*> sources_;  ///< Other groups come from the base.
+  std::optional<ChangeSet> changes_;            ///< Empty for the output of `backup save`.
   backup::Archive archive_;
 };
 
