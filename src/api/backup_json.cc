@@ -2,60 +2,199 @@
 
 #include <boost/json/serialize.hpp>
 #include <boost/json/value.hpp>
+#include <concepts>
+#include <limits>
 #include <optional>
 
 #include "api/json_document.h"
 #include "api/text.h"
+#include "service/health/backup_health.h"
 
 namespace multiraft::api {
 namespace {
 
 namespace json = boost::json;
+using registry::BackupPlaceholder;
+using registry::NoteBackupEvent;
 
-std::string take_restore_point(std::string text, uint64_t& unix_ms) {
-  if (text.ends_with('Z') && text.find('.') == std::string::npos) {
-    text.insert(text.size() - 1, ".000");
+/// One field of a body. Each take() returns what is wrong with it, or an empty string.
+struct BackupField {
+  std::string_view name;
+  const json::value& value;
+
+  std::string unknown() const { return "the body has the unknown field " + quoted_name(name); }
+  std::string must_be(std::string_view what) const {
+    return quoted_name(name) + " must be " + std::string(what);
   }
-  unix_ms = parse_time(text).value_or(0);
-  if (unix_ms != 0) return {};
-  return "\"restore_point\" must be a time in UTC, like \"2031-01-31T12:00:00.000Z\"";
-}
+  std::string_view text() const {
+    return value.is_string() ? std::string_view(value.get_string()) : std::string_view();
+  }
 
-std::string take_field(std::string_view name, const json::value& value,
-                       registry::ReportBackup& report) {
-  if (name == "max_age") {
-    const std::optional<uint64_t> seconds = whole_number(value);
-    if (!seconds || *seconds > UINT32_MAX) {
-      return "\"max_age\" must be a whole number of seconds, up to " + std::to_string(UINT32_MAX);
-    }
-    report.max_age_seconds = static_cast<uint32_t>(*seconds);
+  std::string take(std::string& out) const {
+    out = text();
+    return value.is_string() ? "" : must_be("a string");
+  }
+  std::string take(bool& out) const {
+    out = value.is_bool() && value.get_bool();
+    return value.is_bool() ? "" : must_be("true or false");
+  }
+  template <std::unsigned_integral Number>
+  std::string take_number(Number& out) const {
+    constexpr uint64_t kMax = std::numeric_limits<Number>::max();
+    const std::optional<uint64_t> number = whole_number(value);
+    if (!number || *number > kMax) return must_be("a whole number, up to " + std::to_string(kMax));
+    out = static_cast<Number>(*number);
     return {};
   }
-  const std::string text = value.is_string() ? std::string(value.get_string()) : std::string();
-  if (name == "restore_point") return take_restore_point(text, report.restore_point_ms);
-  if (name == "location") {
-    report.location = text;
-  } else if (name == "follower") {
-    report.follower = text;
-  } else if (name == "replaces") {
-    report.replaces = text;
-  } else {
-    return "the body has the unknown field " + quoted_name(name);
+  std::string take_time(uint64_t& unix_ms) const {
+    std::string time(text());
+    if (time.ends_with('Z') && time.find('.') == std::string::npos) {
+      time.insert(time.size() - 1, ".000");
+    }
+    unix_ms = parse_time(time).value_or(0);
+    return unix_ms != 0 ? "" : must_be("a time in UTC, like \"2031-01-31T12:00:00.000Z\"");
   }
-  return value.is_string() ? "" : quoted_name(name) + " must be a string";
+  std::string take_time_or_null(uint64_t& unix_ms) const {
+    unix_ms = 0;
+    return value.is_null() ? "" : take_time(unix_ms);
+  }
+  /// Calls `take_member` for each field of this object.
+  template <class Take>
+  std::string take_object(const Take& take_member) const {
+    if (!value.is_object()) return must_be("an object");
+    for (const auto& member : value.get_object()) {
+      std::string wrong = take_member(BackupField{member.key(), member.value()});
+      if (!wrong.empty()) return wrong;
+    }
+    return {};
+  }
+};
+
+template <class Take>
+std::string parse_backup_body(std::string_view body, const Take& take_member) {
+  json::value document;
+  std::string wrong = parse_document(body.empty() ? "{}" : body, document);
+  if (!wrong.empty()) return wrong;
+  if (!document.is_object()) return "the body is not a JSON object";
+  return BackupField{"", document}.take_object(take_member);
+}
+
+std::string take_period(const BackupField& field, registry::BackupPeriod& period) {
+  return field.take_object([&period](const BackupField& member) {
+    if (member.name == "oldest") return member.take_time_or_null(period.oldest_ms);
+    return member.name == "newest" ? member.take_time_or_null(period.newest_ms) : member.unknown();
+  });
+}
+
+std::string take_saved_groups(const BackupField& field, std::vector<registry::BackupPart>& groups) {
+  if (!field.value.is_array()) return field.must_be("a list");
+  for (const json::value& item : field.value.get_array()) {
+    registry::BackupPart& part = groups.emplace_back();
+    std::string wrong = BackupField{"groups[]", item}.take_object([&part](const BackupField& each) {
+      if (each.name == "saved_at") return each.take_time_or_null(part.saved_ms);
+      if (each.name != "id") return each.unknown();
+      return parse_number(each.text(), part.group.value) ? "" : each.take_number(part.group.value);
+    });
+    if (!wrong.empty()) return wrong;
+    if (!part.group) return "each of \"groups\" needs an \"id\" above 0";
+  }
+  return {};
+}
+
+std::string take_placeholder(const BackupField& field, BackupPlaceholder& placeholder) {
+  const bool is_saved = field.text() == "saved";
+  placeholder = is_saved ? BackupPlaceholder::kAfterSaved : BackupPlaceholder::kAfterContinuous;
+  return is_saved || field.text() == "continuous" ? ""
+                                                  : field.must_be("\"saved\" or \"continuous\"");
+}
+
+std::string take_progress_field(const BackupField& field, registry::BackupProgress& out) {
+  const std::string_view name = field.name;
+  if (name == "location_id") return field.take(out.location_id);
+  if (name == "renews_turn") return field.take(out.renews_turn);
+  if (name == "base_max_age") return field.take_number(out.base_max_age_seconds.emplace());
+  if (name == "groups_max_age") return field.take_number(out.groups_max_age_seconds.emplace());
+  if (name == "keep") return field.take_number(out.keep_seconds.emplace());
+  if (name == "period") return take_period(field, out.period.emplace());
+  if (name == "base_at") return field.take_time_or_null(out.base_ms.emplace());
+  if (name == "users_at") return field.take_time_or_null(out.users_ms.emplace());
+  if (name == "groups") return take_saved_groups(field, out.groups.emplace());
+  if (name == "group_count") return field.take_number(out.group_count);
+  if (name == "base_requests_served") return field.take_number(out.base_requests_served);
+  if (name == "error") return field.take(out.error.emplace());
+  if (name == "restored_from") return take_placeholder(field, out.placeholder);
+  return field.unknown();
+}
+
+std::optional<NoteBackupEvent::Type> backup_event_type(std::string_view name) {
+  if (name == "base_requested") return NoteBackupEvent::Type::kBaseRequested;
+  if (name == "verified") return NoteBackupEvent::Type::kVerified;
+  if (name == "verify_failed") return NoteBackupEvent::Type::kVerifyFailed;
+  if (name == "loss_accepted") return NoteBackupEvent::Type::kLossAccepted;
+  return std::nullopt;
+}
+
+void put_backup_time(json::object& out, std::string_view name, uint64_t unix_ms) {
+  if (unix_ms != 0) out[name] = time_text(unix_ms);
+}
+
+void put_backup_contents(json::object& out, const registry::BackupContents& contents) {
+  put_backup_time(out, "oldest_point", contents.oldest_point_ms);
+  out["keep"] = contents.keep_seconds;
+  put_backup_time(out, "base_at", contents.base_ms);
+  out["base_max_age"] = contents.base_max_age_seconds;
+  if (contents.users) put_backup_time(out, "users_at", contents.users->saved_ms);
+  json::array groups;
+  for (const registry::BackupPart& part : contents.groups) {
+    json::object group{{"id", to_string(part.group)}};
+    put_backup_time(group, "saved_at", part.saved_ms);
+    groups.push_back(std::move(group));
+  }
+  out["groups"] = std::move(groups);
+  out["group_count"] = contents.group_count;
+  out["groups_max_age"] = contents.groups_max_age_seconds;
+  out["failing"] = contents.failing_since_ms != 0;
+}
+
+void put_backup_details(json::object& out, const registry::BackupDetails& details) {
+  out["location_id"] = details.location_id;
+  put_backup_contents(out, details.contents);
+  if (!details.last_error.empty()) out["last_error"] = details.last_error;
+  put_backup_time(out, "last_error_at", details.last_error_ms);
+  out["base_requests"] = details.base_requests;
+  out["base_requests_served"] = details.base_requests_served;
+  out["damaged"] = details.damage_request > details.base_requests_served;
+  put_backup_time(out, "verified_at", details.verified_ms);
+  if (!details.verify_error.empty()) out["verify_error"] = details.verify_error;
+  put_backup_time(out, "history_lost_at", details.history_lost_ms);
 }
 
 }  // namespace
 
 std::string parse_backup_report(std::string_view body, registry::ReportBackup& report) {
-  json::value document;
-  std::string wrong = parse_document(body.empty() ? "{}" : body, document);
+  return parse_backup_body(body, [&report](const BackupField& field) {
+    if (field.name == "location") return field.take(report.location.emplace());
+    if (field.name == "follower") return field.take(report.follower.emplace());
+    if (field.name == "replaces") return field.take(report.replaces);
+    if (field.name == "max_age") return field.take_number(report.max_age_seconds.emplace());
+    if (field.name == "restore_point") return field.take_time(report.restore_point_ms);
+    if (!report.progress) report.progress.emplace();
+    return take_progress_field(field, *report.progress);
+  });
+}
+
+std::string parse_backup_event(std::string_view body, NoteBackupEvent& event) {
+  std::string type_name;
+  std::string wrong = parse_backup_body(body, [&](const BackupField& field) {
+    if (field.name == "requests_base") return field.take(event.requests_base);
+    if (field.name == "type") return field.take(type_name);
+    if (field.name == "location_id") return field.take(event.location_id);
+    return field.name == "message" ? field.take(event.message) : field.unknown();
+  });
   if (!wrong.empty()) return wrong;
-  if (!document.is_object()) return "the body is not a JSON object";
-  for (const auto& field : document.get_object()) {
-    wrong = take_field(field.key(), field.value(), report);
-    if (!wrong.empty()) return wrong;
-  }
+  const std::optional<NoteBackupEvent::Type> type = backup_event_type(type_name);
+  if (!type) return "\"type\" must be base_requested, verified, verify_failed or loss_accepted";
+  event.type = *type;
   return {};
 }
 
@@ -66,12 +205,18 @@ std::string backup_text(const service::BackupHealth& backup) {
                    {"follower", record.follower},
                    {"reports", record.reports},
                    {"reported_at", time_text(record.reported_ms)}};
-  if (backup.age_seconds) {
-    out["restore_point"] = time_text(record.restore_point_ms);
-    out["age_seconds"] = *backup.age_seconds;
-  }
+  put_backup_time(out, "restore_point", record.restore_point_ms);
+  if (backup.age_seconds) out["age_seconds"] = *backup.age_seconds;
   out["max_age"] = record.max_age_seconds;
-  out["stale"] = backup.is_stale;
+  out["stale"] = backup.has(service::BackupFault::kStale);
+  json::array problems;
+  for (const service::BackupFault fault : backup.faults) {
+    problems.emplace_back(service::code_of(fault).name());
+  }
+  out["problems"] = std::move(problems);
+  out["now"] = time_text(backup.now_ms);
+  out["detailed"] = backup.is_detailed;
+  if (backup.is_detailed) put_backup_details(out, record.details);
   return json::serialize(out);
 }
 

@@ -8,8 +8,9 @@
 
 namespace multiraft::api {
 
-/// Sets the fields of `report` that the body has. Returns what is wrong, or an empty string.
+/// These set the fields that the body has, and return what is wrong, or an empty string.
 std::string parse_backup_report(std::string_view body, registry::ReportBackup& report);
+std::string parse_backup_event(std::string_view body, registry::NoteBackupEvent& event);
 
 /// One JSON object, without a line feed.
 std::string backup_text(const service::BackupHealth& backup);

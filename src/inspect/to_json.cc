@@ -90,7 +90,8 @@ constexpr std::array<std::string_view, std::variant_size_v<registry::CommandVari
         "ChangeStore",      "SetEtcdHost",       "RevokeKey",         "ReinstateKey",
         "SetNodeKey",       "UpdateRestore",     "SetNodeLabels",     "CheckedCommand",
         "PutFeed",          "DeleteFeed",        "FeedPinned",        "ReportBackup",
-        "DeleteBackup",     "VoteMoved",         "AbandonSuccessors", "SetFeedConsumer"};
+        "DeleteBackup",     "VoteMoved",         "AbandonSuccessors", "SetFeedConsumer",
+        "NoteBackupEvent"};
 // Fails to compile if a command has no name.
 static_assert(!kRegistryCommands.back().empty());
 

@@ -260,8 +260,11 @@ RegistryWriter::RegistryWriter(std::shared_ptr<const RegistryView> view, Purpose
     : view_(std::move(view)),
       version_(version_to_write(*view_, purpose)),
       groups_(view_->groups()),
-      lacks_consumers_(purpose == Purpose::kSnapshot &&
-                       std::ranges::any_of(*view_->feeds(), &FeedRecord::has_later_fields)),
+      lacks_details_(purpose == Purpose::kSnapshot &&
+                     std::ranges::any_of(*view_->backups(), &BackupRecord::has_details)),
+      lacks_consumers_(lacks_details_ ||
+                       (purpose == Purpose::kSnapshot &&
+                        std::ranges::any_of(*view_->feeds(), &FeedRecord::has_later_fields))),
       lacks_backups_(lacks_consumers_ ||
                      (purpose == Purpose::kSnapshot && !view_->backups()->empty())),
       lacks_feeds_(lacks_backups_ || (purpose == Purpose::kSnapshot && !view_->feeds()->empty())) {}
@@ -312,6 +315,8 @@ void RegistryWriter::next(size_t bytes_target, std::string& piece) {
   if (std::exchange(lacks_backups_, false)) io(*view_->backups());
   if (!std::exchange(lacks_consumers_, false)) return;
   for (const FeedRecord& feed : *view_->feeds()) io(feed.is_compact, feed.consumer);
+  if (!std::exchange(lacks_details_, false)) return;
+  for (const BackupRecord& backup : *view_->backups()) io(backup.details);
 }
 
 bool RegistryReader::read_users(ByteReader& in, RegistryView& view) {
@@ -355,9 +360,20 @@ bool RegistryReader::read_backups(ByteReader& in, RegistryView& view) {
 bool RegistryReader::read_consumers(ByteReader& in, RegistryView& view) {
   FeedTable feeds = *view.feeds();
   for (FeedRecord& feed : feeds) FieldDecoder{in}(feed.is_compact, feed.consumer);
-  if (in.failed() || std::ranges::none_of(feeds, &FeedRecord::has_later_fields)) return false;
+  // A section without news is written only to precede the details of the backups.
+  const bool is_needed =
+      in.remaining() > 0 || std::ranges::any_of(feeds, &FeedRecord::has_later_fields);
+  if (in.failed() || !is_needed) return false;
   view.feeds_ = std::make_shared<const FeedTable>(std::move(feeds));
   return has_feature(view.cluster_version(), Feature::kFeedConsumers);
+}
+
+bool RegistryReader::read_backup_details(ByteReader& in, RegistryView& view) {
+  BackupTable backups = *view.backups();
+  for (BackupRecord& backup : backups) FieldDecoder{in}(backup.details);
+  if (in.failed() || std::ranges::none_of(backups, &BackupRecord::has_details)) return false;
+  view.backups_ = std::make_shared<const BackupTable>(std::move(backups));
+  return are_valid(*view.backups()) && has_feature(view.cluster_version(), Feature::kBackupDetails);
 }
 
 bool RegistryReader::read_restores(ByteReader& in, RegistryView& view) {
@@ -468,6 +484,9 @@ Result<RegistryView> RegistryReader::read(std::string_view bytes) {
   }
   if (version >= kZonesVersion && in.remaining() > 0 && !read_consumers(in, view)) {
     return corrupt("malformed consumers of feeds");
+  }
+  if (version >= kZonesVersion && in.remaining() > 0 && !read_backup_details(in, view)) {
+    return corrupt("malformed details of backups");
   }
   if (!in.complete()) return corrupt("its length is wrong");
   if (version != version_to_write(view, RegistryWriter::Purpose::kSnapshot) &&

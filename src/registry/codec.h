@@ -44,6 +44,7 @@ class RegistryWriter {
   bool targets_written_ = false;
   bool keys_written_ = false;
   // -- These sections are still to be written.
+  bool lacks_details_;
   bool lacks_consumers_;
   bool lacks_backups_;
   bool lacks_feeds_;
@@ -71,6 +72,7 @@ class RegistryReader {
   static bool read_feeds(ByteReader& in, RegistryView& view);
   static bool read_backups(ByteReader& in, RegistryView& view);
   static bool read_consumers(ByteReader& in, RegistryView& view);
+  static bool read_backup_details(ByteReader& in, RegistryView& view);
   static bool read_users(ByteReader& in, RegistryView& view);
   static bool read_targets(ByteReader& in, RegistryView& view);
 };

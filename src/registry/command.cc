@@ -158,6 +158,10 @@ struct CommandFields {
   void operator()(FeedPinned& c) { io(c.number); }
   void operator()(ReportBackup& c) {
     io(c.name, c.location, c.follower, c.replaces, c.restore_point_ms, c.max_age_seconds, c.now_ms);
+    unless_default(c.progress);
+  }
+  void operator()(NoteBackupEvent& c) {
+    io(c.name, c.type, c.location_id, c.message, c.requests_base, c.now_ms);
   }
   void operator()(DeleteBackup& c) { io(c.name); }
   void operator()(VoteMoved& c) { io(c.group, c.from, c.to, c.is_demotion); }
@@ -190,6 +194,7 @@ constexpr Addition kAdditions[] = {
     {57, version_of(Feature::kBackups)},           // DeleteBackup.
     {59, version_of(Feature::kKeptVoters)},        // AbandonSuccessors.
     {60, version_of(Feature::kFeedConsumers)},     // SetFeedConsumer.
+    {61, version_of(Feature::kBackupDetails)},     // NoteBackupEvent.
 };
 static_assert(std::end(kAdditions)[-1].last_number == std::variant_size_v<CommandVariant>);
 
@@ -231,6 +236,7 @@ Status status_of(RegistryCode code, const std::string& text) {
     case RegistryCode::kConflict:
     case RegistryCode::kInProgress:
     case RegistryCode::kMerging:
+    case RegistryCode::kWrongLocation:
       return {StatusCode::kConflict, text};
     case RegistryCode::kExhausted:
       // Not kOverloaded, because a retry does not help until something else has changed.
@@ -265,6 +271,9 @@ uint32_t version_needed(const RegistryCommand& command) {
   }
   if (const auto* feed = std::get_if<PutFeed>(&command); feed && feed->makes_compact) {
     return version_of(Feature::kCompactFeeds);
+  }
+  if (const auto* report = std::get_if<ReportBackup>(&command); report && report->progress) {
+    return version_of(Feature::kBackupDetails);
   }
   if (concerns_automatic_boundaries(command)) return version_of(Feature::kTinyMerges);
   if (const auto* user = std::get_if<PutUser>(&command);

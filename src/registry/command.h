@@ -538,16 +538,18 @@ struct AbandonSuccessors {
 };
 
 /// The position in this list, from 1, is the number of the command in the log: only append here.
-using CommandVariant = std::variant<
-    Bootstrap, RegisterNode, CreateGroup, AddMember, RemoveMember, ReplicaRemoved, SetRole,
-    UpdateNode, MarkNodeLeaving, SetRegistryVoters, MemberConfirmed, RaiseClusterVersion,
-    RestoreRegistry, CreateGroups, DeleteGroup, ReplicasDestroyed, ChangeMembers, RemoveNode,
-    DrainNode, NodeDrained, CancelOperation, EnableRanges, ReserveSplit, SplitDone, DropReservation,
-    RecoverGroups, LearnGroups, PutRule, DeleteRule, PausePlacement, PlaceReplicas, MergeRanges,
-    MergeDecided, RangeThawed, ResumeMerge, KeepBorders, RecordComparison, RecordCopy, GiveUpNodes,
-    FillGap, PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, SetEtcdHost, RevokeKey,
-    ReinstateKey, SetNodeKey, UpdateRestore, SetNodeLabels, CheckedCommand, PutFeed, DeleteFeed,
-    FeedPinned, ReportBackup, DeleteBackup, VoteMoved, AbandonSuccessors, SetFeedConsumer>;
+using CommandVariant =
+    std::variant<Bootstrap, RegisterNode, CreateGroup, AddMember, RemoveMember, ReplicaRemoved,
+                 SetRole, UpdateNode, MarkNodeLeaving, SetRegistryVoters, MemberConfirmed,
+                 RaiseClusterVersion, RestoreRegistry, CreateGroups, DeleteGroup, ReplicasDestroyed,
+                 ChangeMembers, RemoveNode, DrainNode, NodeDrained, CancelOperation, EnableRanges,
+                 ReserveSplit, SplitDone, DropReservation, RecoverGroups, LearnGroups, PutRule,
+                 DeleteRule, PausePlacement, PlaceReplicas, MergeRanges, MergeDecided, RangeThawed,
+                 ResumeMerge, KeepBorders, RecordComparison, RecordCopy, GiveUpNodes, FillGap,
+                 PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, SetEtcdHost, RevokeKey,
+                 ReinstateKey, SetNodeKey, UpdateRestore, SetNodeLabels, CheckedCommand, PutFeed,
+                 DeleteFeed, FeedPinned, ReportBackup, DeleteBackup, VoteMoved, AbandonSuccessors,
+                 SetFeedConsumer, NoteBackupEvent>;
 
 /// Code that copies, moves, destroys or compares so large a variant takes seconds to compile. With
 /// this class only command.cc has such code.
@@ -573,8 +575,9 @@ enum class RegistryCode : uint64_t {
   kInProgress = 6,     ///< Contradicts the operation in the outcome.
   kMerging = 7,        ///< The range is being merged.
   kDenied = 8,         ///< See CheckedCommand.
+  kWrongLocation = 9,  ///< The record of a backup has the id of another location.
 };
-constexpr RegistryCode last_of(RegistryCode) { return RegistryCode::kDenied; }
+constexpr RegistryCode last_of(RegistryCode) { return RegistryCode::kWrongLocation; }
 
 /// The result for one group of CreateGroups.
 struct NewGroupOutcome {

@@ -59,6 +59,7 @@ RegistryOutcome Registry::apply(const RegistryCommand& command, LogIndex index) 
   // Reports of backups arrive every few seconds and affect no other record. They skip the steps
   // below, and keep the version, so that no node looks at its groups again because of them.
   if (const auto* report = std::get_if<ReportBackup>(&command)) return run(*report);
+  if (const auto* event = std::get_if<NoteBackupEvent>(&command)) return run(*event);
   if (const auto* deletion = std::get_if<DeleteBackup>(&command)) return run(*deletion);
   const auto nodes_before = view_->nodes_;
   const auto before = can_shrink_groups(command) ? std::make_unique<RegistryView>(*view_) : nullptr;

@@ -161,7 +161,9 @@ class Registry {
   // -- registry_backups.cc
   RegistryOutcome run(const ReportBackup& command);
   RegistryOutcome run(const DeleteBackup& command);
-  RegistryOutcome store_backups(BackupTable backups);
+  RegistryOutcome run(const NoteBackupEvent& command);
+  template <class Command>
+  RegistryOutcome change_backups(const Command& command);
 
   // -- registry_stores.cc
   RegistryOutcome run(const ChangeStore& command);

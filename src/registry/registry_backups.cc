@@ -12,31 +12,175 @@
 namespace multiraft::registry {
 namespace {
 
-bool is_follower_id(std::string_view id) { return id.empty() || is_feed_name(id); }
+bool is_backup_id(std::string_view id) { return id.empty() || is_feed_name(id); }
 
-/// Locations are printed to terminals and logs.
-bool is_location(std::string_view text) {
+/// Locations and messages are printed to terminals and logs.
+std::string backup_text_fault(std::string_view what, std::string_view text, size_t bytes_max) {
   const auto is_control = [](unsigned char c) { return c < ' ' || c == 0x7f; };
-  return text.size() <= kBackupLocationBytesMax && is_utf8(text) &&
-         std::ranges::none_of(text, is_control);
+  if (text.size() <= bytes_max && is_utf8(text) && std::ranges::none_of(text, is_control))
+    return {};
+  return std::string(what) + " must be UTF-8 of at most " + std::to_string(bytes_max) +
+         " bytes, without control characters";
+}
+
+std::string backup_progress_fault(const BackupProgress& progress) {
+  if (!is_backup_id(progress.location_id)) return "the id of a location " + feed_name_rule();
+  const BackupPeriod period = progress.period.value_or(BackupPeriod());
+  if (period.oldest_ms > period.newest_ms || (period.oldest_ms == 0 && period.newest_ms != 0)) {
+    return "a period needs an oldest and a newest restore point, in that order";
+  }
+  if (progress.groups && progress.groups->size() > kBackupGroupsMax) {
+    return "a report can list at most " + std::to_string(kBackupGroupsMax) +
+           " groups: send the oldest ones";
+  }
+  return backup_text_fault("an error", progress.error.value_or(""), kBackupMessageBytesMax);
+}
+
+RegistryOutcome no_such_backup() {
+  return not_found("there is no backup with this name; multiraftctl backup list shows them");
+}
+
+RegistryOutcome wrong_location(const BackupRecord& backup) {
+  return refuse(RegistryCode::kWrongLocation,
+                "backup " + backup.name + " is in the location with the id " +
+                    backup.details.location_id + " (" + backup.location +
+                    "), and this is another one. Check the mount or the endpoint. To begin a new "
+                    "backup in its place, run multiraftctl backup forget " +
+                    backup.name);
+}
+
+/// True if the record claims restore points that `next` lacks although they were to be kept.
+bool loses_history(const BackupRecord& backup, const BackupPeriod& next, uint64_t keep_ms,
+                   uint64_t now_ms) {
+  const uint64_t newest_ms = backup.restore_point_ms;
+  if (newest_ms == 0) return false;
+  if (next.newest_ms == 0) return true;
+  // A point in the future has only had the wrong label.
+  if (newest_ms <= now_ms && next.newest_ms + kBackupTimeSlackMs < newest_ms) return true;
+  const uint64_t oldest_ms = backup.details.contents.oldest_point_ms;
+  if (oldest_ms == 0 || next.oldest_ms <= oldest_ms || keep_ms == 0) return false;
+  // Retention keeps the last point before the period, so that all of the period can be restored.
+  return next.oldest_ms + keep_ms > now_ms + std::min(kBackupTimeSlackMs, keep_ms / 4);
+}
+
+/// A part without a copy must grow old although each report, and each new follower, lists it anew.
+BackupPart awaited_part(GroupId group, uint64_t saved_ms, const BackupPart* before,
+                        uint64_t now_ms) {
+  if (saved_ms != 0) return {group, saved_ms};
+  return {group, 0, before != nullptr ? std::min(before->since_ms(), now_ms) : now_ms};
+}
+
+void take_parts(BackupContents& contents, const BackupProgress& progress, uint64_t now_ms) {
+  if (progress.users_ms) {
+    const BackupPart* before = contents.users ? &*contents.users : nullptr;
+    contents.users = awaited_part(kRegistryGroup, *progress.users_ms, before, now_ms);
+  }
+  if (!progress.groups) return;
+  std::vector<BackupPart> groups;
+  for (const BackupPart& part : *progress.groups) {
+    const auto found = std::ranges::find(contents.groups, part.group, &BackupPart::group);
+    const BackupPart* before = found != contents.groups.end() ? &*found : nullptr;
+    groups.push_back(awaited_part(part.group, part.saved_ms, before, now_ms));
+  }
+  std::ranges::stable_sort(groups, {}, &BackupPart::since_ms);
+  contents.group_count = std::max(progress.group_count, static_cast<uint32_t>(groups.size()));
+  contents.groups = std::move(groups);
+}
+
+void take_error(BackupDetails& details, const std::string& error, uint64_t now_ms) {
+  uint64_t& since_ms = details.contents.failing_since_ms;
+  if (error.empty()) {
+    since_ms = 0;
+    return;
+  }
+  if (since_ms == 0 || since_ms > now_ms) since_ms = now_ms;
+  details.last_error = error;
+  details.last_error_ms = now_ms;
+}
+
+void take_progress(BackupRecord& backup, const BackupProgress& progress, uint64_t now_ms) {
+  BackupDetails& details = backup.details;
+  BackupContents& contents = details.contents;
+  const uint32_t keep_seconds = progress.keep_seconds.value_or(contents.keep_seconds);
+  if (progress.period) {
+    // Retention may have worked with either value since the last report.
+    const uint64_t keep_ms = uint64_t{1'000} * std::min(keep_seconds, contents.keep_seconds);
+    if (loses_history(backup, *progress.period, keep_ms, now_ms)) details.history_lost_ms = now_ms;
+    contents.oldest_point_ms = progress.period->oldest_ms;
+    backup.restore_point_ms = progress.period->newest_ms;
+  }
+  contents.keep_seconds = keep_seconds;
+  if (progress.base_max_age_seconds) contents.base_max_age_seconds = *progress.base_max_age_seconds;
+  if (progress.groups_max_age_seconds) {
+    contents.groups_max_age_seconds = *progress.groups_max_age_seconds;
+  }
+  if (progress.base_ms) contents.base_ms = *progress.base_ms;
+  take_parts(contents, progress, now_ms);
+  if (progress.error) take_error(details, *progress.error, now_ms);
+  if (!progress.location_id.empty()) details.location_id = progress.location_id;
+  // A follower may remember the requests of a record that was deleted since.
+  details.base_requests_served = std::clamp(progress.base_requests_served,
+                                            details.base_requests_served, details.base_requests);
+  details.placeholder = progress.placeholder;
+}
+
+/// For a report of `backup save`, or of a follower of 0.4.0.
+void drop_outdated_details(BackupRecord& backup, const ReportBackup& report) {
+  // Such a follower would never renew what its predecessor has reported.
+  if (!report.follower.value_or("").empty()) backup.details.contents = {};
+  // Each `backup save` has its own location, to which earlier findings do not apply.
+  const bool has_moved = report.location && *report.location != backup.location;
+  if (has_moved && backup.details.location_id.empty()) backup.details = {};
+}
+
+void take_verification(BackupDetails& details, const NoteBackupEvent& event) {
+  details.verified_ms = event.now_ms;
+  // Damaged files stay until retention removes them. A scheduled verification finds them each time,
+  // and must not cause a new base each time.
+  if (event.message == details.verify_error) return;
+  details.verify_error = event.message;
+  details.damage_found_ms = event.message.empty() ? 0 : event.now_ms;
+  if (event.message.empty()) {
+    details.damage_request = 0;
+  } else if (event.requests_base) {
+    details.damage_request = ++details.base_requests;
+  }
+}
+
+bool has_valid_details(const BackupDetails& details) {
+  return is_backup_id(details.location_id) && details.contents.groups.size() <= kBackupGroupsMax &&
+         backup_text_fault("", details.last_error, kBackupMessageBytesMax).empty() &&
+         backup_text_fault("", details.verify_error, kBackupMessageBytesMax).empty() &&
+         details.base_requests_served <= details.base_requests &&
+         details.base_requests < UINT64_MAX / 2;
 }
 
 }  // namespace
 
 std::string fault_of(const ReportBackup& report) {
   if (!is_feed_name(report.name)) return "the name of a backup " + feed_name_rule();
-  if (!is_follower_id(report.follower.value_or("")) || !is_follower_id(report.replaces)) {
+  if (!is_backup_id(report.follower.value_or("")) || !is_backup_id(report.replaces)) {
     return "the id of a follower " + feed_name_rule();
   }
-  if (is_location(report.location.value_or(""))) return {};
-  return "the location of a backup must be UTF-8 of at most " +
-         std::to_string(kBackupLocationBytesMax) + " bytes, without control characters";
+  std::string fault = backup_text_fault("the location of a backup", report.location.value_or(""),
+                                        kBackupLocationBytesMax);
+  return fault.empty() && report.progress ? backup_progress_fault(*report.progress) : fault;
+}
+
+std::string fault_of(const NoteBackupEvent& event) {
+  if (!is_feed_name(event.name)) return "the name of a backup " + feed_name_rule();
+  if (!is_backup_id(event.location_id)) return "the id of a location " + feed_name_rule();
+  if (event.message.empty() == (event.type == NoteBackupEvent::Type::kVerifyFailed)) {
+    return "a failed verification needs a message, and other events take none";
+  }
+  return backup_text_fault("a message", event.message, kBackupMessageBytesMax);
 }
 
 bool are_valid(const BackupTable& backups) {
   for (size_t i = 0; i < backups.size(); ++i) {
     const BackupRecord& backup = backups[i];
-    if (!fault_of(ReportBackup{backup.name, backup.location, backup.follower}).empty()) {
+    if (!fault_of(ReportBackup{backup.name, backup.location, backup.follower}).empty() ||
+        !has_valid_details(backup.details)) {
       return false;
     }
     if (backup.reports == 0 || (i > 0 && backup.name <= backups[i - 1].name)) return false;
@@ -44,47 +188,93 @@ bool are_valid(const BackupTable& backups) {
   return backups.size() <= kBackupsMax;
 }
 
-RegistryOutcome Registry::store_backups(BackupTable backups) {
-  edit().backups_ = std::make_shared<const BackupTable>(std::move(backups));
-  return done();
-}
-
-RegistryOutcome Registry::run(const ReportBackup& c) {
-  if (view_->empty()) return no_cluster();
-  if (std::string fault = fault_of(c); !fault.empty()) return invalid(std::move(fault));
-  if (c.restore_point_ms > c.now_ms && c.restore_point_ms - c.now_ms > kRestorePointLeadMsMax) {
+RegistryOutcome apply_to(BackupTable& backups, const ReportBackup& report) {
+  if (std::string fault = fault_of(report); !fault.empty()) return invalid(std::move(fault));
+  if (report.restore_point_ms > report.now_ms &&
+      report.restore_point_ms - report.now_ms > kRestorePointLeadMsMax) {
     return invalid("the restore point is more than an hour in the future: check the clocks");
   }
-  BackupTable backups = *view_->backups();
-  auto backup = std::ranges::lower_bound(backups, c.name, {}, &BackupRecord::name);
-  if (backup == backups.end() || backup->name != c.name) {
+  auto backup = std::ranges::lower_bound(backups, report.name, {}, &BackupRecord::name);
+  if (backup == backups.end() || backup->name != report.name) {
     if (backups.size() == kBackupsMax) {
       return exhausted("the cluster has records of " + std::to_string(kBackupsMax) +
                        " backups, its limit: delete one with multiraftctl backup forget");
     }
-    backup = backups.insert(backup, BackupRecord{c.name});
+    backup = backups.insert(backup, BackupRecord{report.name});
   }
+  // This comes before the turn, so that a standby with the wrong location does not wait for it.
+  const std::string_view id = report.progress ? report.progress->location_id : std::string_view();
+  const std::string& expected_id = backup->details.location_id;
+  if (!id.empty() && !expected_id.empty() && id != expected_id) return wrong_location(*backup);
   const std::string& holder = backup->follower;
-  if (!holder.empty() && holder != c.follower && holder != c.replaces) {
-    return conflict("backup " + c.name + " has the follower " + holder +
+  if (!holder.empty() && holder != report.follower && holder != report.replaces) {
+    return conflict("backup " + report.name + " has the follower " + holder +
                     ": if that process has ended, name it in \"replaces\"");
   }
-  if (c.location) backup->location = *c.location;
-  if (c.follower) backup->follower = *c.follower;
-  if (c.max_age_seconds) backup->max_age_seconds = *c.max_age_seconds;
-  backup->restore_point_ms = std::max(backup->restore_point_ms, c.restore_point_ms);
+  backup->restore_point_ms = std::max(backup->restore_point_ms, report.restore_point_ms);
+  if (report.progress) {
+    take_progress(*backup, *report.progress, report.now_ms);
+  } else {
+    drop_outdated_details(*backup, report);
+  }
+  if (report.location) backup->location = *report.location;
+  if (report.follower) backup->follower = *report.follower;
+  if (report.max_age_seconds) backup->max_age_seconds = *report.max_age_seconds;
   // A follower whose first base keeps failing must become stale although it reports.
-  if (backup->reports == 0 || backup->restore_point_ms != 0) backup->reported_ms = c.now_ms;
-  ++backup->reports;
-  return store_backups(std::move(backups));
+  if (backup->reports == 0 || backup->restore_point_ms != 0) backup->reported_ms = report.now_ms;
+  if (backup->reports == 0 || !report.progress || report.progress->renews_turn) ++backup->reports;
+  const bool reports_point =
+      report.restore_point_ms != 0 || (report.progress && report.progress->period);
+  if (reports_point && backup->restore_point_ms != 0) {
+    backup->details.placeholder = BackupPlaceholder::kNone;
+    std::erase_if(backups, [](const BackupRecord& each) {
+      return each.details.placeholder != BackupPlaceholder::kNone && each.restore_point_ms == 0;
+    });
+  }
+  return done();
 }
 
-RegistryOutcome Registry::run(const DeleteBackup& c) {
-  BackupTable backups = *view_->backups();
-  if (std::erase_if(backups, [&c](const BackupRecord& each) { return each.name == c.name; }) == 0) {
-    return not_found("there is no backup with this name; multiraftctl backup list shows them");
+RegistryOutcome apply_to(BackupTable& backups, const NoteBackupEvent& event) {
+  if (std::string fault = fault_of(event); !fault.empty()) return invalid(std::move(fault));
+  const auto backup = std::ranges::find(backups, event.name, &BackupRecord::name);
+  if (backup == backups.end()) return no_such_backup();
+  BackupDetails& details = backup->details;
+  switch (event.type) {
+    case NoteBackupEvent::Type::kBaseRequested:
+      ++details.base_requests;
+      break;
+    case NoteBackupEvent::Type::kLossAccepted:
+      details.history_lost_ms = 0;
+      // Damage to the newest restore points needs a repair, and cannot be accepted.
+      if (details.damage_request <= details.base_requests_served) details.damage_found_ms = 0;
+      break;
+    case NoteBackupEvent::Type::kVerified:
+    case NoteBackupEvent::Type::kVerifyFailed:
+      if (!details.location_id.empty() && event.location_id != details.location_id) {
+        return wrong_location(*backup);
+      }
+      take_verification(details, event);
   }
-  return store_backups(std::move(backups));
+  return done();
 }
+
+RegistryOutcome apply_to(BackupTable& backups, const DeleteBackup& deletion) {
+  const auto is_it = [&deletion](const BackupRecord& each) { return each.name == deletion.name; };
+  return std::erase_if(backups, is_it) == 0 ? no_such_backup() : done();
+}
+
+template <class Command>
+RegistryOutcome Registry::change_backups(const Command& command) {
+  BackupTable backups = *view_->backups();
+  RegistryOutcome outcome = apply_to(backups, command);
+  if (outcome.changed) edit().backups_ = std::make_shared<const BackupTable>(std::move(backups));
+  return outcome;
+}
+
+RegistryOutcome Registry::run(const ReportBackup& c) {
+  return view_->empty() ? no_cluster() : change_backups(c);
+}
+RegistryOutcome Registry::run(const NoteBackupEvent& c) { return change_backups(c); }
+RegistryOutcome Registry::run(const DeleteBackup& c) { return change_backups(c); }
 
 }  // namespace multiraft::registry

@@ -139,6 +139,96 @@ TEST_F(RegistryBackups, Snapshot_EndsWithTheRecords_AndABackupHasNone) {
   EXPECT_TRUE(RegistryReader::read(backup)->backups()->empty());
 }
 
+TEST_F(RegistryBackups, OtherLocation_IsRefused_EvenForAStandby) {
+  const auto report = [this](const char* follower, const char* id) {
+    return apply_(ReportBackup{.name = "b", .follower = follower, .progress = BackupProgress{id}})
+        .code;
+  };
+  EXPECT_EQ(report("a", ""), RegistryCode::kOk);
+  EXPECT_EQ(report("a", "id1"), RegistryCode::kOk);
+  EXPECT_EQ(report("a", ""), RegistryCode::kOk);
+  EXPECT_EQ(report("a", "id2"), RegistryCode::kWrongLocation);
+  EXPECT_EQ(report("b", "id2"), RegistryCode::kWrongLocation);
+  EXPECT_EQ(report("b", "id1"), RegistryCode::kConflict);
+}
+
+TEST_F(RegistryBackups, EventsAndReportsWithoutProgress_DoNotRenewTheTurn) {
+  EXPECT_EQ(apply_(NoteBackupEvent{"b"}).code, RegistryCode::kNotFound);
+  follow("a");
+  EXPECT_TRUE(apply_(NoteBackupEvent{"b"}).changed);
+  apply_(ReportBackup{.name = "b",
+                      .follower = "a",
+                      .progress = BackupProgress{.renews_turn = false, .base_requests_served = 9}});
+  EXPECT_EQ(record().reports, 1u);
+  EXPECT_EQ(record().details.base_requests_served, 1u) << "later requests are not served yet";
+}
+
+TEST_F(RegistryBackups, FullRestore_LeavesAPlaceholder_UntilABackupHasARestorePoint) {
+  apply_(UpdateRestore{UpdateRestore::Action::kBegin, 10, 0, {ClusterId(5), 6}, {}, 1});
+  apply_(UpdateRestore{UpdateRestore::Action::kFinish, 10});
+  follow("a");
+  ASSERT_EQ(apply_.view().backups()->size(), 2u);
+  EXPECT_EQ(apply_.view().backups()->at(1).details.placeholder, BackupPlaceholder::kAfterSaved);
+  apply_(ReportBackup{"b", {}, "a", "", 1});
+  apply_(UpdateRestore{UpdateRestore::Action::kFinish, 10});
+  EXPECT_EQ(apply_.view().backups()->size(), 1u);
+}
+
+TEST_F(RegistryBackups, ClusterOfVersion5_GetsNoDetails) {
+  apply_ = {};
+  apply_(testing::bootstrap(1, 1, {1, 5}));
+  apply_(UpdateRestore{UpdateRestore::Action::kBegin, 10, 0, {ClusterId(5), 6}, {}, 1});
+  EXPECT_TRUE(apply_(UpdateRestore{UpdateRestore::Action::kFinish, 10}).changed);
+  EXPECT_EQ(apply_(ReportBackup{.name = "b", .progress = BackupProgress{}}).code,
+            RegistryCode::kConflict);
+  EXPECT_TRUE(apply_.view().backups()->empty());
+  follow("a");
+  EXPECT_EQ(apply_(NoteBackupEvent{"b"}).code, RegistryCode::kConflict);
+}
+
+TEST_F(RegistryBackups, Details_HaveTheDocumentedBytes) {
+  apply_(ReportBackup{"b"});
+  const size_t bytes_without = state().size();
+  const ReportBackup report{
+      .name = "b",
+      .now_ms = 9,
+      .progress = BackupProgress{
+          "i", true, 1, 2, 3, BackupPeriod{4, 5}, 6, 7, {{{GroupId(8)}}}, 2, 0, "e"}};
+  const NoteBackupEvent event{"b", NoteBackupEvent::Type::kVerifyFailed, "i", "m", true, 10};
+  EXPECT_EQ(absl::BytesToHexString(encoded(report)),
+            "01380100000062"
+            "000000000000"
+            "000000000000000000"
+            "0900000000000000"
+            "01"
+            "010000006901"
+            "010100000001020000000103000000"
+            "0104000000000000000500000000000000"
+            "010600000000000000010700000000000000"
+            "0101000000080000000000000000000000000000000000000000000000"
+            "020000000000000000000000"
+            "01010000006500");
+  EXPECT_EQ(absl::BytesToHexString(encoded(event)),
+            "013d0100000062020100000069010000006d010a00000000000000");
+  EXPECT_EQ(*decode_command(encoded(report)), RegistryCommand(report));
+  apply_(report);
+  apply_(event);
+  EXPECT_EQ(absl::BytesToHexString(state().substr(bytes_without)),
+            "0100000069"
+            "010000000200000003000000"
+            "04000000000000000600000000000000"
+            "01000000000000000007000000000000000000000000000000"
+            "01000000080000000000000000000000000000000900000000000000"
+            "020000000900000000000000"
+            "01000000650900000000000000"
+            "010000000000000000000000000000000100000000000000"
+            "0a00000000000000010000006d0a00000000000000"
+            "000000000000000000");
+  EXPECT_EQ(*RegistryReader::read(state())->backups(), *apply_.view().backups());
+  apply_(PutFeed{"f"});
+  EXPECT_EQ(*RegistryReader::read(state())->backups(), *apply_.view().backups());
+}
+
 TEST_F(RegistryBackups, SnapshotWithImpossibleRecords_IsRefused) {
   const std::string start = state() + encode_fields(FeedTable{});
   const BackupRecord a{"a", "", "", 1};

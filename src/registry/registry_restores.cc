@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/cluster_version.h"
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
 #include "registry/registry.h"
@@ -130,7 +131,17 @@ RegistryOutcome Registry::run(const UpdateRestore& c) {
   if (view_->empty()) return stale("the cluster has not been created yet");
   Restores restores = view_->restores();
   RegistryOutcome outcome = update_restores(c, restores);
-  if (outcome.changed) edit().restores_ = std::make_shared<const Restores>(std::move(restores));
+  if (!outcome.changed) return outcome;
+  if (c.action == UpdateRestore::Action::kFinish && restores.back().is_full() &&
+      has_feature(view_->cluster_version(), Feature::kBackupDetails)) {
+    // The backups of the saved cluster do not continue here, which health must not hide. This is
+    // refused only if the cluster has other records.
+    run(ReportBackup{.name = "restored",
+                     .location = "a backup of cluster " + to_string(restores.back().source.cluster),
+                     .now_ms = c.now_ms,
+                     .progress = BackupProgress{.placeholder = BackupPlaceholder::kAfterSaved}});
+  }
+  edit().restores_ = std::make_shared<const Restores>(std::move(restores));
   return outcome;
 }
 

@@ -33,6 +33,23 @@ bool send_backup_record(http::Exchange& exchange, const Backups& backups, const 
   return true;
 }
 
+/// Responds with the record as it is after the change.
+template <class Command>
+void change_backup_record(Call& call, Command command) {
+  auto show = [&admin = call.context.admin, name = command.name](http::ExchangePtr exchange,
+                                                                 const service::ChangeAnswer&) {
+    admin.list_backups([name, exchange = std::move(exchange)](const service::Reply<Backups>& list) {
+      if (exchange->is_abandoned()) return;
+      if (list.is_ok() && send_backup_record(*exchange, list.value(), name)) return;
+      // A 503 would claim that the change was not applied.
+      send_error(*exchange, {StatusCode::kUnknownOutcome,
+                             "the record was deleted meanwhile, or this node cannot read the "
+                             "registry; retry the request"});
+    });
+  };
+  start_change(call, std::move(command), std::move(show));
+}
+
 }  // namespace
 
 void list_backup_records(Call& call) {
@@ -62,18 +79,16 @@ void put_backup_record(Call& call) {
   std::string wrong = api::parse_backup_report(call.body, report);
   if (wrong.empty()) wrong = registry::fault_of(report);
   if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
-  auto show = [&admin = call.context.admin, name = report.name](http::ExchangePtr exchange,
-                                                                const service::ChangeAnswer&) {
-    admin.list_backups([name, exchange = std::move(exchange)](const service::Reply<Backups>& list) {
-      if (exchange->is_abandoned()) return;
-      if (list.is_ok() && send_backup_record(*exchange, list.value(), name)) return;
-      // A 503 would claim that the report was not applied.
-      send_error(*exchange, {StatusCode::kUnknownOutcome,
-                             "the record was deleted meanwhile, or this node cannot read the "
-                             "registry; retry the request"});
-    });
-  };
-  start_change(call, std::move(report), std::move(show));
+  change_backup_record(call, std::move(report));
+}
+
+void post_backup_event(Call& call) {
+  registry::NoteBackupEvent event;
+  if (!take_backup_name(call, event.name)) return;
+  std::string wrong = api::parse_backup_event(call.body, event);
+  if (wrong.empty()) wrong = registry::fault_of(event);
+  if (!wrong.empty()) return send_problem(*call.exchange, std::move(wrong));
+  change_backup_record(call, std::move(event));
 }
 
 void delete_backup_record(Call& call) {

@@ -147,6 +147,7 @@ void release_boundaries(Call& call);
 void list_backup_records(Call& call);
 void show_backup_record(Call& call);
 void put_backup_record(Call& call);
+void post_backup_event(Call& call);
 void delete_backup_record(Call& call);
 
 // -- The records of restores (restore_handlers.cc).

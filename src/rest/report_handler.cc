@@ -66,10 +66,11 @@ class EventStream final : public http::BodyStream {
   const std::unique_ptr<service::EventWatch> watch_;
 };
 
-/// Null if no backup has a restore point.
+/// Null if no backup has a restore point whose age is known.
 json::value newest_backup_json(const std::vector<service::BackupHealth>& backups) {
-  const auto newest = std::ranges::max_element(
-      backups, {}, [](const service::BackupHealth& each) { return each.record.restore_point_ms; });
+  const auto newest = std::ranges::max_element(backups, {}, [](const service::BackupHealth& each) {
+    return each.age_seconds ? each.record.restore_point_ms : 0;
+  });
   if (newest == backups.end() || !newest->age_seconds) return nullptr;
   return json::object{{"name", newest->record.name},
                       {"restore_point", api::time_text(newest->record.restore_point_ms)},

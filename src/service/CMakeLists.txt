@@ -3,6 +3,7 @@ mr_module(service
          admitted_write.h leader_gauge.h leader_transfer.h patience.h
          node_administration.h node_service.h range_directory.h range_hints.h
          registry_ranges.h health/problem.h health/health.h health/health_monitor.h
+         health/backup_health.h
          service.h watch/change_history.h watch/watch.h watch/watch_feed.h
          txn/kept_views.h txn/lock_budget.h txn/lock_queue.h txn/lock_lines.h txn/part_reader.h
          txn/queued_command.h txn/refutation.h txn/reservation.h txn/reservation_gate.h
@@ -29,7 +30,9 @@ mr_test(service_test
           range_hints_test.cc redirect_order_test.cc watch/watch_test.cc authorization_test.cc
   DEPS mr_service mr_cluster_testing mr_env_posix mr_env_sim)
 
-mr_test(health_test SOURCES health/health_test.cc health/zones_test.cc DEPS mr_service)
+mr_test(health_test
+  SOURCES health/backup_health_test.cc health/health_test.cc health/zones_test.cc
+  DEPS mr_service)
 
 mr_test(lock_queue_test SOURCES txn/lock_queue_test.cc txn/shared_queue_test.cc
   DEPS mr_service mr_kv_testing mr_env_sim)

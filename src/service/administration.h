@@ -71,7 +71,7 @@ using Change =
                  PutUser, DeleteUser, AddToken, RevokeToken, ChangeStore, RevokeKey, ReinstateKey,
                  registry::UpdateRestore, registry::PutFeed, registry::DeleteFeed,
                  registry::FeedPinned, registry::SetFeedConsumer, registry::ReportBackup,
-                 registry::DeleteBackup>;
+                 registry::DeleteBackup, registry::NoteBackupEvent>;
 
 using Users = std::shared_ptr<const auth::UserTable>;
 using CertificateKeys = std::shared_ptr<const KeyTable>;

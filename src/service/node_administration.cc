@@ -42,9 +42,14 @@ bool is_one_of(const Change& change) {
   return (std::holds_alternative<Kinds>(change) || ...);
 }
 
+bool is_about_backups(const Change& change) {
+  return is_one_of<registry::ReportBackup, registry::NoteBackupEvent, registry::DeleteBackup>(
+      change);
+}
+
 /// A new kind of change needs an admin until it is listed here.
 auth::Role role_for(const Caller& caller, const Change& change) {
-  if (is_one_of<registry::ReportBackup, registry::DeleteBackup>(change)) return auth::Role::kBackup;
+  if (is_about_backups(change)) return auth::Role::kBackup;
   if (const auto* feed = std::get_if<registry::PutFeed>(&change)) {
     return role_for_feed(caller, feed->name, auth::Role::kOperator);
   }
@@ -59,7 +64,7 @@ auth::Role role_for(const Caller& caller, const Change& change) {
 
 bool needs_backups_feature(const Change& change) {
   if (const auto* user = std::get_if<PutUser>(&change)) return auth::has_backup_role(user->grants);
-  return is_one_of<registry::ReportBackup, registry::DeleteBackup>(change);
+  return is_about_backups(change);
 }
 
 Refusal backups_upgrade_error(const registry::RegistryView& view) {
@@ -73,6 +78,19 @@ Refusal backups_upgrade_error(const registry::RegistryView& view) {
                    std::to_string(view.cluster_version()) + ": upgrade all nodes first"};
 }
 
+/// Below cluster version 6, a follower must still be able to report its newest restore point.
+Refusal fit_to_cluster_version(Change& change, const registry::RegistryView& view) {
+  if (has_feature(view.cluster_version(), Feature::kBackupDetails)) return std::nullopt;
+  if (auto* report = std::get_if<registry::ReportBackup>(&change); report && report->progress) {
+    if (const auto& period = report->progress->period) report->restore_point_ms = period->newest_ms;
+    report->progress.reset();
+  }
+  if (!is_one_of<registry::NoteBackupEvent>(change)) return std::nullopt;
+  return Error{StatusCode::kUnsupported, "events of backups need cluster version " +
+                                             std::to_string(version_of(Feature::kBackupDetails)) +
+                                             ": upgrade all nodes first"};
+}
+
 std::string_view not_found_reason(const Change& change) {
   if (is_one_of<DeleteUser, AddToken>(change)) return "no_such_user";
   if (is_one_of<RevokeToken>(change)) return "no_such_token";
@@ -80,7 +98,7 @@ std::string_view not_found_reason(const Change& change) {
   if (is_one_of<CancelOperation>(change)) return "no_such_operation";
   if (is_one_of<DeleteRule>(change)) return "no_such_rule";
   if (is_one_of<DeleteFeed, registry::FeedPinned, SetFeedConsumer>(change)) return "no_such_feed";
-  if (is_one_of<registry::DeleteBackup>(change)) return "no_such_backup";
+  if (is_about_backups(change)) return "no_such_backup";
   return is_one_of<RemoveNode, DrainNode>(change) ? "no_such_node" : "";
 }
 
@@ -140,7 +158,9 @@ void NodeAdministration::change(const Caller& caller, Change change, const Chang
   const auth::Role role = role_for(caller, change);
   if (Refusal refused = authorize(caller, role)) return done({*refused});
   if (needs_backups_feature(change)) {
-    if (Refusal no = backups_upgrade_error(*context_.controller->view())) return done({*no});
+    const auto view = context_.controller->view();
+    if (Refusal no = backups_upgrade_error(*view)) return done({*no});
+    if (Refusal no = fit_to_cluster_version(change, *view)) return done({*no});
   }
   ChangeOptions options = given;
   options.requester = requester_of(caller, role);
@@ -292,7 +312,11 @@ void NodeAdministration::list_backups(Callback<void(Reply<std::vector<BackupHeal
     }
     const auto view = context_.controller->view();
     if (Refusal refused = backups_upgrade_error(*view)) return done({*refused});
-    done({assess_backups(*view->backups(), unix_ms())});
+    std::vector<BackupHealth> backups = assess_backups(*view->backups(), unix_ms());
+    for (BackupHealth& backup : backups) {
+      backup.is_detailed = has_feature(view->cluster_version(), Feature::kBackupDetails);
+    }
+    done({std::move(backups)});
   });
 }
 

@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import ctypes
+import functools
 import itertools
 import os
 import pathlib
@@ -17,6 +18,7 @@ from typing import Any
 import pytest
 
 import raft_wire
+from backup_reports import provoke
 from certificates import Pair
 from credentials import Company, connect, send, showing
 from harness import PORTS, ROOT, eventually
@@ -418,11 +420,13 @@ def feed_lost(site: Site) -> None:
     fill_feed(site, 8)
 
 
-@state()
-def backup_stale(site: Site) -> None:
+def backup_problem(code: str, site: Site) -> None:
     site.start()
-    report = {"restore_point": "2020-01-01T00:00:00Z", "max_age": 60}
-    assert site.first.ask("PUT", "/v1/backups/save", report).status == 200
+    provoke(site.first, code)
+
+
+STATES.update({code: functools.partial(backup_problem, code)
+               for code in problem_codes() if code.startswith("backup_")})
 
 
 def start_in_zones(site: Site, *flags_of_fourth: str) -> None:

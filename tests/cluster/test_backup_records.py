@@ -1,11 +1,11 @@
 """The cluster's records of its backups, their age in health and metrics, and the role `backup`."""
 
-import datetime
 import json
 import re
 import subprocess
 
 import pytest
+from backup_reports import ago
 from events import Events
 from harness import BIN, STEADY, eventually
 from history import Snapshot, acknowledge, problem_of
@@ -15,11 +15,6 @@ from test_users import ctl as secure_ctl
 from test_users import new_user
 
 FORBIDDEN = (403, "forbidden")
-
-
-def ago(seconds):
-    time = datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(seconds=seconds)
-    return time.strftime("%Y-%m-%dT%H:%M:%S.000Z")
 
 
 def report(node, name, headers=None, **body):
@@ -58,8 +53,9 @@ def saver(secure):
 def test_Record_HasOneFollower_AndIsCurrentOnEveryNode(secure, saver):
     point = ago(5)
     first = report(secure[1], "b", saver, location="s3://b/p", follower="ab12", max_age=300)
-    assert first.keys() == {"name", "location", "follower", "reports", "reported_at", "max_age",
-                            "stale"}
+    assert first.keys() > {"name", "location", "follower", "reports", "reported_at", "max_age",
+                           "stale", "now"}
+    assert not first.keys() & {"restore_point", "age_seconds"}
     for count, node in enumerate(secure, start=2):
         report(node, "b", saver, follower="ab12", restore_point=point if count == 2 else ago(60))
         for other in secure:
@@ -214,9 +210,10 @@ def test_Forget_NeedsAConfirmation_AndDeletesOnlyTheFeedOfAFollower(secure, save
     assert node.ask("DELETE", "/v1/feeds/orders").status == 204
 
 
-def test_FullRestore_BringsBackTheRole_ButNoRecord(secure, saver, new_cluster, tmp_path):
+def test_FullRestore_BringsBackTheRole_ButNoFormerRecord(secure, saver, new_cluster, tmp_path):
     report(secure[1], "former", restore_point=ago(0))
     secure_ctl(secure, "backup", "save", tmp_path / "saved")
     restored = new_cluster(security="strict").start(1)
     secure_ctl(restored, "backup", "restore", tmp_path / "saved", "--yes")
-    assert restored[1].ask("GET", "/v1/backups", headers=saver).json() == {"backups": []}
+    records = restored[1].ask("GET", "/v1/backups", headers=saver).json()["backups"]
+    assert [record["name"] for record in records] == ["restored"]

@@ -5,6 +5,7 @@ import re
 import subprocess
 
 import pytest
+from backup_reports import fill_metrics
 from harness import BIN, ROOT, eventually
 from stores import Store, start_with_stores
 
@@ -24,8 +25,7 @@ def test_EveryMetricOfAlertsAndBoard_Exists(cluster, new_cluster):
     cluster[1].put(1, "k", "v")
     secure = new_cluster(security="strict").start(1)[1]
     assert secure.ask("PUT", "/v1/feeds/all", {}).status == 200
-    report = {"restore_point": "2020-01-01T00:00:00Z", "max_age": 60}
-    assert secure.ask("PUT", "/v1/backups/save", report).status == 200
+    fill_metrics(secure, "backup-1")
     known = metric_names(cluster[1]) | metric_names(secure)
     known |= metric_names(Store.create(start_with_stores(new_cluster(), 1)).cluster[1])
     for path in ("packaging/prometheus/multiraft.rules.yml", "packaging/grafana/multiraft.json"):

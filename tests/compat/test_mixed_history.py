@@ -21,6 +21,7 @@ REQUESTS = [
     ("GET", "/v1/backups", None),
     ("GET", "/v1/backups/early", None),
     ("PUT", "/v1/backups/early", {}),
+    ("POST", "/v1/backups/early/events", {"type": "base_requested"}),
     ("DELETE", "/v1/backups/early", None),
     ("PUT", "/v1/auth/users/saver", {"grants": [{"role": "backup"}]}),
 ]

@@ -22,6 +22,7 @@ constexpr int64_t kProposalNs = 10 * env::kSecond;
 
 std::string_view reason_of(registry::RegistryCode code) {
   if (code == registry::RegistryCode::kMerging) return "merging";
+  if (code == registry::RegistryCode::kWrongLocation) return "wrong_location";
   return code == registry::RegistryCode::kInProgress ? "change_in_progress" : "";
 }
 

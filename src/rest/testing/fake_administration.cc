@@ -45,6 +45,7 @@ std::string text_of(const registry::SetFeedConsumer& c) {
   return "consumer of " + std::to_string(c.number);
 }
 std::string text_of(const registry::ReportBackup& c) { return "report backup " + c.name; }
+std::string text_of(const registry::NoteBackupEvent& c) { return "event of backup " + c.name; }
 std::string text_of(const registry::DeleteBackup& c) { return "delete backup " + c.name; }
 std::string text_of(const service::PutRule& c) { return "put rule " + c.rule.id; }
 std::string text_of(const service::DeleteRule& c) { return "delete rule " + c.id; }

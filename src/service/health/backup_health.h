@@ -1,5 +1,5 @@
 #pragma once
-// How old the recorded backups are. Pure functions; any thread.
+// What is wrong with the recorded backups. Pure functions; any thread.
 
 #include <cstdint>
 #include <vector>
@@ -8,6 +8,14 @@
 #include "service/health/health.h"
 
 namespace multiraft::service {
+
+inline constexpr BackupFault kBackupFaults[] = {
+    BackupFault::kMissing,   BackupFault::kUnreachable,  BackupFault::kFailing,
+    BackupFault::kInFuture,  BackupFault::kVerifyFailed, BackupFault::kHistoryLost,
+    BackupFault::kStale,     BackupFault::kBaseStale,    BackupFault::kGroupsStale,
+    BackupFault::kUsersStale};
+
+ProblemCode code_of(BackupFault fault);
 
 /// One for each record, in the same order.
 std::vector<BackupHealth> assess_backups(const registry::BackupTable& records, uint64_t now_ms);

@@ -16,7 +16,9 @@ std::vector<FeedHealth> assess_feeds(const registry::RegistryView& view,
   for (const registry::FeedRecord& record : records) {
     index_of[record.number] = feeds.size();
     feeds.push_back({.name = record.name, .is_unfinished = record.pinnings == 0});
-    feeds.back().is_for_backup = record.name.starts_with("backup-");
+    feeds.back().is_for_backup =
+        record.name.starts_with("backup-") &&
+        std::ranges::count(*view.backups(), record.name, &registry::BackupRecord::name) > 0;
   }
   for (const registry::NodeRecord& node : view.nodes()) {
     const auto entry = reports.find(node.id);
@@ -73,8 +75,8 @@ void add_feed_problems(const std::vector<FeedHealth>& feeds, std::vector<Problem
   add_problem(problems, lost_backups,
               {"feed_lost", "feeds of continuous backups that have lost changes",
                "Start or repair `multiraftctl backup follow`, which then saves a new base. Earlier "
-               "restore points remain valid. If you have given up the backup, delete its feed. To "
-               "see the newest restore points",
+               "restore points remain valid. If you have given up the backup, run `multiraftctl "
+               "backup forget`. To see the newest restore points",
                "multiraftctl backup status"});
   add_problem(problems, lagging_backups,
               {"feed_lagging",

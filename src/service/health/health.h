@@ -39,10 +39,37 @@ struct FeedHealth {
   bool is_for_backup = false;  ///< `backup follow` is its consumer.
 };
 
+/// Each has a problem code, which backup_health.h gives.
+enum class BackupFault : uint8_t {
+  kMissing,
+  kUnreachable,
+  kFailing,
+  kInFuture,
+  kVerifyFailed,
+  kHistoryLost,
+  kStale,
+  kBaseStale,
+  kGroupsStale,
+  kUsersStale,
+};
+
 struct BackupHealth {
   registry::BackupRecord record;
-  std::optional<uint64_t> age_seconds = {};  ///< Of its restore point, if it has one.
-  bool is_stale = false;
+  std::optional<uint64_t> age_seconds = {};  ///< Of its restore point; see seconds_since().
+  uint64_t now_ms = 0;                       ///< When it was assessed.
+  std::vector<BackupFault> faults = {};
+  bool is_detailed = true;  ///< False if the cluster version is too low for the record's details.
+
+  bool has(BackupFault fault) const { return std::ranges::find(faults, fault) != faults.end(); }
+  /// The times come from the clocks of other nodes, which may be a little ahead.
+  bool is_in_future(uint64_t time_ms) const {
+    return time_ms > now_ms + registry::kBackupTimeSlackMs;
+  }
+  /// nullopt for the time 0, and for a time in the future.
+  std::optional<uint64_t> seconds_since(uint64_t time_ms) const {
+    if (time_ms == 0 || is_in_future(time_ms)) return std::nullopt;
+    return (now_ms - std::min(time_ms, now_ms)) / 1'000;
+  }
 };
 
 struct Health {

@@ -130,6 +130,7 @@ TEST_F(HealthTest, LostFeed_IsReportedUntilItIsPinnedAgain_EvenByAnOldReport) {
 
 TEST_F(HealthTest, LostFeedOfABackup_HasItsCause_AndAdviceAboutTheBackup) {
   apply_(registry::PutFeed{"backup-main"});
+  apply_(registry::ReportBackup{"backup-main"});
   const uint64_t number = apply_.view().feeds()->at(0).number;
   apply_(registry::FeedPinned{number});
   said_[1].history.losses = {{number, 1, nodes::FeedLoss::kDiskSpace}};

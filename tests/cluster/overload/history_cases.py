@@ -177,11 +177,15 @@ CASES: dict[str, Case] = {
     "PUT /v1/backups/{backup}": Fixed(
         "its body is small, and it changes one of at most 64 records of the registry",
         lambda c: Http("PUT", "/v1/backups/flooded", {"location": "l" * 2048})),
+    "POST /v1/backups/{backup}/events": Fixed(
+        "its body is small, and it changes one record of the registry",
+        lambda c: Http("POST", "/v1/backups/missing/events", {"type": "base_requested"}),
+        expected=("404",)),
     "DELETE /v1/backups/{backup}": Fixed(
         "it removes one record of the registry",
         lambda c: Http("DELETE", "/v1/backups/missing"), expected=("404",)),
     "GET /v1/backups": Fixed(
-        "it lists at most 64 records of about 2 KiB", lambda c: Http("GET", "/v1/backups")),
+        "it lists at most 64 records of about 8 KiB", lambda c: Http("GET", "/v1/backups")),
     "GET /v1/backups/{backup}": Fixed(
         "it reads one record", lambda c: Http("GET", "/v1/backups/missing"), expected=("404",)),
     "POST /v1/feeds/{feed}/ack": [
