@@ -1,6 +1,6 @@
 #pragma once
 // The client of the cluster's records of backups (/v1/backups). A record says what a location can
-// restore, and health judges it. The functions block, keep no state, and send each request once.
+// restore, and health judges it. The functions block and keep no state.
 // All times are milliseconds since 1970 on the cluster's clock, and 0 means "none".
 
 #include <cstdint>
@@ -15,10 +15,10 @@
 namespace multiraft::continuous {
 
 /// The restore points of the keys. Each point from the oldest to the newest can be restored.
-struct Period {
+struct RestorablePeriod {
   uint64_t oldest_ms = 0;
   uint64_t newest_ms = 0;
-  friend bool operator==(const Period&, const Period&) = default;
+  friend bool operator==(const RestorablePeriod&, const RestorablePeriod&) = default;
 };
 
 /// An explicit group or an etcd store.
@@ -53,7 +53,7 @@ struct Report {
   uint64_t restore_point_ms = 0;
   /// Replaces the record's period, and may be empty. Health reports lost history if the period
   /// loses points that are younger than `keep_seconds`, so leave it out while it is unknown.
-  std::optional<Period> period{};
+  std::optional<RestorablePeriod> period{};
   std::optional<uint64_t> base_ms{};   ///< Of the newest complete base.
   std::optional<uint64_t> users_ms{};  ///< Like SavedGroup::saved_ms.
   /// All groups that the cluster has. The record keeps their number and the 64 oldest.
@@ -72,7 +72,7 @@ struct Record {
   uint64_t reports = 0;
   uint64_t reported_ms = 0;  ///< Until there is a restore point, that of the first report.
   uint64_t max_age_seconds = 0;
-  Period period{};  ///< Without details, only `newest_ms` is known.
+  RestorablePeriod period{};  ///< Without details, only `newest_ms` is known.
   bool is_stale = false;
   /// The clock of the node that has responded. 0 if it runs 0.4.0 and the response does not tell.
   uint64_t now_ms = 0;
@@ -90,10 +90,11 @@ struct Record {
   bool is_failing = false;
   uint64_t verified_ms = 0;    ///< Of the last `verify`, whatever its result.
   std::string verify_error{};  ///< Empty if it has passed.
+  bool awaits_repair = false;
 
   bool wants_base() const { return base_requests > base_requests_served; }
   /// The last `verify` has found damage, and no base has been saved in response yet.
-  bool is_damaged() const { return !verify_error.empty() && wants_base(); }
+  bool is_damaged() const { return awaits_repair; }
 };
 
 /// `record` is nullopt if there is none of that name.
@@ -118,13 +119,16 @@ backup::MaybeFailure discard_unused_record(client::Client& client, const std::st
 // backup::is_too_old() recognizes.
 
 backup::MaybeFailure request_base(client::Client& client, const std::string& name, Record& record);
-/// `error` is empty if the location is intact; otherwise, this also requests a base. An empty
-/// `location_id` is that of a location of 0.4.0.
+/// Ends the report of lost history, and of damage that needs no new base.
+backup::MaybeFailure accept_loss(client::Client& client, const std::string& name, Record& record);
+/// `error` is empty if the location is intact; with `needs_base`, a new one also requests a base.
+/// An empty `location_id` is that of a location of 0.4.0.
 backup::MaybeFailure report_verification(client::Client& client, const std::string& name,
-                                         const std::string& location_id, const std::string& error);
+                                         const std::string& location_id, const std::string& error,
+                                         bool needs_base = true);
 
-/// Makes a cluster that was restored from `source` report that it has no backup of its own.
-backup::MaybeFailure expect_backup(client::Client& client, const std::string& source,
-                                   bool was_continuous);
+/// After a full restore from the continuous backup at `source`: makes the lack of a backup degrade
+/// the cluster's health, instead of being a notice. Below cluster version 6, it does nothing.
+backup::MaybeFailure expect_backup(client::Client& client, const std::string& source);
 
 }  // namespace multiraft::continuous

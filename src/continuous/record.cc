@@ -1,0 +1,272 @@
+#include "continuous/record.h"
+
+#include <algorithm>
+#include <boost/json/serialize.hpp>
+#include <utility>
+
+#include "backup/answers.h"
+#include "backup/json_fields.h"
+#include "base/cluster_version.h"
+#include "base/utf8.h"
+#include "client/problem.h"
+#include "continuous/times.h"
+
+namespace multiraft::continuous {
+namespace {
+
+// The cluster refuses more.
+constexpr size_t kReportedGroupsMax = 64;
+constexpr size_t kReportedMessageBytesMax = 1024;
+
+std::string record_path(const std::string& name) {
+  return "/v1/backups/" + client::percent_encode(name);
+}
+
+/// Errors quote file names and the responses of other servers, so they may contain any bytes.
+std::string reportable(std::string_view text) {
+  std::string out;
+  while (!text.empty() && out.size() + 4 <= kReportedMessageBytesMax) {
+    const size_t bytes = utf8_character_bytes(text);
+    const auto first = static_cast<unsigned char>(text.front());
+    out += bytes == 0 ? "?" : first < ' ' || first == 0x7f ? " " : text.substr(0, bytes);
+    text.remove_prefix(std::max<size_t>(bytes, 1));
+  }
+  return out;
+}
+
+boost::json::value time_or_null(uint64_t time_ms) {
+  return time_ms == 0 ? boost::json::value() : boost::json::value(time_text(time_ms));
+}
+
+uint64_t time_in(const boost::json::value& document, std::string_view name) {
+  const Result<uint64_t> time_ms = typed_time(backup::text_of(document, name));
+  return time_ms ? *time_ms : 0;
+}
+
+bool flag_in(const boost::json::value& document, std::string_view name) {
+  const boost::json::value* flag = backup::field_of(document, name);
+  return flag != nullptr && flag->is_bool() && flag->get_bool();
+}
+
+Record record_in(const boost::json::value& document) {
+  const auto number = [&](std::string_view name) {
+    return backup::number_of(document, name).value_or(0);
+  };
+  Record record{
+      .name = backup::text_of(document, "name"),
+      .location = backup::text_of(document, "location"),
+      .location_id = backup::text_of(document, "location_id"),
+      .follower = backup::text_of(document, "follower"),
+      .reports = number("reports"),
+      .reported_ms = time_in(document, "reported_at"),
+      .max_age_seconds = number("max_age"),
+      .period = {time_in(document, "oldest_point"), time_in(document, "restore_point")},
+      .is_stale = flag_in(document, "stale"),
+      .now_ms = time_in(document, "now"),
+      .has_details = flag_in(document, "detailed"),
+      .keep_seconds = number("keep"),
+      .base_ms = time_in(document, "base_at"),
+      .users_ms = time_in(document, "users_at"),
+      .base_requests = number("base_requests"),
+      .base_requests_served = number("base_requests_served"),
+      .last_error = backup::text_of(document, "last_error"),
+      .last_error_ms = time_in(document, "last_error_at"),
+      .is_failing = flag_in(document, "failing"),
+      .verified_ms = time_in(document, "verified_at"),
+      .verify_error = backup::text_of(document, "verify_error"),
+      .awaits_repair = flag_in(document, "damaged"),
+  };
+  for (const boost::json::value& group : backup::items_of(document, "groups")) {
+    record.groups.push_back(
+        {GroupId(backup::number_of(group, "id").value_or(0)), time_in(group, "saved_at")});
+  }
+  return record;
+}
+
+backup::MaybeFailure take_record(Result<client::Response> response, Record& record) {
+  if (!response || response->status != 200) return response;
+  Record read = record_in(backup::parse_document(response->body));
+  if (read.name.empty()) {
+    return Status(StatusCode::kInternal, response->endpoint +
+                                             " has not sent the record of a backup; check the "
+                                             "endpoint and any proxy before it");
+  }
+  record = std::move(read);
+  return std::nullopt;
+}
+
+client::Request json_request(const char* method, std::string path,
+                             const boost::json::object& body) {
+  return {method, std::move(path), {}, boost::json::serialize(body), "application/json"};
+}
+
+void put_seconds(boost::json::object& body, const char* name, std::optional<uint64_t> seconds) {
+  if (seconds) body[name] = std::min<uint64_t>(*seconds, UINT32_MAX);
+}
+
+/// The fields that 0.4.0 knows, apart from the period.
+boost::json::object basic_fields(const Report& report) {
+  boost::json::object body;
+  if (report.location) body["location"] = *report.location;
+  if (report.follower) body["follower"] = *report.follower;
+  if (!report.replaces.empty()) body["replaces"] = report.replaces;
+  if (report.restore_point_ms != 0) body["restore_point"] = time_text(report.restore_point_ms);
+  put_seconds(body, "max_age", report.max_age_seconds);
+  return body;
+}
+
+void put_groups(boost::json::object& body, std::vector<SavedGroup> groups) {
+  body["group_count"] = groups.size();
+  // The order among groups without a copy must not change, or they would never grow old.
+  std::ranges::sort(groups, {},
+                    [](const SavedGroup& each) { return std::pair(each.saved_ms, each.group); });
+  groups.resize(std::min(groups.size(), kReportedGroupsMax));
+  boost::json::array list;
+  for (const SavedGroup& each : groups) {
+    list.push_back(boost::json::object{{"id", to_string(each.group)},
+                                       {"saved_at", time_or_null(each.saved_ms)}});
+  }
+  body["groups"] = std::move(list);
+}
+
+boost::json::object all_fields(const Report& report) {
+  boost::json::object body = basic_fields(report);
+  if (!report.location_id.empty()) body["location_id"] = report.location_id;
+  // A follower that sends no new field would be taken for one of 0.4.0.
+  if (report.follower || !report.renews_turn) body["renews_turn"] = report.renews_turn;
+  put_seconds(body, "base_max_age", report.base_max_age_seconds);
+  put_seconds(body, "groups_max_age", report.groups_max_age_seconds);
+  put_seconds(body, "keep", report.keep_seconds);
+  if (report.period) {
+    body["period"] = boost::json::object{{"oldest", time_or_null(report.period->oldest_ms)},
+                                         {"newest", time_or_null(report.period->newest_ms)}};
+  }
+  if (report.base_ms) body["base_at"] = time_or_null(*report.base_ms);
+  if (report.users_ms) body["users_at"] = time_or_null(*report.users_ms);
+  if (report.groups) put_groups(body, *report.groups);
+  if (report.base_requests_served != 0) body["base_requests_served"] = report.base_requests_served;
+  if (report.error) body["error"] = reportable(*report.error);
+  return body;
+}
+
+/// A node of a newer release drops the fields that the cluster version lacks.
+bool is_node_of_0_4(const Result<client::Response>& response) {
+  return response && response->status == 400 &&
+         response->body.find("unknown field") != std::string::npos;
+}
+
+/// A cluster below version 6 refuses these requests with 503, which the client would keep retrying.
+Result<bool> records_details(client::Client& client) {
+  const Result<uint64_t> version = backup::ask_cluster_version(client);
+  if (!version) return version.status();
+  return has_feature(*version, Feature::kBackupDetails);
+}
+
+backup::MaybeFailure send_event(client::Client& client, const std::string& name,
+                                const boost::json::object& event, Record& record) {
+  const Result<bool> is_supported = records_details(client);
+  if (!is_supported) return is_supported.status();
+  client::Request request = json_request("POST", record_path(name) + "/events", event);
+  request.retry = *is_supported;
+  return take_record(client.call(std::move(request)), record);
+}
+
+}  // namespace
+
+backup::MaybeFailure read_record(client::Client& client, const std::string& name,
+                                 std::optional<Record>& record) {
+  record.reset();
+  Record read;
+  backup::MaybeFailure failure =
+      take_record(client.call({"GET", record_path(name), {}, {}, {}}), read);
+  if (!failure) record = std::move(read);
+  return failure && backup::has_code(*failure, "no_such_backup") ? std::nullopt : failure;
+}
+
+backup::MaybeFailure list_records(client::Client& client, std::vector<Record>& records) {
+  Result<client::Response> response = client.call({"GET", "/v1/backups", {}, {}, {}});
+  if (!response || response->status != 200) return response;
+  const boost::json::value document = backup::parse_document(response->body);
+  records.clear();
+  for (const boost::json::value& each : backup::items_of(document, "backups")) {
+    records.push_back(record_in(each));
+  }
+  return std::nullopt;
+}
+
+backup::MaybeFailure send_report(client::Client& client, const Report& report, Record& record) {
+  if (!report.renews_turn) {
+    // Below cluster version 6, each report renews the turn, so the holder has to stay silent.
+    std::optional<Record> known;
+    if (backup::MaybeFailure failure = read_record(client, report.name, known)) return failure;
+    if (known && !known->has_details && known->follower == report.follower) {
+      record = std::move(*known);
+      return std::nullopt;
+    }
+  }
+  const std::string path = record_path(report.name);
+  Result<client::Response> response = client.call(json_request("PUT", path, all_fields(report)));
+  if (is_node_of_0_4(response)) {
+    boost::json::object body = basic_fields(report);
+    const uint64_t newest_ms = report.period ? report.period->newest_ms : 0;
+    if (newest_ms != 0) body["restore_point"] = time_text(newest_ms);
+    response = client.call(json_request("PUT", path, body));
+  }
+  if (backup::MaybeFailure failure = take_record(std::move(response), record)) return failure;
+  const bool is_report_dated = record.reports == 1 || record.period.newest_ms != 0;
+  if (record.now_ms == 0 && is_report_dated) record.now_ms = record.reported_ms;
+  return std::nullopt;
+}
+
+bool is_turn_taken(const backup::Failure& failure) { return backup::has_code(failure, "conflict"); }
+
+bool is_wrong_location(const backup::Failure& failure) {
+  return backup::has_code(failure, "wrong_location");
+}
+
+backup::MaybeFailure discard_unused_record(client::Client& client, const std::string& name) {
+  std::optional<Record> record;
+  if (backup::MaybeFailure failure = read_record(client, name, record)) return failure;
+  if (!record || !record->location_id.empty() || record->period.newest_ms != 0) return std::nullopt;
+  Result<client::Response> response = client.call({"DELETE", record_path(name), {}, {}, {}});
+  const bool is_gone =
+      (response && response->status == 204) || backup::has_code(response, "no_such_backup");
+  return is_gone ? backup::MaybeFailure() : std::move(response);
+}
+
+backup::MaybeFailure request_base(client::Client& client, const std::string& name, Record& record) {
+  return send_event(client, name, {{"type", "base_requested"}}, record);
+}
+
+backup::MaybeFailure accept_loss(client::Client& client, const std::string& name, Record& record) {
+  return send_event(client, name, {{"type", "loss_accepted"}}, record);
+}
+
+backup::MaybeFailure report_verification(client::Client& client, const std::string& name,
+                                         const std::string& location_id, const std::string& error,
+                                         bool needs_base) {
+  Record record;
+  return send_event(client, name,
+                    {{"type", error.empty() ? "verified" : "verify_failed"},
+                     {"location_id", location_id},
+                     {"message", reportable(error)},
+                     {"requests_base", needs_base}},
+                    record);
+}
+
+backup::MaybeFailure expect_backup(client::Client& client, const std::string& source) {
+  // The registry has made this record, unless a backup has begun or an operator has deleted it.
+  const std::string name = "restored";
+  std::optional<Record> record;
+  const Result<bool> is_supported = records_details(client);
+  if (!is_supported) return is_supported.status();
+  if (!*is_supported) return std::nullopt;
+  if (backup::MaybeFailure failure = read_record(client, name, record)) return failure;
+  if (!record) return std::nullopt;
+  Result<client::Response> response = client.call(
+      json_request("PUT", record_path(name),
+                   {{"location", reportable(source)}, {"restored_from", "continuous"}}));
+  return response && response->status == 200 ? backup::MaybeFailure() : std::move(response);
+}
+
+}  // namespace multiraft::continuous
