@@ -13,6 +13,7 @@
 #include "base/cluster_version.h"
 #include "base/range_groups.h"
 #include "base/typed_text.h"
+#include "cli/backup_record_commands.h"
 #include "cli/continuous_commands.h"
 #include "cli/input.h"
 #include "cli/location.h"
@@ -312,18 +313,13 @@ Exit run_restore(Session& session, const Arguments& arguments) {
     if (!is_part) show(session, archive);
     session.complain("nothing was changed. The files are intact, and the checks have passed");
   } else if (!is_part) {
+    const Result<bool> is_continuous = continuous::is_continuous(**location);
+    if (is_continuous && *is_continuous) report_restored(session, (*location)->describe(""));
     session.complain(
         "the restore is complete. Create your feeds again, and give the backups of this cluster a "
         "new location");
   }
   return Exit::kOk;
-}
-
-Exit run_restore_status(Session& session, const Arguments&) {
-  const std::vector<Column> columns = {{"STATE", "state"},           {"KIND", "kind"},
-                                       {"SAVED CLUSTER", "cluster"}, {"TAKEN", "taken"},
-                                       {"FILES DONE", "files_done"}, {"FILES", "files"}};
-  return session.show_rows(columns, session.get("/v1/restores"), "restores");
 }
 
 Exit run_abandon(Session& session, const Arguments& arguments) {
@@ -418,11 +414,6 @@ std::vector<Command> backup_commands() {
             {"yes", "", "do not ask for confirmation"}}),
        run_restore},
       rollback_command(),
-      {"backup status",
-       "Lists the restores of this cluster, with their progress.",
-       {},
-       {},
-       run_restore_status},
       {"backup abandon",
        "Abandons an unfinished restore, so that the keys loaded so far are served.",
        {},

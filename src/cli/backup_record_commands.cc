@@ -1,14 +1,29 @@
 // The commands for the cluster's records of its backups.
 
+#include "cli/backup_record_commands.h"
+
+#include <algorithm>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "backup/answers.h"
+#include "backup/clients.h"
 #include "backup/json_fields.h"
 #include "backup/retrying_client.h"
-#include "cli/session.h"
+#include "continuous/record.h"
 
 namespace multiraft::cli {
 namespace {
+
+/// `backup verify` also runs where no cluster does, so it does not wait long for one.
+constexpr int64_t kVerifiedTimeoutMs = 5'000;
+
+bool check_backup_name(Session& session, const std::string& name) {
+  if (!name.empty() && !name.starts_with('.')) return true;
+  session.complain("the name of a backup begins with a letter or a digit");
+  return false;
+}
 
 Exit run_backup_list(Session& session, const Arguments& /*arguments*/) {
   return session.show_rows({{"NAME", "name"},
@@ -18,15 +33,99 @@ Exit run_backup_list(Session& session, const Arguments& /*arguments*/) {
                             {"MAX AGE (S)", "max_age"},
                             {"STALE", "stale"},
                             {"FOLLOWER", "follower"},
-                            {"LAST REPORT", "reported_at"}},
+                            {"LAST REPORT", "reported_at"},
+                            {"OLDEST POINT", "oldest_point"},
+                            {"PROBLEMS", "problems"}},
                            session.get("/v1/backups"), "backups");
+}
+
+/// Only a follower that knows about requests reports the id of its location.
+bool takes_requests(const continuous::Record& record) { return !record.location_id.empty(); }
+
+Exit wait_for_base(Session& session, const continuous::Record& requested) {
+  for (bool is_outage_noted = false;; backup::wait_for(session.environment(), env::kSecond)) {
+    std::optional<continuous::Record> record;
+    const backup::MaybeFailure failure =
+        continuous::read_record(session.client(), requested.name, record);
+    if (failure && !backup::is_temporary(*failure)) return session.judge(*failure).exit;
+    if (failure && !is_outage_noted) session.report_outage(*failure);
+    is_outage_noted = failure.has_value();
+    if (failure) continue;
+    if (!record || record->location_id != requested.location_id) {
+      return session.fail(Exit::kNotFound, "the record of " + requested.name + " was deleted");
+    }
+    if (record->base_requests_served >= requested.base_requests) break;
+    const std::string cause = record->is_failing         ? ": " + record->last_error
+                              : record->follower.empty() ? ": no follower is running"
+                              : record->is_stale         ? ": the backup is stale"
+                                                         : "";
+    session.show_progress("waiting for a base of " + requested.name + printable_message(cause));
+  }
+  session.show_progress("");
+  return session.fail(Exit::kOk, requested.name + " has a new base");
+}
+
+Exit run_backup_now(Session& session, const Arguments& arguments) {
+  std::vector<continuous::Record> records;
+  if (const auto failure = continuous::list_records(session.client(), records)) {
+    return session.judge(*failure).exit;
+  }
+  if (arguments.has("NAME")) {
+    std::erase_if(records, [&](const auto& each) { return each.name != arguments.text("NAME"); });
+    if (records.empty()) {
+      return session.fail(Exit::kNotFound, "there is no backup " + arguments.text("NAME") +
+                                               "; multiraftctl backup list shows them");
+    }
+  }
+  if (std::ranges::any_of(records, [](const auto& each) { return !each.has_details; })) {
+    return session.fail(Exit::kUnavailable,
+                        "requests for a base need cluster version 6: upgrade all nodes first");
+  }
+  std::erase_if(records, [](const auto& each) { return !takes_requests(each); });
+  if (records.empty()) {
+    return session.fail(Exit::kPrecondition,
+                        "this needs a `backup follow` of 0.5.0 or later that has reached its "
+                        "location. For a single backup, use `backup save`");
+  }
+  for (continuous::Record& record : records) {
+    const std::string name = record.name;
+    if (const auto failure = continuous::request_base(session.client(), name, record)) {
+      return session.judge_write(*failure).exit;
+    }
+    session.complain(record.follower.empty()
+                         ? "requested a base of " + name + ", but no follower is running: start it"
+                         : "requested a base of " + name +
+                               "; `backup status` shows when it is saved");
+  }
+  if (!arguments.has("wait")) return Exit::kOk;
+  for (const continuous::Record& record : records) {
+    if (const Exit exit = wait_for_base(session, record); exit != Exit::kOk) return exit;
+  }
+  return Exit::kOk;
+}
+
+Exit run_accept_loss(Session& session, const Arguments& arguments) {
+  const std::string& name = arguments.text("NAME");
+  if (!check_backup_name(session, name)) return Exit::kUsage;
+  continuous::Record record;
+  if (const auto failure = continuous::accept_loss(session.client(), name, record)) {
+    return session.judge_write(*failure).exit;
+  }
+  if (!record.is_damaged()) return Exit::kOk;
+  return session.fail(Exit::kUnhealthy, "the newest restore points of " + name +
+                                            " are damaged, so health reports it until it has been "
+                                            "saved again. Check that its follower is running");
+}
+
+/// A follower that makes no progress is noticed only by its errors.
+bool has_reported_between(const json::value& earlier, const json::value& later) {
+  return backup::number_of(later, "reports") != backup::number_of(earlier, "reports") ||
+         text_in(later, "last_error_at") != text_in(earlier, "last_error_at");
 }
 
 Exit run_backup_forget(Session& session, const Arguments& arguments) {
   const std::string& name = arguments.text("NAME");
-  if (name.empty() || name.starts_with('.')) {
-    return session.refuse_usage("the name of a backup begins with a letter or a digit");
-  }
+  if (!check_backup_name(session, name)) return Exit::kUsage;
   const std::string encoded = client::percent_encode(name);
   const Answer record = session.get("/v1/backups/" + encoded);
   if (!record) return record.exit;
@@ -35,7 +134,7 @@ Exit run_backup_forget(Session& session, const Arguments& arguments) {
     backup::wait_for(session.environment(), 6 * env::kSecond);
     const Answer later = session.get("/v1/backups/" + encoded);
     if (!later) return later.exit;
-    if (backup::number_of(later.json(), "reports") != backup::number_of(record.json(), "reports")) {
+    if (has_reported_between(record.json(), later.json())) {
       return session.fail(Exit::kPrecondition,
                           "a follower of " + name + " is running: stop it first");
     }
@@ -61,13 +160,62 @@ Exit run_backup_forget(Session& session, const Arguments& arguments) {
 
 }  // namespace
 
+void report_verified(Session& session, ClusterId owner, const std::string& name,
+                     const std::string& location_id, const std::vector<Status>& problems,
+                     bool needs_base) {
+  const auto warn = [&](const std::string& why) {
+    session.complain("health will not show this result: " + why);
+  };
+  if (!session.options().has_endpoints) {
+    if (!problems.empty()) warn("give the cluster's --endpoints to report it");
+    return;
+  }
+  const backup::Clients clients(session.environment(), session.access(), session.options().client);
+  const std::unique_ptr<client::Client> client = clients.make(kVerifiedTimeoutMs);
+  const Result<ClusterId> cluster = backup::ask_cluster(*client);
+  if (!cluster) return warn(cluster.status().message());
+  if (*cluster != owner) return;
+  std::string error = problems.empty() ? "" : problems.front().message();
+  if (problems.size() > 1) error = std::to_string(problems.size()) + " faults; the first: " + error;
+  const backup::MaybeFailure failure =
+      continuous::report_verification(*client, name, location_id, error, needs_base);
+  if (!failure || backup::is_too_old(*failure) || backup::has_code(*failure, "no_such_backup")) {
+    return;
+  }
+  warn(continuous::is_wrong_location(*failure)
+           ? "the cluster's backup " + name + " is in another location"
+           : backup::status_of(*failure).message());
+}
+
+void report_restored(Session& session, const std::string& source) {
+  if (const backup::MaybeFailure failure = continuous::expect_backup(session.client(), source)) {
+    session.complain("health may not remind you that this cluster has no backup: " +
+                     backup::status_of(*failure).message());
+  }
+}
+
 std::vector<Command> backup_record_commands() {
   return {
+      {"backup status",
+       "Shows what each backup can restore, and the progress of this cluster's restores.",
+       {},
+       {},
+       run_backup_status},
       {"backup list",
        "Lists the backups that the cluster knows of, with the age of their restore points.",
        {},
        {},
        run_backup_list},
+      {"backup now",
+       "Asks the followers of continuous backups to save a new base.",
+       {{"NAME", "only this backup, as backup list names it", false}},
+       {{"wait", "", "wait until the base is saved"}},
+       run_backup_now},
+      {"backup accept-loss",
+       "Makes health stop reporting the restore points that a backup has lost so far.",
+       {{"NAME", "the name that backup list shows"}},
+       {},
+       run_accept_loss},
       {"backup forget",
        "Deletes the cluster's record of a backup and its follower's feed, but no files.",
        {{"NAME", "the name that backup list shows"}},

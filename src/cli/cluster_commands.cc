@@ -134,6 +134,19 @@ std::string without_backup(json::value health) {
   return json::serialize(health);
 }
 
+/// Maintenance does not have to wait for a backup, whose storage may be down for a long time.
+bool has_only_backup_problems(const json::value& health) {
+  const auto is_harmless = [](const json::value& problem) {
+    const std::string code = text_in(problem, "code");
+    const bool is_feed_of_backup =
+        code.starts_with("feed_") && text_in(problem, "command").starts_with("multiraftctl backup");
+    return text_in(problem, "severity") == "notice" || code.starts_with("backup_") ||
+           is_feed_of_backup;
+  };
+  const json::array& problems = list_in(health, "problems");
+  return !problems.empty() && std::ranges::all_of(problems, is_harmless);
+}
+
 Exit run_health(Session& session, const Arguments& arguments) {
   std::string shown;
   for (;;) {
@@ -146,6 +159,9 @@ Exit run_health(Session& session, const Arguments& arguments) {
       show_health(session, health);
       session.flush();
       shown = text;
+    }
+    if (!well && arguments.has("exit-when-healthy") && has_only_backup_problems(health)) {
+      return session.fail(Exit::kOk, "the nodes are healthy, but a backup needs attention");
     }
     if (!goes_on || (well && arguments.has("exit-when-healthy"))) {
       return well ? Exit::kOk : Exit::kUnhealthy;
@@ -224,7 +240,7 @@ std::vector<Command> cluster_commands() {
        "Checks whether the cluster is healthy, and exits with status 8 if it is not.",
        {},
        {{"watch", "", "check again every second until interrupted"},
-        {"exit-when-healthy", "", "wait until the cluster is healthy, then exit"}},
+        {"exit-when-healthy", "", "wait until the cluster is healthy apart from its backups"}},
        run_health},
       {"cluster status",
        "Shows the status of the cluster and of the responding node.",

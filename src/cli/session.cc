@@ -73,7 +73,8 @@ Result<Session::Options> Session::read_options(const Arguments& arguments) {
   for (const std::string_view endpoint : typed_list(arguments.text("endpoints"))) {
     if (!endpoint.empty()) options.client.endpoints.emplace_back(endpoint);
   }
-  if (options.client.endpoints.empty()) options.client.endpoints = {"localhost:9090"};
+  options.has_endpoints = !options.client.endpoints.empty();
+  if (!options.has_endpoints) options.client.endpoints = {"localhost:9090"};
 
   const std::string& format = arguments.text("output");
   if (format == "json") {

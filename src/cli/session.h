@@ -51,6 +51,7 @@ class Session {
  public:
   struct Options {
     client::Options client;
+    bool has_endpoints = false;  ///< False if `client` has only the default one.
     Format format = Format::kTable;
     std::string group;  ///< Empty: the sharded keyspace.
   };

@@ -1,0 +1,22 @@
+#pragma once
+// The parts of the backup commands that use the cluster's records. A report that fails only warns.
+
+#include <string>
+#include <vector>
+
+#include "cli/session.h"
+
+namespace multiraft::cli {
+
+Exit run_backup_status(Session& session, const Arguments& arguments);
+
+/// Tells the cluster `owner` what `backup verify` has found, if the user has given its endpoints
+/// and it has a record of this location. `needs_base`: the newest restore points are affected.
+void report_verified(Session& session, ClusterId owner, const std::string& name,
+                     const std::string& location_id, const std::vector<Status>& problems,
+                     bool needs_base);
+
+/// After a full restore from the continuous backup at `source`.
+void report_restored(Session& session, const std::string& source);
+
+}  // namespace multiraft::cli
