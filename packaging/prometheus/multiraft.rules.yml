@@ -219,9 +219,11 @@ groups:
         annotations:
           summary: 'A feed has used half of the space for unacknowledged changes'
           description: 'multiraftctl health names it; start its consumer before the feed is lost, see docs/use/feeds.md, "A lost feed"'
+      # The feed of a backup lags by its --every, and the alerts for backups watch its follower.
       - alert: MultiraftFeedStalled
         expr: >-
           max without (instance, pod) (multiraft_feed_lag_seconds) > 900
+          unless max without (instance, pod, name) (label_replace(multiraft_backup_stale, "feed", "$1", "name", "(backup-.*)"))
         for: 1m
         labels:
           severity: warning
@@ -236,7 +238,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The feed {{ $labels.feed }} has lost changes'
-          description: 'Its consumer must start again without a position; see docs/use/feeds.md, "A lost feed"'
+          description: 'The follower of a backup saves a new base, and any other consumer must start again without a position; see docs/use/feeds.md, "A lost feed"'
       # A node with an outdated copy of the registry reports too high an age, hence the minimum.
       - alert: MultiraftBackupStale
         expr: >-
@@ -247,6 +249,86 @@ groups:
         annotations:
           summary: 'The backup {{ $labels.name }} has no restore point within its maximum age'
           description: 'Check that its follower is running, and read its log; see docs/operate/health.md, "Backups"'
+      - alert: MultiraftBackupUnreachable
+        expr: >-
+          min without (instance, pod) (multiraft_backup_problem{code="backup_unreachable"}) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The follower of the backup {{ $labels.name }} has never been able to use its location'
+          description: 'multiraftctl backup status shows the error; see docs/operate/health.md, "Backups"'
+      - alert: MultiraftBackupFailing
+        expr: >-
+          min without (instance, pod) (multiraft_backup_problem{code="backup_failing"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The follower of the backup {{ $labels.name }} keeps failing'
+          description: 'multiraftctl backup status shows the error; see docs/operate/health.md, "Backups"'
+      - alert: MultiraftBackupBaseStale
+        expr: >-
+          min without (instance, pod) (multiraft_backup_problem{code="backup_base_stale"}) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The newest base of the backup {{ $labels.name }} is overdue'
+          description: 'Read the log of its follower, and run multiraftctl backup status; see docs/operate/health.md, "Backups"'
+      - alert: MultiraftBackupGroupsStale
+        expr: >-
+          min without (instance, pod) (multiraft_backup_problem{code="backup_groups_stale"}) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The backup {{ $labels.name }} has overdue copies of groups or etcd stores'
+          description: 'multiraftctl health names them; see docs/operate/health.md, "Backups"'
+      - alert: MultiraftBackupUsersStale
+        expr: >-
+          min without (instance, pod) (multiraft_backup_problem{code="backup_users_stale"}) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The backup {{ $labels.name }} has an overdue copy of the users'
+          description: 'Read the log of its follower, and run multiraftctl backup status; see docs/operate/health.md, "Backups"'
+      - alert: MultiraftBackupVerifyFailed
+        expr: >-
+          min without (instance, pod) (multiraft_backup_problem{code="backup_verify_failed"}) == 1
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Verification has found damage in the backup {{ $labels.name }}'
+          description: 'Check the storage, and run multiraftctl backup status; see docs/operate/health.md, "Backups"'
+      - alert: MultiraftBackupHistoryLost
+        expr: >-
+          min without (instance, pod) (multiraft_backup_problem{code="backup_history_lost"}) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The backup {{ $labels.name }} has lost restore points that it was to keep'
+          description: 'Find out what has deleted or damaged its files; see docs/operate/health.md, "Backups"'
+      - alert: MultiraftBackupInFuture
+        expr: >-
+          min without (instance, pod) (multiraft_backup_problem{code="backup_in_future"}) == 1
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The backup {{ $labels.name }} has a date in the future'
+          description: 'Check the clocks of the nodes; see docs/operate/health.md, "Backups"'
+      - alert: MultiraftBackupMissing
+        expr: >-
+          min without (instance, pod) (multiraft_backup_problem{code="backup_missing"}) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The cluster has had no backup since it was restored'
+          description: 'Start a backup, or run multiraftctl backup forget {{ $labels.name }}; see docs/operate/health.md, "Backups"'
       # Enable this rule if you run `backup save` on a schedule. 26 hours suit a daily backup.
       # - alert: MultiraftBackupOverdue
       #   expr: >-
