@@ -231,15 +231,19 @@ describe("an open cluster", () => {
     for (const name of ["billing", "middle"]) await node.ask("DELETE", `/v1/feeds/${name}`);
   });
 
-  test("backups show the age of their restore points", async () => {
+  test("backups show what they can restore, and their last error", async () => {
     await page.getByRole("link", { name: "Backups" }).click();
     await tab.sees("No backups yet");
     const point = new Date(Date.now() - 3 * 3_600_000).toISOString();
-    await node.ask("PUT", "/v1/backups/backup-1",
-      { location: "s3://bucket/<b>prod", restore_point: point, max_age: 300 });
+    const oldest = new Date(Date.now() - 5 * 86_400_000).toISOString();
+    await node.ask("PUT", "/v1/backups/backup-1", {
+      location: "s3://bucket/<b>prod", max_age: 300, period: { oldest, newest: point },
+      base_at: oldest, groups: [{ id: "7" }], error: "the bucket is <b>full",
+    });
     await node.ask("PUT", "/v1/backups/backup-2", { follower: "ab12" });
-    const row = page.getByRole("row").filter({ hasText: "s3://bucket/<b>prod" });
-    for (const text of ["stale", "3 h", "5 min"]) await row.getByText(text).waitFor();
+    const card = page.getByRole("region", { name: "backup-1" });
+    for (const text of ["stale", "s3://bucket/<b>prod", "3 h ago; limit 5 min", "5 days ago",
+      "7: not saved yet", "the bucket is <b>full"]) await card.getByText(text).first().waitFor();
     await tab.sees("starting");
     await tab.inspect("backups");
     await tab.go("#/");
