@@ -197,6 +197,11 @@ TEST(ContinuousHistory, Retention_KeepsEachMomentOfThePeriod_WhereverItIsInterru
 TEST(ContinuousHistory, Retention_KeepsTheLastCopyOfAGroup_UntilThereIsANewOne) {
   TestLocation location;
   const Point whole = location.add_base(200, location.add_base(100));
+  const auto base = storage::subdirectory(location.storage, location.base_of.at(whole.segment));
+  backup::Archive archive = *backup::read_archive(*base);
+  archive.files.push_back({"group-7", GroupId(7), 0, kv::Revision(9)});
+  ASSERT_TRUE(storage::write_small(*base, "group-7", ""));
+  ASSERT_TRUE(storage::write_small(*base, "MANIFEST", backup::encode(archive)));
   location.unavailable = {GroupId(7)};
   const Point partial = location.add_base(400, location.add_base(300, whole));
   const auto bases_left = [&] {
@@ -208,7 +213,7 @@ TEST(ContinuousHistory, Retention_KeepsTheLastCopyOfAGroup_UntilThereIsANewOne) 
   };
   EXPECT_EQ(bases_left(), 2);
   EXPECT_TRUE(location.storage.files().contains(location.base_of.at(whole.segment) + "/MANIFEST"));
-  EXPECT_EQ(location.catalog().plan(std::nullopt)->missing, location.unavailable);
+  EXPECT_TRUE(location.catalog().plan(std::nullopt)->copies.contains(GroupId(7)));
   location.unavailable.clear();
   location.add_base(500, partial);
   EXPECT_EQ(bases_left(), 1);

@@ -4,26 +4,23 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <utility>
 
 #include "backup/archive.h"
 
 namespace multiraft::continuous {
 namespace {
 
-/// The bases with the last copies of the groups that the newest base lacks.
-std::set<RunId> bases_with_last_copies(const Catalog& catalog) {
-  std::set<RunId> bases;
-  std::optional<std::vector<GroupId>> wanted;
-  for (auto at = catalog.bases().rbegin(); at != catalog.bases().rend(); ++at) {
-    const auto& [id, base] = *at;
-    if (!base.state) continue;
-    if (!wanted) wanted = base.missing;
-    const auto has_copy = [&missing = base.missing](GroupId group) {
-      return std::ranges::count(missing, group) == 0;
-    };
-    if (std::erase_if(*wanted, has_copy) > 0) bases.insert(id);
+/// The bases and sets from which the points of the segments that stay take their groups. A group
+/// that has not changed, or was unavailable, comes from an archive that is older than its point.
+std::set<std::string> needed_archives(const Catalog& catalog, const RunId& oldest_segment) {
+  std::set<std::string> directories;
+  for (const Point& point : first_restore_points(catalog)) {
+    if (point.segment < oldest_segment) continue;
+    // Only one point of each base is planned, because a plan lists all changes since its base.
+    if (directories.empty() || point.number == 0) directories.merge(catalog.archives_since(point));
   }
-  return bases;
+  return directories;
 }
 
 /// Goes back to the base of each chain that has a segment at or after `oldest`.
@@ -42,20 +39,17 @@ RunId with_foundations(const Catalog& catalog, RunId oldest) {
 /// goes just before its segment, which then has no restore points while it loses its files. A
 /// storage that protects young files therefore lets us remove a whole prefix of this list.
 void add_chains(const Catalog& catalog, const RunId& oldest_segment,
-                std::vector<Obsolete>& obsolete) {
-  const std::set<RunId> last_copies = bases_with_last_copies(catalog);
+                const std::set<std::string>& needed, std::vector<Obsolete>& obsolete) {
   std::map<RunId, RunId> segment_of;  // By their bases.
-  std::optional<RunId> oldest_base;
+  RunId oldest_base;
   for (const auto& [id, segment] : catalog.segments()) {
     if (!segment.start || !segment.start->base) continue;
     segment_of[*segment.start->base] = id;
-    if (id >= oldest_segment && !oldest_base) oldest_base = segment.start->base;
+    if (id == oldest_segment) oldest_base = *segment.start->base;
   }
-  const bool removes_segments =
-      !catalog.segments().empty() && catalog.segments().begin()->first < oldest_segment;
   std::map<RunId, Obsolete> base_of;  // By their segments.
   for (const auto& [id, base] : catalog.bases()) {
-    if (last_copies.contains(id)) continue;
+    if (needed.contains(base_directory(id))) continue;
     Obsolete entry{base_directory(id), true, "", Obsolete::Kind::kChain, base.has_manifest};
     const auto owner = segment_of.find(id);
     const bool has_segment = owner != segment_of.end();
@@ -66,9 +60,8 @@ void add_chains(const Catalog& catalog, const RunId& oldest_segment,
     } else if (!base.has_manifest && !is_marked) {
       entry.kind = Obsolete::Kind::kUnfinished;
       obsolete.push_back(std::move(entry));
-    } else if (!has_segment && oldest_base && id < *oldest_base &&
-               (removes_segments || id < catalog.segments().begin()->first)) {
-      // It has outlived its segment because of a last copy, or the segment has lost its START.
+    } else if (!has_segment && id < oldest_base) {
+      // It has outlived its segment because of a group, or the segment has lost its START.
       obsolete.push_back(std::move(entry));
     }
   }
@@ -80,14 +73,11 @@ void add_chains(const Catalog& catalog, const RunId& oldest_segment,
 }
 
 void add_group_sets(const Catalog& catalog, const RunId& oldest_segment,
-                    std::vector<Obsolete>& obsolete) {
-  // The base of the oldest segment replaces the sets that began before it.
-  const auto oldest = catalog.segments().find(oldest_segment);
-  const bool has_base = oldest != catalog.segments().end() && oldest->second.has_base;
-  const RunId base = has_base ? *oldest->second.start->base : RunId();
-  const bool is_whole = has_base && catalog.bases().at(base).missing.empty();
+                    const std::set<std::string>& needed, std::vector<Obsolete>& obsolete) {
   for (const auto& [id, groups] : catalog.group_sets()) {
-    if (groups.has_manifest && !(is_whole && id < base)) continue;
+    if (groups.has_manifest && (id >= oldest_segment || needed.contains(groups_directory(id)))) {
+      continue;
+    }
     obsolete.push_back(
         {groups_directory(id), true, "",
          groups.has_manifest ? Obsolete::Kind::kGroups : Obsolete::Kind::kUnfinished});
@@ -134,8 +124,9 @@ RunId oldest_needed_segment(const Catalog& catalog, uint64_t now_ms, uint64_t ke
 std::vector<Obsolete> find_obsolete(const Catalog& catalog, RunId oldest_segment) {
   oldest_segment = with_foundations(catalog, oldest_segment);
   std::vector<Obsolete> obsolete;
-  add_chains(catalog, oldest_segment, obsolete);
-  add_group_sets(catalog, oldest_segment, obsolete);
+  const std::set<std::string> needed = needed_archives(catalog, oldest_segment);
+  add_chains(catalog, oldest_segment, needed, obsolete);
+  add_group_sets(catalog, oldest_segment, needed, obsolete);
   return obsolete;
 }
 

@@ -82,6 +82,11 @@ Status Retention::apply(const Catalog& catalog, const std::set<std::string>& bus
   warn_once(is_read_failure_noted_, "cannot look for old files", read);
   if (!read) return read;
   Status removed = remove_old(catalog, *files, busy);
+  // The location is new, or its volume is missing for now. Nothing may be written below a mount.
+  if (catalog.segments().empty()) {
+    known_ages_.reset();
+    return removed;
+  }
   remove_own_files(*files);
   Status written = write_own_files(*files);
   warn_once(is_write_failure_noted_, "cannot record the state of retention", written);

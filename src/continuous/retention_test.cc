@@ -178,6 +178,65 @@ TEST_F(RetentionTest, UnfinishedArchive_GoesUnlessItIsBeingSaved_OrHasLostItsMan
   EXPECT_TRUE(storage_.files().contains(damaged + "/range-1"));
 }
 
+TEST_F(RetentionTest, StartThatCannotBeRead_DoesNotCostItsBase) {
+  restart();
+  const Point first = *tip_;
+  run_hours(8);
+  storage_.set_hook([&](Call call, const std::string& name) {
+    const bool fails = call == Call::kRead && name == first.path();
+    return fails ? Status(StatusCode::kIoError, "a bad moment") : Status::ok();
+  });
+  ASSERT_TRUE(round());
+  storage_.set_hook(nullptr);
+  EXPECT_EQ(history_hours(), 8);
+}
+
+TEST_F(RetentionTest, VolumeThatIsMissingForAWhile_GetsNoFiles_AndKeepsItsAges) {
+  restart();
+  run_hours(35);
+  const std::map<std::string, std::string> files = storage_.files();
+  for (const auto& [name, bytes] : files) storage_.erase(name);
+  env_.advance(3'600 * env::kSecond);
+  ASSERT_TRUE(round());
+  EXPECT_TRUE(storage_.files().empty());
+  for (const auto& [name, bytes] : files) storage_.put(name, bytes);
+  ASSERT_TRUE(round());
+  run_hours(3);
+  EXPECT_LE(history_hours(), kHistoryHoursMax);
+}
+
+TEST_F(RetentionTest, SetWithTheOnlyCopyOfAGroup_OutlivesItsPeriod) {
+  const GroupId group(7);
+  const auto add_set = [&](bool has_copy) {
+    const std::string directory = groups_directory(location_.add_groups(label_ms(), label_ms()));
+    backup::Archive archive{ClusterId(5), label_ms(), {}};
+    if (has_copy) {
+      archive.files.push_back({"group-7", group, 1, kv::Revision(9)});
+      storage_.put(directory + "/group-7", "x");
+    } else {
+      archive.missing.push_back(group);
+    }
+    storage_.put(directory + "/MANIFEST", backup::encode(archive));
+    return directory;
+  };
+  restart();
+  run_hours(1);
+  const std::string replaced = add_set(true);
+  run_hours(1);
+  const std::string last_copy = add_set(true);
+  location_.unavailable = {group};
+  for (int i = 0; i < 20; ++i) {
+    run_hours(3);
+    add_set(false);
+  }
+  EXPECT_EQ(oldest_plan().copies.at(group).directory, last_copy);
+  EXPECT_FALSE(storage_.files().contains(replaced + "/MANIFEST"));
+  EXPECT_LE(location_.catalog().group_sets().size(), 14);
+  location_.unavailable.clear();
+  run_hours(45);
+  EXPECT_TRUE(location_.catalog().group_sets().empty());
+}
+
 TEST_F(RetentionTest, RunningRestore_HoldsItsPointForAnyTime) {
   restart();
   run_hours(20);
