@@ -95,6 +95,12 @@ Status ConditionalWriter::send(std::span<const ConditionalWrite> writes) {
     MR_RETURN_IF_ERROR(send(writes.first(writes.size() / 2)));
     return send(writes.subspan(writes.size() / 2));
   }
+  if (writes.front().is_expiring) {
+    ConditionalWrite creation = writes.front();
+    creation.etag.clear();
+    creation.is_expiring = false;
+    return send({&creation, 1});
+  }
   const Result<bool> is_done = has_effect(client_, writes.front());
   if (is_done && !*is_done) ++raced_;
   return is_done.status();

@@ -17,6 +17,7 @@ struct ConditionalWrite {
   std::string etag;                  ///< What the key must have. Empty: it must not exist.
   std::optional<std::string> value;  ///< Nothing deletes the key.
   uint64_t ttl_seconds = 0;
+  bool is_expiring = false;  ///< The key has `etag`, but may be gone by the time of the write.
 };
 
 /// Blocks; one thread.

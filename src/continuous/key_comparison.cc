@@ -37,6 +37,10 @@ KeyComparison compare_key(const std::optional<KeyState>& saved, const std::optio
   MR_ASSERT(saved || live);
   // Any change of a held lock stops its holder, and lets a rival in before the holder knows.
   if (is_lock(live)) return {Difference::kLock};
+  // The cluster removes a key a moment after its expiry, also one that a restore has just loaded.
+  if (live && live->expires_ms != 0 && live->expires_ms <= rules.now_ms) {
+    return saved ? compare_key(saved, std::nullopt, rules) : KeyComparison{Difference::kAbsent};
+  }
   if (saved && live && is_same_or_renewed(*saved, *live)) return {Difference::kEqual};
   const auto has_expired_by = [&](uint64_t time_ms) {
     return saved->expires_ms != 0 && saved->expires_ms <= time_ms;

@@ -21,14 +21,14 @@ struct ExpiryRules {
 };
 
 enum class Difference : uint8_t {
-  kMissing,  ///< Only the backup has the key.
+  kMissing,  ///< Only the backup has the key, or the cluster is about to remove it.
   kChanged,  ///< It has another value now, or a time to live that is no renewal.
   kExtra,    ///< Only the cluster has it.
   // A rollback leaves the others alone.
   kEqual,
   kExpired,  ///< It existed at the point, but its time to live has passed since.
   kLock,     ///< It is a lock now, or was one that has been released since.
-  kAbsent,   ///< It had already expired at the point, and does not exist now.
+  kAbsent,   ///< It was absent or expired at the point, and is so now.
 };
 
 struct KeyComparison {

@@ -81,6 +81,12 @@ TEST(CompareKey, KeyThatHasExpiredSinceThePoint_ComesBackOnRequest) {
   EXPECT_EQ(compared({{"a", kPointMs}}, kNoKey, 0).difference, Difference::kAbsent);
 }
 
+TEST(CompareKey, ExpiredKeyThatTheClusterHasNotRemovedYet_CountsAsMissing) {
+  EXPECT_EQ(compared({{"a", kPassedMs}}, {{"a", kPassedMs}}, 0).difference, Difference::kMissing);
+  EXPECT_EQ(difference_of({{"a", kPassedMs}}, {{"a", kPassedMs}}), Difference::kExpired);
+  EXPECT_EQ(difference_of(kNoKey, {{"a", kPassedMs}}), Difference::kAbsent);
+}
+
 // As in Redis's pull request 7472.
 TEST(CompareKey, ExpiredKeyThatAMistakeHasMadePermanent_IsDeleted) {
   EXPECT_EQ(difference_of({{"a", kPassedMs}}, {{"wrong"}}), Difference::kExtra);

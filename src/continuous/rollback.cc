@@ -81,7 +81,7 @@ bool add_to_counts(Difference difference, RollbackCounts& counts) {
 struct Rollback::Found {
   KeyComparison comparison;
   std::string_view key;
-  std::string_view etag;   ///< Empty for kMissing.
+  std::string_view etag;   ///< Empty if the cluster lacks the key.
   std::string_view value;  ///< The saved one; not for kExtra.
 };
 
@@ -162,6 +162,7 @@ Result<RollbackCounts> Rollback::apply() {
     if (!options_.replaces && difference != Difference::kMissing) return Status::ok();
     ConditionalWrite write{std::string(found.key), std::string(found.etag), std::nullopt,
                            found.comparison.ttl_seconds};
+    write.is_expiring = difference == Difference::kMissing && !found.etag.empty();
     if (difference != Difference::kExtra) write.value = found.value;
     return writer.add(std::move(write));
   });
