@@ -156,6 +156,8 @@ TEST(CommandLine, Typo_GetsASuggestion) {
   const std::pair<std::vector<const char*>, const char*> cases[] = {
       {{"gte", "a"}, R"(did you mean "get"?)"},
       {{"-g", "1", "delete", "a"}, R"(did you mean "del"?)"},
+      {{"snapshot", "save", "monday.db"}, R"(did you mean "backup save"?)"},
+      {{"backup", "undo"}, R"(did you mean "rollback"?)"},
       {{"member", "lst"}, R"(did you mean "list"?)"},
       {{"scan", "--keysonly"}, R"(did you mean "--keys-only"?)"},
       {{"--endpoint", "a", "health"}, R"(did you mean "--endpoints"?)"},
