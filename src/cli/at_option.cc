@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "backup/cluster_clock.h"
+#include "continuous/point_choice.h"
 #include "continuous/times.h"
 
 namespace multiraft::cli {
@@ -29,14 +30,7 @@ void warn_of_skew(Session& session, uint64_t cluster_ms) {
 
 std::optional<uint64_t> ChosenTime::limit_in(const continuous::Catalog& catalog) const {
   if (!moment) return std::nullopt;
-  if (moment->form != Moment::Form::kFileName) return moment->resolve(now_ms);
-  for (const auto& [id, segment] : catalog.segments()) {
-    if (segment.has_base && segment.start->base->time_ms == moment->ms) return id.time_ms;
-  }
-  for (const auto& [id, groups] : catalog.group_sets()) {
-    if (groups.state && id.time_ms == moment->ms) return groups.taken_ms;
-  }
-  return moment->ms;
+  return continuous::time_of(catalog, *moment, now_ms);
 }
 
 Result<ChosenTime> read_at(Session& session, const Arguments& arguments, ClusterUse use) {

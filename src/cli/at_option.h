@@ -19,8 +19,7 @@ struct ChosenTime {
   uint64_t now_ms = 0;
 
   bool is_relative() const { return moment && moment->form == continuous::Moment::Form::kRelative; }
-  /// The limit for Catalog::plan(). The name of a base or of a set of groups has the time at which
-  /// its saving began, and stands for the state that it contains.
+  /// Nothing without --at.
   std::optional<uint64_t> limit_in(const continuous::Catalog& catalog) const;
 };
 

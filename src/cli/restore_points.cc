@@ -6,6 +6,7 @@
 #include "backup/restore_journal.h"
 #include "cli/continuous_commands.h"
 #include "cli/input.h"
+#include "continuous/point_choice.h"
 #include "continuous/recovery_search.h"
 #include "continuous/times.h"
 #include "continuous/verify.h"
@@ -35,11 +36,17 @@ bool warn_of_missing_groups(Session& session, const Result<continuous::RestorePl
   if (!plan || plan->missing.empty()) return false;
   std::string groups;
   for (const GroupId group : plan->missing) groups += " " + to_string(group);
-  session.complain(
-      "warning: the restore point " + time_text(plan->point.time_ms) +
-      " lacks these groups, which were unavailable:" + groups +
-      ". Look for them in the earlier directories of bases/, each of which is a backup");
+  session.complain("warning: the restore point " + time_text(plan->point.time_ms) +
+                   " lacks these groups, which were unavailable:" + groups +
+                   ". The location has no earlier copy of them");
   return true;
+}
+
+void warn_if_ambiguous(Session& session, const continuous::RestorePlan& plan) {
+  if (!plan.is_ambiguous) return;
+  session.complain(
+      "warning: the cluster's clock has gone back, and has shown that time twice. This is the "
+      "earlier state. For the later one, give --at the name of its file in changes/");
 }
 
 /// Empty unless the time falls between two periods, or long after the last one.
@@ -57,12 +64,17 @@ std::string gap_sentence(const continuous::Catalog& catalog, uint64_t at_ms) {
          "follower is running";
 }
 
+continuous::Moment exactly(uint64_t point_ms) {
+  return {continuous::Moment::Form::kFileName, point_ms};
+}
+
 /// The follower may have added points and finished archives since the restore began.
 std::optional<continuous::RestorePlan> plan_to_resume(const continuous::Catalog& catalog,
-                                                      std::optional<uint64_t> at_ms,
+                                                      const ChosenTime& at,
                                                       const registry::RestoreRecord& restore) {
+  const std::optional<uint64_t> at_ms = at.limit_in(catalog);
   const Result<continuous::RestorePlan> plan =
-      catalog.plan(at_ms.value_or(restore.source.taken_ms));
+      continuous::plan_at(catalog, at.moment.value_or(exactly(restore.source.taken_ms)), at.now_ms);
   if (!plan || plan->point.time_ms != restore.source.taken_ms) return std::nullopt;
   const uint64_t groups_by_ms = at_ms.value_or(restore.started_ms + kClockToleranceMs);
   return catalog.find_plan(plan->point, groups_by_ms,
@@ -73,18 +85,18 @@ std::optional<continuous::RestorePlan> plan_to_resume(const continuous::Catalog&
 /// then for a restore that has not begun.
 Result<continuous::RestorePlan> plan_to_repeat(Session& session, const Arguments& arguments,
                                                const continuous::Catalog& catalog,
-                                               std::optional<uint64_t> at_ms) {
+                                               const ChosenTime& at) {
   backup::RestoreJournal journal(session.client());
   MR_RETURN_IF_ERROR(journal.read());
-  Result<continuous::RestorePlan> plan = catalog.plan(at_ms);
+  Result<continuous::RestorePlan> plan = continuous::plan_at(catalog, at.moment, at.now_ms);
   if (const registry::RestoreRecord* unfinished = journal.unfinished()) {
-    const auto resumed = plan_to_resume(catalog, at_ms, *unfinished);
+    const auto resumed = plan_to_resume(catalog, at, *unfinished);
     if (resumed) return *resumed;
     session.complain("the unfinished restore is that of " + time_text(unfinished->source.taken_ms));
     return plan;
   }
   const bool is_full = !arguments.has("only") && !arguments.has("start") && !arguments.has("end");
-  if (!plan || (!is_full && (at_ms || arguments.has("again")))) return plan;
+  if (!plan || (!is_full && (at.moment || arguments.has("again")))) return plan;
   const ClusterId cluster = catalog.segments().at(plan->point.segment).start->cluster;
   uint64_t earlier_ms = 0;
   for (const registry::RestoreRecord& restore : journal.restores()) {
@@ -94,7 +106,7 @@ Result<continuous::RestorePlan> plan_to_repeat(Session& session, const Arguments
     }
   }
   if (earlier_ms == 0) return plan;
-  if (is_full && !at_ms) plan = catalog.plan(earlier_ms);
+  if (is_full && !at.moment) plan = continuous::plan_at(catalog, exactly(earlier_ms), at.now_ms);
   if (plan && plan->point.time_ms == earlier_ms) return plan;
   return Status(
       StatusCode::kConflict,
@@ -114,7 +126,7 @@ Status check_for_recovery(Session& session, storage::Storage& location,
       "the restore point " + time_text(point.time_ms) +
       " is from after an unsafe recovery, so it lacks the keys that were lost. The last point "
       "before that recovery is --at " +
-      time_text((*before)->time_ms);
+      continuous::moment_text(catalog, **before);
   const Result<ClusterId> cluster = backup::ask_cluster(session.client());
   if (!cluster) return cluster.status();
   if (!is_chosen && *cluster == catalog.segments().at(point.segment).start->cluster) {
@@ -213,8 +225,10 @@ Exit inspect_continuous(Session& session, const Arguments& arguments, storage::S
     const bool is_partial = warn_of_missing_groups(session, catalog->plan(std::nullopt));
     return problems.empty() && !is_partial ? Exit::kOk : Exit::kUnhealthy;
   }
-  const Result<continuous::RestorePlan> plan = catalog->plan(at_ms);
+  const Result<continuous::RestorePlan> plan =
+      continuous::plan_at(*catalog, at->moment, at->now_ms);
   if (!plan) return explain_backup_error(session, plan.status());
+  warn_if_ambiguous(session, *plan);
   session.show(keys_sentence(*plan, *at_ms, true) + "\n" + groups_sentence(*plan) + "\n",
                describe_point(*plan));
   if (const std::string gap = gap_sentence(*catalog, *at_ms); !gap.empty()) session.complain(gap);
@@ -279,15 +293,17 @@ Exit open_restore_point(Session& session, const Arguments& arguments, storage::S
   if (!catalog) return explain_backup_error(session, catalog.status());
   const std::optional<uint64_t> at_ms = at->limit_in(*catalog);
   const Result<continuous::RestorePlan> plan =
-      is_repeated ? plan_to_repeat(session, arguments, *catalog, at_ms) : catalog->plan(at_ms);
+      is_repeated ? plan_to_repeat(session, arguments, *catalog, *at)
+                  : continuous::plan_at(*catalog, at->moment, at->now_ms);
   if (!plan) return explain_backup_error(session, plan.status());
+  warn_if_ambiguous(session, *plan);
   // A rollback to a chosen time undoes a mistake, and an earlier recovery is of no concern to it.
   if (request.has_keys && !(request.is_rollback && at_ms)) {
     const Status checked =
         check_for_recovery(session, location, *catalog, plan->point, at_ms.has_value());
     if (!checked) return explain_backup_error(session, checked);
   }
-  opened.at = time_text(plan->point.time_ms);
+  opened.at = continuous::moment_text(*catalog, plan->point);
   if (!arguments.has("dry-run")) {
     opened.hold.emplace(session.environment(), location, *plan,
                         [&session](const std::string& text) { session.complain(text); });

@@ -56,7 +56,7 @@ class TestLocation {
 
   Point add_segment(uint64_t time_ms, std::optional<Point> previous,
                     std::optional<RunId> base = {}) {
-    const Point point{{time_ms, next_nonce_++}, 0, time_ms};
+    const Point point{{time_ms, next_nonce_++, sequence}, 0, time_ms};
     positions_[point.path()] = previous ? positions_.at(previous->path()) : point.path();
     storage.put(point.path(),
                 encode(SegmentStart{ClusterId(5), point.segment, positions_[point.path()], previous,
@@ -114,6 +114,7 @@ class TestLocation {
   storage::MemoryStorage storage;
   std::map<RunId, std::string> base_of;
   std::vector<GroupId> unavailable;  ///< Further bases lack these groups.
+  uint64_t sequence = 0;             ///< Of further segments.
 
  private:
   static constexpr uint64_t kIndex = 1'000'000;

@@ -47,7 +47,8 @@ TEST(TypedMoment, UnixTime_HasTheUnitThatItsLengthShows) {
 TEST(TypedMoment, NamesInABackup_GiveTheirLastTime) {
   for (const char* text :
        {"20310131T120000.000Z", "20310131T120000Z", "20310131T120000.000Z-0a1b2c3d",
-        "0000000012-20310131T120000.000Z", "backups/bases/20310131T120000.000Z-0a1b2c3d/",
+        "0000000007-20310131T120000.000Z-0a1b2c3d", "0000000012-20310131T120000.000Z",
+        "backups/bases/20310131T120000.000Z-0a1b2c3d/",
         "s3://b/changes/20310130T000000.000Z-0a1b2c3d/0000000012-20310131T120000.000Z"}) {
     EXPECT_EQ(meaning_of(text), "2031-01-31T12:00:00.000Z") << text;
   }
