@@ -18,7 +18,6 @@ namespace multiraft::cli {
 namespace {
 
 constexpr std::array kEndingSignals = {SIGHUP, SIGINT, SIGTERM};
-constexpr unsigned kCleanupSeconds = 5;
 
 /// The thread that ends the process holds the mutex until then.
 struct PendingCleanup {
@@ -32,6 +31,7 @@ PendingCleanup& pending_cleanup() {
 
 sem_t cleanup_is_due;
 std::atomic<int> ending_signal{0};
+std::atomic<unsigned> cleanup_seconds{0};
 
 /// A second signal does not cut the cleanup short, because `timeout` always sends two.
 void note_ending_signal(int signal) {
@@ -41,9 +41,11 @@ void note_ending_signal(int signal) {
   errno = saved_errno;
 }
 
-void end_by_signal(int /*alarm*/) {
+[[noreturn]] void end_by_signal(int /*alarm*/) {
   std::signal(ending_signal, SIG_DFL);
   kill(getpid(), ending_signal);
+  // The kernel discards that signal for process 1 of a container.
+  std::_Exit(128 + ending_signal);
 }
 
 void handle_ending_signals(void (*handler)(int)) {
@@ -56,22 +58,22 @@ void await_ending_signal() {
   while (sem_wait(&cleanup_is_due) != 0) MR_ASSERT(errno == EINTR);
   if (ending_signal == 0) return;
   std::signal(SIGALRM, end_by_signal);
-  alarm(kCleanupSeconds);
+  alarm(cleanup_seconds);
   PendingCleanup& pending = pending_cleanup();
   const MutexLock lock(pending.mutex);
   if (pending.run) pending.run();
   end_by_signal(0);
-  for (;;) pause();
 }
 
 }  // namespace
 
-ExitCleanup::ExitCleanup(env::Environment& env, std::function<void()> cleanup)
+ExitCleanup::ExitCleanup(env::Environment& env, std::function<void()> cleanup, unsigned seconds_max)
     : thread_(env.start_blocking_executor("signals")) {
   PendingCleanup& pending = pending_cleanup();
   const MutexLock lock(pending.mutex);
   MR_ASSERT(!pending.run);
   pending.run = std::move(cleanup);
+  cleanup_seconds = seconds_max;
   sem_init(&cleanup_is_due, 0, 0);
   thread_->post(await_ending_signal);
   handle_ending_signals(note_ending_signal);

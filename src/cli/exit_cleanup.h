@@ -8,13 +8,13 @@
 
 namespace multiraft::cli {
 
-/// While it exists, SIGHUP, SIGINT and SIGTERM first run `cleanup` on another thread, for a few
-/// seconds at most, and then end the process as usual. A signal that the caller of the program has
+/// While it exists, SIGHUP, SIGINT and SIGTERM first run `cleanup` on another thread, for at most
+/// `seconds_max`, and then end the process as usual. A signal that the caller of the program has
 /// ignored stays ignored. Create one at a time.
 class ExitCleanup {
  public:
-  /// `cleanup` must not print anything.
-  ExitCleanup(env::Environment& env, std::function<void()> cleanup);
+  /// `cleanup` must not call stop_if_exiting(), or wait for a thread that does.
+  ExitCleanup(env::Environment& env, std::function<void()> cleanup, unsigned seconds_max = 5);
   /// Does not run `cleanup`.
   ~ExitCleanup();
   ExitCleanup(const ExitCleanup&) = delete;
