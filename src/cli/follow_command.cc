@@ -5,17 +5,19 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdio>
+#include <cstdlib>
 #include <filesystem>
 #include <utility>
 
 #include "backup/workers.h"
-#include "base/mutex.h"
 #include "base/typed_duration.h"
 #include "cli/continuous_commands.h"
 #include "cli/input.h"
 #include "cli/location.h"
 #include "cli/snapshot_use.h"
 #include "continuous/follower.h"
+#include "continuous/record.h"
 #include "continuous/times.h"
 
 namespace multiraft::cli {
@@ -38,10 +40,23 @@ Status read_interval(const Arguments& arguments, const std::string& name, const 
   return Status::ok();
 }
 
-/// The same path means another place on another machine.
-std::string full_location(const storage::Storage& location) {
+/// Empty for Amazon S3. An endpoint that has been accepted contains no credentials.
+std::string s3_endpoint(const Arguments& arguments) {
+  std::string endpoint = arguments.text("s3-endpoint");
+  for (const char* variable : {"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"}) {
+    // NOLINTNEXTLINE(concurrency-mt-unsafe): no thread changes the environment.
+    const char* const value = std::getenv(variable);
+    if (endpoint.empty() && value != nullptr) endpoint = value;
+  }
+  absl::StripAsciiWhitespace(&endpoint);
+  while (endpoint.ends_with('/')) endpoint.pop_back();
+  return endpoint;
+}
+
+/// The same path means another place on another machine, and the same bucket at another service.
+std::string full_location(const storage::Storage& location, const std::string& endpoint = "") {
   std::string name = location.describe("");
-  if (name.starts_with("s3://")) return name;
+  if (name.starts_with("s3://")) return endpoint.empty() ? name : name + " at " + endpoint;
   std::array<char, 256> host{};
   gethostname(host.data(), host.size() - 1);
   std::error_code error;
@@ -78,12 +93,12 @@ Exit run_follow(Session& session, const Arguments& arguments) {
   if (!options) return session.refuse_usage(options.status().message());
   const auto location = open_location(env, arguments);
   if (!location) return session.refuse_usage(location.status().message());
-  options->location = full_location(**location);
-  Mutex log_mutex;
-  options->log = [&](const std::string& text) {
-    stop_if_exiting();
-    const MutexLock lock(log_mutex);
-    session.complain(continuous::time_text(continuous::wall_ms(env.clock())) + " " + text);
+  options->location = full_location(**location, s3_endpoint(arguments));
+  // Session::complain() would block while the last restore point is being saved.
+  options->log = [&env](const std::string& text) {
+    std::fprintf(stderr, "multiraftctl: %s %s\n",
+                 continuous::time_text(continuous::wall_ms(env.clock())).c_str(),
+                 printable_message(text).c_str());
   };
   // An idle stream has a heartbeat every ten seconds, so a longer silence is a node that hangs.
   client::Options limits = session.options().client;
@@ -91,7 +106,10 @@ Exit run_follow(Session& session, const Arguments& arguments) {
   continuous::Follower follower(
       [&] { return std::make_unique<backup::Clients>(env, session.access(), limits); }, **location,
       std::move(*options));
-  const ExitCleanup cleanup(env, [&] { follower.close(); });
+  // Kubernetes and the unit for systemd kill the process after 30 seconds.
+  constexpr unsigned kClosingSeconds = continuous::kLastPointPatienceNs / env::kSecond + 5;
+  const ExitCleanup cleanup(
+      env, [&] { follower.close(); }, kClosingSeconds);
   backup::Failure end = follower.run();
   stop_if_exiting();
   follower.close();
@@ -122,9 +140,11 @@ Result<uint64_t> read_max_age_seconds(const Arguments& arguments) {
 
 void report_saved(Session& session, const storage::Storage& location,
                   const backup::Archive& archive, uint64_t max_age_seconds) {
-  const backup::MaybeFailure failure = continuous::report_saved_backup(
-      session.client(), {"save", full_location(location), 0, max_age_seconds},
-      archive.snapshot_ms > 0 ? archive.snapshot_ms : archive.taken_ms);
+  continuous::Report report{.name = "save", .location = full_location(location)};
+  report.restore_point_ms = archive.snapshot_ms > 0 ? archive.snapshot_ms : archive.taken_ms;
+  if (max_age_seconds > 0) report.max_age_seconds = max_age_seconds;
+  continuous::Record record;
+  const backup::MaybeFailure failure = continuous::send_report(session.client(), report, record);
   if (!failure || backup::is_too_old(*failure)) return;
   session.complain("the backup is complete, but health will not show it: " +
                    backup::status_of(*failure).message());
@@ -139,8 +159,11 @@ Command follow_command() {
           {{"every", "DURATION", "the interval of restore points (default 5s)"},
            {"base-every", "DURATION", "the interval of full copies (default 24h)"},
            {"groups-every", "DURATION",
-            "also save explicit groups, etcd stores and users this often between full copies"},
-           {"keep", "DURATION", "how far back restore points are kept (default: as before, or 7d)"},
+            "the interval for users, and for explicit groups and etcd stores that have changed "
+            "(default 1h)"},
+           {"keep", "DURATION",
+            "how far back restore points are kept (default: as before, or 7d); only backup expire "
+            "shortens it"},
            {kMaxAgeOption.name, kMaxAgeOption.value,
             "make health report this backup when its restore point is older (default 5m, or three "
             "times --every if that is longer)"},

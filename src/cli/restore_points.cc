@@ -4,6 +4,7 @@
 
 #include "backup/answers.h"
 #include "backup/restore_journal.h"
+#include "cli/backup_record_commands.h"
 #include "cli/continuous_commands.h"
 #include "cli/input.h"
 #include "continuous/point_choice.h"
@@ -145,25 +146,43 @@ json::object describe_point(const continuous::RestorePlan& plan) {
 }
 
 json::array describe_archives(const continuous::Catalog& catalog) {
-  std::map<uint64_t, json::object> by_time;
+  std::map<continuous::RunId, json::object> in_order;
   for (const auto& [id, segment] : catalog.segments()) {
     if (!segment.has_base) continue;
     const continuous::RunId& base = *segment.start->base;
-    by_time[id.time_ms] = {{"time", time_text(id.time_ms)},
-                           {"kind", "base"},
-                           {"bytes", catalog.bases().at(base).bytes},
-                           {"directory", continuous::base_directory(base)}};
+    in_order[id] = {{"time", time_text(id.time_ms)},
+                    {"kind", "base"},
+                    {"bytes", catalog.bases().at(base).bytes},
+                    {"directory", continuous::base_directory(base)}};
   }
   for (const auto& [id, groups] : catalog.group_sets()) {
     if (!groups.state) continue;
-    by_time.emplace(groups.taken_ms, json::object{{"time", time_text(groups.taken_ms)},
-                                                  {"kind", "groups"},
-                                                  {"bytes", groups.bytes},
-                                                  {"directory", continuous::groups_directory(id)}});
+    in_order[id] = {{"time", time_text(groups.taken_ms)},
+                    {"kind", "groups"},
+                    {"bytes", groups.bytes},
+                    {"directory", continuous::groups_directory(id)}};
   }
   json::array archives;
-  for (auto& [time_ms, archive] : by_time) archives.push_back(std::move(archive));
+  for (auto& [id, archive] : in_order) archives.push_back(std::move(archive));
   return archives;
+}
+
+/// What a restore of the newest point takes besides the keys.
+json::array describe_newest_copies(const continuous::Catalog& catalog) {
+  const std::vector<continuous::Point> points = catalog.restore_points();
+  if (points.empty()) return {};
+  const continuous::RestorePlan plan = catalog.plan_for(points.back(), UINT64_MAX);
+  json::array copies;
+  const auto add = [&](const std::string& part, uint64_t time_ms, const std::string& directory) {
+    copies.push_back(
+        json::object{{"part", part}, {"time", time_text(time_ms)}, {"directory", directory}});
+  };
+  add("keys", plan.point.time_ms, continuous::base_directory(plan.base));
+  add("users and rules", plan.users_ms, plan.registry_directory());
+  for (const auto& [group, copy] : plan.copies) {
+    add("group " + to_string(group), copy.current_ms, copy.directory);
+  }
+  return copies;
 }
 
 void show_catalog(Session& session, const continuous::Catalog& catalog, bool lists_points,
@@ -183,6 +202,7 @@ void show_catalog(Session& session, const continuous::Catalog& catalog, bool lis
   }
   document["periods"] = std::move(periods);
   document["archives"] = describe_archives(catalog);
+  document["newest"] = describe_newest_copies(catalog);
   json::array messages;
   for (const Status& problem : problems) messages.emplace_back(problem.message());
   document["problems"] = std::move(messages);
@@ -203,6 +223,9 @@ void show_catalog(Session& session, const continuous::Catalog& catalog, bool lis
     session.show_rows(
         {{"TIME", "time"}, {"KIND", "kind"}, {"BYTES", "bytes"}, {"DIRECTORY", "directory"}},
         document, "archives");
+    session.write("\nA restore of the newest point takes these copies:\n");
+    session.show_rows({{"PART", "part"}, {"AS OF", "time"}, {"DIRECTORY", "directory"}}, document,
+                      "newest");
   }
   session.flush();
   for (const Status& problem : problems)
@@ -223,7 +246,11 @@ Exit inspect_continuous(Session& session, const Arguments& arguments, storage::S
     const std::vector<Status> problems = catalog->problems();
     show_catalog(session, *catalog, arguments.has("points"), problems);
     const bool is_partial = warn_of_missing_groups(session, catalog->plan(std::nullopt));
-    return problems.empty() && !is_partial ? Exit::kOk : Exit::kUnhealthy;
+    if (!problems.empty() || is_partial) return Exit::kUnhealthy;
+    if (session.shows_tables() && !arguments.has("points")) {
+      session.complain("only backup verify reads the contents of these files");
+    }
+    return Exit::kOk;
   }
   const Result<continuous::RestorePlan> plan =
       continuous::plan_at(*catalog, at->moment, at->now_ms);
@@ -243,8 +270,22 @@ Exit verify_continuous(Session& session, storage::Storage& location) {
                          [&](const std::string& text) { session.show_progress(text); });
   session.show_progress("");
   if (!problems) return explain_backup_error(session, problems.status());
+  const bool needs_base = continuous::needs_new_base(location, *catalog, *problems);
+  if (const auto identity = continuous::read_identity(location); identity && *identity) {
+    const continuous::Identity& own = **identity;
+    report_verified(session, own.cluster, own.name, own.id, *problems, needs_base);
+  }
+  if (!problems->empty()) {
+    // The marks that verify has left take the damaged points out of the periods.
+    const Result<continuous::Catalog> marked = continuous::Catalog::load(location);
+    show_catalog(session, marked ? *marked : *catalog, /*lists_points=*/false, *problems);
+    return session.fail(
+        Exit::kFailure,
+        needs_base ? "the newest restore points need a new base. Keep the follower running, and "
+                     "check with backup list that it has saved one"
+                   : "restore points that need these files cannot be restored");
+  }
   show_catalog(session, *catalog, /*lists_points=*/false, *problems);
-  if (!problems->empty()) return Exit::kFailure;
   if (catalog->periods().empty()) return Exit::kNotFound;
   if (warn_of_missing_groups(session, catalog->plan(std::nullopt))) return Exit::kUnhealthy;
   return session.fail(Exit::kOk, "all files are intact");

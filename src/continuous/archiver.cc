@@ -1,67 +1,80 @@
-#include "continuous/archiver.h"
+// The archiver's dealings with the stream, and its bases.
 
-#include <absl/strings/str_cat.h>
+#include "continuous/archiver.h"
 
 #include <algorithm>
 #include <chrono>
 #include <utility>
 
 #include "backup/save.h"
-#include "continuous/catalog.h"
-#include "continuous/retention.h"
 #include "continuous/times.h"
 
 namespace multiraft::continuous {
 namespace {
 
-constexpr int64_t kArchiverPollNs = 200 * env::kMillisecond;
-constexpr int64_t kConfirmPatienceNs = 300 * env::kSecond;
-
-uint64_t in_ms(int64_t duration_ns) {
-  return static_cast<uint64_t>(duration_ns / env::kMillisecond);
-}
+constexpr int64_t kBasePollNs = env::kSecond;
 
 }  // namespace
 
-Archiver::Archiver(backup::Clients& clients, storage::Storage& storage,
-                   backup::SnapshotHolder& snapshots, Reporter& reporter,
-                   const FollowOptions& options, const RestorePlan* plan)
-    : clients_(clients),
-      env_(clients.environment()),
-      storage_(storage),
+Archiver::Archiver(Workplace& place, backup::SnapshotHolder& snapshots)
+    : place_(place),
+      clock_(place.env.clock()),
       snapshots_(snapshots),
-      reporter_(reporter),
-      options_(options),
-      base_(plan != nullptr ? plan->base : RunId()),
-      groups_ms_(plan != nullptr ? plan->groups_from_ms : 0),
-      lacks_groups_(plan != nullptr && !plan->missing.empty()),
-      tidy_at_(env_.clock().now()),
-      base_ms_(base_.time_ms),
-      thread_(env_.start_blocking_executor("backup-bases")) {
-  thread_->post([this] { run(); });
-}
+      retention_(place.env, place.storage,
+                 {.keep_ms = static_cast<uint64_t>(place.options.keep_ns / env::kMillisecond),
+                  .confirm_turn = [&place] { return place.confirm_turn().status(); },
+                  .log = place.options.log}),
+      groups_(place),
+      bases_(place.env, "backup-bases", [this] { return save_base_if_due(); }),
+      checks_(place.env, "backup-checks", [this] { return check_if_due(); }) {}
 
 Archiver::~Archiver() {
-  clients_.stop();
+  place_.clients.stop();
   {
     const MutexLock lock(mutex_);
     stops_ = true;
     changed_.notify_all();
   }
-  thread_->stop();
+  bases_.stop();
+  checks_.stop();
+}
+
+void Archiver::start(const Catalog& catalog) {
+  apply_retention(catalog);
+  const MutexLock lock(mutex_);
+  check_at_ = clock_.now() + retention_.interval_ns();
+  checks_.wake();
+  bases_.wake();
 }
 
 void Archiver::note_point(const Point& point) {
   const MutexLock lock(mutex_);
+  const bool has_fallen = tip_ && point.time_ms <= tip_->time_ms;
+  if (has_fallen || (!tip_ && chain_ == Chain::kUnchecked)) request_check();
   tip_ = point;
-  if (base_ms_ > 0 && point.number > 0) reporter_.set_restore_point(point.time_ms);
+  if (point.number == 0) return;
+  newest_ms_ = point.time_ms;
+  if (chain_ != Chain::kRestorable) return;
+  place_.reporter.update([&](Report& report) {
+    if (!report.period || report.period->newest_ms == 0) return;
+    report.period->newest_ms = point.time_ms;
+    report.period->oldest_ms = std::min(report.period->oldest_ms, point.time_ms);
+  });
 }
 
 void Archiver::lose_chain() {
   const MutexLock lock(mutex_);
-  ++chain_;
-  base_ms_ = 0;
+  ++changes_;
+  chain_ = Chain::kBroken;
   tip_.reset();
+  newest_ms_ = 0;
+  request_check();
+  bases_.wake();
+}
+
+bool Archiver::is_restorable() {
+  const MutexLock lock(mutex_);
+  return tip_ && chain_ != Chain::kBroken;
 }
 
 bool Archiver::wants_snapshot(int64_t timeout_ns) {
@@ -81,7 +94,6 @@ void Archiver::serve_snapshot(BeginBase begin) {
   backup::MaybeFailure failure = begin(request->base, request->snapshot);
   const MutexLock lock(mutex_);
   request->failure = std::move(failure);
-  request->chain = chain_;
   request->segment = tip_ ? tip_->segment : RunId();
   request->is_served = true;
   changed_.notify_all();
@@ -93,71 +105,81 @@ backup::MaybeFailure Archiver::request_snapshot(SnapshotRequest& request) {
   changed_.notify_all();
   while (!request.is_served && !stops_) changed_.wait(mutex_);
   request_ = nullptr;
-  return request.is_served ? request.failure : clients_.check_running();
+  return request.is_served ? request.failure : place_.clients.check_running();
 }
 
-bool Archiver::wait_for_next_round() {
-  const MutexLock lock(mutex_);
-  changed_.wait_for(mutex_, std::chrono::nanoseconds(kArchiverPollNs),
-                    [this]() MR_REQUIRES(mutex_) { return stops_; });
-  return clients_.check_running().is_ok();
-}
-
-void Archiver::run() {
-  const int64_t tidy_ns = std::clamp(options_.keep_ns / 4, env::kSecond, 3'600 * env::kSecond);
-  const int64_t sample_ns =
-      static_cast<int64_t>(std::clamp<uint64_t>(options_.max_age_seconds / 5, 1, 60)) *
-      env::kSecond;
-  env::MonotonicTime sample_at = env_.clock().now() + sample_ns;
-  while (wait_for_next_round()) {
-    if (env_.clock().now() >= sample_at) {
-      if (has_lost_files()) tidy_at_ = env_.clock().now();
-      sample_at = env_.clock().now() + sample_ns;
-    }
-    if (env_.clock().now() >= tidy_at_) {
-      const Status tidied = tidy();
-      if (!tidied && clients_.check_running()) {
-        options_.log("cannot remove old files: " + tidied.message());
-      }
-      tidy_at_ = env_.clock().now() + tidy_ns;
-    }
-    save_if_due();
-  }
-}
-
-void Archiver::save_if_due() {
-  const uint64_t now_ms = wall_ms(env_.clock());
-  bool is_base_due = false;
+env::MonotonicTime Archiver::save_base_if_due() {
+  using Reason = BasePacing::Reason;
+  using Outcome = BasePacing::Outcome;
+  const env::MonotonicTime began = clock_.now();
+  const Record record = place_.reporter.record();
+  std::optional<Reason> reason;
   {
     const MutexLock lock(mutex_);
-    is_base_due = base_ms_ == 0 || now_ms >= base_ms_ + in_ms(options_.base_every_ns);
+    const bool is_requested = record.wants_base() && record.base_requests > requests_served_;
+    if (is_requested || (base_due_at_ && began >= *base_due_at_)) reason = Reason::kSchedule;
+    if (chain_ == Chain::kBroken || is_base_lost_) reason = Reason::kRepair;
+    if (is_requested && record.base_requests > requests_attempted_) reason = Reason::kRequest;
+    if (chain_ == Chain::kUnchecked) reason.reset();
   }
-  const bool are_groups_due =
-      lacks_groups_ ||
-      (options_.groups_every_ns > 0 && now_ms >= groups_ms_ + in_ms(options_.groups_every_ns));
-  const bool is_base = is_base_due && env_.clock().now() >= base_retry_.at;
-  Retry& retry = is_base ? base_retry_ : groups_retry_;
-  if (!is_base && (is_base_due || !are_groups_due || env_.clock().now() < retry.at)) return;
-  const Status saved = save(is_base);
-  if (saved) retry.pauses.reset();
-  if (saved || !clients_.check_running()) return;
-  const int64_t pause_ns = retry.pauses.next_ns();
-  retry.at = env_.clock().now() + pause_ns;
-  options_.log(absl::StrCat("cannot save ", is_base ? "a base" : "the explicit groups", ": ",
-                            saved.message().substr(0, saved.message().find(backup::kPartialAdvice)),
-                            ". The next attempt is in ", rough_duration(in_ms(pause_ns))));
+  if (!reason || !place_.pacing.allows(*reason, began) || !place_.clients.check_running()) {
+    return began + kBasePollNs;
+  }
+  requests_attempted_ = record.base_requests;
+  SnapshotRequest request;
+  const Status saved = save_base(request);
+  snapshots_.release();
+  place_.end_saving(base_directory(request.base));
+  if (!place_.clients.check_running()) return began + kBasePollNs;
+
+  const bool has_uploaded = request.is_served && !request.failure;
+  const Outcome failure = has_uploaded ? Outcome::kFailed : Outcome::kFailedBeforeRanges;
+  const int64_t pause_ns =
+      place_.pacing.note(*reason, saved ? Outcome::kSaved : failure, began, clock_.now());
+  const std::string error = "cannot save a base: " +
+                            saved.message().substr(0, saved.message().find(backup::kPartialAdvice));
+  const Status result = saved ? saved : Status(saved.code(), error);
+  place_.reporter.note_result(Duty::kBase, result);
+  if (!saved) {
+    place_.options.log(error + ". The next attempt is in " +
+                       rough_duration(static_cast<uint64_t>(pause_ns / env::kMillisecond)));
+  }
+  const MutexLock lock(mutex_);
+  // Without a stream, only the base can show that this follower gets anywhere.
+  if (!tip_) place_.reporter.note_write(result);
+  if (saved) {
+    ++changes_;
+    if (chain_ == Chain::kBroken && tip_) chain_ = Chain::kUnchecked;
+    base_ = request.base;
+    is_base_lost_ = false;
+    base_due_at_ = began + place_.options.base_every_ns;
+    requests_served_ = requests_attempted_;
+  }
+  // This also removes the files of an attempt that has failed.
+  if (request.base.sequence != 0) request_check();
+  return clock_.now();
 }
 
-Status Archiver::save(bool is_base) {
-  const RunId id{wall_ms(env_.clock()), static_cast<uint32_t>(env_.random_u64())};
-  const std::string directory = is_base ? base_directory(id) : groups_directory(id);
-  SnapshotRequest request{id};
+Status Archiver::save_base(SnapshotRequest& request) {
+  const Result<uint64_t> now_ms = place_.confirm_turn();
+  if (!now_ms) return now_ms.status();
+  const Record record = place_.reporter.record();
+  requests_attempted_ = record.base_requests;
+  const Result<RunId> id = place_.next_id(*now_ms);
+  if (!id) return id.status();
+  request.base = *id;
+  const std::string directory = base_directory(*id);
+  place_.begin_saving(directory);
+  if (record.is_damaged()) {
+    const MutexLock lock(mutex_);
+    if (record.base_requests > requests_served_) first_trusted_ = *id;
+    request_check();
+  }
   backup::Saver::Options saving;
-  saving.saves_ranges = is_base;
   // One group that is down must not leave all keys without a backup.
-  saving.extent = is_base ? backup::Saver::Extent::kAllRanges : backup::Saver::Extent::kReachable;
-  saving.parallel = options_.parallel;
-  saving.temporary_directory = options_.temporary_directory;
+  saving.extent = backup::Saver::Extent::kAllRanges;
+  saving.parallel = place_.options.parallel;
+  saving.temporary_directory = place_.options.temporary_directory;
   saving.needs_first_snapshot = true;
   saving.take_snapshot = [&](backup::Snapshot& snapshot) {
     backup::MaybeFailure failure = request_snapshot(request);
@@ -166,95 +188,24 @@ Status Archiver::save(bool is_base) {
   };
   // A follower that has taken over deletes unfinished archives.
   saving.before_manifest = [&]() -> Status {
-    if (is_base && !request.is_served) {
-      return {StatusCode::kUnavailable, "the cluster has no ranges yet"};
-    }
-    const env::MonotonicTime deadline = env_.clock().now() + kConfirmPatienceNs;
-    for (;;) {
-      Status confirmed = reporter_.confirm();
-      const bool may_pass = confirmed.code() == StatusCode::kUnavailable;
-      if (!may_pass || env_.clock().now() >= deadline) return confirmed;
-      MR_RETURN_IF_ERROR(clients_.pause(env::kSecond));
-    }
+    if (!request.is_served) return {StatusCode::kUnavailable, "the cluster has no ranges yet"};
+    return place_.confirm_turn().status();
   };
-  const auto inner = storage::subdirectory(storage_, directory);
-  const Result<backup::Archive> saved = backup::Saver(clients_, *inner, std::move(saving)).run();
-  snapshots_.release();
-  // This also removes the files of an attempt that has failed.
-  if (is_base || !saved) tidy_at_ = env_.clock().now();
+  const auto inner = storage::subdirectory(place_.storage, directory);
+  const Result<backup::Archive> saved =
+      backup::Saver(place_.clients, *inner, std::move(saving)).run();
   if (!saved) return saved.status();
   std::string missing;
   for (const GroupId group : saved->missing) missing += " " + to_string(group);
-  if (!is_base && !missing.empty()) {
-    MR_RETURN_IF_ERROR(remove_obsolete(storage_, {directory, true}));
-    return {StatusCode::kUnavailable, "these are unavailable:" + missing};
+  if (!missing.empty()) {
+    place_.options.log("the base lacks these groups, which are unavailable:" + missing);
   }
-  groups_ms_ = id.time_ms;
-  lacks_groups_ = !missing.empty();
-  if (!is_base) return Status::ok();
-  if (lacks_groups_) options_.log("the base lacks these groups, which are unavailable:" + missing);
   const std::string marker = segment_directory(request.segment) + "/" + kSavedFile;
-  if (const Status marked = storage::write_small(storage_, marker, ""); !marked) {
-    options_.log(marked.message());
+  if (const Status marked = storage::write_small(place_.storage, marker, ""); !marked) {
+    place_.options.log(marked.message());
   }
-  options_.log("saved the base " + storage_.describe(directory) + ", whose keys are those of " +
-               time_text(request.segment.time_ms));
-  const MutexLock lock(mutex_);
-  const bool is_current = request.chain == chain_;
-  if (is_current) {
-    base_ = id;
-    base_ms_ = id.time_ms;
-  }
-  reporter_.set_restore_point(is_current && tip_ ? tip_->time_ms : request.segment.time_ms);
-  return Status::ok();
-}
-
-Status Archiver::tidy() {
-  std::optional<Point> tip;
-  {
-    const MutexLock lock(mutex_);
-    if (base_ms_ > 0) tip = tip_;
-  }
-  const Result<Catalog> catalog = Catalog::load(storage_);
-  if (!catalog) return catalog.status();
-  Status chain = tip ? catalog->check_chain(*tip) : Status::ok();
-  if (tip && chain && catalog->plan_for(*tip, 0).base != base_) {
-    chain = Status(StatusCode::kCorruption,
-                   storage_.describe(base_directory(base_)) + " is incomplete");
-  }
-  if (!chain) {
-    options_.log("a new base is needed, because " + chain.message());
-    const MutexLock lock(mutex_);
-    base_ms_ = 0;
-  }
-  return apply_retention(env_, storage_, *catalog, reporter_, options_);
-}
-
-bool Archiver::has_lost_files() {
-  Point start;
-  {
-    const MutexLock lock(mutex_);
-    if (base_ms_ == 0 || !tip_) return false;
-    start.segment = tip_->segment;
-  }
-  const auto is_gone = [this](const std::string& name) {
-    const Status read = storage_.read(name, [](std::string_view) { return Status::ok(); });
-    return read.code() == StatusCode::kNotFound;
-  };
-  return is_gone(start.path()) ||
-         is_gone(base_directory(base_) + "/" + std::string(backup::kListName));
-}
-
-Status apply_retention(env::Environment& env, storage::Storage& storage, const Catalog& catalog,
-                       Reporter& reporter, const FollowOptions& options) {
-  for (const Obsolete& obsolete :
-       find_obsolete(catalog, wall_ms(env.clock()), in_ms(options.keep_ns))) {
-    MR_RETURN_IF_ERROR(reporter.confirm());
-    MR_RETURN_IF_ERROR(remove_obsolete(storage, obsolete));
-    if (obsolete.directory.starts_with(kBasesDirectory)) {
-      options.log("removed " + storage.describe(obsolete.directory));
-    }
-  }
+  place_.options.log("saved the base " + place_.storage.describe(directory) +
+                     ", whose keys are those of " + time_text(request.segment.time_ms));
   return Status::ok();
 }
 

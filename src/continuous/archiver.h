@@ -1,100 +1,118 @@
 #pragma once
-// The work of a follower that runs beside its stream of changes: bases, sets of groups, retention.
+// The work of a follower that runs beside its stream of changes: it saves bases, checks the
+// location, reports what can be restored, and applies retention.
 
 #include <absl/functional/function_ref.h>
 
 #include <cstdint>
-#include <memory>
 #include <optional>
 
-#include "backup/clients.h"
 #include "backup/snapshot_holder.h"
-#include "base/backoff.h"
 #include "base/mutex.h"
+#include "continuous/base_pacing.h"
 #include "continuous/catalog.h"
-#include "continuous/follow_options.h"
-#include "continuous/reporter.h"
-#include "storage/storage.h"
+#include "continuous/group_saver.h"
+#include "continuous/restorable.h"
+#include "continuous/retention.h"
+#include "continuous/routine.h"
+#include "continuous/workplace.h"
 
 namespace multiraft::continuous {
 
-/// Has its own thread, which retries whatever fails. Its methods are for the stream's thread.
+/// Has one thread for bases and one for checks, which retry whatever fails. Only a check of the
+/// location decides that the stream's points can be restored. Its methods are for the stream.
 class Archiver {
  public:
   /// Takes the snapshot for `base` with the archiver's holder, and begins its segment.
   using BeginBase = absl::FunctionRef<backup::MaybeFailure(const RunId& base, backup::Snapshot&)>;
 
-  /// The references outlive it. `plan` is that of the stream's last point; null if a base is
-  /// needed.
-  Archiver(backup::Clients& clients, storage::Storage& storage, backup::SnapshotHolder& snapshots,
-           Reporter& reporter, const FollowOptions& options, const RestorePlan* plan);
-  /// Stops the clients.
+  /// The arguments outlive it.
+  Archiver(Workplace& place, backup::SnapshotHolder& snapshots);
+  /// Ends the turn.
   ~Archiver();
 
+  /// Applies retention once, and starts the threads. They wait for note_point() or lose_chain().
+  void start(const Catalog& catalog);
   /// The stream has made this point durable.
   void note_point(const Point& point);
-  /// The stream cannot continue its chain, and waits for a base.
+  /// The stream has no chain to continue, and waits for a base.
   void lose_chain();
+  /// False if the stream's points lack a base or a file.
+  bool is_restorable();
   /// True if a base waits for serve_snapshot(). Waits up to `timeout_ns` for that.
   bool wants_snapshot(int64_t timeout_ns = 0);
   /// Call it only between two streams, because no checkpoint of the new segment may be older than
   /// the snapshot.
   void serve_snapshot(BeginBase begin);
+  /// For a follower that is ending. Blocks.
+  void save_changed_groups() { groups_.save_changed(); }
 
  private:
+  enum class Chain : uint8_t {
+    kUnchecked,   ///< It is new, or a base has just ended.
+    kRestorable,  ///< Each point is reported.
+    kBroken,      ///< A base is needed.
+  };
+
   struct SnapshotRequest {
     RunId base;
     bool is_served = false;
     backup::MaybeFailure failure{};
     backup::Snapshot snapshot{};
-    uint64_t chain = 0;  ///< The chain_ that the base belongs to.
     RunId segment{};
   };
 
-  /// When something that has failed may be tried again.
-  struct Retry {
-    env::MonotonicTime at;
-    Backoff pauses{env::kSecond, 300 * env::kSecond};
+  /// What was known before a catalog was loaded.
+  struct Before {
+    std::optional<Point> tip;
+    uint64_t changes = 0;
+    uint64_t requests_served = 0;
+    uint64_t now_ms = 0;
   };
 
-  /// Returns false once the clients are stopped.
-  bool wait_for_next_round();
-  void run();
-  /// Saves a base if one is due, or else a set of groups if that is due.
-  void save_if_due();
-  Status save(bool is_base);
+  env::MonotonicTime save_base_if_due();
+  Status save_base(SnapshotRequest& request);
   backup::MaybeFailure request_snapshot(SnapshotRequest& request);
-  /// Deletes what is obsolete, and asks for a base if the chain has lost a file.
-  Status tidy();
-  /// A cheap sample of what tidy() checks, for a location that has been wiped.
-  bool has_lost_files();
 
-  backup::Clients& clients_;
-  env::Environment& env_;
-  storage::Storage& storage_;
+  env::MonotonicTime check_if_due();
+  Status check();
+  /// Ok if the catalog can restore `tip`.
+  Status judge(const Catalog& catalog, const Point& tip);
+  void take_verdict(const Catalog& catalog, const Before& before);
+  void report_contents(const Catalog& catalog, const Before& before);
+  void apply_retention(const Catalog& catalog);
+  void request_check() MR_REQUIRES(mutex_);
+
+  Workplace& place_;
+  env::Clock& clock_;
   backup::SnapshotHolder& snapshots_;
-  Reporter& reporter_;
-  const FollowOptions& options_;
-  // -- Used on the thread.
-  RunId base_;  ///< The newest one.
-  uint64_t groups_ms_;
-  bool lacks_groups_;  ///< The newest base was saved while a group was unavailable.
-  env::MonotonicTime tidy_at_;
-  Retry base_retry_{tidy_at_};
-  Retry groups_retry_{tidy_at_};
+  // -- Used on the thread for bases.
+  uint64_t requests_attempted_ = 0;
+  // -- Used on the thread for checks.
+  Retention retention_;
+  Sampler sampler_;
+  env::MonotonicTime sample_at_;
 
   Mutex mutex_;
   Condition changed_;
   bool stops_ MR_GUARDED_BY(mutex_) = false;
-  uint64_t chain_ MR_GUARDED_BY(mutex_) = 0;  ///< Counts the chains that were lost.
-  uint64_t base_ms_ MR_GUARDED_BY(mutex_);    ///< 0: the stream's points cannot be restored yet.
+  Chain chain_ MR_GUARDED_BY(mutex_) = Chain::kUnchecked;
+  /// Counts the chains that were lost and the bases that were saved, which outdate a check.
+  uint64_t changes_ MR_GUARDED_BY(mutex_) = 0;
   std::optional<Point> tip_ MR_GUARDED_BY(mutex_);
+  uint64_t newest_ms_ MR_GUARDED_BY(mutex_) = 0;  ///< Of the chain's last change file.
+  RunId base_ MR_GUARDED_BY(mutex_);              ///< The newest one that has been complete.
+  bool is_base_lost_ MR_GUARDED_BY(mutex_) = false;
+  std::optional<env::MonotonicTime> base_due_at_ MR_GUARDED_BY(mutex_);
+  uint64_t requests_served_ MR_GUARDED_BY(mutex_) = 0;
+  /// `verify` has reported damage before this base, and may have been unable to mark the file.
+  RunId first_trusted_ MR_GUARDED_BY(mutex_);
+  env::MonotonicTime check_at_ MR_GUARDED_BY(mutex_);
   SnapshotRequest* request_ MR_GUARDED_BY(mutex_) = nullptr;
-  const std::unique_ptr<env::Executor> thread_;
-};
 
-/// Removes what `options` no longer keep. No archive may be in the course of being saved.
-Status apply_retention(env::Environment& env, storage::Storage& storage, const Catalog& catalog,
-                       Reporter& reporter, const FollowOptions& options);
+  GroupSaver groups_;
+  Routine bases_;
+  Routine checks_;
+};
 
 }  // namespace multiraft::continuous

@@ -142,6 +142,10 @@ Result<bool> is_continuous(storage::Storage& storage) {
   return !segments->empty();
 }
 
+void mark_suspect(storage::Storage& storage, const std::string& path) {
+  (void)storage::write_small(storage, path + kSuspectSuffix, "");
+}
+
 Result<uint64_t> read_last_sequence(storage::Storage& storage) {
   uint64_t last = 0;
   for (const std::string& directory : {kChangesDirectory, kBasesDirectory, kGroupsDirectory}) {

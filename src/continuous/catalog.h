@@ -99,6 +99,9 @@ Result<std::optional<Identity>> read_identity(storage::Storage& storage);
 /// True if a follower has written to the location.
 Result<bool> is_continuous(storage::Storage& storage);
 
+/// Makes each later catalog read this file, and treat it as missing if it is still damaged. Does
+/// nothing if the location cannot be written.
+void mark_suspect(storage::Storage& storage, const std::string& path);
 /// The highest sequence number of the location's directories.
 Result<uint64_t> read_last_sequence(storage::Storage& storage);
 

@@ -1,20 +1,27 @@
 #pragma once
 // Keeps a cluster restorable to any checkpoint of the last days.
 
+#include <atomic>
 #include <functional>
 #include <memory>
-#include <optional>
+#include <string>
 
 #include "backup/clients.h"
 #include "backup/failure.h"
 #include "backup/snapshot_holder.h"
 #include "base/mutex.h"
+#include "continuous/base_pacing.h"
 #include "continuous/follow_options.h"
 #include "continuous/layout.h"
 #include "continuous/reporter.h"
 #include "storage/storage.h"
 
 namespace multiraft::continuous {
+
+struct Identification;
+
+/// How long Follower::close() waits for the last restore point.
+inline constexpr int64_t kLastPointPatienceNs = 15 * env::kSecond;
 
 /// It keeps no state besides the location, so it may be killed at any moment and started anywhere.
 class Follower {
@@ -23,24 +30,47 @@ class Follower {
 
   /// `storage` outlives it.
   Follower(MakeClients make_clients, storage::Storage& storage, FollowOptions options);
+  ~Follower();
 
-  /// Blocks until a failure that waiting cannot cure. Stands by while another follower is active.
+  /// Blocks until a failure that waiting cannot cure, or until close(). Stands by while another
+  /// follower is active. Once it has begun, it waits through every failure of the storage.
   backup::Failure run();
-  /// For a process that is ending. Gives back the snapshot and the turn. Any thread.
+  /// For a process that is ending. Saves a last restore point, and gives back the snapshot and the
+  /// turn. Any thread.
   void close();
 
  private:
-  /// Reads the identity of the location, or chooses one for an empty location.
-  Status find_identity(ClusterId cluster, Identity& identity, bool& is_stored);
-  backup::Failure follow(Reporter& reporter, backup::Clients& clients, const Identity& identity);
+  struct Turn;
+
+  /// Returns kCancelled if the turn has ended, and another one may follow.
+  backup::Failure take_turn();
+  /// Repeats `step` through outages of the cluster and of the storage.
+  backup::MaybeFailure patiently(const backup::Clients& clients,
+                                 absl::FunctionRef<backup::MaybeFailure()> step,
+                                 absl::FunctionRef<void()> on_failure);
+  /// Without the turn, it first makes the backup known to the cluster.
+  backup::MaybeFailure examine(bool has_turn, Identification& found);
+  /// Gives the location its identity, unless it has one.
+  backup::MaybeFailure claim(Identity& identity);
 
   const MakeClients make_clients_;
   storage::Storage& storage_;
   const FollowOptions options_;
   const std::unique_ptr<backup::Clients> clients_;
   backup::SnapshotHolder snapshots_;
+  Reporter reporter_;
+  // -- Used by run().
+  const std::unique_ptr<client::Client> client_;
+  BasePacing pacing_;
+  std::string name_;  ///< Of the record. It is a guess until the location has been read.
+  bool has_begun_ = false;
+
   Mutex mutex_;
-  std::unique_ptr<Reporter> reporter_ MR_GUARDED_BY(mutex_);
+  Condition changed_;
+  bool is_closed_ MR_GUARDED_BY(mutex_) = false;
+  bool is_finishing_ MR_GUARDED_BY(mutex_) = false;  ///< The last point is being saved.
+  std::shared_ptr<Turn> turn_ MR_GUARDED_BY(mutex_);
+  const std::unique_ptr<env::Executor> finisher_;
 };
 
 }  // namespace multiraft::continuous

@@ -87,6 +87,38 @@ TEST(Layout, SmallFilesHaveTheirGoldenBytes) {
   EXPECT_EQ(decode_start(encode(cycle)).status().code(), StatusCode::kCorruption);
 }
 
+TEST(Layout, SequencesAndIdsHaveTheirGoldenBytes) {
+  const RunId id{kNoonMs, 0xa1b2c3d, 7};
+  EXPECT_EQ(id.text(), "0000000007-20310131T120000.000Z-0a1b2c3d");
+  EXPECT_EQ(RunId::parse(id.text()), id);
+  EXPECT_FALSE(RunId::parse("0000000000-20310131T120000.000Z-0a1b2c3d"));
+  EXPECT_LT((RunId{kNoonMs + 1, 1, 6}), id);
+
+  const Identity identity{ClusterId(5), "b", "i"};
+  const std::string identity_bytes = boost::algorithm::unhex<std::string>(
+      "4d524d54434f4e5402000000"
+      "0500000000000000"
+      "0100000062"
+      "0100000069");
+  EXPECT_EQ(encode(identity), identity_bytes);
+  EXPECT_EQ(*decode_identity(identity_bytes), identity);
+
+  SegmentStart start{ClusterId(5), {4, 1, 3}, "p", Point{{6, 2, 1}, 3, 7}, RunId{8, 4, 2}, 10, 11};
+  const std::string start_bytes = boost::algorithm::unhex<std::string>(
+      "4d524d545345474d02000000"
+      "0500000000000000"
+      "040000000000000001000000"
+      "0100000070"
+      "0106000000000000000200000003000000000000000700000000000000"
+      "01080000000000000004000000"
+      "0a000000000000000b00000000000000"
+      "030000000000000001000000000000000200000000000000");
+  EXPECT_EQ(encode(start), start_bytes);
+  EXPECT_EQ(*decode_start(start_bytes), start);
+  start.previous->segment.sequence = start.id.sequence;
+  EXPECT_EQ(decode_start(encode(start)).status().code(), StatusCode::kCorruption);
+}
+
 TEST(ChangeFile, HasItsGoldenBytes_AndNoPrefixOfThemIsAccepted) {
   storage::MemoryStorage storage;
   const ChangeFileHeader header{{{6, 2}, 3, 7}, 9, "p"};

@@ -21,7 +21,7 @@ TEST(PointChoice, AfterTheClockWentBack_EachPointCanStillBeChosen) {
   TestLocation location;
   const Point first = location.add_changes(location.add_base(1'000), 2'000);
   const Point second = location.add_changes(first, 3'000);
-  location.sequence = 1;
+  location.has_sequences = true;
   const Point third = location.add_changes(location.add_segment(1'500, second), 2'500);
   const Catalog catalog = location.catalog();
   EXPECT_EQ(point_for(catalog, time_text(third.time_ms)), first);

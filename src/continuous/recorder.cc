@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/backoff.h"
 #include "client/problem.h"
 #include "continuous/change_file.h"
+#include "continuous/last_point.h"
 #include "continuous/times.h"
 
 namespace multiraft::continuous {
@@ -16,95 +16,86 @@ namespace {
 /// not. Below cluster version 6 the follower connects again instead, which brings a checkpoint, and
 /// also shows when the cluster has been upgraded.
 constexpr int64_t kIdleRefreshNs = 15 * env::kSecond;
-constexpr int64_t kDefaultKeepNs = 7 * 86'400 * env::kSecond;
-constexpr uint64_t kClockLeadMsMax = 60'000;
-constexpr int64_t kCalmNs = 600 * env::kSecond;
 constexpr int64_t kRecorderPauseNs = 500 * env::kMillisecond;
-
-/// A follower that is started by hand, without its usual options, must not delete weeks of history.
-int64_t last_keep_ns(const Catalog& catalog) {
-  uint64_t keep_ms = kDefaultKeepNs / env::kMillisecond;
-  for (const auto& [id, segment] : catalog.segments()) {
-    if (segment.start && segment.start->keep_ms > 0) keep_ms = segment.start->keep_ms;
-  }
-  return static_cast<int64_t>(std::min<uint64_t>(keep_ms, INT64_MAX / env::kMillisecond)) *
-         env::kMillisecond;
-}
 
 }  // namespace
 
-Status retry_while_unavailable(const backup::Clients& clients, const backup::Progress& log,
-                               absl::FunctionRef<Status()> step) {
-  Backoff pauses(200 * env::kMillisecond, 5 * env::kSecond);
-  for (bool is_first = true;; is_first = false) {
-    Status status = step();
-    if (status.code() != StatusCode::kUnavailable) return status;
-    if (is_first) log("retrying: " + status.message());
-    MR_RETURN_IF_ERROR(clients.pause(pauses.next_ns()));
-  }
-}
-
-Recorder::Recorder(backup::Clients& clients, storage::Storage& storage,
-                   backup::SnapshotHolder& snapshots, Reporter& reporter,
-                   const FollowOptions& options, Identity identity)
-    : clients_(clients),
-      env_(clients.environment()),
-      storage_(storage),
+Recorder::Recorder(Workplace& place, backup::SnapshotHolder& snapshots)
+    : place_(place),
       snapshots_(snapshots),
-      reporter_(reporter),
-      options_(options),
-      identity_(std::move(identity)),
-      stream_client_(clients.make()),
-      client_(clients.make()),
-      calm_at_(env_.clock().now()) {}
+      stream_client_(place.clients.make()),
+      client_(place.clients.make()),
+      chain_(place),
+      archiver_(place, snapshots) {}
 
 backup::Failure Recorder::run() {
-  MR_RETURN_IF_ERROR(retry_while_unavailable(clients_, options_.log, [this] {
-    const Result<Catalog> catalog = Catalog::load(storage_);
-    return catalog ? resume_chain(*catalog) : catalog.status();
-  }));
+  MR_RETURN_IF_ERROR(resume_chain());
   for (;;) {
-    MR_RETURN_IF_ERROR(clients_.check_running());
-    if (archiver_->wants_snapshot(writer_ ? 0 : kRecorderPauseNs)) {
-      archiver_->serve_snapshot([this](const RunId& base, backup::Snapshot& snapshot) {
+    MR_RETURN_IF_ERROR(place_.clients.check_running());
+    if (is_finishing_) {
+      MR_RETURN_IF_ERROR(place_.clients.pause(kRecorderPauseNs));
+      continue;
+    }
+    if (archiver_.wants_snapshot(chain_.has_chain() ? 0 : kRecorderPauseNs)) {
+      archiver_.serve_snapshot([this](const RunId& base, backup::Snapshot& snapshot) {
         return begin_base(base, snapshot);
       });
     }
-    if (!writer_) continue;
-    if (backup::MaybeFailure failure = read_feed()) return *failure;
+    if (!chain_.has_chain()) {
+      place_.reporter.note_activity();
+    } else if (backup::MaybeFailure failure = read_feed()) {
+      return *failure;
+    }
   }
 }
 
-Status Recorder::resume_chain(const Catalog& catalog) {
-  const std::optional<Point> tip = catalog.tip();
-  std::optional<RestorePlan> plan;
-  if (options_.keep_ns == 0) options_.keep_ns = last_keep_ns(catalog);
-  options_.log("restore points are kept for " +
-               rough_duration(static_cast<uint64_t>(options_.keep_ns / env::kMillisecond)));
-  // This comes before the first write, so that a shorter --keep can free a location that is full.
-  const Status removed = apply_retention(env_, storage_, catalog, reporter_, options_);
-  if (!removed) options_.log("cannot remove old files: " + removed.message());
-  if (tip) {
-    latest_ms_ = std::max(latest_ms_, tip->time_ms);
-    const Result<SegmentStart>& start = catalog.segments().at(tip->segment).start;
-    Status usable = catalog.check_chain(*tip);
-    std::string position = usable ? start->position : "";
-    if (usable && tip->number > 0) {
-      const auto header = check_change_file(storage_, *tip);
-      if (header.status().code() == StatusCode::kUnavailable) return header.status();
-      usable = header.status();
-      if (header) position = header->position;
-    }
-    if (usable) {
-      MR_RETURN_IF_ERROR(begin_segment({.position = position, .previous = tip}, ++latest_ms_));
-      plan = catalog.plan_for(*tip, UINT64_MAX);
-    }
-    options_.log(usable ? "continuing after " + time_text(tip->time_ms)
-                        : "cannot continue after " + time_text(tip->time_ms) +
-                              ", so a new base is needed: " + usable.message());
-  }
-  archiver_.emplace(clients_, storage_, snapshots_, reporter_, options_, plan ? &*plan : nullptr);
+Status Recorder::resume_chain() {
+  std::optional<ChainEnd> end;
+  std::optional<Catalog> catalog;
+  MR_RETURN_IF_ERROR(place_.persist([&]() -> Status {
+    Result<Catalog> loaded = Catalog::load(place_.storage);
+    if (!loaded) return loaded.status();
+    Result<std::optional<ChainEnd>> found = find_end(catalog.emplace(std::move(*loaded)));
+    if (found) end = std::move(*found);
+    return found.status();
+  }));
+  // This comes before the first write, so that retention can free a location that is full.
+  archiver_.start(*catalog);
+  catalog.reset();
+  if (end) MR_RETURN_IF_ERROR(chain_.continue_after(*end));
+  publish_end();
   return Status::ok();
+}
+
+Result<std::optional<ChainEnd>> Recorder::find_end(const Catalog& catalog) {
+  const std::optional<Point> tip = catalog.tip();
+  if (!tip) return std::optional<ChainEnd>();
+  place_.latest_ms = tip->time_ms;
+  Status usable = catalog.check_chain(*tip);
+  std::string position = usable ? catalog.segments().at(tip->segment).start->position : "";
+  if (usable && tip->number > 0) {
+    const auto header = check_change_file(place_.storage, *tip);
+    if (header.status().code() == StatusCode::kUnavailable) return header.status();
+    usable = header.status();
+    if (header) position = header->position;
+    if (!header) mark_suspect(place_.storage, tip->path());
+  }
+  if (usable) {
+    place_.options.log("continuing after " + time_text(tip->time_ms));
+    return std::optional(ChainEnd{*tip, std::move(position)});
+  }
+  // A storage that has begun to refuse everything is not damaged.
+  MR_RETURN_IF_ERROR(place_.check_identity());
+  place_.options.log("cannot continue after " + time_text(tip->time_ms) +
+                     ", so a new base is needed: " + usable.message());
+  return std::optional<ChainEnd>();
+}
+
+void Recorder::publish_end() {
+  const MutexLock lock(mutex_);
+  end_ = chain_.has_chain() ? std::optional(chain_.end()) : std::nullopt;
+  if (is_finishing_) return;
+  end_ ? archiver_.note_point(end_->point) : archiver_.lose_chain();
 }
 
 backup::MaybeFailure Recorder::read_feed() {
@@ -112,155 +103,126 @@ backup::MaybeFailure Recorder::read_feed() {
   is_caught_up_ = false;
   if (!reader_) {
     // A follower that wakes up after it was replaced must not take the feed from its successor.
-    const Status has_turn =
-        retry_while_unavailable(clients_, options_.log, [this] { return reporter_.confirm(); });
-    if (!has_turn) return has_turn;
+    if (const auto has_turn = place_.confirm_turn(); !has_turn) return has_turn.status();
+    if (is_finishing_) return std::nullopt;
     backup::FeedConsumer& consumer = *this;
-    reader_.emplace(*stream_client_, *client_, snapshots_, env_,
-                    backup::FeedOptions{.name = identity_.name,
-                                        .checkpoint_ns = options_.every_ns,
+    reader_.emplace(*stream_client_, *client_, snapshots_, place_.env,
+                    backup::FeedOptions{.name = place_.identity.name,
+                                        .checkpoint_ns = place_.options.every_ns,
                                         .takes_over = true,
                                         .reports_idle = true,
                                         .makes_compact = true},
                     consumer);
   }
-  backup::Failure end = reader_->run(writer_->position());
-  if (is_interrupted_) return std::nullopt;
+  backup::Failure end = reader_->run(chain_.end().position);
+  if (is_interrupted_ || is_finishing_) return std::nullopt;
   if (backup::is_history_gone(end) || backup::has_code(end, "no_such_feed")) {
-    return give_up_chain(end);
+    place_.options.log(
+        "the cluster no longer has the changes after " + time_text(chain_.end().point.time_ms) +
+        ", so the next restore point will be a new base: " + backup::status_of(end).message());
+    chain_.abandon();
+    reader_.reset();
+    publish_end();
+    return std::nullopt;
   }
   if (backup::has_code(end, "feed_taken_over") || backup::has_code(end, "feed_in_use")) {
-    options_.log("another consumer has taken the feed " + identity_.name);
-    reader_.reset();
+    // It may have been a follower that has come and gone, so the location may end elsewhere now.
+    place_.options.log("another consumer has taken the feed " + place_.identity.name);
+    (void)place_.clients.pause(kRecorderPauseNs);
+    place_.clients.stop();
   } else if (backup::is_temporary(end)) {
     note_outage(end);
   } else {
     return end;
   }
-  if (Status paused = clients_.pause(kRecorderPauseNs); !paused) return paused;
-  return std::nullopt;
-}
-
-backup::MaybeFailure Recorder::give_up_chain(const backup::Failure& cause) {
-  options_.log(
-      "the cluster no longer has the changes after " + time_text(writer_->last().time_ms) +
-      ", so the next restore point will be a new base: " + backup::status_of(cause).message());
-  writer_.reset();
-  reader_.reset();
-  // Otherwise a feed that is lost again at once would fill the storage with bases.
-  if (env_.clock().now() >= calm_at_) {
-    loss_pauses_.reset();
-  } else if (Status paused = clients_.pause(loss_pauses_.next_ns()); !paused) {
-    return paused;
-  }
-  calm_at_ = env_.clock().now() + kCalmNs;
-  archiver_->lose_chain();
+  if (Status paused = place_.clients.pause(kRecorderPauseNs); !paused) return paused;
   return std::nullopt;
 }
 
 /// The feed keeps only the changes after its restart, so it comes before the snapshot. The reader
 /// makes it compact as soon as the cluster allows that.
 backup::MaybeFailure Recorder::prepare_feed() {
-  const std::string path = "/v1/feeds/" + client::percent_encode(identity_.name);
+  const std::string path = "/v1/feeds/" + client::percent_encode(place_.identity.name);
   Result<client::Response> response = client_->call({"PUT", path, {}, "{}", "application/json"});
   if (!response || response->status != 200) return response;
   response = client_->call({"POST", path + "/restart", {}, {}, {}});
   return response && response->status == 204 ? backup::MaybeFailure() : std::move(response);
 }
 
-/// The stream continues from its own position, which is before the snapshot. A restore may lay the
-/// first change file over the base anyway, because that file has the state of each changed key at a
-/// checkpoint after the snapshot. If the base is never finished, the chain simply leads past it.
 backup::MaybeFailure Recorder::begin_base(const RunId& base, backup::Snapshot& snapshot) {
-  backup::MaybeFailure failure = writer_ ? std::nullopt : prepare_feed();
+  backup::MaybeFailure failure = chain_.has_chain() ? std::nullopt : prepare_feed();
   if (!failure) failure = snapshots_.take({}, snapshot);
   if (failure) return failure;
-  const Result<uint64_t> time_ms = next_time(snapshot.time);
-  if (!time_ms) return time_ms.status();
-  SegmentStart start{.position = writer_ ? writer_->position() : snapshot.position, .base = base};
-  if (writer_) start.previous = writer_->last();
-  if (Status begun = begin_segment(std::move(start), *time_ms); !begun) return begun;
-  archiver_->note_point(writer_->last());
+  if (Status begun = chain_.begin_base(base, snapshot); !begun) return begun;
+  publish_end();
   return std::nullopt;
 }
 
-Status Recorder::begin_segment(SegmentStart start, uint64_t time_ms) {
-  start.cluster = identity_.cluster;
-  start.id = {time_ms, static_cast<uint32_t>(env_.random_u64())};
-  start.every_ms = static_cast<uint64_t>(options_.every_ns / env::kMillisecond);
-  start.keep_ms = static_cast<uint64_t>(options_.keep_ns / env::kMillisecond);
-  SegmentWriter writer(env_, storage_, options_.temporary_directory, std::move(start));
-  Status written =
-      retry_while_unavailable(clients_, options_.log, [&] { return writer.write_start(); });
-  // A service is started again and again while its disk is full.
-  if (written.code() == StatusCode::kNoSpace) {
-    (void)storage_.remove_tree(segment_directory(writer.last().segment));
+/// The stream may be waiting for its next event for ten seconds, so this reads the feed by itself.
+/// If the stream acknowledges one more point meanwhile, the second attempt begins after that.
+Status Recorder::finish() {
+  is_finishing_ = true;
+  if (!archiver_.is_restorable()) return {StatusCode::kNotFound, "no base is complete yet"};
+  MR_RETURN_IF_ERROR(place_.reporter.confirm());
+  Result<Point> last = Status(StatusCode::kNotFound, "the feed is lost");
+  for (int attempt = 0; attempt < 2 && !last; ++attempt) {
+    std::optional<ChainEnd> end;
+    {
+      const MutexLock lock(mutex_);
+      end = end_;
+    }
+    if (end) last = save_last_point(place_, snapshots_, *end);
   }
-  if (written) writer_.emplace(std::move(writer));
-  return written;
-}
-
-/// Nodes label the cuts, and their clocks differ. A label that is too late is safe, because the
-/// point still has no later write. But labels never fall, so one clock that is far ahead would
-/// spoil all that follow.
-Result<uint64_t> Recorder::next_time(const std::string& cluster_time) {
-  const Result<uint64_t> time_ms = typed_time(cluster_time);
-  if (!time_ms) {
-    return Status(StatusCode::kInternal,
-                  "a checkpoint has no valid time; check the endpoint and any proxy before it");
-  }
-  const uint64_t limit_ms = wall_ms(env_.clock()) + kClockLeadMsMax;
-  if (*time_ms > limit_ms && !is_skew_noted_) {
-    options_.log("a node's clock is " + rough_duration(*time_ms - limit_ms + kClockLeadMsMax) +
-                 " ahead of this machine's, so the times of restore points may be wrong: "
-                 "synchronize the clocks");
-  }
-  is_skew_noted_ = *time_ms > limit_ms;
-  latest_ms_ = std::max(latest_ms_ + 1, std::min(*time_ms, limit_ms));
-  return latest_ms_;
+  if (!last) return last.status();
+  archiver_.note_point(*last);
+  (void)place_.reporter.confirm();
+  archiver_.save_changed_groups();
+  place_.options.log("saved the last restore point, " + time_text(last->time_ms));
+  return Status::ok();
 }
 
 Status Recorder::reset() {
-  return {StatusCode::kCorruption, storage_.describe(writer_->last().path()) + " has no position"};
+  return {StatusCode::kCorruption,
+          place_.storage.describe(chain_.end().point.path()) + " has no position"};
 }
 
 Status Recorder::resume(const std::string& /*position*/) {
-  writer_->discard_changes();
-  refresh_at_ = env_.clock().now() + std::max(kIdleRefreshNs, options_.every_ns);
+  chain_.discard_changes();
+  refresh_at_ = place_.env.clock().now() + std::max(kIdleRefreshNs, place_.options.every_ns);
   return Status::ok();
 }
 
 /// The stream is interrupted only at a checkpoint, so that a long backlog is never read twice. The
 /// scan of a compact feed can take long before it finds a change, so it gets its checkpoint first.
 Status Recorder::take(std::span<const backup::KeyChange> changes) {
+  place_.reporter.note_activity();
   const bool is_watch = !reader_->has_own_stream();
-  const bool is_stale = is_watch && env_.clock().now() >= refresh_at_;
+  const bool is_stale = is_watch && place_.env.clock().now() >= refresh_at_;
   const bool may_interrupt = is_caught_up_ || (is_watch && changes.empty());
   is_interrupted_ =
-      may_interrupt && !writer_->has_changes() && (is_stale || archiver_->wants_snapshot());
-  if (is_interrupted_) return {StatusCode::kCancelled, "the stream begins again"};
-  return writer_->add(changes);
+      may_interrupt && !chain_.has_changes() && (is_stale || archiver_.wants_snapshot());
+  if (is_interrupted_ || is_finishing_)
+    return {StatusCode::kCancelled, "the stream is interrupted"};
+  return chain_.add(changes);
 }
 
 Status Recorder::checkpoint(const backup::Checkpoint& checkpoint) {
-  const Result<uint64_t> time_ms = next_time(checkpoint.time);
-  if (!time_ms) return time_ms.status();
-  MR_RETURN_IF_ERROR(retry_while_unavailable(clients_, options_.log, [&] {
-    return writer_->write_checkpoint(checkpoint.position, *time_ms);
-  }));
-  archiver_->note_point(writer_->last());
+  MR_RETURN_IF_ERROR(chain_.write(checkpoint));
+  publish_end();
   is_caught_up_ = true;
-  if (std::exchange(is_outage_noted_, false)) options_.log("the cluster is available again");
+  if (std::exchange(is_outage_noted_, false)) place_.options.log("the cluster is available again");
   return reader_->has_own_stream() ? resume(checkpoint.position) : Status::ok();
 }
 
 Status Recorder::note_idle(const backup::Checkpoint& checkpoint) {
-  return env_.clock().now() >= refresh_at_ ? this->checkpoint(checkpoint) : Status::ok();
+  return place_.env.clock().now() >= refresh_at_ ? this->checkpoint(checkpoint) : Status::ok();
 }
 
 void Recorder::note_outage(const backup::Failure& failure) {
   if (std::exchange(is_outage_noted_, true)) return;
-  options_.log("waiting for the cluster: " + backup::status_of(failure).message());
+  const std::string text = "waiting for the cluster: " + backup::status_of(failure).message();
+  place_.reporter.note_result(Duty::kStream, {StatusCode::kUnavailable, text});
+  place_.options.log(text);
 }
 
 }  // namespace multiraft::continuous

@@ -2,11 +2,9 @@
 
 #include <absl/strings/str_cat.h>
 
-#include <boost/json/serialize.hpp>
+#include <algorithm>
 #include <utility>
 
-#include "backup/json_fields.h"
-#include "client/problem.h"
 #include "continuous/times.h"
 
 namespace multiraft::continuous {
@@ -16,72 +14,96 @@ constexpr int64_t kReportTimeoutMs = 3'000;
 constexpr int64_t kStandbyPollNs = 500 * env::kMillisecond;
 /// A follower counts as gone after so many of its reports are missing.
 constexpr int64_t kMissedReportsMax = 3;
-
-backup::MaybeFailure put_record(client::Client& client, const Reporter::Options& options,
-                                uint64_t time_ms, boost::json::object record) {
-  record["location"] = options.location;
-  if (time_ms > 0) record["restore_point"] = time_text(time_ms);
-  if (options.max_age_seconds > 0) record["max_age"] = options.max_age_seconds;
-  Result<client::Response> response =
-      client.call({"PUT",
-                   "/v1/backups/" + client::percent_encode(options.name),
-                   {},
-                   boost::json::serialize(record),
-                   "application/json"});
-  return response && response->status == 200 ? backup::MaybeFailure() : std::move(response);
-}
+/// An idle stream has a heartbeat every ten seconds.
+constexpr int64_t kSilencePatienceNs = 30 * env::kSecond;
+constexpr int kPatienceDoublingsMax = 7;
 
 /// Until there is a restore point, the record has only the time of the first report.
-bool has_been_silent(const boost::json::value& record, env::Clock& clock) {
+bool has_been_silent(const Record& record, env::Clock& clock) {
   constexpr uint64_t kSilenceMs = 15'000;
-  const Result<uint64_t> reported_ms = typed_time(backup::text_of(record, "reported_at"));
-  return backup::field_of(record, "restore_point") != nullptr && reported_ms &&
-         *reported_ms + kSilenceMs < wall_ms(clock);
+  const uint64_t now_ms = record.now_ms != 0 ? record.now_ms : wall_ms(clock);
+  return record.period.newest_ms != 0 && record.reported_ms + kSilenceMs < now_ms;
 }
 
-bool is_taken(const backup::MaybeFailure& failure) {
-  return failure && *failure && client::problem_code(**failure) == "conflict";
+/// A copy is as old as its interval when the next one begins, and saving may take as long again.
+uint64_t max_age_of_copies(int64_t every_ns, const FollowOptions& options) {
+  if (options.max_age_seconds == 0) return 0;
+  return 2 * static_cast<uint64_t>(every_ns / env::kSecond) + options.max_age_seconds;
 }
 
 }  // namespace
 
-backup::MaybeFailure report_saved_backup(client::Client& client, const Reporter::Options& options,
-                                         uint64_t time_ms) {
-  return put_record(client, options, time_ms, {});
-}
-
-Reporter::Reporter(const backup::Clients& clients, Options options, backup::Progress log)
+Reporter::Reporter(const backup::Clients& clients, const FollowOptions& options)
     : clients_(clients),
-      options_(std::move(options)),
-      log_(std::move(log)),
+      clock_(clients.environment().clock()),
+      options_(options),
+      interval_ns_(std::clamp(options.every_ns, env::kSecond, 5 * env::kSecond)),
       id_(absl::StrCat(absl::Hex(clients.environment().random_u64(), absl::kZeroPad16))),
-      path_("/v1/backups/" + client::percent_encode(options_.name)),
       client_(clients.make(kReportTimeoutMs)),
       thread_(clients.environment().start_executor("backup-report")) {}
 
-backup::MaybeFailure Reporter::put(const std::string& follower, const std::string& replaces) {
-  boost::json::object record{{"follower", follower}};
-  if (!replaces.empty()) record["replaces"] = replaces;
-  return put_record(*client_, options_, restore_point_ms_, std::move(record));
+backup::MaybeFailure Reporter::send(std::optional<std::string> follower,
+                                    const std::string& replaces) {
+  constexpr uint64_t kLeadMsMax = 600'000;
+  Report report;
+  {
+    const MutexLock lock(mutex_);
+    report = contents_;
+    // An earlier follower's error stays until something has worked.
+    if (has_written_) report.error = "";
+    if (!errors_.empty()) report.error = errors_.begin()->second;
+    // Below cluster version 6, a point from the future could never be taken back.
+    if (!record_.has_details && record_.now_ms != 0 && report.period &&
+        report.period->newest_ms > record_.now_ms + kLeadMsMax) {
+      report.period.reset();
+    }
+  }
+  report.name = name_;
+  report.location = options_.location;
+  report.follower = std::move(follower);
+  report.replaces = replaces;
+  report.max_age_seconds = options_.max_age_seconds;
+  report.base_max_age_seconds = max_age_of_copies(options_.base_every_ns, options_);
+  report.groups_max_age_seconds = max_age_of_copies(options_.groups_every_ns, options_);
+  Record record;
+  backup::MaybeFailure failure = send_report(*client_, report, record);
+  const MutexLock lock(mutex_);
+  if (!failure) record_ = std::move(record);
+  // A standby could do no better while the cluster is down.
+  if (failure && !are_writes_failing_) restart_patience();
+  return failure;
 }
 
-backup::MaybeFailure Reporter::acquire(std::function<void()> on_lost) {
+void Reporter::announce(const std::string& name) {
+  thread_->run_and_wait([&] {
+    name_ = name;
+    (void)send(std::nullopt, "");
+  });
+}
+
+backup::MaybeFailure Reporter::acquire(const std::string& name, std::function<void()> on_lost) {
   for (bool is_outage_noted = false;;) {
     backup::MaybeFailure failure;
     bool is_active = false;
     thread_->run_and_wait([&] {
+      name_ = name;
       failure = try_to_acquire();
       is_active = is_active_;
       // The other follower cannot report during an outage either.
-      if (failure) other_seen_at_ = clients_.environment().clock().now();
+      if (failure) other_seen_at_ = clock_.now();
       if (!is_active) return;
+      is_vacant_ = false;
       on_lost_ = std::move(on_lost);
       schedule_report();
+      const MutexLock lock(mutex_);
+      ++turns_without_write_;
+      are_writes_failing_ = false;
+      restart_patience();
     });
     if (is_active) return std::nullopt;
     if (failure && !backup::is_temporary(*failure)) return failure;
     if (failure && !is_outage_noted) {
-      log_("waiting for the cluster: " + backup::status_of(*failure).message());
+      options_.log("waiting for the cluster: " + backup::status_of(*failure).message());
     }
     is_outage_noted = failure.has_value();
     if (Status paused = clients_.pause(kStandbyPollNs); !paused) return paused;
@@ -89,38 +111,34 @@ backup::MaybeFailure Reporter::acquire(std::function<void()> on_lost) {
 }
 
 backup::MaybeFailure Reporter::try_to_acquire() {
-  Result<client::Response> response = client_->call({"GET", path_, {}, {}, {}});
-  const bool is_absent = response && client::problem_code(*response) == "no_such_backup";
-  if (!is_absent && (!response || response->status != 200)) return response;
-  const boost::json::value record = backup::parse_document(response->body);
-  const std::string follower = backup::text_of(record, "follower");
+  std::optional<Record> record;
+  if (backup::MaybeFailure failure = read_record(*client_, name_, record)) return failure;
+  const std::string follower = record ? record->follower : "";
   if (!follower.empty() && follower != id_) {
-    const env::MonotonicTime now = clients_.environment().clock().now();
-    const uint64_t reports = backup::number_of(record, "reports").value_or(0);
-    const int64_t patience_ns = kMissedReportsMax * options_.interval_ns;
+    const env::MonotonicTime now = clock_.now();
+    const int64_t patience_ns = kMissedReportsMax * interval_ns_;
     // Clocks are trusted only once, so that wrong ones cannot make two followers take turns.
-    const bool has_long_ended =
-        other_follower_.empty() && has_been_silent(record, clients_.environment().clock());
+    const bool has_long_ended = other_follower_.empty() && has_been_silent(*record, clock_);
     if (follower != other_follower_ && !has_long_ended) {
-      log_("standing by for follower " + follower + " of " + backup::text_of(record, "location") +
-           ", and taking over when it has not reported for " +
-           rough_duration(static_cast<uint64_t>(patience_ns / env::kMillisecond)));
+      options_.log("standing by for follower " + follower + " of " + record->location +
+                   ", and taking over when it has not reported for " +
+                   rough_duration(static_cast<uint64_t>(patience_ns / env::kMillisecond)));
     }
-    if (follower != other_follower_ || reports != other_reports_) other_seen_at_ = now;
+    if (follower != other_follower_ || record->reports != other_reports_) other_seen_at_ = now;
     other_follower_ = follower;
-    other_reports_ = reports;
+    other_reports_ = record->reports;
     if (!has_long_ended && now - other_seen_at_ < patience_ns) return std::nullopt;
   }
-  backup::MaybeFailure failure = put(id_, follower);
+  backup::MaybeFailure failure = send(id_, follower);
   is_active_ = !failure;
-  if (!is_taken(failure)) return failure;
+  if (!failure || !is_turn_taken(*failure)) return failure;
   // Either another follower was faster, or the cluster has too many records to add this one.
-  const bool is_race = !is_absent || !std::exchange(was_refused_, true);
+  const bool is_race = record || !std::exchange(was_refused_, true);
   return is_race ? std::nullopt : failure;
 }
 
 void Reporter::schedule_report() {
-  timer_ = thread_->run_at(clients_.environment().clock().now() + options_.interval_ns, [this] {
+  timer_ = thread_->run_at(clock_.now() + interval_ns_, [this] {
     // During an outage, health shows the age of the last report that has arrived.
     (void)report();
     if (is_active_) schedule_report();
@@ -130,10 +148,18 @@ void Reporter::schedule_report() {
 Status Reporter::report() {
   const Status lost(StatusCode::kCancelled, "another follower has taken over");
   if (!is_active_) return lost;
-  const backup::MaybeFailure failure = put(id_, "");
-  if (!is_taken(failure)) return failure ? backup::status_of(*failure) : Status::ok();
+  const bool was_vacant = is_vacant_;
+  {
+    const MutexLock lock(mutex_);
+    is_vacant_ = clock_.now() >= vacates_at_;
+  }
+  if (is_vacant_ && !was_vacant) options_.log("there is no progress, so a standby may take over");
+  const backup::MaybeFailure failure = is_vacant_ ? send("", id_) : send(id_, "");
+  if (!failure) return Status::ok();
+  if (!is_turn_taken(*failure) && !is_wrong_location(*failure)) return backup::status_of(*failure);
   is_active_ = false;
   thread_->cancel(timer_);
+  options_.log(lost.message());
   on_lost_();
   return lost;
 }
@@ -144,18 +170,72 @@ Status Reporter::confirm() {
   return status;
 }
 
+Result<uint64_t> Reporter::read_clock() {
+  MR_RETURN_IF_ERROR(confirm());
+  const MutexLock lock(mutex_);
+  return record_.now_ms != 0 ? record_.now_ms : record_.reported_ms;
+}
+
 void Reporter::release() {
   thread_->run_and_wait([this] {
     thread_->cancel(timer_);
     // If this fails, the next follower only waits a little longer.
-    if (std::exchange(is_active_, false)) put("", id_);
+    if (std::exchange(is_active_, false)) (void)send("", id_);
+    const MutexLock lock(mutex_);
+    contents_ = {};
+    errors_.clear();
+    has_written_ = false;
   });
 }
 
-void Reporter::set_restore_point(uint64_t time_ms) {
-  uint64_t known_ms = restore_point_ms_;
-  while (known_ms < time_ms && !restore_point_ms_.compare_exchange_weak(known_ms, time_ms)) {
+void Reporter::update(absl::FunctionRef<void(Report&)> change) {
+  const MutexLock lock(mutex_);
+  change(contents_);
+}
+
+bool Reporter::note_result(Duty duty, const Status& result) {
+  if (result.code() == StatusCode::kCancelled) return false;
+  const MutexLock lock(mutex_);
+  if (result) {
+    errors_.erase(duty);
+    return false;
   }
+  return std::exchange(errors_[duty], result.message()) != result.message();
+}
+
+/// Followers that are all too slow would otherwise interrupt each other forever.
+void Reporter::restart_patience() {
+  const int doublings = std::clamp(turns_without_write_ - 1, 0, kPatienceDoublingsMax);
+  vacates_at_ = clock_.now() + (kSilencePatienceNs << doublings);
+}
+
+void Reporter::note_activity() {
+  const MutexLock lock(mutex_);
+  if (!are_writes_failing_) restart_patience();
+}
+
+void Reporter::note_write(const Status& result) {
+  const MutexLock lock(mutex_);
+  const bool were_failing = std::exchange(are_writes_failing_, !result);
+  if (result) {
+    has_written_ = true;
+    turns_without_write_ = 0;
+    restart_patience();
+  } else if (!were_failing && turns_without_write_ == 0 && options_.max_age_seconds > 0) {
+    // The standby should have its first point before health calls the backup stale.
+    const auto seconds = static_cast<int64_t>(std::min<uint64_t>(options_.max_age_seconds, 3'600));
+    vacates_at_ = std::min(vacates_at_, clock_.now() + seconds * env::kSecond / 2);
+  }
+}
+
+bool Reporter::is_stuck() const {
+  const MutexLock lock(mutex_);
+  return are_writes_failing_ || clock_.now() >= vacates_at_;
+}
+
+Record Reporter::record() const {
+  const MutexLock lock(mutex_);
+  return record_;
 }
 
 }  // namespace multiraft::continuous

@@ -1,57 +1,95 @@
 #pragma once
-// A follower's access to the cluster's record of its backup. The record tells health the newest
-// restore point, and lets only one follower at a time work on a location.
+// A follower's access to the cluster's record of its backup. The record tells health what can be
+// restored, and lets only one follower at a time work on a location.
 
-#include <atomic>
+#include <absl/functional/function_ref.h>
+
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 
 #include "backup/clients.h"
 #include "backup/failure.h"
-#include "backup/progress.h"
+#include "base/mutex.h"
+#include "continuous/follow_options.h"
+#include "continuous/record.h"
 
 namespace multiraft::continuous {
 
-/// Reports regularly from its own thread. Its methods block, and may be called on any thread.
+/// The parts of a follower that fail independently. The record gets the error of the first one.
+enum class Duty : uint8_t { kStream, kBase, kChain, kGroups, kLargeGroups, kChecks, kRetention };
+
+/// Reports regularly from its own thread. Its methods may be called on any thread.
+///
+/// A follower that makes no progress leaves its turn vacant, and takes it back with its next
+/// progress unless a standby has been faster.
 class Reporter {
  public:
-  struct Options {
-    std::string name;
-    std::string location;
-    int64_t interval_ns = 0;
-    uint64_t max_age_seconds = 0;
-  };
-  /// `clients` outlives it.
-  Reporter(const backup::Clients& clients, Options options, backup::Progress log);
+  /// The arguments outlive it.
+  Reporter(const backup::Clients& clients, const FollowOptions& options);
   ~Reporter() { thread_->stop(); }
 
-  /// Waits until no other follower reports. `on_lost` is called at most once, on another thread,
-  /// when another follower has taken over; never after release().
-  backup::MaybeFailure acquire(std::function<void()> on_lost);
+  // -- These block.
+
+  /// Makes the backup and its error known without the turn. Has no effect while another follower
+  /// has the turn.
+  void announce(const std::string& name);
+  /// Waits until no other follower has the turn. `on_lost` is called at most once, on another
+  /// thread, when another follower has taken over; never after release().
+  backup::MaybeFailure acquire(const std::string& name, std::function<void()> on_lost);
   /// Reports now, and fails unless this follower is still the active one.
   Status confirm();
+  /// Like confirm(), and returns the time of the cluster.
+  Result<uint64_t> read_clock();
   /// Lets the next follower begin at once.
   void release();
-  void set_restore_point(uint64_t time_ms);
+
+  // -- These do not block.
+
+  /// Changes what the next reports of this turn say about the location.
+  void update(absl::FunctionRef<void(Report&)> change);
+  /// Returns true if the duty has not been failing in this way before.
+  bool note_result(Duty duty, const Status& result);
+  /// The stream is alive. This does not count while its writes fail.
+  void note_activity();
+  /// The result of a write without which there are no restore points.
+  void note_write(const Status& result);
+  /// True if the writes fail, or the stream has been silent for long.
+  bool is_stuck() const;
+  /// As of the last report that has succeeded.
+  Record record() const;
 
  private:
   /// Nothing if it has become the active follower, or has to keep waiting.
   backup::MaybeFailure try_to_acquire();
-  backup::MaybeFailure put(const std::string& follower, const std::string& replaces);
+  /// Without `follower`, the report leaves the turn as it is.
+  backup::MaybeFailure send(std::optional<std::string> follower, const std::string& replaces);
   Status report();
   void schedule_report();
+  void restart_patience() MR_REQUIRES(mutex_);
 
   const backup::Clients& clients_;
-  const Options options_;
-  const backup::Progress log_;
+  env::Clock& clock_;
+  const FollowOptions& options_;
+  const int64_t interval_ns_;
   const std::string id_;
-  const std::string path_;
-  std::atomic<uint64_t> restore_point_ms_{0};
+
+  mutable Mutex mutex_;
+  Report contents_ MR_GUARDED_BY(mutex_);
+  Record record_ MR_GUARDED_BY(mutex_);
+  std::map<Duty, std::string> errors_ MR_GUARDED_BY(mutex_);
+  bool has_written_ MR_GUARDED_BY(mutex_) = false;
+  bool are_writes_failing_ MR_GUARDED_BY(mutex_) = false;
+  env::MonotonicTime vacates_at_ MR_GUARDED_BY(mutex_);
+  int turns_without_write_ MR_GUARDED_BY(mutex_) = 0;
+
   // -- Used on the thread.
   const std::unique_ptr<client::Client> client_;
+  std::string name_;
   bool is_active_ = false;
+  bool is_vacant_ = false;
   bool was_refused_ = false;
   std::function<void()> on_lost_;
   env::TimerId timer_ = 0;
@@ -60,9 +98,5 @@ class Reporter {
   env::MonotonicTime other_seen_at_;
   const std::unique_ptr<env::Executor> thread_;
 };
-
-/// Tells the cluster about a backup that no follower keeps up.
-backup::MaybeFailure report_saved_backup(client::Client& client, const Reporter::Options& options,
-                                         uint64_t time_ms);
 
 }  // namespace multiraft::continuous

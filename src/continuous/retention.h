@@ -20,13 +20,6 @@ namespace multiraft::continuous {
 /// How long a point outlasts the period. A restore that cannot hold its point has this much time.
 uint64_t grace_ms(uint64_t keep_ms);
 
-/// Trusts the times of the points.
-inline std::vector<Obsolete> find_obsolete(const Catalog& catalog, uint64_t now_ms,
-                                           uint64_t keep_ms) {
-  return find_obsolete(
-      catalog, oldest_needed_segment(catalog, now_ms, keep_ms, [](const Point&) { return true; }));
-}
-
 /// A point is removed only when its time is before the period, no restore holds it, and followers
 /// have run for the period and its grace since a later point existed. They measure that on their
 /// monotonic clocks, and pass the sum on through the location, so neither a wrong date nor a

@@ -54,16 +54,14 @@ Status SegmentWriter::Changes::for_each_key(ChangeSink sink) {
 }
 
 SegmentWriter::SegmentWriter(env::Environment& env, storage::Storage& storage,
-                             std::string temporary_directory, SegmentStart start)
-    : env_(env),
-      storage_(storage),
-      temporary_directory_(std::move(temporary_directory)),
-      start_(std::move(start)),
-      last_{start_.id, 0, start_.id.time_ms},
-      position_(start_.position) {}
+                             std::string temporary_directory, const SegmentStart& start)
+    : env_(env), storage_(storage), temporary_directory_(std::move(temporary_directory)) {
+  move_to(start);
+}
 
-Status SegmentWriter::write_start() {
-  return storage::write_small(storage_, Point{start_.id}.path(), encode(start_));
+void SegmentWriter::move_to(const SegmentStart& start) {
+  last_ = {start.id, 0, start.id.time_ms};
+  position_ = start.position;
 }
 
 Status SegmentWriter::add(std::span<const backup::KeyChange> changes) {
@@ -74,14 +72,39 @@ Status SegmentWriter::add(std::span<const backup::KeyChange> changes) {
   return Status::ok();
 }
 
-Status SegmentWriter::write_checkpoint(const std::string& position, uint64_t time_ms) {
+Status SegmentWriter::write_checkpoint(const std::string& position, uint64_t time_ms,
+                                       const std::function<void()>& on_progress) {
   MR_ASSERT(time_ms > last_.time_ms);
+  MR_ASSERT(!has_lost_changes_);
   const Point point{last_.segment, last_.number + 1, time_ms};
-  if (changes_) MR_RETURN_IF_ERROR(changes_->spans.finish());
-  MR_RETURN_IF_ERROR(write_change_file(
-      storage_, {point, position_checksum(position_), position},
-      [this](SpanSink sink) { return changes_ ? changes_->spans.for_each(sink) : Status::ok(); },
-      [this](ChangeSink sink) { return changes_ ? changes_->for_each_key(sink) : Status::ok(); }));
+  Status stored;
+  size_t bytes = 0;
+  const auto note_stored = [&](Status status, size_t more_bytes) {
+    stored = std::move(status);
+    bytes += more_bytes;
+    if (bytes >= limits::kMiB && on_progress) on_progress();
+    bytes %= limits::kMiB;
+    return stored;
+  };
+  const auto note_read = [&](Status status) {
+    has_lost_changes_ |= !status && stored;
+    return status;
+  };
+  const auto produce_spans = [&](SpanSink sink) {
+    if (!changes_) return Status::ok();
+    return note_read(changes_->spans.for_each([&](const backup::KeySpan& span) {
+      return note_stored(sink(span), span.start.size() + span.end.size());
+    }));
+  };
+  const auto produce_keys = [&](ChangeSink sink) {
+    if (!changes_) return Status::ok();
+    return note_read(changes_->for_each_key([&](std::string_view key, std::string_view row) {
+      return note_stored(sink(key, row), key.size() + row.size());
+    }));
+  };
+  if (changes_) MR_RETURN_IF_ERROR(note_read(changes_->spans.finish()));
+  MR_RETURN_IF_ERROR(write_change_file(storage_, {point, position_checksum(position_), position},
+                                       produce_spans, produce_keys));
   changes_.reset();
   last_ = point;
   position_ = position;

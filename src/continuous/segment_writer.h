@@ -1,6 +1,7 @@
 #pragma once
 // Collects the changes of a feed, and writes a file for each checkpoint.
 
+#include <functional>
 #include <memory>
 #include <span>
 #include <string>
@@ -13,18 +14,23 @@
 
 namespace multiraft::continuous {
 
-/// Blocks; one thread at a time. After kUnavailable, a write may be repeated.
+/// Blocks; one thread at a time. A write may be repeated unless has_lost_changes().
 class SegmentWriter {
  public:
-  /// `env` and `storage` outlive it. Changes beyond a few MiB wait in `temporary_directory`.
+  /// `env` and `storage` outlive it. The caller writes the START files. Changes beyond a few MiB
+  /// wait in `temporary_directory`.
   SegmentWriter(env::Environment& env, storage::Storage& storage, std::string temporary_directory,
-                SegmentStart start);
+                const SegmentStart& start);
 
-  /// Call it before the first checkpoint.
-  Status write_start();
+  /// Continues in another segment, with the changes that it has collected.
+  void move_to(const SegmentStart& start);
   Status add(std::span<const backup::KeyChange> changes);
   /// Makes the changes since the last checkpoint durable. `time_ms` is after that of last().
-  Status write_checkpoint(const std::string& position, uint64_t time_ms);
+  /// `on_progress` is called whenever the storage has accepted another MiB, and may be null.
+  Status write_checkpoint(const std::string& position, uint64_t time_ms,
+                          const std::function<void()>& on_progress = nullptr);
+  /// True if a temporary file has failed.
+  bool has_lost_changes() const { return has_lost_changes_; }
   /// For a stream that begins again at position().
   void discard_changes() { changes_.reset(); }
 
@@ -48,10 +54,10 @@ class SegmentWriter {
   env::Environment& env_;
   storage::Storage& storage_;
   const std::string temporary_directory_;
-  const SegmentStart start_;
   Point last_;
   std::string position_;
   std::unique_ptr<Changes> changes_;
+  bool has_lost_changes_ = false;
 };
 
 }  // namespace multiraft::continuous

@@ -30,12 +30,18 @@ inline std::string test_row(uint64_t revision, const std::string& value) {
 
 inline Status no_spans(SpanSink /*sink*/) { return Status::ok(); }
 
+struct TestSet {
+  std::vector<backup::ArchiveFile> files{};
+  std::vector<GroupId> missing{};
+  std::vector<backup::UnchangedGroup> unchanged{};
+};
+
 class TestLocation {
  public:
   /// Begins a segment with a base, whose ranges begin at "" and at `boundaries`.
   Point add_base(uint64_t time_ms, std::optional<Point> previous = {}, const Rows& rows = {},
                  std::vector<std::string> boundaries = {}) {
-    const RunId base{time_ms - 1, next_nonce_++};
+    const RunId base = next_id(time_ms - 1);
     backup::Archive archive{ClusterId(5), time_ms, {}, unavailable};
     boundaries.emplace_back();
     std::string start;
@@ -56,7 +62,7 @@ class TestLocation {
 
   Point add_segment(uint64_t time_ms, std::optional<Point> previous,
                     std::optional<RunId> base = {}) {
-    const Point point{{time_ms, next_nonce_++, sequence}, 0, time_ms};
+    const Point point{next_id(time_ms), 0, time_ms};
     positions_[point.path()] = previous ? positions_.at(previous->path()) : point.path();
     storage.put(point.path(),
                 encode(SegmentStart{ClusterId(5), point.segment, positions_[point.path()], previous,
@@ -93,10 +99,14 @@ class TestLocation {
     return point;
   }
 
-  RunId add_groups(uint64_t from_ms, uint64_t until_ms) {
-    const RunId id{from_ms, next_nonce_++};
-    storage.put(groups_directory(id) + "/MANIFEST",
-                backup::encode(backup::Archive{ClusterId(5), until_ms, {}}));
+  RunId add_groups(uint64_t from_ms, uint64_t until_ms, const TestSet& set = {}) {
+    const RunId id = next_id(from_ms);
+    backup::Archive contents{ClusterId(5), until_ms, set.files, set.missing};
+    contents.unchanged = set.unchanged;
+    for (const backup::ArchiveFile& file : contents.files) {
+      storage.put(groups_directory(id) + "/" + file.name, "");
+    }
+    storage.put(groups_directory(id) + "/MANIFEST", backup::encode(contents));
     return id;
   }
 
@@ -114,10 +124,15 @@ class TestLocation {
   storage::MemoryStorage storage;
   std::map<RunId, std::string> base_of;
   std::vector<GroupId> unavailable;  ///< Further bases lack these groups.
-  uint64_t sequence = 0;             ///< Of further segments.
+  bool has_sequences = false;        ///< Otherwise further directories are those of 0.4.0.
 
  private:
   static constexpr uint64_t kIndex = 1'000'000;
+
+  RunId next_id(uint64_t time_ms) {
+    const uint32_t nonce = next_nonce_++;
+    return {time_ms, nonce, has_sequences ? nonce : 0};
+  }
 
   static std::string range_file(GroupId group, const std::string& start, const std::string& end,
                                 const Rows& rows) {

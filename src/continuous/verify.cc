@@ -1,5 +1,7 @@
 #include "continuous/verify.h"
 
+#include <algorithm>
+#include <set>
 #include <utility>
 
 #include "backup/source_check.h"
@@ -11,6 +13,14 @@ namespace {
 
 constexpr size_t kFilesVerifiedAtOnce = 8;
 
+/// The first damaged file of a segment hides the later ones anyway.
+constexpr size_t kMarksPerDirectoryMax = 8;
+
+struct Finding {
+  Status problem;
+  std::string path;  ///< Empty if no single file is at fault.
+};
+
 class Verifier {
  public:
   Verifier(env::Environment& env, storage::Storage& storage, const backup::Progress& progress)
@@ -20,10 +30,19 @@ class Verifier {
     const auto inner = storage::subdirectory(storage_, directory);
     const auto source = backup::open_archive(*inner);
     if (!source) return note(source.status());
-    const auto checked =
-        has_ranges ? backup::check_source(env_, **source, progress_)
-                   : backup::check_files(env_, **source, (*source)->archive().files, progress_);
-    return note(checked.status());
+    const std::vector<backup::ArchiveFile>& files = (*source)->archive().files;
+    Status checked = (*source)->read_registry().status();
+    if (checked) {
+      checked = (has_ranges ? backup::check_source(env_, **source, progress_)
+                            : backup::check_files(env_, **source, files, progress_))
+                    .status();
+    }
+    if (checked || checked.code() == StatusCode::kUnavailable) return checked;
+    // One damaged file is enough to make the whole archive unusable.
+    const auto damaged = std::ranges::find_if(files, [&](const backup::ArchiveFile& file) {
+      return checked.message().find(inner->describe(file.name) + ":") != std::string::npos;
+    });
+    return note(checked, damaged != files.end() ? directory + "/" + damaged->name : "");
   }
 
   Status check_segment(const Segment& segment) {
@@ -49,7 +68,7 @@ class Verifier {
     };
     MR_RETURN_IF_ERROR(backup::run_parallel(env_, kFilesVerifiedAtOnce, reads.size(), read));
     for (size_t i = 0; i < reads.size(); ++i) {
-      MR_RETURN_IF_ERROR(note(reads[i].header.status()));
+      MR_RETURN_IF_ERROR(note(reads[i].header.status(), segment.changes[i].path()));
       if (!reads[i].header || i >= segment.unbroken || (i > 0 && !reads[i - 1].header)) continue;
       const uint64_t from = i > 0 ? reads[i - 1].end : position_checksum(segment.start->position);
       MR_RETURN_IF_ERROR(note(check_link(storage_, *reads[i].header, from)));
@@ -57,19 +76,19 @@ class Verifier {
     return Status::ok();
   }
 
-  std::vector<Status> take_problems() { return std::exchange(problems_, {}); }
+  std::vector<Finding> take_findings() { return std::exchange(findings_, {}); }
 
  private:
-  Status note(const Status& status) {
+  Status note(const Status& status, std::string path = "") {
     if (status.code() == StatusCode::kUnavailable) return status;
-    if (!status) problems_.push_back(status);
+    if (!status) findings_.push_back({status, std::move(path)});
     return Status::ok();
   }
 
   env::Environment& env_;
   storage::Storage& storage_;
   const backup::Progress& progress_;
-  std::vector<Status> problems_;
+  std::vector<Finding> findings_;
 };
 
 }  // namespace
@@ -77,9 +96,9 @@ class Verifier {
 Result<std::vector<Status>> verify(env::Environment& env, storage::Storage& storage,
                                    const Catalog& catalog, const backup::Progress& progress) {
   Verifier verifier(env, storage, progress);
-  std::vector<std::pair<std::string, std::vector<Status>>> found;
+  std::vector<std::pair<std::string, std::vector<Finding>>> found;
   const auto collect = [&](std::string directory) {
-    std::vector<Status> own = verifier.take_problems();
+    std::vector<Finding> own = verifier.take_findings();
     if (!own.empty()) found.emplace_back(std::move(directory), std::move(own));
   };
   for (const auto& [id, base] : catalog.bases()) {
@@ -109,9 +128,33 @@ Result<std::vector<Status>> verify(env::Environment& env, storage::Storage& stor
     return archives.contains(id) && archives.at(id).has_manifest;
   };
   for (const auto& [directory, own] : found) {
-    if (is_still_used(directory)) problems.insert(problems.end(), own.begin(), own.end());
+    if (!is_still_used(directory)) continue;
+    size_t marks = 0;
+    for (const Finding& finding : own) {
+      const std::string& message = finding.problem.message();
+      if (std::ranges::find(problems, message, &Status::message) != problems.end()) continue;
+      problems.push_back(finding.problem);
+      if (finding.path.empty() || finding.problem.code() == StatusCode::kUnsupported) continue;
+      if (marks++ < kMarksPerDirectoryMax) mark_suspect(storage, finding.path);
+    }
   }
   return problems;
+}
+
+bool needs_new_base(storage::Storage& storage, const Catalog& catalog,
+                    const std::vector<Status>& problems) {
+  const std::optional<Point> tip = catalog.tip();
+  if (problems.empty() || !tip) return !problems.empty();
+  if (!catalog.check_chain(*tip)) return !catalog.segments().at(tip->segment).lacks_any_base;
+  const RestorePlan plan = catalog.plan_for(*tip, UINT64_MAX);
+  std::set<std::string> needed = plan.archives();
+  for (const Point& point : plan.changes) needed.insert(segment_directory(point.segment));
+  return std::ranges::any_of(needed, [&](const std::string& directory) {
+    return std::ranges::any_of(problems,
+                               [name = storage.describe(directory)](const Status& problem) {
+                                 return problem.message().find(name) != std::string::npos;
+                               });
+  });
 }
 
 }  // namespace multiraft::continuous

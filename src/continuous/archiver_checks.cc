@@ -1,0 +1,170 @@
+// The archiver's checks of the location, from which all claims of the record come.
+
+#include <algorithm>
+
+#include "continuous/archiver.h"
+
+namespace multiraft::continuous {
+namespace {
+
+/// The times of two nodes may differ by this much without a new base.
+constexpr uint64_t kBaseLeadMsMax = 60'000;
+
+int64_t sample_interval_ns(const FollowOptions& options) {
+  return static_cast<int64_t>(std::clamp<uint64_t>(options.max_age_seconds / 5, 1, 60)) *
+         env::kSecond;
+}
+
+}  // namespace
+
+void Archiver::request_check() {
+  check_at_ = clock_.now();
+  checks_.wake();
+}
+
+env::MonotonicTime Archiver::check_if_due() {
+  const env::MonotonicTime now = clock_.now();
+  const int64_t sample_ns = sample_interval_ns(place_.options);
+  bool is_due = false;
+  std::optional<Point> tip;
+  {
+    const MutexLock lock(mutex_);
+    is_due = now >= check_at_;
+    if (chain_ == Chain::kRestorable) tip = tip_;
+  }
+  if (!is_due && now >= sample_at_) {
+    // The stream reports a storage that fails.
+    if (place_.check_identity() && tip) {
+      const Result<bool> has_changed = sampler_.has_changed(place_.storage, *tip);
+      is_due = has_changed && *has_changed;
+    }
+    sample_at_ = clock_.now() + sample_ns;
+  }
+  Status checked;
+  if (is_due) {
+    checked = check();
+    const Status error(checked.code(), "cannot check the location: " + checked.message());
+    if (place_.reporter.note_result(Duty::kChecks, checked ? checked : error)) {
+      place_.options.log(error.message());
+    }
+    sample_at_ = clock_.now() + sample_ns;
+  }
+  const MutexLock lock(mutex_);
+  if (!checked) check_at_ = clock_.now() + std::min(sample_ns, 5 * env::kSecond);
+  return std::min(check_at_, sample_at_);
+}
+
+Status Archiver::check() {
+  Before before;
+  {
+    const MutexLock lock(mutex_);
+    before = {tip_, changes_, requests_served_};
+    check_at_ = clock_.now() + retention_.interval_ns();
+  }
+  MR_RETURN_IF_ERROR(place_.check_identity());
+  place_.forget_saved();
+  Result<Catalog> catalog = Catalog::load(place_.storage);
+  // A file that could not be read for a moment must not cost a base, or raise an alert.
+  if (catalog && !catalog->problems().empty()) catalog = Catalog::load(place_.storage);
+  if (!catalog) return catalog.status();
+  MR_RETURN_IF_ERROR(place_.check_identity());
+  const Result<uint64_t> now_ms = place_.confirm_turn();
+  if (!now_ms) return now_ms.status();
+  before.now_ms = *now_ms;
+  take_verdict(*catalog, before);
+  // Retention learns whether the period has been shortened, which explains the points that are
+  // gone.
+  apply_retention(*catalog);
+  report_contents(*catalog, before);
+  (void)place_.reporter.confirm();
+  return Status::ok();
+}
+
+void Archiver::apply_retention(const Catalog& catalog) {
+  place_.reporter.note_result(Duty::kRetention, retention_.apply(catalog, place_.recently_saved()));
+  place_.keep_ms = retention_.keep_ms();
+}
+
+Status Archiver::judge(const Catalog& catalog, const Point& tip) {
+  MR_RETURN_IF_ERROR(catalog.check_chain(tip));
+  const bool is_unmarked = catalog.problems().empty();
+  const RunId base = catalog.plan_for(tip, 0).base;
+  const MutexLock lock(mutex_);
+  if (!is_unmarked || base >= first_trusted_) return Status::ok();
+  return {StatusCode::kCorruption, "backup verify has found damage"};
+}
+
+void Archiver::take_verdict(const Catalog& catalog, const Before& before) {
+  if (!before.tip) return;
+  Status verdict = judge(catalog, *before.tip);
+  std::optional<RestorePlan> plan;
+  if (verdict) plan = catalog.plan_for(*before.tip, UINT64_MAX);
+  if (plan) sampler_.expect(catalog, *plan);
+  {
+    const MutexLock lock(mutex_);
+    if (before.changes != changes_) return;
+    const bool was_broken = chain_ == Chain::kBroken;
+    chain_ = plan ? Chain::kRestorable : Chain::kBroken;
+    bases_.wake();
+    if (!plan && was_broken) return;
+    is_base_lost_ = plan && plan->base < base_;
+    if (is_base_lost_) {
+      verdict = Status(StatusCode::kCorruption,
+                       place_.storage.describe(base_directory(base_)) + " is incomplete");
+    } else if (plan) {
+      base_ = plan->base;
+      // Only a new turn has to learn the age of the base from the time of day.
+      const uint64_t age_ms = std::max(before.now_ms, plan->base_ms) - plan->base_ms;
+      const auto every_ms = static_cast<uint64_t>(place_.options.base_every_ns / env::kMillisecond);
+      const auto left_ms = static_cast<int64_t>(every_ms - std::min(age_ms, every_ms));
+      if (!base_due_at_) base_due_at_ = clock_.now() + left_ms * env::kMillisecond;
+      if (plan->base_ms > before.tip->time_ms + kBaseLeadMsMax) base_due_at_ = clock_.now();
+    }
+  }
+  const Status error(verdict.code(), "a new base is needed, because " + verdict.message());
+  if (place_.reporter.note_result(Duty::kChain, verdict ? verdict : error)) {
+    place_.options.log(error.message());
+  }
+}
+
+void Archiver::report_contents(const Catalog& catalog, const Before& before) {
+  std::vector<Point> points = intact_points(catalog);
+  std::optional<RestorePlan> plan;
+  if (!points.empty()) plan = catalog.plan_for(points.back(), UINT64_MAX);
+  groups_.take_stock(catalog, plan ? &*plan : nullptr, before.now_ms);
+
+  const Record record = place_.reporter.record();
+  const bool is_unmarked = catalog.problems().empty();
+  const uint64_t keep_ms = place_.keep_ms;
+  const MutexLock lock(mutex_);
+  if (is_unmarked) {
+    // The record remembers across restarts where the points after unmarked damage begin.
+    const uint64_t floor_ms = record.verify_error.empty() ? 0 : record.period.oldest_ms;
+    const bool has_later = !points.empty() && points.back().time_ms >= floor_ms;
+    std::erase_if(points, [&, trusted = first_trusted_](const Point& point) {
+      return point.segment < trusted || (has_later && point.time_ms < floor_ms);
+    });
+  }
+  uint64_t newest_ms = points.empty() ? 0 : points.back().time_ms;
+  const bool is_current = chain_ == Chain::kRestorable && newest_ms_ != 0 && !points.empty();
+  if (is_current && (tip_->number > 0 || points.back().segment != tip_->segment)) {
+    newest_ms = newest_ms_;
+  }
+  // Earlier points than the last one before the period may be removed before the next report.
+  const uint64_t end_ms = std::min(newest_ms, before.now_ms);
+  uint64_t oldest_ms = newest_ms;
+  for (auto point = points.rbegin(); point != points.rend(); ++point) {
+    oldest_ms = std::min(oldest_ms, point->time_ms);
+    if (point->time_ms + keep_ms <= end_ms) break;
+  }
+  place_.reporter.update([&](Report& report) {
+    report.period.emplace();
+    report.period->oldest_ms = oldest_ms;
+    report.period->newest_ms = newest_ms;
+    report.keep_seconds = keep_ms / 1'000;
+    report.base_ms = plan ? plan->base_ms : 0;
+    report.base_requests_served = before.requests_served;
+  });
+}
+
+}  // namespace multiraft::continuous

@@ -1,0 +1,88 @@
+#include "continuous/chain_writer.h"
+
+#include <utility>
+
+#include "continuous/times.h"
+
+namespace multiraft::continuous {
+namespace {
+
+/// The clocks of the nodes differ a little, and the stream moves between them.
+constexpr uint64_t kClockSpreadMsMax = 10'000;
+
+}  // namespace
+
+Status ChainWriter::continue_after(ChainEnd end) {
+  return begin_segment({.position = std::move(end.position), .previous = end.point},
+                       end.point.time_ms + 1);
+}
+
+/// The stream continues from its own position, which is before the snapshot. A restore may lay the
+/// first change file over the base anyway, because that file has the state of each changed key at a
+/// checkpoint after the snapshot. If the base is never finished, the chain simply leads past it.
+Status ChainWriter::begin_base(const RunId& base, const backup::Snapshot& snapshot) {
+  const Result<uint64_t> time_ms = label_of(snapshot.time);
+  if (!time_ms) return time_ms.status();
+  SegmentStart start{.position = writer_ ? writer_->position() : snapshot.position, .base = base};
+  if (writer_) start.previous = writer_->last();
+  return begin_segment(std::move(start), *time_ms);
+}
+
+Status ChainWriter::write(const backup::Checkpoint& checkpoint) {
+  const Result<uint64_t> time_ms = label_of(checkpoint.time);
+  if (!time_ms) return time_ms.status();
+  // Times rise within a segment.
+  if (*time_ms <= writer_->last().time_ms) {
+    MR_RETURN_IF_ERROR(begin_segment({.position = writer_->position(), .previous = writer_->last()},
+                                     *time_ms - 1));
+  }
+  Status written;
+  MR_RETURN_IF_ERROR(place_.persist([&] {
+    written = writer_->write_checkpoint(checkpoint.position, *time_ms,
+                                        [this] { place_.reporter.note_activity(); });
+    return writer_->has_lost_changes() ? Status::ok() : written;
+  }));
+  MR_RETURN_IF_ERROR(written);
+  place_.latest_ms = *time_ms;
+  place_.reporter.note_write(Status::ok());
+  return Status::ok();
+}
+
+/// A label that is too late is safe, because the point still has no later write. So a small step
+/// back is ignored. After a large one, no moment until the clock has caught up could be restored.
+Result<uint64_t> ChainWriter::label_of(const std::string& cluster_time) {
+  const Result<uint64_t> time_ms = typed_time(cluster_time);
+  if (!time_ms || *time_ms == 0) {
+    return Status(StatusCode::kInternal,
+                  "a checkpoint has no valid time; check the endpoint and any proxy before it");
+  }
+  const uint64_t latest_ms = place_.latest_ms;
+  if (*time_ms + kClockSpreadMsMax >= latest_ms) return std::max(*time_ms, latest_ms + 1);
+  ++place_.clock_falls;
+  place_.options.log("the cluster's clock has gone back from " + time_text(latest_ms) + " to " +
+                     time_text(*time_ms) + ": check the clocks of the nodes");
+  return *time_ms;
+}
+
+Status ChainWriter::begin_segment(SegmentStart start, uint64_t time_ms) {
+  start.cluster = place_.identity.cluster;
+  start.every_ms = static_cast<uint64_t>(place_.options.every_ns / env::kMillisecond);
+  start.keep_ms = place_.keep_ms;
+  MR_RETURN_IF_ERROR(place_.persist([&]() -> Status {
+    if (start.id.sequence == 0) {
+      const Result<RunId> id = place_.next_id(time_ms);
+      if (!id) return id.status();
+      start.id = *id;
+    }
+    return storage::write_small(place_.storage, Point{start.id}.path(), encode(start));
+  }));
+  place_.latest_ms = time_ms;
+  if (writer_) {
+    writer_->move_to(start);
+  } else {
+    writer_.emplace(place_.env, place_.storage, place_.options.temporary_directory, start);
+  }
+  return Status::ok();
+}
+
+}  // namespace multiraft::continuous

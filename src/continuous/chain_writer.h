@@ -1,0 +1,50 @@
+#pragma once
+// Adds segments and points to a chain, and gives them their times.
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <string>
+
+#include "backup/change_reader.h"
+#include "backup/snapshot_holder.h"
+#include "continuous/segment_writer.h"
+#include "continuous/workplace.h"
+
+namespace multiraft::continuous {
+
+/// Where a chain can be continued.
+struct ChainEnd {
+  Point point;
+  std::string position;
+};
+
+/// Blocks, and waits through failures of the storage; one thread at a time.
+class ChainWriter {
+ public:
+  /// `place` outlives it.
+  explicit ChainWriter(Workplace& place) : place_(place) {}
+
+  /// Begins a segment without a base.
+  Status continue_after(ChainEnd end);
+  /// Begins the segment of a base. It continues the chain if there is one.
+  Status begin_base(const RunId& base, const backup::Snapshot& snapshot);
+  void abandon() { writer_.reset(); }
+  bool has_chain() const { return writer_.has_value(); }
+
+  // -- These need a chain.
+  Status add(std::span<const backup::KeyChange> changes) { return writer_->add(changes); }
+  Status write(const backup::Checkpoint& checkpoint);
+  void discard_changes() { writer_->discard_changes(); }
+  bool has_changes() const { return writer_->has_changes(); }
+  ChainEnd end() const { return {writer_->last(), writer_->position()}; }
+
+ private:
+  Result<uint64_t> label_of(const std::string& cluster_time);
+  Status begin_segment(SegmentStart start, uint64_t time_ms);
+
+  Workplace& place_;
+  std::optional<SegmentWriter> writer_;
+};
+
+}  // namespace multiraft::continuous

@@ -1,0 +1,63 @@
+#include "continuous/restorable.h"
+
+#include <algorithm>
+#include <optional>
+#include <set>
+
+namespace multiraft::continuous {
+
+std::vector<Point> intact_points(const Catalog& catalog) {
+  std::vector<Point> points = catalog.restore_points();
+  if (points.empty()) return points;
+  const auto& segments = catalog.segments();
+  std::optional<RunId> oldest;
+  bool is_after_damage = false;
+  for (const auto& [id, segment] : segments) {
+    if (id > points.back().segment) break;
+    const std::optional<Point> previous = segment.start ? segment.start->previous : std::nullopt;
+    is_after_damage |= previous && !segments.contains(previous->segment);
+    if (is_after_damage) oldest = id;
+    // The points of a chain whose first base was never finished have never been claimed.
+    const bool is_unused = (!segment.start && segment.changes.empty()) ||
+                           (!segment.foundation && segment.lacks_any_base);
+    is_after_damage = !is_unused && !catalog.check_chain({id, segment.written});
+  }
+  if (oldest) std::erase_if(points, [&](const Point& point) { return point.segment < *oldest; });
+  return points;
+}
+
+void Sampler::expect(const Catalog& catalog, const RestorePlan& plan) {
+  directories_ = {{base_directory(plan.base), catalog.bases().at(plan.base).files}};
+  const std::set<std::string> needed = plan.archives();
+  for (const auto& [id, set] : catalog.group_sets()) {
+    if (needed.contains(groups_directory(id))) {
+      directories_.emplace_back(groups_directory(id), set.files);
+    }
+  }
+  for (RunId id = plan.point.segment; !catalog.segments().at(id).has_base;) {
+    id = catalog.segments().at(id).start->previous->segment;
+    directories_.emplace_back(segment_directory(id), catalog.segments().at(id).files);
+  }
+}
+
+Result<bool> Sampler::has_changed(storage::Storage& storage, const Point& tip) {
+  const Result<storage::Listing> segment = storage.list(segment_directory(tip.segment));
+  if (!segment) return segment.status();
+  uint64_t files = 0;
+  size_t suspects = 0;
+  for (const std::string& name : segment->files) {
+    const std::optional<Point> point = Point::parse(tip.segment, name);
+    if (name == kStartFile || (point && point->number <= tip.number)) ++files;
+    if (name.ends_with(kSuspectSuffix)) ++suspects;
+  }
+  if (std::exchange(suspects_, suspects) != suspects || files != tip.number + 1) return true;
+  if (directories_.empty()) return false;
+  for (const size_t index : std::set<size_t>{0, ++turn_ % directories_.size()}) {
+    const Result<storage::Listing> listing = storage.list(directories_[index].first);
+    if (!listing) return listing.status();
+    if (listing->files.size() != directories_[index].second) return true;
+  }
+  return false;
+}
+
+}  // namespace multiraft::continuous

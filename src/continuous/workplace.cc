@@ -1,0 +1,93 @@
+#include "continuous/workplace.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/backoff.h"
+#include "continuous/catalog.h"
+
+namespace multiraft::continuous {
+
+Workplace::Workplace(backup::Clients& own_clients, storage::Storage& location,
+                     Reporter& own_reporter, const FollowOptions& own_options,
+                     Identity own_identity, BasePacing& own_pacing)
+    : clients(own_clients),
+      env(own_clients.environment()),
+      storage(location),
+      reporter(own_reporter),
+      options(own_options),
+      identity(std::move(own_identity)),
+      pacing(own_pacing) {}
+
+Status Workplace::check_identity() {
+  MR_RETURN_IF_ERROR(clients.check_running());
+  const auto stored = read_identity(storage);
+  if (!stored && stored.status().code() != StatusCode::kCorruption) return stored.status();
+  if (stored && *stored == identity) return Status::ok();
+  options.log(storage.describe(kIdentityFile) +
+              " is gone or has changed, so the follower begins again");
+  clients.stop();
+  return clients.check_running();
+}
+
+Result<RunId> Workplace::next_id(uint64_t time_ms) {
+  MR_RETURN_IF_ERROR(check_identity());
+  const Result<uint64_t> last = read_last_sequence(storage);
+  if (!last) return last.status();
+  const auto nonce = static_cast<uint32_t>(env.random_u64());
+  const MutexLock lock(mutex_);
+  sequence_ = std::max(sequence_, *last) + 1;
+  return RunId{time_ms, nonce, sequence_};
+}
+
+Status Workplace::persist(absl::FunctionRef<Status()> step) {
+  Backoff pauses(200 * env::kMillisecond, 5 * env::kSecond);
+  for (bool is_first = true;; is_first = false) {
+    // A volume that has failed may come back as the empty directory below it.
+    Status status = is_first ? clients.check_running() : check_identity();
+    if (status) status = step();
+    if (status.code() == StatusCode::kCancelled || status.code() == StatusCode::kUnsupported) {
+      return status;
+    }
+    reporter.note_result(Duty::kStream, status);
+    if (status) {
+      if (!is_first) options.log("the storage works again");
+      return status;
+    }
+    reporter.note_write(status);
+    if (is_first) options.log("retrying: " + status.message());
+    MR_RETURN_IF_ERROR(clients.pause(pauses.next_ns()));
+  }
+}
+
+Result<uint64_t> Workplace::confirm_turn() {
+  for (;;) {
+    MR_RETURN_IF_ERROR(clients.check_running());
+    Result<uint64_t> now_ms = reporter.read_clock();
+    if (now_ms.status().code() != StatusCode::kUnavailable) return now_ms;
+    MR_RETURN_IF_ERROR(clients.pause(env::kSecond));
+  }
+}
+
+void Workplace::begin_saving(const std::string& directory) {
+  const MutexLock lock(mutex_);
+  saving_.insert(directory);
+  recent_.insert(directory);
+}
+
+void Workplace::end_saving(const std::string& directory) {
+  const MutexLock lock(mutex_);
+  saving_.erase(directory);
+}
+
+void Workplace::forget_saved() {
+  const MutexLock lock(mutex_);
+  recent_ = saving_;
+}
+
+std::set<std::string> Workplace::recently_saved() const {
+  const MutexLock lock(mutex_);
+  return recent_;
+}
+
+}  // namespace multiraft::continuous

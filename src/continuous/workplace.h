@@ -1,0 +1,65 @@
+#pragma once
+// What the threads of an active follower share: its location, and the cluster.
+
+#include <absl/functional/function_ref.h>
+
+#include <atomic>
+#include <cstdint>
+#include <set>
+#include <string>
+
+#include "backup/clients.h"
+#include "base/mutex.h"
+#include "continuous/base_pacing.h"
+#include "continuous/follow_options.h"
+#include "continuous/layout.h"
+#include "continuous/reporter.h"
+#include "storage/storage.h"
+
+namespace multiraft::continuous {
+
+/// One for each turn, which ends when its clients are stopped. Any thread may use it.
+class Workplace {
+ public:
+  /// The references outlive it.
+  Workplace(backup::Clients& own_clients, storage::Storage& location, Reporter& own_reporter,
+            const FollowOptions& own_options, Identity own_identity, BasePacing& own_pacing);
+
+  /// Ends the turn if the location has lost its identity, as when its volume was unmounted.
+  Status check_identity();
+  /// For a new directory. It is after all others, also those of another follower.
+  Result<RunId> next_id(uint64_t time_ms);
+  /// Repeats `step` through any failure of the storage, and reports it. Fails when the turn ends,
+  /// or if a newer version has written to the location.
+  Status persist(absl::FunctionRef<Status()> step);
+  /// Waits for the cluster, and fails unless this follower is still the active one. Returns the
+  /// cluster's time.
+  Result<uint64_t> confirm_turn();
+
+  // -- Retention must not take an archive that is being saved for an abandoned one.
+  void begin_saving(const std::string& directory);
+  void end_saving(const std::string& directory);
+  /// Call it before a catalog is loaded.
+  void forget_saved();
+  /// The archives that were being saved at any moment since forget_saved().
+  std::set<std::string> recently_saved() const;
+
+  backup::Clients& clients;
+  env::Environment& env;
+  storage::Storage& storage;
+  Reporter& reporter;
+  const FollowOptions& options;
+  const Identity identity;
+  BasePacing& pacing;                    ///< Only for the thread that saves bases.
+  std::atomic<uint64_t> keep_ms{0};      ///< The retention in force.
+  std::atomic<uint64_t> latest_ms{0};    ///< The time of the stream's last point.
+  std::atomic<uint64_t> clock_falls{0};  ///< How often the stream has seen the clock go back.
+
+ private:
+  mutable Mutex mutex_;
+  uint64_t sequence_ MR_GUARDED_BY(mutex_) = 0;
+  std::set<std::string> saving_ MR_GUARDED_BY(mutex_);
+  std::set<std::string> recent_ MR_GUARDED_BY(mutex_);
+};
+
+}  // namespace multiraft::continuous
