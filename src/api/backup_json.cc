@@ -47,7 +47,7 @@ struct BackupField {
     return {};
   }
   std::string take_time(uint64_t& unix_ms) const {
-    std::string time(text());
+    std::string time = std::string(text());
     if (time.ends_with('Z') && time.find('.') == std::string::npos) {
       time.insert(time.size() - 1, ".000");
     }

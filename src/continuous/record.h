@@ -52,7 +52,7 @@ struct Report {
   /// Only raises the newest point, as `backup save` does. A follower gives `period` instead.
   uint64_t restore_point_ms = 0;
   /// Replaces the record's period, and may be empty. Health reports lost history if the period
-  /// loses points that are younger than `keep_seconds`, so leave it out while it is unknown.
+  /// loses points that are newer than `keep_seconds`, so leave it out while it is unknown.
   std::optional<RestorablePeriod> period{};
   std::optional<uint64_t> base_ms{};   ///< Of the newest complete base.
   std::optional<uint64_t> users_ms{};  ///< Like SavedGroup::saved_ms.

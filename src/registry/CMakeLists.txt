@@ -8,6 +8,7 @@ mr_module(registry COLD
           registry_restores.cc former_ports.cc lost_disks.cc
           registry_ranges.cc registry_recovery.cc view.cc registry_comparisons.cc registry_versions.cc
           registry_users.cc registry_stores.cc store.cc registry_feeds.cc registry_backups.cc
+          codec_feeds.cc
           key_table.cc registry_keys.cc node_choice.cc registry_zones.cc registry_requesters.cc
           successors.cc registry_successors.cc
   DEPS mr_auth mr_placement mr_base absl::flat_hash_map)

@@ -339,43 +339,6 @@ bool RegistryReader::read_keys(ByteReader& in, RegistryView& view) {
   return !in.failed();
 }
 
-bool RegistryReader::read_feeds(ByteReader& in, RegistryView& view) {
-  FeedTable feeds;
-  FieldDecoder{in}(feeds);
-  // An empty section is written only to precede the backups.
-  if (in.failed() || (feeds.empty() && in.remaining() == 0) || !are_valid(feeds)) return false;
-  view.feeds_ = std::make_shared<const FeedTable>(std::move(feeds));
-  return true;
-}
-
-bool RegistryReader::read_backups(ByteReader& in, RegistryView& view) {
-  BackupTable backups;
-  FieldDecoder{in}(backups);
-  // An empty section is written only to precede the consumers.
-  if (in.failed() || (backups.empty() && in.remaining() == 0) || !are_valid(backups)) return false;
-  view.backups_ = std::make_shared<const BackupTable>(std::move(backups));
-  return true;
-}
-
-bool RegistryReader::read_consumers(ByteReader& in, RegistryView& view) {
-  FeedTable feeds = *view.feeds();
-  for (FeedRecord& feed : feeds) FieldDecoder{in}(feed.is_compact, feed.consumer);
-  // A section without news is written only to precede the details of the backups.
-  const bool is_needed =
-      in.remaining() > 0 || std::ranges::any_of(feeds, &FeedRecord::has_later_fields);
-  if (in.failed() || !is_needed) return false;
-  view.feeds_ = std::make_shared<const FeedTable>(std::move(feeds));
-  return has_feature(view.cluster_version(), Feature::kFeedConsumers);
-}
-
-bool RegistryReader::read_backup_details(ByteReader& in, RegistryView& view) {
-  BackupTable backups = *view.backups();
-  for (BackupRecord& backup : backups) FieldDecoder{in}(backup.details);
-  if (in.failed() || std::ranges::none_of(backups, &BackupRecord::has_details)) return false;
-  view.backups_ = std::make_shared<const BackupTable>(std::move(backups));
-  return are_valid(*view.backups()) && has_feature(view.cluster_version(), Feature::kBackupDetails);
-}
-
 bool RegistryReader::read_restores(ByteReader& in, RegistryView& view) {
   Restores restores;
   FieldDecoder{in}(restores);

@@ -7,9 +7,9 @@
 #include "cluster/placer/removal_check.h"
 #include "registry/machine.h"
 #include "service/authorization.h"
+#include "service/backup_records.h"
 #include "service/forgotten_stores.h"
 #include "service/group_metrics.h"
-#include "service/health/backup_health.h"
 #include "service/health/feed_health.h"
 #include "service/health/stop_check.h"
 #include "service/node_service.h"
@@ -42,11 +42,6 @@ bool is_one_of(const Change& change) {
   return (std::holds_alternative<Kinds>(change) || ...);
 }
 
-bool is_about_backups(const Change& change) {
-  return is_one_of<registry::ReportBackup, registry::NoteBackupEvent, registry::DeleteBackup>(
-      change);
-}
-
 /// A new kind of change needs an admin until it is listed here.
 auth::Role role_for(const Caller& caller, const Change& change) {
   if (is_about_backups(change)) return auth::Role::kBackup;
@@ -60,35 +55,6 @@ auth::Role role_for(const Caller& caller, const Change& change) {
       is_one_of<ChangeStore, CreateGroups, ChangeMembers, RemoveNode, DrainNode, CancelOperation,
                 PutRule, DeleteRule, PausePlacement, MoveReplica, MergeRanges, KeepBorders>(change);
   return is_for_operators ? auth::Role::kOperator : auth::Role::kAdmin;
-}
-
-bool needs_backups_feature(const Change& change) {
-  if (const auto* user = std::get_if<PutUser>(&change)) return auth::has_backup_role(user->grants);
-  return is_about_backups(change);
-}
-
-Refusal backups_upgrade_error(const registry::RegistryView& view) {
-  if (view.empty()) {
-    return Error{StatusCode::kUnavailable, "this node does not know the registry yet"};
-  }
-  if (has_feature(view.cluster_version(), Feature::kBackups)) return std::nullopt;
-  return Error{StatusCode::kUnsupported,
-               "records of backups and the role backup need cluster version " +
-                   std::to_string(version_of(Feature::kBackups)) + ", and the cluster is at " +
-                   std::to_string(view.cluster_version()) + ": upgrade all nodes first"};
-}
-
-/// Below cluster version 6, a follower must still be able to report its newest restore point.
-Refusal fit_to_cluster_version(Change& change, const registry::RegistryView& view) {
-  if (has_feature(view.cluster_version(), Feature::kBackupDetails)) return std::nullopt;
-  if (auto* report = std::get_if<registry::ReportBackup>(&change); report && report->progress) {
-    if (const auto& period = report->progress->period) report->restore_point_ms = period->newest_ms;
-    report->progress.reset();
-  }
-  if (!is_one_of<registry::NoteBackupEvent>(change)) return std::nullopt;
-  return Error{StatusCode::kUnsupported, "events of backups need cluster version " +
-                                             std::to_string(version_of(Feature::kBackupDetails)) +
-                                             ": upgrade all nodes first"};
 }
 
 std::string_view not_found_reason(const Change& change) {
@@ -157,11 +123,7 @@ void NodeAdministration::change(const Caller& caller, Change change, const Chang
                                 Callback<void(Reply<ChangeAnswer>)> done) {
   const auth::Role role = role_for(caller, change);
   if (Refusal refused = authorize(caller, role)) return done({*refused});
-  if (needs_backups_feature(change)) {
-    const auto view = context_.controller->view();
-    if (Refusal no = backups_upgrade_error(*view)) return done({*no});
-    if (Refusal no = fit_to_cluster_version(change, *view)) return done({*no});
-  }
+  if (Refusal no = fit_backup_change(change, *context_.controller->view())) return done({*no});
   ChangeOptions options = given;
   options.requester = requester_of(caller, role);
   const bool is_admin = !authorize(caller, auth::Role::kAdmin);
@@ -301,22 +263,6 @@ void NodeAdministration::list_feeds(Callback<void(FeedList)> done) {
   read_registry([this, done = std::move(done)](const Status& read) mutable {
     const auto view = context_.controller->view();
     done({view->feeds(), assess_feeds(*view, *context_.reports), read.is_ok()});
-  });
-}
-
-void NodeAdministration::list_backups(Callback<void(Reply<std::vector<BackupHealth>>)> done) {
-  read_registry([this, done = std::move(done)](const Status& read) mutable {
-    if (!read) {
-      return done({Error{StatusCode::kUnavailable,
-                         "this node cannot read the registry (group 0); see multiraftctl health"}});
-    }
-    const auto view = context_.controller->view();
-    if (Refusal refused = backups_upgrade_error(*view)) return done({*refused});
-    std::vector<BackupHealth> backups = assess_backups(*view->backups(), unix_ms());
-    for (BackupHealth& backup : backups) {
-      backup.is_detailed = has_feature(view->cluster_version(), Feature::kBackupDetails);
-    }
-    done({std::move(backups)});
   });
 }
 
