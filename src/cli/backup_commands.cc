@@ -184,12 +184,16 @@ Exit run_verify(Session& session, const Arguments& arguments) {
   if (!source) return explain(session, source.status());
   const backup::Archive& archive = (*source)->archive();
   json::array files;
+  std::vector<Status> damage;
   Exit exit = Exit::kOk;
   for (const backup::ArchiveFile& file : archive.files) {
     session.show_progress("checking " + file.name);
     const Result<backup::StateSummary> read = (*source)->read(file, nullptr);
     if (!read) {
       exit = explain(session, read.status());
+      const StatusCode code = read.status().code();
+      if (code == StatusCode::kCorruption || code == StatusCode::kNotFound)
+        damage.push_back(read.status());
       continue;
     }
     json::object row = describe(file);
@@ -198,6 +202,8 @@ Exit run_verify(Session& session, const Arguments& arguments) {
   }
   session.show_progress("");
   show(session, archive, std::move(files));
+  // A storage that fails says nothing about the files.
+  if (exit == Exit::kOk || !damage.empty()) report_verified(session, archive, damage);
   return exit == Exit::kOk && archive.is_partial() ? Exit::kUnhealthy : exit;
 }
 

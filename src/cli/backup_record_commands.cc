@@ -3,14 +3,15 @@
 #include "cli/backup_record_commands.h"
 
 #include <algorithm>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "backup/answers.h"
-#include "backup/clients.h"
 #include "backup/json_fields.h"
 #include "backup/retrying_client.h"
+#include "base/cluster_version.h"
 #include "continuous/record.h"
 
 namespace multiraft::cli {
@@ -158,33 +159,65 @@ Exit run_backup_forget(Session& session, const Arguments& arguments) {
   return Exit::kOk;
 }
 
+void warn_of_unreported(Session& session, const std::string& why) {
+  session.complain("health will not show this result: " + why);
+}
+
+/// Null unless the user has given endpoints, and they lead to the cluster `owner`.
+std::unique_ptr<client::Client> client_of_owner(Session& session, ClusterId owner,
+                                                bool is_damaged) {
+  if (!session.options().has_endpoints) {
+    if (is_damaged) warn_of_unreported(session, "give the cluster's --endpoints to report it");
+    return nullptr;
+  }
+  client::Options limits = session.options().client;
+  limits.timeout_ms = std::min(limits.timeout_ms, kVerifiedTimeoutMs);
+  auto client = client::make_client(session.environment(), session.access(), limits);
+  const Result<ClusterId> cluster = backup::ask_cluster(*client);
+  if (!cluster) warn_of_unreported(session, cluster.status().message());
+  return cluster && *cluster == owner ? std::move(client) : nullptr;
+}
+
+std::string summary_of_damage(const std::vector<Status>& problems) {
+  if (problems.size() <= 1) return problems.empty() ? "" : problems.front().message();
+  return std::to_string(problems.size()) + " faults; the first: " + problems.front().message();
+}
+
+void explain_unreported(Session& session, const backup::MaybeFailure& failure) {
+  if (!failure || backup::is_too_old(*failure) || backup::has_code(*failure, "no_such_backup"))
+    return;
+  warn_of_unreported(session, continuous::is_wrong_location(*failure)
+                                  ? "the cluster's backup of this name is in another location"
+                                  : backup::status_of(*failure).message());
+}
+
 }  // namespace
 
 void report_verified(Session& session, ClusterId owner, const std::string& name,
                      const std::string& location_id, const std::vector<Status>& problems,
                      bool needs_base) {
-  const auto warn = [&](const std::string& why) {
-    session.complain("health will not show this result: " + why);
-  };
-  if (!session.options().has_endpoints) {
-    if (!problems.empty()) warn("give the cluster's --endpoints to report it");
-    return;
-  }
-  const backup::Clients clients(session.environment(), session.access(), session.options().client);
-  const std::unique_ptr<client::Client> client = clients.make(kVerifiedTimeoutMs);
-  const Result<ClusterId> cluster = backup::ask_cluster(*client);
-  if (!cluster) return warn(cluster.status().message());
-  if (*cluster != owner) return;
-  std::string error = problems.empty() ? "" : problems.front().message();
-  if (problems.size() > 1) error = std::to_string(problems.size()) + " faults; the first: " + error;
-  const backup::MaybeFailure failure =
-      continuous::report_verification(*client, name, location_id, error, needs_base);
-  if (!failure || backup::is_too_old(*failure) || backup::has_code(*failure, "no_such_backup")) {
-    return;
-  }
-  warn(continuous::is_wrong_location(*failure)
-           ? "the cluster's backup " + name + " is in another location"
-           : backup::status_of(*failure).message());
+  const std::unique_ptr<client::Client> client = client_of_owner(session, owner, !problems.empty());
+  if (!client) return;
+  explain_unreported(session,
+                     continuous::report_verification(*client, name, location_id,
+                                                     summary_of_damage(problems), needs_base));
+}
+
+void report_verified(Session& session, const backup::Archive& saved,
+                     const std::vector<Status>& problems) {
+  const auto client = client_of_owner(session, saved.cluster, !problems.empty());
+  if (!client) return;
+  const Result<uint64_t> version = backup::ask_cluster_version(*client);
+  if (!version) return warn_of_unreported(session, version.status().message());
+  if (!has_feature(*version, Feature::kBackupDetails)) return;
+  std::optional<continuous::Record> record;
+  explain_unreported(session, continuous::read_record(*client, "save", record));
+  // The time identifies the backup even if another machine knows it by another path.
+  const uint64_t time_ms = saved.snapshot_ms > 0 ? saved.snapshot_ms : saved.taken_ms;
+  if (!record || record->period.newest_ms != time_ms) return;
+  explain_unreported(
+      session, continuous::report_verification(*client, record->name, "",
+                                               summary_of_damage(problems), /*needs_base=*/false));
 }
 
 void report_restored(Session& session, const std::string& source) {

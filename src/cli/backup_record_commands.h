@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "backup/archive.h"
 #include "cli/session.h"
 
 namespace multiraft::cli {
@@ -15,6 +16,9 @@ Exit run_backup_status(Session& session, const Arguments& arguments);
 void report_verified(Session& session, ClusterId owner, const std::string& name,
                      const std::string& location_id, const std::vector<Status>& problems,
                      bool needs_base);
+/// The same for a backup of `backup save`, if it is the cluster's latest.
+void report_verified(Session& session, const backup::Archive& saved,
+                     const std::vector<Status>& problems);
 
 /// After a full restore from the continuous backup at `source`.
 void report_restored(Session& session, const std::string& source);

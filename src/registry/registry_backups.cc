@@ -63,7 +63,7 @@ bool loses_history(const BackupRecord& backup, const BackupPeriod& next, uint64_
   return next.oldest_ms + keep_ms > now_ms + std::min(kBackupTimeSlackMs, keep_ms / 4);
 }
 
-/// A part without a copy must grow old although each report, and each new follower, lists it anew.
+/// A part without a copy must grow old although each report, also of a new follower, lists it.
 BackupPart awaited_part(GroupId group, uint64_t saved_ms, const BackupPart* before,
                         uint64_t now_ms) {
   if (saved_ms != 0) return {group, saved_ms};
@@ -128,9 +128,9 @@ void take_progress(BackupRecord& backup, const BackupProgress& progress, uint64_
 void drop_outdated_details(BackupRecord& backup, const ReportBackup& report) {
   // Such a follower would never renew what its predecessor has reported.
   if (!report.follower.value_or("").empty()) backup.details.contents = {};
-  // Each `backup save` has its own location, to which earlier findings do not apply.
-  const bool has_moved = report.location && *report.location != backup.location;
-  if (has_moved && backup.details.location_id.empty()) backup.details = {};
+  // Each `backup save` writes new files, to which earlier findings do not apply.
+  const bool is_new_save = !report.follower && report.restore_point_ms != 0;
+  if (is_new_save && backup.details.location_id.empty()) backup.details = {};
 }
 
 void take_verification(BackupDetails& details, const NoteBackupEvent& event) {

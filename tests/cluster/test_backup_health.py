@@ -127,3 +127,17 @@ def test_ClusterFromASavedBackup_HasANotice_UntilItsOwnBackup(node: Any, new_clu
     eventually(lambda: severities(restored) == {"backup_missing": "notice"}, "only the notice")
     ctl(restored, "backup", "save", tmp_path / "new")
     assert not severities(restored)
+
+
+def test_Verify_ReportsOnlyTheLatestSave_AndANewOneEndsTheProblem(node: Any, tmp_path: Any) -> None:
+    for name in ("older", "latest"):
+        ctl(node, "backup", "save", tmp_path / name)
+    ctl(node, "backup", "verify", tmp_path / "latest")
+    assert "verified_at" in node.ask("GET", "/v1/backups/save").json()
+    for name, expected in (("older", []), ("latest", ["backup_verify_failed"])):
+        damaged = next((tmp_path / name).glob("range-*"))
+        damaged.write_bytes(damaged.read_bytes()[:-1])
+        ctl(node, "backup", "verify", tmp_path / name, status=1)
+        assert list(severities(node)) == expected
+    ctl(node, "backup", "save", tmp_path / "new")
+    assert not severities(node)

@@ -112,8 +112,11 @@ std::string backup_remark(const BackupHealth& backup, BackupFault fault) {
   return {};
 }
 
-/// `name` is that of the first backup that has the fault.
-Problem backup_problem(BackupFault fault, const std::string& name) {
+/// The command is for `first`, which is one of the backups that have the fault.
+Problem backup_problem(BackupFault fault, const registry::BackupRecord& first) {
+  const std::string& name = first.name;
+  // Only such a follower can replace what it has reported.
+  const bool is_continuous = !first.details.location_id.empty();
   const ProblemCode code = code_of(fault);
   const std::string status = "multiraftctl backup status";
   const std::string read_log = "Read the log of multiraftctl backup follow. For details";
@@ -131,14 +134,18 @@ Problem backup_problem(BackupFault fault, const std::string& name) {
     case BackupFault::kFailing:
       return {code, "backups whose follower keeps failing", read_log, status};
     case BackupFault::kInFuture:
-      return {code, "backups with a date in the future, whose age is therefore unknown",
-              "Correct the clocks of the nodes. If the date remains, save a new base",
-              "multiraftctl backup now " + name};
+      return {
+          code, "backups with a date in the future, whose age is therefore unknown",
+          std::string("Correct the clocks of the nodes. If the date remains, ") +
+              (is_continuous ? "save a new base" : "delete the record, and save the backup again"),
+          (is_continuous ? "multiraftctl backup now " : "multiraftctl backup forget ") + name};
     case BackupFault::kVerifyFailed:
       return {code, "backups in which multiraftctl backup verify has found damage",
-              "Check the storage. If the newest restore points are affected, a running follower "
-              "saves a new base. To accept the loss of older ones",
-              "multiraftctl backup accept-loss " + name};
+              is_continuous ? "Check the storage. If the newest restore points are affected, a "
+                              "running follower saves a new base. To accept the loss of older ones"
+                            : "Check the storage, and save a new backup",
+              is_continuous ? "multiraftctl backup accept-loss " + name
+                            : "multiraftctl backup save LOCATION"};
     case BackupFault::kHistoryLost:
       return {code, "backups that have lost restore points which they were to keep",
               "Find out what has deleted or damaged their files. multiraftctl backup status shows "
@@ -196,7 +203,9 @@ void add_backup_problems(const std::vector<BackupHealth>& backups, std::vector<P
       is_notice &= backup.record.details.placeholder == registry::BackupPlaceholder::kAfterSaved;
     }
     if (names.count() == 0) continue;
-    Problem problem = backup_problem(fault, names.first());
+    const auto first = std::ranges::find_if(
+        backups, [fault](const BackupHealth& each) { return each.has(fault); });
+    Problem problem = backup_problem(fault, first->record);
     problem.is_notice = is_notice;
     add_problem(problems, names, std::move(problem));
   }
