@@ -22,7 +22,7 @@ Archiver::Archiver(Workplace& place, backup::SnapshotHolder& snapshots)
       snapshots_(snapshots),
       retention_(place.env, place.storage,
                  {.keep_ms = static_cast<uint64_t>(place.options.keep_ns / env::kMillisecond),
-                  .confirm_turn = [&place] { return place.confirm_turn().status(); },
+                  .confirm_turn = [this] { return prepare_removal(); },
                   .log = place.options.log}),
       groups_(place),
       bases_(place.env, "backup-bases", [this] { return save_base_if_due(); }),
@@ -40,7 +40,7 @@ Archiver::~Archiver() {
 }
 
 void Archiver::start(const Catalog& catalog) {
-  apply_retention(catalog);
+  apply_retention(catalog, {});
   const MutexLock lock(mutex_);
   check_at_ = clock_.now() + retention_.interval_ns();
   checks_.wake();

@@ -5,6 +5,7 @@
 #include <absl/functional/function_ref.h>
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 
 #include "backup/snapshot_holder.h"
@@ -67,7 +68,6 @@ class Archiver {
     std::optional<Point> tip;
     uint64_t changes = 0;
     uint64_t requests_served = 0;
-    uint64_t now_ms = 0;
   };
 
   env::MonotonicTime save_base_if_due();
@@ -80,7 +80,8 @@ class Archiver {
   Status judge(const Catalog& catalog, const Point& tip);
   void take_verdict(const Catalog& catalog, const Before& before);
   void report_contents(const Catalog& catalog, const Before& before);
-  void apply_retention(const Catalog& catalog);
+  void apply_retention(const Catalog& catalog, const Before& before);
+  Status prepare_removal();
   void request_check() MR_REQUIRES(mutex_);
 
   Workplace& place_;
@@ -90,8 +91,10 @@ class Archiver {
   uint64_t requests_attempted_ = 0;
   // -- Used on the thread for checks.
   Retention retention_;
+  std::function<void()> before_removal_;  ///< Null once it has run in a round of retention.
   Sampler sampler_;
   env::MonotonicTime sample_at_;
+  uint64_t verified_ms_ = 0;  ///< Each `verify` is followed by a check.
 
   Mutex mutex_;
   Condition changed_;

@@ -1,6 +1,7 @@
 // The archiver's checks of the location, from which all claims of the record come.
 
 #include <algorithm>
+#include <utility>
 
 #include "continuous/archiver.h"
 
@@ -27,9 +28,10 @@ env::MonotonicTime Archiver::check_if_due() {
   const int64_t sample_ns = sample_interval_ns(place_.options);
   bool is_due = false;
   std::optional<Point> tip;
+  const uint64_t verified_ms = place_.reporter.record().verified_ms;
   {
     const MutexLock lock(mutex_);
-    is_due = now >= check_at_;
+    is_due = std::exchange(verified_ms_, verified_ms) != verified_ms || now >= check_at_;
     if (chain_ == Chain::kRestorable) tip = tip_;
   }
   if (!is_due && now >= sample_at_) {
@@ -62,35 +64,41 @@ Status Archiver::check() {
     check_at_ = clock_.now() + retention_.interval_ns();
   }
   MR_RETURN_IF_ERROR(place_.check_identity());
+  mark_named_file(place_.storage, place_.reporter.record().verify_error);
   place_.forget_saved();
   Result<Catalog> catalog = Catalog::load(place_.storage);
   // A file that could not be read for a moment must not cost a base, or raise an alert.
   if (catalog && !catalog->problems().empty()) catalog = Catalog::load(place_.storage);
   if (!catalog) return catalog.status();
   MR_RETURN_IF_ERROR(place_.check_identity());
-  const Result<uint64_t> now_ms = place_.confirm_turn();
-  if (!now_ms) return now_ms.status();
-  before.now_ms = *now_ms;
+  MR_RETURN_IF_ERROR(place_.confirm_turn().status());
   take_verdict(*catalog, before);
-  // Retention learns whether the period has been shortened, which explains the points that are
-  // gone.
-  apply_retention(*catalog);
-  report_contents(*catalog, before);
+  apply_retention(*catalog, before);
   (void)place_.reporter.confirm();
   return Status::ok();
 }
 
-void Archiver::apply_retention(const Catalog& catalog) {
+/// The report needs the period in force, which retention reads first. It must reach the cluster
+/// before the first removal, or the record could claim points that are gone.
+void Archiver::apply_retention(const Catalog& catalog, const Before& before) {
+  before_removal_ = [&] {
+    place_.keep_ms = retention_.keep_ms();
+    report_contents(catalog, before);
+  };
   place_.reporter.note_result(Duty::kRetention, retention_.apply(catalog, place_.recently_saved()));
-  place_.keep_ms = retention_.keep_ms();
+  if (before_removal_) std::exchange(before_removal_, nullptr)();
+}
+
+Status Archiver::prepare_removal() {
+  if (before_removal_) std::exchange(before_removal_, nullptr)();
+  return place_.confirm_turn().status();
 }
 
 Status Archiver::judge(const Catalog& catalog, const Point& tip) {
   MR_RETURN_IF_ERROR(catalog.check_chain(tip));
-  const bool is_unmarked = catalog.problems().empty();
   const RunId base = catalog.plan_for(tip, 0).base;
   const MutexLock lock(mutex_);
-  if (!is_unmarked || base >= first_trusted_) return Status::ok();
+  if (base >= first_trusted_) return Status::ok();
   return {StatusCode::kCorruption, "backup verify has found damage"};
 }
 
@@ -100,6 +108,7 @@ void Archiver::take_verdict(const Catalog& catalog, const Before& before) {
   std::optional<RestorePlan> plan;
   if (verdict) plan = catalog.plan_for(*before.tip, UINT64_MAX);
   if (plan) sampler_.expect(catalog, *plan);
+  const uint64_t now_ms = place_.reporter.last_time_ms();
   {
     const MutexLock lock(mutex_);
     if (before.changes != changes_) return;
@@ -114,7 +123,7 @@ void Archiver::take_verdict(const Catalog& catalog, const Before& before) {
     } else if (plan) {
       base_ = plan->base;
       // Only a new turn has to learn the age of the base from the time of day.
-      const uint64_t age_ms = std::max(before.now_ms, plan->base_ms) - plan->base_ms;
+      const uint64_t age_ms = std::max(now_ms, plan->base_ms) - plan->base_ms;
       const auto every_ms = static_cast<uint64_t>(place_.options.base_every_ns / env::kMillisecond);
       const auto left_ms = static_cast<int64_t>(every_ms - std::min(age_ms, every_ms));
       if (!base_due_at_) base_due_at_ = clock_.now() + left_ms * env::kMillisecond;
@@ -131,27 +140,26 @@ void Archiver::report_contents(const Catalog& catalog, const Before& before) {
   std::vector<Point> points = intact_points(catalog);
   std::optional<RestorePlan> plan;
   if (!points.empty()) plan = catalog.plan_for(points.back(), UINT64_MAX);
-  groups_.take_stock(catalog, plan ? &*plan : nullptr, before.now_ms);
+  const uint64_t now_ms = place_.reporter.last_time_ms();
+  groups_.take_stock(catalog, plan ? &*plan : nullptr, now_ms);
 
   const Record record = place_.reporter.record();
-  const bool is_unmarked = catalog.problems().empty();
   const uint64_t keep_ms = place_.keep_ms;
   const MutexLock lock(mutex_);
-  if (is_unmarked) {
-    // The record remembers across restarts where the points after unmarked damage begin.
-    const uint64_t floor_ms = record.verify_error.empty() ? 0 : record.period.oldest_ms;
-    const bool has_later = !points.empty() && points.back().time_ms >= floor_ms;
-    std::erase_if(points, [&, trusted = first_trusted_](const Point& point) {
-      return point.segment < trusted || (has_later && point.time_ms < floor_ms);
-    });
-  }
+  // The record remembers across restarts where the points after unmarked damage begin.
+  const uint64_t floor_ms = record.verify_error.empty() ? 0 : record.period.oldest_ms;
+  const bool has_later = !points.empty() && points.back().time_ms >= floor_ms;
+  std::erase_if(points, [&, trusted = first_trusted_](const Point& point) {
+    return point.segment < trusted || (has_later && point.time_ms < floor_ms);
+  });
+  if (record.is_damaged() && record.base_requests > before.requests_served) points.clear();
   uint64_t newest_ms = points.empty() ? 0 : points.back().time_ms;
   const bool is_current = chain_ == Chain::kRestorable && newest_ms_ != 0 && !points.empty();
   if (is_current && (tip_->number > 0 || points.back().segment != tip_->segment)) {
     newest_ms = newest_ms_;
   }
   // Earlier points than the last one before the period may be removed before the next report.
-  const uint64_t end_ms = std::min(newest_ms, before.now_ms);
+  const uint64_t end_ms = std::min(newest_ms, now_ms);
   uint64_t oldest_ms = newest_ms;
   for (auto point = points.rbegin(); point != points.rend(); ++point) {
     oldest_ms = std::min(oldest_ms, point->time_ms);

@@ -85,21 +85,22 @@ uint64_t RestorePlan::edition() const {
 }
 
 /// Nothing tells which of two readings of a clock was right, so the earlier state is the safe one.
-/// The exception is a clock that has leapt over `at_ms` and has come back before it: it never
-/// showed that time in between.
+/// The exception is a clock that has leapt over `at_ms` and has come back to about where it
+/// was: it never showed that time in between.
 std::optional<Point> Catalog::choose(const std::vector<Point>& points, uint64_t at_ms) const {
   std::optional<Point> chosen;
-  bool has_leapt = false;
+  constexpr uint64_t kLeapPerMiss = 100;
+  uint64_t leap_ms = 0;
   for (const Point& point : points) {
     if (point.time_ms > at_ms) {
       const Result<SegmentStart>& start = segments_.at(point.segment).start;
       const uint64_t pause_ms = 2 * (start ? start->every_ms : 0) + kIdlePauseMs;
       if (chosen && point.time_ms - chosen->time_ms <= pause_ms) break;
-      has_leapt = true;
+      if (chosen && leap_ms == 0) leap_ms = point.time_ms - chosen->time_ms;
     } else if (!chosen || point.time_ms >= chosen->time_ms) {
       chosen = point;
-      has_leapt = false;
-    } else if (has_leapt) {
+      leap_ms = 0;
+    } else if (leap_ms > 0 && chosen->time_ms - point.time_ms > leap_ms / kLeapPerMiss) {
       break;
     }
   }
@@ -228,11 +229,13 @@ std::optional<RestorePlan> Catalog::find_plan(
 
 /// A later moment takes each group either from the same copy, or from an archive that ended later.
 std::set<std::string> Catalog::archives_since(const Point& oldest) const {
-  std::set<std::string> directories = plan_for(oldest, oldest.time_ms).archives();
+  const RestorePlan plan = plan_for(oldest, oldest.time_ms);
+  const bool is_base_whole = bases_.at(plan.base).missing.empty();
+  std::set<std::string> directories = plan.archives();
   for (const auto& [id, set] : group_sets_) {
-    if (set.has_manifest && !has_ended_by(set, oldest, oldest.time_ms)) {
-      directories.insert(groups_directory(id));
-    }
+    // Whatever its time says, a set from before a whole base is never chosen.
+    if (!set.has_manifest || (is_base_whole && id < plan.base)) continue;
+    if (!has_ended_by(set, oldest, oldest.time_ms)) directories.insert(groups_directory(id));
   }
   return directories;
 }

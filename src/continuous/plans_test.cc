@@ -45,6 +45,39 @@ TEST_F(Plans, AfterALeapIntoTheFuture_NewPointsAreFoundByTheirTimes) {
   EXPECT_TRUE(catalog.problems().empty());
 }
 
+TEST_F(Plans, AClockThatComesBackALittleTooFar_HidesNoLaterPoints) {
+  const Point future = run(location.add_base(kNowMs), kNowMs + 30 * kDayMs, 2);
+  const Point newest = run(run(future, kNowMs - 180'000, 2), kNowMs + 60'000, 2);
+  EXPECT_EQ(location.catalog().plan(kNowMs + 70'000)->point, newest);
+}
+
+TEST_F(Plans, ASetFromTheFuture_IsNotKeptBeyondTheNextBase) {
+  const Point first = location.add_base(kNowMs);
+  const RunId set = location.add_groups(kNowMs + kDayMs, kNowMs + kDayMs);
+  const Point second = location.add_base(kNowMs + 5'000, first);
+  EXPECT_TRUE(location.catalog().archives_since(first).contains(groups_directory(set)));
+  EXPECT_FALSE(location.catalog().archives_since(second).contains(groups_directory(set)));
+}
+
+TEST_F(Plans, AFileThatAMessageNames_IsMarkedOnlyIfItExists) {
+  const Point point = location.add_changes(location.add_base(100), 110);
+  const size_t files = location.storage.files().size();
+  mark_named_file(location.storage, "/mnt/" + Point{point.segment, 2, 120}.path() + ": bad");
+  EXPECT_EQ(location.storage.files().size(), files);
+  mark_named_file(location.storage, "2 faults; the first: s3://b/bases/" + point.path() + ": bad");
+  EXPECT_TRUE(location.storage.files().contains(point.path() + kSuspectSuffix));
+}
+
+TEST_F(Plans, ALostIdentity_FailsVerify_ButNeedsNoBase) {
+  const Point start = location.add_segment(100, std::nullopt, RunId{99, 1});
+  location.add_changes(start, 110);
+  const auto env = env::make_posix_environment();
+  const auto problems = verify(*env, location.storage, location.catalog(), nullptr);
+  ASSERT_EQ(problems->size(), 1);
+  EXPECT_THAT(problems->front().message(), testing::HasSubstr(kIdentityFile));
+  EXPECT_FALSE(needs_new_base(location.storage, location.catalog(), *problems));
+}
+
 TEST_F(Plans, ATimeThatTheClockHasShownTwice_MeansTheEarlierState) {
   const Point first = run(location.add_base(kNowMs), kNowMs + 5'000, 20);
   const Point second = run(first, kNowMs + 21'000, 20);

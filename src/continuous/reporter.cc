@@ -170,8 +170,7 @@ Status Reporter::confirm() {
   return status;
 }
 
-Result<uint64_t> Reporter::read_clock() {
-  MR_RETURN_IF_ERROR(confirm());
+uint64_t Reporter::last_time_ms() const {
   const MutexLock lock(mutex_);
   return record_.now_ms != 0 ? record_.now_ms : record_.reported_ms;
 }

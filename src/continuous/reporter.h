@@ -41,8 +41,6 @@ class Reporter {
   backup::MaybeFailure acquire(const std::string& name, std::function<void()> on_lost);
   /// Reports now, and fails unless this follower is still the active one.
   Status confirm();
-  /// Like confirm(), and returns the time of the cluster.
-  Result<uint64_t> read_clock();
   /// Lets the next follower begin at once.
   void release();
 
@@ -60,6 +58,8 @@ class Reporter {
   bool is_stuck() const;
   /// As of the last report that has succeeded.
   Record record() const;
+  /// The cluster's time at that report.
+  uint64_t last_time_ms() const;
 
  private:
   /// Nothing if it has become the active follower, or has to keep waiting.

@@ -1,5 +1,7 @@
 #include "continuous/restorable.h"
 
+#include <absl/strings/str_split.h>
+
 #include <algorithm>
 #include <optional>
 #include <set>
@@ -24,6 +26,23 @@ std::vector<Point> intact_points(const Catalog& catalog) {
   }
   if (oldest) std::erase_if(points, [&](const Point& point) { return point.segment < *oldest; });
   return points;
+}
+
+void mark_named_file(storage::Storage& storage, const std::string& message) {
+  const std::vector<std::string> words = absl::StrSplit(message, absl::ByAnyChar("/: "));
+  for (size_t i = 2; i < words.size(); ++i) {
+    const std::string& kind = words[i - 2];
+    const bool is_ours =
+        kind == kChangesDirectory || kind == kBasesDirectory || kind == kGroupsDirectory;
+    if (!is_ours || !RunId::parse(words[i - 1])) continue;
+    const std::string directory = kind + "/" + words[i - 1];
+    const Result<storage::Listing> listing = storage.list(directory);
+    if (listing && std::ranges::binary_search(listing->files, words[i]) &&
+        !std::ranges::binary_search(listing->files, words[i] + kSuspectSuffix)) {
+      mark_suspect(storage, directory + "/" + words[i]);
+    }
+    return;
+  }
 }
 
 void Sampler::expect(const Catalog& catalog, const RestorePlan& plan) {

@@ -13,6 +13,10 @@ namespace multiraft::continuous {
 /// The last restore points that no damage divides, in their order.
 std::vector<Point> intact_points(const Catalog& catalog);
 
+/// Marks the file that a message of `verify` names, if it exists. That `verify` may have had no
+/// right to write, and may know the location by another address.
+void mark_named_file(storage::Storage& storage, const std::string& message);
+
 /// Lists a few of the directories that the newest point needs. One thread at a time.
 class Sampler {
  public:

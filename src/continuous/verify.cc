@@ -113,12 +113,21 @@ Result<std::vector<Status>> verify(env::Environment& env, storage::Storage& stor
     if (segment.foundation) MR_RETURN_IF_ERROR(verifier.check_segment(segment));
     collect(segment_directory(id));
   }
-  if (found.empty() && catalog.problems().empty()) return std::vector<Status>();
+  const auto identity = read_identity(storage);
+  if (!identity && identity.status().code() != StatusCode::kCorruption) return identity.status();
+  const bool has_identity = identity && *identity;
+  if (found.empty() && catalog.problems().empty() && has_identity) return std::vector<Status>();
 
   // The follower's retention may have removed a directory since the catalog was loaded.
   const Result<Catalog> now = Catalog::load(storage);
   if (!now) return now.status();
   std::vector<Status> problems = now->problems();
+  if (!has_identity) {
+    problems.emplace_back(StatusCode::kCorruption,
+                          storage.describe(kIdentityFile) +
+                              " is missing or damaged, so health will not show this result. A "
+                              "restore does not need that file, and a follower writes it again");
+  }
   const auto is_still_used = [&](const std::string& directory) {
     const RunId id = *RunId::parse(directory.substr(directory.find('/') + 1));
     if (directory == segment_directory(id)) {

@@ -63,8 +63,9 @@ Status Workplace::persist(absl::FunctionRef<Status()> step) {
 Result<uint64_t> Workplace::confirm_turn() {
   for (;;) {
     MR_RETURN_IF_ERROR(clients.check_running());
-    Result<uint64_t> now_ms = reporter.read_clock();
-    if (now_ms.status().code() != StatusCode::kUnavailable) return now_ms;
+    Status confirmed = reporter.confirm();
+    if (confirmed) return reporter.last_time_ms();
+    if (confirmed.code() != StatusCode::kUnavailable) return confirmed;
     MR_RETURN_IF_ERROR(clients.pause(env::kSecond));
   }
 }

@@ -342,7 +342,7 @@ def test_WrongKey_OrADamagedOrMissingFile_IsReportedBeforeAnythingIsLoaded(
             done = Location(directory, tmp_path, options).run(node, verb, status=1)
             assert "key" in done.stderr
     (base_file,) = directory.glob("bases/*/range-1")
-    (start,) = directory.glob("changes/*/START")
+    start = min(directory.glob("changes/*/START"))
     for path in base_file, start, change_files(directory)[0]:
         whole = path.read_bytes()
         for damaged in whole[:-1], whole[:-20] + bytes([whole[-20] ^ 1]) + whole[-19:], None:

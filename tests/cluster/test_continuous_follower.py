@@ -172,7 +172,8 @@ def test_DamageThatVerifyFinds_LeadsToOneNewBase(
             name = min(name for name in s3.objects if "/changes/" in name)
             s3.objects[name] = s3.objects[name][:-1]
         assert "new base" in bucket.run(node, "verify", status=1).stderr
-        bucket.run(node, "inspect", status=8 if may_write else 0)
+        if may_write:
+            bucket.run(node, "inspect", status=8)
         eventually(lambda: records(node)[0].get("oldest_point", "") > damaged_at,
                    "the record begins at a new base")
         put(node, b"a")
