@@ -78,19 +78,18 @@ Status Retention::apply(const Catalog& catalog, const std::set<std::string>& bus
   if (files || keep_ms_ == 0) {
     choose_period((files ? *files : RetentionFiles()).recorded_keep_ms(catalog));
   }
-  Status read = files ? update_ages(catalog, *files) : files.status();
-  warn_once(is_read_failure_noted_, "cannot look for old files", read);
-  if (!read) return read;
-  Status removed = remove_old(catalog, *files, busy);
+  const Status read = files ? update_ages(catalog, *files) : files.status();
+  Status lasting = warn_once(is_read_failure_noted_, "cannot look for old files", read);
+  if (!read) return lasting;
+  remove_old(catalog, *files, busy);
   // The location is new, or its volume is missing for now. Nothing may be written below a mount.
   if (catalog.segments().empty()) {
     known_ages_.reset();
-    return removed;
+    return Status::ok();
   }
   remove_own_files(*files);
-  Status written = write_own_files(*files);
-  warn_once(is_write_failure_noted_, "cannot record the state of retention", written);
-  return removed ? written : removed;
+  return warn_once(is_write_failure_noted_, "cannot record the state of retention",
+                   write_own_files(*files));
 }
 
 void Retention::choose_period(uint64_t recorded_ms) {
@@ -144,8 +143,8 @@ uint64_t Retention::age_ms(const std::string& path) const {
   return static_cast<uint64_t>((env_.clock().now() - written_by_.at(path)) / env::kMillisecond);
 }
 
-Status Retention::remove_old(const Catalog& catalog, const RetentionFiles& files,
-                             const std::set<std::string>& busy) {
+void Retention::remove_old(const Catalog& catalog, const RetentionFiles& files,
+                           const std::set<std::string>& busy) {
   const uint64_t keep_ms = keep_ms_;
   const RunId unheld = oldest_needed_segment(catalog, UINT64_MAX, keep_ms, [&](const Point& point) {
     return age_ms(point.path()) >= keep_ms + grace_ms(keep_ms);
@@ -167,11 +166,11 @@ Status Retention::remove_old(const Catalog& catalog, const RetentionFiles& files
       removed.insert(obsolete.directory);
       continue;
     }
-    MR_RETURN_IF_ERROR(options_.confirm_turn());
+    if (!options_.confirm_turn()) return;
     Status status = obsolete.kind == Obsolete::Kind::kUnfinished
                         ? Status::ok()
                         : check_no_new_hold(storage_, oldest, files.holds);
-    if (status.code() == StatusCode::kConflict) return Status::ok();
+    if (status.code() == StatusCode::kConflict) return;
     if (status) status = remove_obsolete(storage_, obsolete);
     if (!status) {
       failures.emplace(obsolete.kind, std::move(status));
@@ -181,11 +180,10 @@ Status Retention::remove_old(const Catalog& catalog, const RetentionFiles& files
     if (obsolete.is_complete_base) options_.log("removed " + storage_.describe(obsolete.directory));
   }
   removed_ = std::move(removed);
-  warn_once(is_removal_failure_noted_, "cannot remove old files, so the location keeps growing",
-            failures.empty() ? Status::ok() : failures.begin()->second);
-  // An unfinished archive is young, so write-once storage is expected to refuse it for a while.
-  failures.erase(Obsolete::Kind::kUnfinished);
-  return failures.empty() ? Status::ok() : failures.begin()->second;
+  // Write-once storage may refuse for months, which must not keep an alert firing.
+  (void)warn_once(is_removal_failure_noted_,
+                  "cannot remove old files, so the location keeps growing",
+                  failures.empty() ? Status::ok() : failures.begin()->second);
 }
 
 /// They are small, and write-once storage refuses to remove them while they are young, so a failure
@@ -220,10 +218,12 @@ Status Retention::write_own_files(const RetentionFiles& files) {
   return Status::ok();
 }
 
-void Retention::warn_once(bool& is_noted, const std::string& subject, const Status& status) const {
-  if (std::exchange(is_noted, !status) || status) return;
+Status Retention::warn_once(bool& is_noted, const std::string& subject,
+                            const Status& status) const {
+  if (std::exchange(is_noted, !status) || status) return status;
   options_.log("warning: " + subject + ": " + status.message() +
                ". The follower keeps trying, without further warnings");
+  return Status::ok();
 }
 
 }  // namespace multiraft::continuous

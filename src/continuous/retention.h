@@ -40,7 +40,8 @@ class Retention {
   /// One round. It removes before it writes, so it also works in a location that is full. `busy`
   /// has the directories that this process has been saving at any moment since before `catalog` was
   /// loaded; other unfinished archives are removed. It logs each failure once, and the next round
-  /// tries again, so an error needs no further action.
+  /// tries again. A failed removal is only logged. It returns an error, which is for the cluster's
+  /// record, if two rounds in a row could not read or write the state of retention.
   Status apply(const Catalog& catalog, const std::set<std::string>& busy = {});
   /// The period in force, once apply() has been called. Any thread.
   uint64_t keep_ms() const { return keep_ms_; }
@@ -52,12 +53,12 @@ class Retention {
   /// Takes over what earlier followers have measured, and begins to count for new files.
   Status update_ages(const Catalog& catalog, const RetentionFiles& files);
   uint64_t age_ms(const std::string& path) const;
-  Status remove_old(const Catalog& catalog, const RetentionFiles& files,
-                    const std::set<std::string>& busy);
+  void remove_old(const Catalog& catalog, const RetentionFiles& files,
+                  const std::set<std::string>& busy);
   void remove_own_files(const RetentionFiles& files);
   Status write_own_files(const RetentionFiles& files);
-  /// Logs a failure, unless the last result that `is_noted` remembers was one too.
-  void warn_once(bool& is_noted, const std::string& subject, const Status& status) const;
+  /// Logs the first of a series of failures, and returns the later ones.
+  Status warn_once(bool& is_noted, const std::string& subject, const Status& status) const;
 
   env::Environment& env_;
   storage::Storage& storage_;

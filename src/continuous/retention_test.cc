@@ -154,6 +154,7 @@ TEST_F(RetentionTest, FullLocation_IsFreedByRetention_AndByExpiry) {
   run_hours(35);
   env_.advance(3'600 * env::kSecond);
   refuse(Call::kCreate, StatusCode::kNoSpace);
+  EXPECT_TRUE(round());
   EXPECT_EQ(round().code(), StatusCode::kNoSpace);
   EXPECT_EQ(history_hours(), 29);
   EXPECT_EQ(expire(storage_, expiry(1'000), nullptr).code(), StatusCode::kNoSpace);
@@ -170,7 +171,7 @@ TEST_F(RetentionTest, UnfinishedArchive_GoesUnlessItIsBeingSaved_OrHasLostItsMan
   ASSERT_TRUE(expire(storage_, expiry(kPeriodMs), nullptr));
   ASSERT_TRUE(retention_->apply(location_.catalog(), {unfinished}));
   turn_ = {StatusCode::kConflict, "another follower has taken over"};
-  EXPECT_FALSE(round());
+  ASSERT_TRUE(round());
   EXPECT_TRUE(storage_.files().contains(unfinished + "/range-1"));
   turn_ = Status::ok();
   ASSERT_TRUE(round());
@@ -320,6 +321,7 @@ TEST_F(RetentionTest, WriteOnceStorage_LosesItsFilesWhenItAllowsThat_WithOneWarn
   for (int i = 0; i < 100; ++i) {
     for (const auto& [name, bytes] : storage_.files()) written_at.emplace(name, hours_);
     run_hours(1);
+    EXPECT_TRUE(round());
     EXPECT_TRUE(location_.catalog().problems().empty());
   }
   EXPECT_LE(location_.catalog().segments().size(), 10);

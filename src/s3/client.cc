@@ -28,6 +28,10 @@ constexpr std::array<std::string_view, 9> kTemporaryCodes = {
     "OperationAborted", "RequestTimeout",  "ServiceUnavailable",
     "SlowDown",         "TooManyRequests", "XAmzContentSHA256Mismatch"};
 
+/// These may have the status 403, although the credentials are right.
+constexpr std::array<std::string_view, 3> kPolicyCodes = {"ObjectLockedByBucketPolicy",
+                                                          "QuotaExceeded", "RetentionPolicyNotMet"};
+
 bool is_temporary(int status, std::string_view code) {
   return status == 408 || status == 429 || (status >= 500 && status != 501) ||
          std::ranges::find(kTemporaryCodes, code) != kTemporaryCodes.end();
@@ -317,6 +321,9 @@ Status Client::refusal(const Attempt& attempt, const ErrorBody& error) {
   }
   if (error.code == "RequestTimeTooSkewed") {
     return {StatusCode::kIoError, text + ". " + clock_advice(attempt.transfer.head)};
+  }
+  if (std::ranges::find(kPolicyCodes, error.code) != kPolicyCodes.end()) {
+    return {StatusCode::kIoError, text + ". Check the quota and the locks of the bucket"};
   }
   if (status == 401 || status == 403 || error.code.find("Token") != std::string::npos) {
     return rejected_credentials(attempt, error, text);

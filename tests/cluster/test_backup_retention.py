@@ -28,6 +28,15 @@ class WriteOnceS3(MockS3):
         return super().serve(request)
 
 
+class SmallS3(MockS3):
+    objects_max = 1_000_000
+
+    def serve(self, request: Request) -> Response:
+        if request.method == "PUT" and len(self.objects) >= self.objects_max:
+            return error_response(403, "QuotaExceeded")
+        return super().serve(request)
+
+
 @pytest.fixture
 def node(new_cluster: NewCluster) -> Node:
     started: Node = one_node(new_cluster)
@@ -94,10 +103,28 @@ def test_WriteOnceBucket_GetsItsBases_AndOneWarning(node: Node, tmp_path: pathli
         bucket.wait_logged(follower, "cannot remove old files")
         bases = bucket.log_of(follower).count("saved the base")
         bucket.wait_logged(follower, "saved the base", times=bases + 2)
-        assert bucket.log_of(follower).count("cannot") == 1
+        log = bucket.log_of(follower)
+        assert log.count("warning:") == 1 and "cannot save" not in log and "credentials" not in log
         bucket.run(node, "verify")
         refused = bucket.run(node, "expire", "--keep=1s", "--yes", status=1)
         assert "RetentionPolicyNotMet" in refused.stderr
+
+
+def test_FullBucket_IsFreedByExpire_AndTheFollowerContinues(
+        node: Node, tmp_path: pathlib.Path) -> None:
+    with SmallS3() as s3, Location("s3://backups/p", tmp_path, (), s3.environment()) as bucket:
+        follower = bucket.follow([node], *HURRIED)
+        bucket.wait_logged(follower, "saved the base", times=4)
+        s3.objects_max = len(s3.objects)
+        put(node, b"a")
+        bucket.wait_logged(follower, "QuotaExceeded")
+        follower.kill()
+        follower.wait()
+        bucket.run(node, "expire", "--keep=1s", "--yes")
+        follower = bucket.follow([node])
+        bucket.wait_logged(follower, "kept for 1 s")
+        bucket.next_point(node)
+        bucket.run(node, "verify")
 
 
 def test_RemoteAddress_IsRefusedByEachCommand_WithoutItsSecret(
