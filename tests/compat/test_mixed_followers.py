@@ -3,6 +3,7 @@
 import pathlib
 import subprocess
 from collections.abc import Iterator
+from typing import Any
 
 import pytest
 from contents import get_json
@@ -10,6 +11,7 @@ from following import QUICKLY, Location
 from harness import BIN, STEADY, Cluster, Node, eventually
 from old_release import OLD, needs_old_release, old_version
 from packing import recording_cluster
+from test_backup import ctl
 from test_continuous_backup import keys_of, put
 
 pytestmark = needs_old_release
@@ -82,3 +84,24 @@ def test_Location_IsContinuedWithoutANewBase(
             target = fresh.add(1).start().wait_ready()
             location.run(target, "restore", "--yes", "--at", point)
             assert keys_of(target) == keys
+
+
+def test_Record_HasItsDetailsOnlyAfterTheLastNodeIsUpgraded(
+        node: Node, cluster: Cluster, location: Location) -> None:
+    new = cluster.add(2, node).start().wait_ready()
+    location.follow([new])
+    location.next_point(new)
+
+    def record() -> dict[str, Any]:
+        return dict(get_json(new, "/v1/backups")["backups"][0])
+
+    eventually(lambda: "restore_point" in record(), "the newest point is recorded")
+    assert not record()["detailed"]
+    for asked in (node, new):
+        assert "upgrade all nodes" in ctl(asked, "backup", "now", status=5)
+        assert "newest restore point" in ctl(asked, "backup", "status")
+        location.run(asked, "verify")
+    upgrade(node)
+    eventually(lambda: "oldest_point" in record(), "the follower reports the details", 90)
+    ctl(new, "backup", "now", "--wait")
+    assert record()["problems"] == []
