@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 from backup_reports import fill_metrics, healthy_report, provoke
+from following import Location
 from harness import BIN, ROOT, STEADY, eventually
 from history import problem_of
 from test_backup import ctl
@@ -141,3 +142,15 @@ def test_Verify_ReportsOnlyTheLatestSave_AndANewOneEndsTheProblem(node: Any, tmp
         assert list(severities(node)) == expected
     ctl(node, "backup", "save", tmp_path / "new")
     assert not severities(node)
+
+
+def test_ClusterFromAContinuousBackup_IsDegraded_UntilTheRecordIsForgotten(
+        new_cluster: Any, tmp_path: Any) -> None:
+    source, restored = one_node(new_cluster), one_node(new_cluster)
+    with Location(tmp_path / "backup", tmp_path) as location:
+        location.follow([source])
+        location.next_point(source)
+        location.run(restored, "restore", "--yes")
+    eventually(lambda: severities(restored) == {"backup_missing": "degraded"}, "only that problem")
+    ctl(restored, "backup", "forget", "restored", "--yes")
+    assert not severities(restored)
