@@ -121,7 +121,7 @@ backup::MaybeFailure discard_unused_record(client::Client& client, const std::st
 backup::MaybeFailure request_base(client::Client& client, const std::string& name, Record& record);
 /// Ends the report of lost history, and of damage that needs no new base.
 backup::MaybeFailure accept_loss(client::Client& client, const std::string& name, Record& record);
-/// `error` is empty if the location is intact; with `needs_base`, a new one also requests a base.
+/// `error` is empty if the location is intact; with `needs_base`, it also requests a base.
 /// An empty `location_id` is that of a location of 0.4.0.
 backup::MaybeFailure report_verification(client::Client& client, const std::string& name,
                                          const std::string& location_id, const std::string& error,

@@ -135,9 +135,11 @@ void drop_outdated_details(BackupRecord& backup, const ReportBackup& report) {
 
 void take_verification(BackupDetails& details, const NoteBackupEvent& event) {
   details.verified_ms = event.now_ms;
-  // Damaged files stay until retention removes them. A scheduled verification finds them each time,
-  // and must not cause a new base each time.
-  if (event.message == details.verify_error) return;
+  // Damaged files stay until retention removes them, and a scheduled verification finds them each
+  // time. That is no news, unless it now says that the newest restore points need a repair.
+  const bool needs_repair = !event.message.empty() && event.requests_base &&
+                            details.damage_request <= details.base_requests_served;
+  if (event.message == details.verify_error && !needs_repair) return;
   details.verify_error = event.message;
   details.damage_found_ms = event.message.empty() ? 0 : event.now_ms;
   if (event.message.empty()) {

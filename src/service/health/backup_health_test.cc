@@ -144,13 +144,14 @@ TEST_F(BackupHealthTest, FailedVerification_LastsUntilThePeriodLeavesTheDamage) 
   note(Event::kVerifyFailed, "bad file");
   note(Event::kLossAccepted);
   EXPECT_THAT(codes(), ElementsAre("backup_verify_failed"));
+  note(Event::kVerifyFailed, "bad file");
+  EXPECT_EQ(backups_[0].details.base_requests, 1u) << "the same damage needs no further base";
   now_ms_ += kMinuteMs;
   report({.period = BackupPeriod{now_ms_, now_ms_}, .base_requests_served = 1});
-  note(Event::kVerifyFailed, "bad file");
+  note(Event::kVerifyFailed, "bad file", /*requests_base=*/false);
   EXPECT_THAT(codes(), ElementsAre("backup_history_lost"));
-  EXPECT_EQ(backups_[0].details.base_requests, 1u) << "the same damage needs no further base";
-  note(Event::kVerifyFailed, "another bad file");
-  EXPECT_EQ(backups_[0].details.base_requests, 2u);
+  note(Event::kVerifyFailed, "bad file");
+  EXPECT_EQ(backups_[0].details.base_requests, 2u) << "new damage can have the same summary";
   EXPECT_THAT(codes(), ElementsAre("backup_verify_failed", "backup_history_lost"));
   note(Event::kVerified);
   EXPECT_THAT(codes(), ElementsAre("backup_history_lost"));
