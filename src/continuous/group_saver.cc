@@ -138,6 +138,7 @@ Status GroupSaver::run_round(Round round) {
       if (copy.file.bytes < kLargeGroupBytes || round == Round::kLast) continue;
       if (small.erase(group) > 0) large_.insert(group);
     }
+    if (large_.empty()) place_.reporter.note_result(Duty::kLargeGroups, Status::ok());
     if (!large_.empty()) large_groups_.wake();
     // A group that has come back unchanged also needs a set that says so.
     has_news |= round == Round::kIfChanged && std::ranges::any_of(failed_, [&](GroupId group) {

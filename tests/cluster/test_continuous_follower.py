@@ -4,6 +4,7 @@ import json
 import pathlib
 import signal
 import subprocess
+import threading
 import time
 from collections.abc import Callable, Iterator
 from typing import Any
@@ -119,7 +120,8 @@ def test_Outage_IsReportedAndWaitedFor_AndAStandbyReplacesAFollowerThatCannotWri
     options = (*QUICKLY, "--max-age", "2s")
     with RefusingS3() as route, s3_mock.MockS3() as other_route:
         other_route.objects, other_route.lock = route.objects, route.lock
-        with in_bucket(route, tmp_path / "a") as first, in_bucket(other_route, tmp_path / "b") as second:
+        with (in_bucket(route, tmp_path / "a") as first,
+              in_bucket(other_route, tmp_path / "b") as second):
             active = first.follow([node], *options)
             first.next_point(node)
             route.refuses = lambda _: True
@@ -150,14 +152,62 @@ def test_Groups_AreSavedOnlyIfChanged_AlthoughBasesAreRefused(
         bucket.wait_logged(follower, "cannot save a base")
         put(node, b"k", b"new", space=group_space(7))
         changed = time.time()
-        eventually(lambda: min(seconds_of(group["saved_at"]) for group in records(node)[0]["groups"])
-                   > changed, "the record has newer groups")
+        eventually(lambda: all(seconds_of(group["saved_at"]) > changed
+                               for group in records(node)[0]["groups"]), "newer groups")
         assert "cannot save a base" in records(node)[0]["last_error"]
         assert copies(node, bucket)["group 7"]["directory"].startswith("groups/")
         assert copies(node, bucket)["group 8"]["directory"].startswith("bases/")
         target = restored(new_cluster, bucket)
         for group, value in (7, "new"), (8, "old"):
             assert values_of(read_items(target, group_space(group))) == {"k": value}
+
+
+@pytest.mark.long
+def test_LargeGroup_GetsItsOwnSet_AndDelaysNoSmallOne(
+        new_cluster: NewCluster, node: Node, tmp_path: pathlib.Path) -> None:
+    for group in 7, 8:
+        ctl(node, "group", "create", group, 1)
+    for number in range(70):
+        put(node, b"%d" % number, bytes(1 << 20), space=group_space(8))
+    with RefusingS3() as s3, in_bucket(s3, tmp_path) as bucket:
+        bucket.follow([node], *QUICKLY, "--groups-every", "1s")
+        bucket.next_point(node)
+        arrived, released = threading.Event(), threading.Event()
+
+        def hold_large_upload(request: s3_mock.Request) -> bool:
+            if request.method == "PUT" and request.path.endswith("/group-8"):
+                arrived.set()
+                released.wait(120)
+            return False
+
+        def is_in_a_set(part: str) -> bool:
+            return copies(node, bucket)[part]["directory"].startswith("groups/")
+
+        s3.refuses = hold_large_upload
+        put(node, b"k", space=group_space(8))
+        assert arrived.wait(60)
+        put(node, b"k", space=group_space(7))
+        eventually(lambda: is_in_a_set("group 7"), "the small group is saved")
+        assert not is_in_a_set("group 8")
+        released.set()
+        eventually(lambda: is_in_a_set("group 8"), "the large group is saved")
+        target = restored(new_cluster, bucket)
+        for group in 7, 8:
+            assert target.ask("GET", f"/v1/groups/{group}/kv/k").status == 200
+
+
+def test_GroupThatIsCreatedAgain_IsSavedAlthoughItsRevisionIsTheSame(
+        new_cluster: NewCluster, node: Node, location: Location) -> None:
+    ctl(node, "group", "create", 7, 1)
+    put(node, b"k", b"old", space=group_space(7))
+    follower = location.follow([node])
+    eventually(lambda: records(node) and records(node)[0].get("restore_point"), "a base")
+    ctl(node, "group", "delete", 7, "--yes")
+    eventually(lambda: node.ask("POST", "/v1/groups", {"id": 7, "members": [1]}).status == 200,
+               "the group is created again")
+    put(node, b"k", b"new", space=group_space(7))
+    stop(follower)
+    assert values_of(read_items(restored(new_cluster, location), group_space(7))) == {"k": "new"}
 
 
 @pytest.mark.parametrize("may_write", [True, False])
@@ -205,4 +255,5 @@ def test_MissingChangeFile_IsNoticedWithoutVerify(
     location.next_point(node)
     eventually(lambda: records(node)[0].get("oldest_point", "") > lost_at, "a shorter period")
     oldest = records(node)[0]["oldest_point"]
-    assert json.loads(location.run(node, "inspect", "--at", oldest, "-o", "json").stdout)["keys"] == oldest
+    plan = location.run(node, "inspect", "--at", oldest, "-o", "json").stdout
+    assert json.loads(plan)["keys"] == oldest
