@@ -178,7 +178,7 @@ json::array describe_newest_copies(const continuous::Catalog& catalog) {
         json::object{{"part", part}, {"time", time_text(time_ms)}, {"directory", directory}});
   };
   add("keys", plan.point.time_ms, continuous::base_directory(plan.base));
-  add("users and rules", plan.users_ms, plan.registry_directory());
+  if (plan.users_ms != 0) add("users and rules", plan.users_ms, plan.registry_directory());
   for (const auto& [group, copy] : plan.copies) {
     add("group " + to_string(group), copy.current_ms, copy.directory);
   }

@@ -56,13 +56,23 @@ Result<SavedArchive> load_archive(storage::Storage& storage, const std::string& 
   saved.files = listing->files.size();
   for (const backup::ArchiveFile& file : archive.files) {
     saved.bytes += file.bytes;
-    if (file.name.starts_with("group-")) saved.groups.push_back(file);
+    Status state;
     if (!std::ranges::binary_search(listing->files, file.name)) {
-      saved.state = Status(StatusCode::kCorruption, inner->describe(file.name) + " is missing");
+      state = Status(StatusCode::kCorruption, inner->describe(file.name) + " is missing");
     } else if (saved.state && is_suspect(*listing, file.name)) {
       const Status read = (*source)->read(file, nullptr).status();
       if (!read && !is_damage(read)) return read;
-      if (!read) saved.state = Status(StatusCode::kCorruption, read.message());
+      if (!read) state = Status(StatusCode::kCorruption, read.message());
+    }
+    const bool is_group = file.name.starts_with("group-");
+    if (state) {
+      if (is_group) saved.groups.push_back(file);
+    } else if (file.name.starts_with("range-")) {
+      saved.state = state;
+    } else {
+      saved.losses.push_back(state);
+      if (is_group) saved.unchanged.push_back({file.group, file.revision});
+      saved.lacks_registry |= !is_group;
     }
   }
   return saved;
@@ -184,7 +194,8 @@ Result<Catalog> Catalog::load(storage::Storage& storage) {
 /// A follower that was replaced can add points to its segment after the next one has begun. So a
 /// segment is compared with the point that it continues, and only without one with the last point.
 void Catalog::count_eras() {
-  uint64_t era = 0;
+  constexpr uint64_t kFirstEra = 1;
+  uint64_t era = kFirstEra;
   uint64_t latest_ms = 0;
   for (auto& [id, segment] : segments_) {
     segment.era = era;
@@ -200,7 +211,12 @@ void Catalog::count_eras() {
   for (auto* archives : {&bases_, &group_sets_}) {
     for (auto& [id, saved] : *archives) {
       const auto later = segments_.upper_bound(id);
-      if (later != segments_.begin()) saved.era = std::prev(later)->second.era;
+      if (later != segments_.begin()) {
+        saved.era = std::prev(later)->second.era;
+      } else if (later != segments_.end() && id.time_ms <= later->first.time_ms) {
+        // It has outlived its segments. With a later time, it would be from before a fall.
+        saved.era = later->second.era;
+      }
     }
   }
 }
@@ -345,6 +361,7 @@ std::vector<Status> Catalog::problems() const {
   for (const auto* archives : {&bases_, &group_sets_}) {
     for (const auto& [id, saved] : *archives) {
       if (saved.has_manifest) add(saved.state);
+      for (const Status& loss : saved.losses) add(loss);
     }
   }
   const std::vector<Point> points = restore_points();

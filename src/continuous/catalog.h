@@ -19,14 +19,17 @@ inline constexpr uint64_t kIdlePauseMs = 35'000;
 
 /// A base or a set of groups.
 struct SavedArchive {
-  /// Ok if its manifest can be read, and all files of the manifest exist.
+  /// Ok if its manifest can be read, and none of its ranges is missing or known to be damaged.
   Status state{};
   bool has_manifest = false;  ///< Otherwise it is still being saved, or was interrupted.
   uint64_t taken_ms = 0;
   uint64_t bytes = 0;
   std::vector<GroupId> missing{};  ///< The explicit groups and stores that it has left out.
   std::vector<backup::ArchiveFile> groups{};  ///< The files of explicit groups and stores.
+  /// The groups of which it has only the revision, also because their files are lost.
   std::vector<backup::UnchangedGroup> unchanged{};
+  std::vector<Status> losses{};  ///< Of the registry and of groups. The other files remain usable.
+  bool lacks_registry = false;
   uint64_t era = 0;  ///< That of the last segment before it.
   size_t files = 0;  ///< In its listing.
 };
@@ -40,7 +43,7 @@ struct Segment {
   /// The files 1 to this number exist, and none of them is known to be damaged.
   uint64_t unbroken = 0;
   Status damage{};  ///< Of the file after those, if it exists.
-  /// How often the cluster's clock had gone back before it. Times order the points of one era.
+  /// Rises whenever the cluster's clock has gone back. Times order the points of one era.
   uint64_t era = 0;
   size_t files = 0;              ///< In its listing.
   bool is_marked_saved = false;  ///< Its own base was finished, and is not obsolete.
@@ -69,7 +72,7 @@ struct RestorePlan {
   std::vector<Point> changes{};  ///< In the order in which they apply.
   /// If this is set, the registry with the users comes from this set instead of the base.
   std::optional<RunId> groups{};
-  uint64_t users_ms = 0;                  ///< Like GroupCopy::current_ms.
+  uint64_t users_ms = 0;                  ///< Like GroupCopy::current_ms; 0 if it is lost.
   std::map<GroupId, GroupCopy> copies{};  ///< The newest one of each group in that registry.
   /// The registry and each group are restored as of a moment of their own between these two.
   uint64_t groups_from_ms = 0;

@@ -28,13 +28,14 @@ std::set<GroupId> groups_known_to(const SavedArchive& saved) {
   return groups;
 }
 
-/// Finds a copy for each group of the first of `sources`, which are in descending order.
-void find_copies(const std::vector<GroupSource>& sources, RestorePlan& plan) {
+/// Finds a copy for each group that `head` knows. `sources` are in descending order.
+void find_copies(const std::vector<GroupSource>& sources, const GroupSource& head,
+                 RestorePlan& plan) {
   struct Confirmation {
     const GroupSource* source = nullptr;
     kv::Revision revision;
   };
-  std::set<GroupId> wanted = groups_known_to(*sources.front().saved);
+  std::set<GroupId> wanted = groups_known_to(*head.saved);
   std::set<GroupId> missing = wanted;
   std::map<GroupId, Confirmation> confirmations;
   for (auto source = sources.begin(); source != sources.end() && !wanted.empty(); ++source) {
@@ -230,7 +231,8 @@ std::optional<RestorePlan> Catalog::find_plan(
 /// A later moment takes each group either from the same copy, or from an archive that ended later.
 std::set<std::string> Catalog::archives_since(const Point& oldest) const {
   const RestorePlan plan = plan_for(oldest, oldest.time_ms);
-  const bool is_base_whole = bases_.at(plan.base).missing.empty();
+  const bool is_base_whole =
+      bases_.at(plan.base).missing.empty() && bases_.at(plan.base).losses.empty();
   std::set<std::string> directories = plan.archives();
   for (const auto& [id, set] : group_sets_) {
     // Whatever its time says, a set from before a whole base is never chosen.
@@ -277,13 +279,19 @@ void Catalog::plan_groups(
     if (set.state && is_eligible(id, set)) sources.push_back({id, &set});
   }
   std::ranges::sort(sources, std::greater(), &GroupSource::id);
-  const GroupSource& newest = sources.front();
+  auto head = std::ranges::find_if(sources, [&](const GroupSource& source) {
+    return !source.saved->lacks_registry && (!source.is_base || source.id == plan.base);
+  });
+  // Without any registry, the keys can still be rolled back.
+  if (head == sources.end()) head = std::ranges::find(sources, plan.base, &GroupSource::id);
+  const GroupSource& newest = *head;
   plan.groups = newest.is_base ? std::nullopt : std::optional(newest.id);
   plan.users_ms = newest.is_base ? std::min(plan.base.time_ms, plan.base_ms) : newest.id.time_ms;
   plan.groups_from_ms = plan.users_ms;
   plan.groups_until_ms = newest.is_base ? plan.base_ms : newest.saved->taken_ms;
   plan.copies.clear();
-  find_copies(sources, plan);
+  if (newest.saved->lacks_registry) plan.users_ms = 0;
+  find_copies(sources, newest, plan);
   const std::set<std::string> used = plan.archives();
   const uint64_t era = newest.saved->era;
   for (const GroupSource& source : sources) {

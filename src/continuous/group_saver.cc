@@ -12,10 +12,11 @@ constexpr uint64_t kLargeGroupBytes = 64 * limits::kMiB;
 /// The times of two nodes may differ by this much without a new set.
 constexpr uint64_t kCopyLeadMsMax = 10'000;
 
-bool is_intact(const Catalog& catalog, const std::string& directory) {
+/// Null unless it has been finished.
+const SavedArchive* find_archive(const Catalog& catalog, const std::string& directory) {
   const RunId id = RunId::parse(directory.substr(directory.find('/') + 1)).value_or(RunId());
   const auto& archives = directory == base_directory(id) ? catalog.bases() : catalog.group_sets();
-  return archives.contains(id) && archives.at(id).state.is_ok();
+  return archives.contains(id) && archives.at(id).has_manifest ? &archives.at(id) : nullptr;
 }
 
 }  // namespace
@@ -37,10 +38,11 @@ void GroupSaver::take_stock(const Catalog& catalog, const RestorePlan* plan, uin
   const std::set<std::string> recent = place_.recently_saved();
   const auto is_newer = [&](const GroupCopy& copy) {
     const auto is_recent = [&](const std::string& directory) {
-      return recent.contains(directory) && !is_intact(catalog, directory);
+      return recent.contains(directory) && find_archive(catalog, directory) == nullptr;
     };
-    return is_recent(copy.directory) ||
-           (is_recent(copy.confirmed_in) && is_intact(catalog, copy.directory));
+    const SavedArchive* saved = find_archive(catalog, copy.directory);
+    const bool is_intact = saved != nullptr && saved->state && saved->losses.empty();
+    return is_recent(copy.directory) || (is_recent(copy.confirmed_in) && is_intact);
   };
   std::map<GroupId, GroupCopy> found;
   if (plan != nullptr) {

@@ -145,6 +145,30 @@ TEST_F(Plans, ALostCopy_IsReported_AndNoOlderOneCountsAsCurrent) {
   EXPECT_EQ(location.catalog().plan(std::nullopt)->copies.at(GroupId(7)).current_ms, 110);
 }
 
+TEST_F(Plans, ALostFileOfASet_CostsOnlyItsOwnGroup) {
+  const backup::ArchiveFile registry{"registry", GroupId(0), 0, kv::Revision(1)};
+  location.add_base(100);
+  const RunId first = location.add_groups(110, 120, {.files = {registry, copy(7, 1), copy(8, 1)}});
+  const RunId second = location.add_groups(130, 140, {.files = {registry, copy(7, 2), copy(8, 2)}});
+  location.storage.erase(groups_directory(second) + "/group-7");
+  RestorePlan plan = *location.catalog().plan(std::nullopt);
+  EXPECT_EQ(plan.groups, second);
+  EXPECT_EQ(plan.copies.at(GroupId(7)).current_ms, 110);
+  EXPECT_FALSE(location.catalog().problems().empty());
+
+  location.storage.erase(groups_directory(second) + "/registry");
+  plan = *location.catalog().plan(std::nullopt);
+  EXPECT_EQ(plan.groups, first);
+  EXPECT_EQ(plan.copies.at(GroupId(8)).current_ms, 130);
+}
+
+TEST_F(Plans, ASetFromTheFuture_StaysUsable_AfterItsSegmentsAreRemoved) {
+  location.add_groups(kNowMs + kDayMs, kNowMs + kDayMs, {.files = {copy(7, 1)}});
+  location.unavailable = {GroupId(7)};
+  location.add_base(kNowMs);
+  EXPECT_TRUE(location.catalog().plan(kNowMs)->copies.contains(GroupId(7)));
+}
+
 TEST_F(Plans, AGroupThatWasCreatedAgain_DoesNotGetTheDataOfTheDeletedOne) {
   location.add_base(100);
   location.add_groups(110, 120, {.files = {copy(7, 1)}});

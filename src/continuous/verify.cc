@@ -13,8 +13,8 @@ namespace {
 
 constexpr size_t kFilesVerifiedAtOnce = 8;
 
-/// The first damaged file of a segment hides the later ones anyway.
-constexpr size_t kMarksPerDirectoryMax = 8;
+/// Each catalog reads the marked files.
+constexpr size_t kMarksPerDirectoryMax = 64;
 
 struct Finding {
   Status problem;
@@ -38,11 +38,15 @@ class Verifier {
                     .status();
     }
     if (checked || checked.code() == StatusCode::kUnavailable) return checked;
-    // One damaged file is enough to make the whole archive unusable.
-    const auto damaged = std::ranges::find_if(files, [&](const backup::ArchiveFile& file) {
-      return checked.message().find(inner->describe(file.name) + ":") != std::string::npos;
-    });
-    return note(checked, damaged != files.end() ? directory + "/" + damaged->name : "");
+    // That check has stopped at the first fault. The catalog reports the files that are missing.
+    bool is_explained = false;
+    for (const backup::ArchiveFile& file : files) {
+      const Status read = (*source)->read(file, nullptr).status();
+      is_explained |= !read;
+      if (read.code() == StatusCode::kNotFound) continue;
+      MR_RETURN_IF_ERROR(note(read, directory + "/" + file.name));
+    }
+    return is_explained ? Status::ok() : note(checked);
   }
 
   Status check_segment(const Segment& segment) {
