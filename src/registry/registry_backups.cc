@@ -101,6 +101,9 @@ void take_error(BackupDetails& details, const std::string& error, uint64_t now_m
 void take_progress(BackupRecord& backup, const BackupProgress& progress, uint64_t now_ms) {
   BackupDetails& details = backup.details;
   BackupContents& contents = details.contents;
+  // A finding that was dated by a clock that has since gone back must still be able to end.
+  details.history_lost_ms = std::min(details.history_lost_ms, now_ms);
+  details.damage_found_ms = std::min(details.damage_found_ms, now_ms);
   const uint32_t keep_seconds = progress.keep_seconds.value_or(contents.keep_seconds);
   if (progress.period) {
     // Retention may have worked with either value since the last report.

@@ -39,7 +39,8 @@ def severities(node: Any) -> dict[str, str]:
 @pytest.mark.parametrize("code", CODES)
 def test_EachProblem_HasAMetricAndAnAlert_ButBlocksNoMaintenance(node: Any, code: str) -> None:
     provoke(node, code)
-    assert severities(node) == {code: "degraded"}
+    is_notice = code == "backup_missing"
+    assert severities(node) == {code: "notice" if is_notice else "degraded"}
     metrics = node.request("GET", "/metrics").text()
     pattern = r'(?m)^multiraft_backup_problem\{code="(\w+)",name="backup-1"\} 1$'
     assert re.findall(pattern, metrics) == [code]
@@ -47,7 +48,7 @@ def test_EachProblem_HasAMetricAndAnAlert_ButBlocksNoMaintenance(node: Any, code
     series = f"multiraft_{code}" if code == "backup_stale" else f'problem{{code="{code}"}}'
     assert series in rules
     assert code in ctl(node, "backup", "list") and code in ctl(node, "backup", "status")
-    ctl(node, "health", status=8)
+    ctl(node, "health", status=0 if is_notice else 8)
     ctl(node, "health", "--exit-when-healthy")
 
 
@@ -144,13 +145,14 @@ def test_Verify_ReportsOnlyTheLatestSave_AndANewOneEndsTheProblem(node: Any, tmp
     assert not severities(node)
 
 
-def test_ClusterFromAContinuousBackup_IsDegraded_UntilTheRecordIsForgotten(
+def test_ClusterFromAContinuousBackup_MissesIt_UntilTheRecordIsForgotten(
         new_cluster: Any, tmp_path: Any) -> None:
     source, restored = one_node(new_cluster), one_node(new_cluster)
     with Location(tmp_path / "backup", tmp_path) as location:
         location.follow([source])
         location.next_point(source)
         location.run(restored, "restore", "--yes")
-    eventually(lambda: severities(restored) == {"backup_missing": "degraded"}, "only that problem")
+    eventually(lambda: severities(restored) == {"backup_missing": "notice"}, "only the notice")
+    assert str(tmp_path / "backup") in ctl(restored, "health")
     ctl(restored, "backup", "forget", "restored", "--yes")
     assert not severities(restored)

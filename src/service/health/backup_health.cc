@@ -10,6 +10,8 @@ namespace {
 
 /// A short outage of the storage is no problem yet.
 constexpr uint32_t kFailingSecondsMax = 60;
+/// The procedure for a restore checks health before it starts the new backup.
+constexpr uint32_t kMissingSecondsMax = 3'600;
 
 bool is_overdue(const BackupHealth& backup, uint64_t time_ms, uint32_t max_age_seconds) {
   return max_age_seconds != 0 && backup.seconds_since(time_ms).value_or(0) > max_age_seconds;
@@ -72,6 +74,12 @@ bool has_backup_fault(const BackupHealth& backup, BackupFault fault) {
       return contents.users && is_part_overdue(backup, *contents.users);
   }
   return false;
+}
+
+/// Nothing says that a cluster which came from a single `backup save` was backed up regularly.
+bool is_missing_for_too_long(const BackupHealth& backup) {
+  return backup.record.details.placeholder == registry::BackupPlaceholder::kAfterContinuous &&
+         is_overdue(backup, backup.record.reported_ms, kMissingSecondsMax);
 }
 
 std::string older_than(uint32_t seconds) { return "older than " + std::to_string(seconds) + " s"; }
@@ -195,12 +203,11 @@ std::vector<BackupHealth> assess_backups(const registry::BackupTable& records, u
 void add_backup_problems(const std::vector<BackupHealth>& backups, std::vector<Problem>& problems) {
   for (const BackupFault fault : kBackupFaults) {
     NameList names;
-    // Nothing says that a cluster which came from a single `backup save` was backed up regularly.
     bool is_notice = fault == BackupFault::kMissing;
     for (const BackupHealth& backup : backups) {
       if (!backup.has(fault)) continue;
       names.add(backup.record.name, " (" + backup_remark(backup, fault) + ")");
-      is_notice &= backup.record.details.placeholder == registry::BackupPlaceholder::kAfterSaved;
+      is_notice &= !is_missing_for_too_long(backup);
     }
     if (names.count() == 0) continue;
     const auto first = std::ranges::find_if(

@@ -166,6 +166,30 @@ TEST_F(BackupHealthTest, DamageInAnOldChain_RequestsNoBase_AndCanBeAccepted) {
   EXPECT_THAT(codes(), IsEmpty());
 }
 
+TEST_F(BackupHealthTest, FindingsOfAClockThatWasAhead_StillEnd) {
+  now_ms_ += 30 * kDayMs;
+  note(Event::kVerifyFailed, "bad file");
+  report({.period = BackupPeriod{}});
+  now_ms_ = kStartMs;
+  save_keys();
+  now_ms_ += kDayMs + 1'000;
+  report({.period = BackupPeriod{now_ms_ - kDayMs, now_ms_}, .base_ms = now_ms_});
+  EXPECT_THAT(codes(), IsEmpty());
+}
+
+TEST_F(BackupHealthTest, MissingBackup_DegradesAfterAnHour_IfItWasContinuous) {
+  using registry::BackupPlaceholder;
+  for (const auto kind : {BackupPlaceholder::kAfterSaved, BackupPlaceholder::kAfterContinuous}) {
+    backups_.clear();
+    const registry::ReportBackup restored{
+        .name = "restored", .now_ms = now_ms_, .progress = BackupProgress{.placeholder = kind}};
+    ASSERT_TRUE(apply_to(backups_, restored).is_ok());
+    EXPECT_TRUE(problems().at(0).is_notice);
+    now_ms_ += kHourMs + 1'000;
+    EXPECT_EQ(problems().at(0).is_notice, kind == BackupPlaceholder::kAfterSaved);
+  }
+}
+
 TEST_F(BackupHealthTest, FollowerOfAnOlderRelease_IsNotHeldToThePromisesOfItsPredecessor) {
   now_ms_ += kDayMs;
   const registry::ReportBackup old{"b", "/l", "old", "f", now_ms_, 300, now_ms_};
