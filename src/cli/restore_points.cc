@@ -2,9 +2,13 @@
 
 #include <utility>
 
+#include "backup/answers.h"
 #include "backup/restore_journal.h"
+#include "cli/backup_record_commands.h"
 #include "cli/continuous_commands.h"
 #include "cli/input.h"
+#include "continuous/point_choice.h"
+#include "continuous/recovery_search.h"
 #include "continuous/times.h"
 #include "continuous/verify.h"
 
@@ -14,20 +18,6 @@ namespace {
 using continuous::time_text;
 
 constexpr uint64_t kClockToleranceMs = 60'000;
-
-/// Nothing without --at.
-Result<std::optional<uint64_t>> read_at(Session& session, const Arguments& arguments) {
-  if (!arguments.has("at")) return std::optional<uint64_t>();
-  const Result<uint64_t> at_ms = continuous::typed_time(arguments.text("at"));
-  if (!at_ms) return Status(at_ms.status().code(), "--at " + at_ms.status().message());
-  // With a wrong time zone, the newest state would silently include the mistake that is to be
-  // undone.
-  const uint64_t now_ms = continuous::wall_ms(session.environment().clock());
-  if (*at_ms <= now_ms + kClockToleranceMs) return std::optional(*at_ms);
-  return Status(StatusCode::kInvalidArgument,
-                "--at is " + time_text(*at_ms) + ", but it is only " + time_text(now_ms) +
-                    ": check the time zone, or leave out --at for the newest restore point");
-}
 
 std::string keys_sentence(const continuous::RestorePlan& plan, uint64_t asked_ms, bool has_at) {
   const uint64_t time_ms = plan.point.time_ms;
@@ -47,11 +37,17 @@ bool warn_of_missing_groups(Session& session, const Result<continuous::RestorePl
   if (!plan || plan->missing.empty()) return false;
   std::string groups;
   for (const GroupId group : plan->missing) groups += " " + to_string(group);
-  session.complain(
-      "warning: the restore point " + time_text(plan->point.time_ms) +
-      " lacks these groups, which were unavailable:" + groups +
-      ". Look for them in the earlier directories of bases/, each of which is a backup");
+  session.complain("warning: the restore point " + time_text(plan->point.time_ms) +
+                   " lacks these groups, which were unavailable:" + groups +
+                   ". The location has no earlier copy of them");
   return true;
+}
+
+void warn_if_ambiguous(Session& session, const continuous::RestorePlan& plan) {
+  if (!plan.is_ambiguous) return;
+  session.complain(
+      "warning: the cluster's clock has gone back, and has shown that time twice. This is the "
+      "earlier state. For the later one, give --at the name of its file in changes/");
 }
 
 /// Empty unless the time falls between two periods, or long after the last one.
@@ -69,12 +65,17 @@ std::string gap_sentence(const continuous::Catalog& catalog, uint64_t at_ms) {
          "follower is running";
 }
 
+continuous::Moment exactly(uint64_t point_ms) {
+  return {continuous::Moment::Form::kFileName, point_ms};
+}
+
 /// The follower may have added points and finished archives since the restore began.
 std::optional<continuous::RestorePlan> plan_to_resume(const continuous::Catalog& catalog,
-                                                      std::optional<uint64_t> at_ms,
+                                                      const ChosenTime& at,
                                                       const registry::RestoreRecord& restore) {
+  const std::optional<uint64_t> at_ms = at.limit_in(catalog);
   const Result<continuous::RestorePlan> plan =
-      catalog.plan(at_ms.value_or(restore.source.taken_ms));
+      continuous::plan_at(catalog, at.moment.value_or(exactly(restore.source.taken_ms)), at.now_ms);
   if (!plan || plan->point.time_ms != restore.source.taken_ms) return std::nullopt;
   const uint64_t groups_by_ms = at_ms.value_or(restore.started_ms + kClockToleranceMs);
   return catalog.find_plan(plan->point, groups_by_ms,
@@ -85,18 +86,18 @@ std::optional<continuous::RestorePlan> plan_to_resume(const continuous::Catalog&
 /// then for a restore that has not begun.
 Result<continuous::RestorePlan> plan_to_repeat(Session& session, const Arguments& arguments,
                                                const continuous::Catalog& catalog,
-                                               std::optional<uint64_t> at_ms) {
+                                               const ChosenTime& at) {
   backup::RestoreJournal journal(session.client());
   MR_RETURN_IF_ERROR(journal.read());
-  Result<continuous::RestorePlan> plan = catalog.plan(at_ms);
+  Result<continuous::RestorePlan> plan = continuous::plan_at(catalog, at.moment, at.now_ms);
   if (const registry::RestoreRecord* unfinished = journal.unfinished()) {
-    const auto resumed = plan_to_resume(catalog, at_ms, *unfinished);
+    const auto resumed = plan_to_resume(catalog, at, *unfinished);
     if (resumed) return *resumed;
     session.complain("the unfinished restore is that of " + time_text(unfinished->source.taken_ms));
     return plan;
   }
   const bool is_full = !arguments.has("only") && !arguments.has("start") && !arguments.has("end");
-  if (!plan || (!is_full && (at_ms || arguments.has("again")))) return plan;
+  if (!plan || (!is_full && (at.moment || arguments.has("again")))) return plan;
   const ClusterId cluster = catalog.segments().at(plan->point.segment).start->cluster;
   uint64_t earlier_ms = 0;
   for (const registry::RestoreRecord& restore : journal.restores()) {
@@ -106,12 +107,34 @@ Result<continuous::RestorePlan> plan_to_repeat(Session& session, const Arguments
     }
   }
   if (earlier_ms == 0) return plan;
-  if (is_full && !at_ms) plan = catalog.plan(earlier_ms);
+  if (is_full && !at.moment) plan = continuous::plan_at(catalog, exactly(earlier_ms), at.now_ms);
   if (plan && plan->point.time_ms == earlier_ms) return plan;
-  return Status(StatusCode::kConflict,
-                "a restore to " + time_text(earlier_ms) + " has already run in this cluster. " +
-                    (is_full ? "To restore another time, start a new cluster, or use --prefix"
-                             : "Choose the time with --at, or pass --again"));
+  return Status(
+      StatusCode::kConflict,
+      "a restore to " + time_text(earlier_ms) + " has already run in this cluster. " +
+          (is_full ? "To restore another time, start a new cluster, or use backup rollback"
+                   : "Choose the time with --at, or pass --again"));
+}
+
+/// The follower has saved what a recovery has left, so the newest point lacks the keys that were
+/// lost. Only the user knows whether those are wanted, or the writes since.
+Status check_for_recovery(Session& session, storage::Storage& location,
+                          const continuous::Catalog& catalog, const continuous::Point& point,
+                          bool is_chosen) {
+  const auto before = continuous::last_point_before_recovery(location, catalog, point);
+  if (!before || !*before) return before.status();
+  const std::string advice =
+      "the restore point " + time_text(point.time_ms) +
+      " is from after an unsafe recovery, so it lacks the keys that were lost. The last point "
+      "before that recovery is --at " +
+      continuous::moment_text(catalog, **before);
+  const Result<ClusterId> cluster = backup::ask_cluster(session.client());
+  if (!cluster) return cluster.status();
+  if (!is_chosen && *cluster == catalog.segments().at(point.segment).start->cluster) {
+    return {StatusCode::kConflict, advice + ". To use the newer point anyway, give its time"};
+  }
+  session.complain("warning: " + advice);
+  return Status::ok();
 }
 
 json::object describe_point(const continuous::RestorePlan& plan) {
@@ -123,25 +146,43 @@ json::object describe_point(const continuous::RestorePlan& plan) {
 }
 
 json::array describe_archives(const continuous::Catalog& catalog) {
-  std::map<uint64_t, json::object> by_time;
+  std::map<continuous::RunId, json::object> in_order;
   for (const auto& [id, segment] : catalog.segments()) {
     if (!segment.has_base) continue;
     const continuous::RunId& base = *segment.start->base;
-    by_time[id.time_ms] = {{"time", time_text(id.time_ms)},
-                           {"kind", "base"},
-                           {"bytes", catalog.bases().at(base).bytes},
-                           {"directory", continuous::base_directory(base)}};
+    in_order[id] = {{"time", time_text(id.time_ms)},
+                    {"kind", "base"},
+                    {"bytes", catalog.bases().at(base).bytes},
+                    {"directory", continuous::base_directory(base)}};
   }
   for (const auto& [id, groups] : catalog.group_sets()) {
     if (!groups.state) continue;
-    by_time.emplace(groups.taken_ms, json::object{{"time", time_text(groups.taken_ms)},
-                                                  {"kind", "groups"},
-                                                  {"bytes", groups.bytes},
-                                                  {"directory", continuous::groups_directory(id)}});
+    in_order[id] = {{"time", time_text(groups.taken_ms)},
+                    {"kind", "groups"},
+                    {"bytes", groups.bytes},
+                    {"directory", continuous::groups_directory(id)}};
   }
   json::array archives;
-  for (auto& [time_ms, archive] : by_time) archives.push_back(std::move(archive));
+  for (auto& [id, archive] : in_order) archives.push_back(std::move(archive));
   return archives;
+}
+
+/// What a restore of the newest point takes besides the keys.
+json::array describe_newest_copies(const continuous::Catalog& catalog) {
+  const std::vector<continuous::Point> points = catalog.restore_points();
+  if (points.empty()) return {};
+  const continuous::RestorePlan plan = catalog.plan_for(points.back(), UINT64_MAX);
+  json::array copies;
+  const auto add = [&](const std::string& part, uint64_t time_ms, const std::string& directory) {
+    copies.push_back(
+        json::object{{"part", part}, {"time", time_text(time_ms)}, {"directory", directory}});
+  };
+  add("keys", plan.point.time_ms, continuous::base_directory(plan.base));
+  if (plan.users_ms != 0) add("users and rules", plan.users_ms, plan.registry_directory());
+  for (const auto& [group, copy] : plan.copies) {
+    add("group " + to_string(group), copy.current_ms, copy.directory);
+  }
+  return copies;
 }
 
 void show_catalog(Session& session, const continuous::Catalog& catalog, bool lists_points,
@@ -161,6 +202,7 @@ void show_catalog(Session& session, const continuous::Catalog& catalog, bool lis
   }
   document["periods"] = std::move(periods);
   document["archives"] = describe_archives(catalog);
+  document["newest"] = describe_newest_copies(catalog);
   json::array messages;
   for (const Status& problem : problems) messages.emplace_back(problem.message());
   document["problems"] = std::move(messages);
@@ -181,6 +223,9 @@ void show_catalog(Session& session, const continuous::Catalog& catalog, bool lis
     session.show_rows(
         {{"TIME", "time"}, {"KIND", "kind"}, {"BYTES", "bytes"}, {"DIRECTORY", "directory"}},
         document, "archives");
+    session.write("\nA restore of the newest point takes these copies:\n");
+    session.show_rows({{"PART", "part"}, {"AS OF", "time"}, {"DIRECTORY", "directory"}}, document,
+                      "newest");
   }
   session.flush();
   for (const Status& problem : problems)
@@ -190,23 +235,30 @@ void show_catalog(Session& session, const continuous::Catalog& catalog, bool lis
 }  // namespace
 
 Exit inspect_continuous(Session& session, const Arguments& arguments, storage::Storage& location) {
-  const auto at_ms = read_at(session, arguments);
-  if (!at_ms) return session.refuse_usage(at_ms.status().message());
+  const Result<ChosenTime> at = read_at(session, arguments, ClusterUse::kIfNeeded);
+  if (!at) return session.refuse_usage(at.status().message());
   Result<continuous::Catalog> catalog = continuous::Catalog::load(location);
   // Retention may have removed files while they were listed.
   if (catalog && !catalog->problems().empty()) catalog = continuous::Catalog::load(location);
   if (!catalog) return explain_backup_error(session, catalog.status());
-  if (!*at_ms) {
+  const std::optional<uint64_t> at_ms = at->limit_in(*catalog);
+  if (!at_ms) {
     const std::vector<Status> problems = catalog->problems();
     show_catalog(session, *catalog, arguments.has("points"), problems);
     const bool is_partial = warn_of_missing_groups(session, catalog->plan(std::nullopt));
-    return problems.empty() && !is_partial ? Exit::kOk : Exit::kUnhealthy;
+    if (!problems.empty() || is_partial) return Exit::kUnhealthy;
+    if (session.shows_tables() && !arguments.has("points")) {
+      session.complain("only backup verify reads the contents of these files");
+    }
+    return Exit::kOk;
   }
-  const Result<continuous::RestorePlan> plan = catalog->plan(*at_ms);
+  const Result<continuous::RestorePlan> plan =
+      continuous::plan_at(*catalog, at->moment, at->now_ms);
   if (!plan) return explain_backup_error(session, plan.status());
-  session.show(keys_sentence(*plan, **at_ms, true) + "\n" + groups_sentence(*plan) + "\n",
+  warn_if_ambiguous(session, *plan);
+  session.show(keys_sentence(*plan, *at_ms, true) + "\n" + groups_sentence(*plan) + "\n",
                describe_point(*plan));
-  if (const std::string gap = gap_sentence(*catalog, **at_ms); !gap.empty()) session.complain(gap);
+  if (const std::string gap = gap_sentence(*catalog, *at_ms); !gap.empty()) session.complain(gap);
   return Exit::kOk;
 }
 
@@ -218,53 +270,98 @@ Exit verify_continuous(Session& session, storage::Storage& location) {
                          [&](const std::string& text) { session.show_progress(text); });
   session.show_progress("");
   if (!problems) return explain_backup_error(session, problems.status());
+  const bool needs_base = continuous::needs_new_base(location, *catalog, *problems);
+  if (const auto identity = continuous::read_identity(location); identity && *identity) {
+    const continuous::Identity& own = **identity;
+    report_verified(session, own.cluster, own.name, own.id, *problems, needs_base);
+  }
+  if (!problems->empty()) {
+    // The marks that verify has left take the damaged points out of the periods.
+    const Result<continuous::Catalog> marked = continuous::Catalog::load(location);
+    show_catalog(session, marked ? *marked : *catalog, /*lists_points=*/false, *problems);
+    return session.fail(
+        Exit::kFailure,
+        needs_base ? "the newest restore points need a new base. Keep the follower running, and "
+                     "check with backup list that it has saved one"
+                   : "restore points that need these files cannot be restored");
+  }
   show_catalog(session, *catalog, /*lists_points=*/false, *problems);
-  if (!problems->empty()) return Exit::kFailure;
   if (catalog->periods().empty()) return Exit::kNotFound;
   if (warn_of_missing_groups(session, catalog->plan(std::nullopt))) return Exit::kUnhealthy;
   return session.fail(Exit::kOk, "all files are intact");
 }
 
+void OpenedPoint::begin_changes() {
+  release_at_signal.reset();
+  if (hold) hold->keep();
+}
+
+void OpenedPoint::finish() {
+  if (hold) hold->release();
+}
+
 Exit open_restore_point(Session& session, const Arguments& arguments, storage::Storage& location,
-                        const backup::KeySpan& span, bool has_groups,
-                        std::unique_ptr<continuous::PointSource>& source) {
-  const auto take = [&](Result<std::unique_ptr<continuous::PointSource>> opened) {
+                        const PointRequest& request, OpenedPoint& opened) {
+  const auto take = [&](Result<std::unique_ptr<continuous::PointSource>> source) {
     session.show_progress("");
-    if (!opened) return explain_backup_error(session, opened.status());
-    source = std::move(*opened);
+    if (!source) return explain_backup_error(session, source.status());
+    opened.source = std::move(*source);
     return Exit::kOk;
   };
-  const auto at_ms = read_at(session, arguments);
-  if (!at_ms) return session.refuse_usage(at_ms.status().message());
+  const Result<ChosenTime> at = read_at(session, arguments, ClusterUse::kAlways);
+  if (!at) return session.refuse_usage(at.status().message());
   const Result<bool> is_continuous = continuous::is_continuous(location);
   if (!is_continuous) return explain_backup_error(session, is_continuous.status());
   if (!*is_continuous) {
-    const Exit opened = take(continuous::PointSource::open_saved(location));
-    if (opened != Exit::kOk || !*at_ms) return opened;
+    const Exit exit = take(continuous::PointSource::open_saved(location));
+    if (exit != Exit::kOk || !at->moment) return exit;
     return session.refuse_usage(location.describe("") +
                                 " is from backup save, so it has only one state: leave out --at");
   }
+  if (request.needs_at && !at->moment) {
+    return session.refuse_usage(
+        "the newest restore point probably contains the mistake: choose an earlier time, as in "
+        "--at '10m ago', or pass --at now");
+  }
+  const bool is_repeated =
+      !request.is_rollback && (arguments.has("continue") || arguments.has("again"));
+  if (is_repeated && at->is_relative()) {
+    return session.refuse_usage(
+        "a relative time would choose another restore point in each run: with --continue or "
+        "--again, give the time itself. backup status shows that of an unfinished restore");
+  }
   const Result<continuous::Catalog> catalog = continuous::Catalog::load(location);
   if (!catalog) return explain_backup_error(session, catalog.status());
-  const bool is_repeated =
-      !is_live_restore(arguments) && (arguments.has("continue") || arguments.has("again"));
+  const std::optional<uint64_t> at_ms = at->limit_in(*catalog);
   const Result<continuous::RestorePlan> plan =
-      is_repeated ? plan_to_repeat(session, arguments, *catalog, *at_ms) : catalog->plan(*at_ms);
+      is_repeated ? plan_to_repeat(session, arguments, *catalog, *at)
+                  : continuous::plan_at(*catalog, at->moment, at->now_ms);
   if (!plan) return explain_backup_error(session, plan.status());
+  warn_if_ambiguous(session, *plan);
+  // A rollback to a chosen time undoes a mistake, and an earlier recovery is of no concern to it.
+  if (request.has_keys && !(request.is_rollback && at_ms)) {
+    const Status checked =
+        check_for_recovery(session, location, *catalog, plan->point, at_ms.has_value());
+    if (!checked) return explain_backup_error(session, checked);
+  }
+  opened.at = continuous::moment_text(*catalog, plan->point);
+  if (!arguments.has("dry-run")) {
+    opened.hold.emplace(session.environment(), location, *plan,
+                        [&session](const std::string& text) { session.complain(text); });
+    opened.release_at_signal.emplace(session.environment(), [&opened] { opened.hold->release(); });
+  }
   for (const Status& problem : catalog->problems())
     session.complain("warning: " + problem.message());
-  env::Environment& env = session.environment();
-  session.complain(
-      keys_sentence(*plan, at_ms->value_or(continuous::wall_ms(env.clock())), at_ms->has_value()));
-  if (has_groups) {
+  session.complain(keys_sentence(*plan, at_ms.value_or(at->now_ms), at_ms.has_value()));
+  if (request.has_groups) {
     session.complain(groups_sentence(*plan));
     warn_of_missing_groups(session, plan);
   }
-  if (const std::string gap = gap_sentence(*catalog, at_ms->value_or(0)); !gap.empty())
+  if (const std::string gap = gap_sentence(*catalog, at_ms.value_or(0)); !gap.empty())
     session.complain(gap);
-  return take(
-      continuous::PointSource::open(env, location, *plan, span, temporary_directory(),
-                                    [&](const std::string& text) { session.show_progress(text); }));
+  return take(continuous::PointSource::open(
+      session.environment(), location, *plan, request.span, temporary_directory(),
+      [&](const std::string& text) { session.show_progress(text); }));
 }
 
 }  // namespace multiraft::cli

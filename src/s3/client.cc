@@ -28,6 +28,10 @@ constexpr std::array<std::string_view, 9> kTemporaryCodes = {
     "OperationAborted", "RequestTimeout",  "ServiceUnavailable",
     "SlowDown",         "TooManyRequests", "XAmzContentSHA256Mismatch"};
 
+/// These may have the status 403, although the credentials are right.
+constexpr std::array<std::string_view, 3> kPolicyCodes = {"ObjectLockedByBucketPolicy",
+                                                          "QuotaExceeded", "RetentionPolicyNotMet"};
+
 bool is_temporary(int status, std::string_view code) {
   return status == 408 || status == 429 || (status >= 500 && status != 501) ||
          std::ranges::find(kTemporaryCodes, code) != kTemporaryCodes.end();
@@ -47,6 +51,14 @@ bool collect_response(std::string& body, std::string_view bytes) {
 Status not_from_s3(const std::string& what) {
   return {StatusCode::kIoError,
           "the response " + what + "; check that the endpoint is the S3 API of the service"};
+}
+
+Status too_large_for_proxy(size_t bytes) {
+  return {StatusCode::kIoError,
+          absl::StrCat("HTTP 413: the service, or a proxy before it, refuses a body of ", bytes,
+                       " bytes as too large. Raise its limit to at least ",
+                       storage::PartOptions().part_bytes >> 20,
+                       " MiB; in nginx, that is client_max_body_size")};
 }
 
 void pause_for(int64_t duration_ns) {
@@ -121,11 +133,28 @@ Client::Client(env::Environment& env, Address address, CredentialOrigin credenti
 Status Client::put(const std::string& key, std::string_view body) {
   HttpRequest request{Method::kPut, address_.url_of(key, {}), body};
   add_content_md5(request);
-  return retry("write " + describe(key), [&](Attempt& attempt) {
-    MR_RETURN_IF_ERROR(exchange(request, attempt));
+  uint32_t attempts = 0;
+  Status status = retry("write " + describe(key), [&](Attempt& attempt) {
+    ++attempts;
+    Status exchanged = exchange(request, attempt);
+    // A proxy may close the connection after this response, while the body is still being sent.
+    if (attempt.transfer.head.status == 413) return too_large_for_proxy(body.size());
+    if (!exchanged) return exchanged;
     // The web console of a service may return 200 for anything, without storing it.
     return attempt.transfer.head.etag.empty() ? not_from_s3("has no ETag") : Status::ok();
   });
+  // If only the response to an earlier attempt was lost, a write-once bucket refuses the retry.
+  const bool may_be_stored = status.code() == StatusCode::kIoError && attempts > 1;
+  return may_be_stored && has_content(key, body) ? Status::ok() : status;
+}
+
+bool Client::has_content(const std::string& key, std::string_view content) {
+  const Status read = get(key, [&](std::string_view bytes) {
+    if (!content.starts_with(bytes)) return Status(StatusCode::kConflict, "it differs");
+    content.remove_prefix(bytes.size());
+    return Status::ok();
+  });
+  return read && content.empty();
 }
 
 Status Client::get(const std::string& key, storage::ByteSink sink) {
@@ -292,6 +321,9 @@ Status Client::refusal(const Attempt& attempt, const ErrorBody& error) {
   }
   if (error.code == "RequestTimeTooSkewed") {
     return {StatusCode::kIoError, text + ". " + clock_advice(attempt.transfer.head)};
+  }
+  if (std::ranges::find(kPolicyCodes, error.code) != kPolicyCodes.end()) {
+    return {StatusCode::kIoError, text + ". Check the quota and the locks of the bucket"};
   }
   if (status == 401 || status == 403 || error.code.find("Token") != std::string::npos) {
     return rejected_credentials(attempt, error, text);
