@@ -17,7 +17,7 @@ const std::vector<Column> kNodeColumns = {
     {"API", "api_address"}, {"RAFT", "raft_address"},
     {"VERSION", "version"}, {"GROUPS", "groups"},
     {"LEADS", "leaders"},   {"FREE", "disk.free_bytes"},
-    {"RANGES", "ranges"},
+    {"RANGES", "ranges"},   {"ZONE", "labels.zone"},
 };
 
 /// Adds nothing, and returns false, if `health` names no restore point.

@@ -63,6 +63,11 @@ def test_FourNodesInThreeZones_EveryGroupSurvivesAnyZone(new_cluster: NewCluster
     cluster = start(new_cluster, 4)
     one = cluster[1]
     wait_spread(one, 0, 1)
+    zones = ["ZONE", *(zone_of(node_id) for node_id in range(1, 5))]
+    eventually(
+        lambda: [row.split()[-1] for row in ctl(one, "node", "list").splitlines()] == zones,
+        "the list of nodes shows their zones",
+    )
     for _ in ("first attempt", "retry"):
         ctl(one, "group", "create", "8", "--voters", "3")
     send(one, "POST", "/v1/groups", {"id": STORE, "etcd": {"port": PORTS.take()}}, status=201)
