@@ -97,12 +97,17 @@ std::string health_text(const service::Health& health) {
   }
   json::array unused;
   for (const GroupId group : health.unused_without_quorum) unused.emplace_back(group.value);
+  json::array lagging;
+  for (const service::FeedHealth& feed : health.feeds) {
+    if (feed.is_lagging && !feed.is_lost) lagging.emplace_back(feed.name);
+  }
   const json::object out{
       {"status", health.status()},
       {"failure_tolerance", health.failure_tolerance},
       {"zone_failure_tolerance", health.zone_failure_tolerance},
       {"zones", std::move(zones)},
       {"unused_without_quorum", std::move(unused)},
+      {"lagging_feeds", std::move(lagging)},
       {"backup", newest_backup_json(health.backups)},
       {"reasons", std::move(reasons)},
       {"problems", std::move(problems)},

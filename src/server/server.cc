@@ -20,6 +20,7 @@
 #include "server/logging.h"
 #include "server/memory_meter.h"
 #include "server/memory_plan.h"
+#include "server/metric_families.h"
 #include "server/metrics.h"
 #include "server/node_options.h"
 #include "server/node_reporter.h"
@@ -420,7 +421,11 @@ std::string ServerImpl::metrics(const host::HostStats& stats) {
                            .uptime_ns = env_.clock().now() - started_,
                            .started_unix_ns = started_unix_ns_,
                            .http_connections_max = http_connections_max_};
-  return render_metrics(kv_node_, stats, input) + memory_meter_.metrics(stats) +
+  Families limits;
+  limits.gauge("multiraft_history_range_limit_bytes",
+               "Saved rows that one range may hold, from -history_max_mb; 0 if there is no limit",
+               options_.history_bytes_max);
+  return render_metrics(kv_node_, stats, input) + limits.text() + memory_meter_.metrics(stats) +
          security_->metrics() + store_ports_.metrics();
 }
 

@@ -109,6 +109,8 @@ def test_DeadConsumer_LosesOnlyItsOwnFeed_WhichItCanRestart(new_cluster: NewClus
     overwrite(node, "dead", 600)
     for each in cluster:
         eventually(lambda: "dead (" in problems(each).get("feed_lagging", ""), "health warns")
+    assert node.request("GET", "/v1/health").json()["lagging_feeds"] == ["dead"]
+    assert node.metric("multiraft_history_range_limit_bytes") == 1024 * KIB
     eventually(lambda: feed(node, "dead")["lag_seconds"] >= 2, "the lag grows")
     assert feed(node, "dead")["history_bytes"] > 512 * KIB
     assert node.metric('multiraft_feed_lag_seconds{feed="dead"}') >= 2
