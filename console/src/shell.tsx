@@ -45,13 +45,15 @@ export function Shell({ signOut }: { signOut?: () => void }) {
     { name: "", title: "Overview", isAllowed: monitors, icon: "M3 12h4l3-8 4 16 3-8h4",
       show: () => <Overview health={health} /> },
     { name: "nodes", title: "Nodes", isAllowed: monitors,
-      icon: "M4 4h16v6H4zM4 14h16v6H4zM8 7h.010M8 17h.010", show: () => <Nodes /> },
+      icon: "M4 4h16v6H4zM4 14h16v6H4zM8 7h.010M8 17h.010",
+      show: () => <Nodes health={health.data} /> },
     { name: "ranges", title: "Ranges", isAllowed: monitors,
       icon: "M3 5h18v14H3zM9 5v14M15 5v14M3 12h18",
-      show: () => <Ranges from={parameters.from ?? ""} cluster={cluster} /> },
+      show: () => <Ranges from={parameters.from ?? ""} cluster={cluster} health={health.data} /> },
     { name: "groups", title: "Groups", isAllowed: monitors,
       icon: "M12 3l9 5-9 5-9-5zM3 12l9 5 9-5M3 16l9 5 9-5",
-      show: () => (parameters.id ? <GroupScreen id={parameters.id} /> : <Groups />) },
+      show: () => (parameters.id ? <GroupScreen id={parameters.id} />
+        : <Groups health={health.data} />) },
     { name: "keys", title: "Keys", isAllowed: user.groups().length > 0,
       icon: "M11 13l9-9M17 7l3 3M12 16a4 4 0 1 1-8 0 4 4 0 0 1 8 0",
       show: () => <Keys parameters={parameters} /> },
@@ -59,7 +61,7 @@ export function Shell({ signOut }: { signOut?: () => void }) {
       icon: "M5 19h.010M5 12a7 7 0 0 1 7 7M5 5a14 14 0 0 1 14 14", show: () => <Feeds /> },
     { name: "snapshots", title: "Snapshots", isAllowed: monitors,
       icon: "M3 8h4l2-3h6l2 3h4v11H3zM15 13a3 3 0 1 1-6 0 3 3 0 0 1 6 0",
-      show: () => <Snapshots /> },
+      show: () => <Snapshots health={health.data} /> },
     { name: "backups", title: "Backups", isAllowed: monitors,
       icon: "M3 4h18v5H3zM5 9v11h14V9M10 13h4", show: () => <Backups /> },
     { name: "operations", title: "Operations", isAllowed: monitors,
@@ -84,7 +86,7 @@ export function Shell({ signOut }: { signOut?: () => void }) {
       </nav>
       <div class="about">
         {state && <Badge state={state} />}
-        {cluster && <span class="muted">Node {cluster.node}, version {cluster.version}</span>}
+        {cluster && <span class="muted">Node {cluster.node}<br />Version {cluster.version}</span>}
         {user.identity.user && <span>{user.identity.user}</span>}
         {signOut && <button onClick={signOut}>Sign out</button>}
       </div>

@@ -60,8 +60,8 @@ class Node {
   }
 
   /** A body that is not a string is sent as JSON. Status 0: no answer. */
-  request(method, path, body) {
-    const { token, ca } = this.cluster;
+  request(method, path, body, token = this.cluster.token) {
+    const { ca } = this.cluster;
     const headers = token ? { Authorization: `Bearer ${token}` } : {};
     return new Promise((resolve) => {
       const options = { method, path, headers, ca, agent: false };

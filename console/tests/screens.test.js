@@ -11,7 +11,7 @@ const HOSTILE = `<img src=x onerror=alert(1)>"'&amp;\u202e`;
 describe("an open cluster", () => {
   let cluster, node, browser, tab, page;
   before(async () => {
-    cluster = await Cluster.start(3, { flags: ["-election_ms=4000"] });
+    cluster = await Cluster.start(3, { flags: ["-election_ms=4000", "-history_max_mb=1"] });
     await cluster.add(["-etcd=127.0.0.1"]);
     [node] = cluster.nodes;
     browser = await startBrowser();
@@ -195,6 +195,10 @@ describe("an open cluster", () => {
       .getByText("cancelled", { exact: true }).waitFor();
     await page.getByLabel("Filter events").fill("EMPTY state");
     await eventually(async () => await page.locator(".events li").count() === 1, "one event");
+    await page.getByLabel("Filter events").fill("at term");
+    await tab.sees("No event matches");
+    await tab.button("all").click();
+    await tab.sees("is leader at term");
   });
 
   test("snapshots are listed, and can be released", async () => {
@@ -208,27 +212,32 @@ describe("an open cluster", () => {
     await tab.sees("No snapshots");
   });
 
-  test("feeds show their state, lag and space", async () => {
+  test("feeds show their state, their lag and their share of the limit", async () => {
     await page.getByRole("link", { name: "Feeds" }).click();
     await tab.sees("No feeds yet");
-    await node.ask("PUT", "/v1/feeds/billing", { prefix: HOSTILE });
-    await node.ask("PUT", "/v1/feeds/middle", { start: "m", end: "p" });
-    for (const fill of "ab") await put(`${HOSTILE}1`, fill.repeat(4_096));
-    await tab.sees("from m before p");
-    const row = page.getByRole("row").filter({ hasText: "billing" });
-    await row.getByText("active").waitFor();
-    await row.getByText(/^4\.\d KiB$/).waitFor();
-    await row.getByText(/^[1-9]\d* s$/).waitFor();
-
-    await page.route("**/v1/feeds", async (route) => {
-      const { feeds } = await node.ask("GET", "/v1/feeds");
-      await route.fulfill({ json: { feeds: feeds.map((feed) => ({ ...feed, state: "lost" })) } });
-    });
-    await row.getByText("lost").waitFor();
+    // Each feed has a range of its own, in which it may keep 1 MiB.
+    await node.ask("PUT", "/v1/placement", { paused: true });
+    await node.ask("POST", "/v1/ranges/split", { keys: ["m", "q"] });
+    const feeds = {
+      billing: [{ prefix: HOSTILE }, `${HOSTILE}1`, 4_096],
+      middle: [{ start: "m", end: "p" }, "n", 700 * 1_024],
+      search: [{ prefix: "s" }, "s", 3_000 * 1_024],
+    };
+    for (const [name, [span, key, bytes]] of Object.entries(feeds)) {
+      await node.ask("PUT", `/v1/feeds/${name}`, span);
+      for (const value of ["a".repeat(bytes), "b"]) await put(key, value);
+    }
+    const cells = (name, ...texts) => Promise.all(texts.map((text) =>
+      page.getByRole("row").filter({ hasText: name }).getByText(text).waitFor()));
+    await cells("billing", "active", /^4\.\d KiB$/, /^[1-9]\d* s$/, "up to 1 %");
+    await cells("middle", "from m before p", "lagging", "up to 69 %");
+    await cells("search", /^lost$/, /^–$/, "exceeded -history_max_mb");
+    assert.deepEqual((await node.ask("GET", "/v1/health")).lagging_feeds, ["middle"]);
     await tab.sees("must begin again");
+    await tab.sees("Each range keeps at most 1.0 MiB");
     await tab.inspect("feeds");
-    await page.unrouteAll({ behavior: "wait" });
-    for (const name of ["billing", "middle"]) await node.ask("DELETE", `/v1/feeds/${name}`);
+    for (const name of Object.keys(feeds)) await node.ask("DELETE", `/v1/feeds/${name}`);
+    await node.ask("PUT", "/v1/placement", { paused: false });
   });
 
   test("backups show the age of their restore points", async () => {

@@ -52,6 +52,15 @@ describe("hard settings", () => {
 
     await admin.act("Edit ann", { Grants: "writer sharded orders/\nmonitor" });
     await ann.act("Edit", { Value: "sent" });
+    await node.ask("POST", "/v1/snapshots", {});
+    for (const prefix of ["orders/1", "orders/2"]) {
+      await eventually(async () =>
+        (await node.request("POST", "/v1/snapshots", { prefix }, token)).status < 300, prefix);
+    }
+    await screens().getByText("Snapshots").click();
+    const holders = ann.page.getByRole("region", { name: "Table of holders" });
+    await holders.getByRole("row", { name: /^ann 2 / }).waitFor();
+    await holders.getByRole("row", { name: /^built-in admin 1 / }).waitFor();
     await screens().getByText("Nodes").click();
     await ann.sees("host=h3");
     assert.equal(await ann.button("Drain node 1").count(), 0);
@@ -100,8 +109,9 @@ describe("hard settings", () => {
     await tab.close();
   });
 
-  test("it shows which zone may fail", async (context) => {
-    const [node] = (await start(context, 4, { zones: ["a", "b", "c", "a"] })).nodes;
+  test("it shows which zone may fail, and which one is down", async (context) => {
+    const [node, , third] = (await start(context, 4,
+      { zones: ["a", "b", "c", "a"], flags: ["-suspect_s=2", "-gone_s=4"] })).nodes;
     const tab = await Tab.open(browser, node);
     await tab.sees("The cluster tolerates the failure of any one zone");
     await node.ask("POST", "/v1/groups?wait=60s", { id: 7, members: [1, 2, 4] });
@@ -110,7 +120,34 @@ describe("hard settings", () => {
     const rows = tab.page.getByRole("region", { name: "Table of zones" }).getByRole("row");
     await rows.filter({ hasText: "1, 4" }).getByText("1 group may stop").waitFor();
     await rows.getByText("all groups continue").nth(1).waitFor();
+    assert.equal(await rows.locator(".badge.good").count(), 3);
+
+    // A drain must not hide that the node is dead.
+    await node.ask("POST", "/v1/nodes/3/drain?wait=0s");
+    await third.kill();
+    await tab.sees("Zone c is down.");
+    const badges = await rows.locator(".badge").evaluateAll((all) =>
+      all.map((badge) => `${badge.className}: ${badge.textContent}`));
+    assert.deepEqual(badges, ["badge good: up", "badge good: up", "badge bad: down"]);
+    assert.equal(await rows.last().getByText("all groups continue").count(), 0);
+    const latest = tab.page.getByRole("region", { name: "Latest events" });
+    await latest.getByText("node 3 is dead").waitFor();
+    assert.doesNotMatch(await latest.textContent(), /at term|MsgVote|to configuration/);
     await tab.inspect("zones");
+
+    await tab.go("#/ranges");
+    await tab.sees("1 range");
+    const titles = await tab.page.locator(".map-nodes :is(.map-zone, strong)").allTextContents();
+    assert.deepEqual(titles.map((title) => title.trim()),
+      ["Zone a", "Node 1", "Node 4", "Zone b", "Node 2", "Zone c down", "Node 3"]);
+    await tab.go("#/nodes");
+    await tab.page.getByRole("cell", { name: "Zone c down" }).waitFor();
+    await tab.go("#/groups?id=0");
+    await tab.page.getByRole("row", { name: /^Node 3.* unreachable/ }).waitFor();
+    await tab.go("#/groups");
+    await tab.sees("3 (unreachable)");
+    await tab.button("Create a group").click();
+    assert.equal(await tab.page.getByLabel("Nodes", { exact: true }).inputValue(), "1, 2, 4");
     await tab.close();
   });
 

@@ -4,7 +4,37 @@
 import { type Api, get } from "./api";
 import { usePoll } from "./poll";
 
+/** Routine events are counted apart from the others, so that elections displace no warning. */
 const EVENTS_MAX = 2_000;
+
+/** This lists what to hide, so that an event which the server gains later is shown. */
+const ROUTINE = [
+  // The Raft core begins its lines with the id of its replica, in hexadecimal.
+  /^group \d+: ([0-9a-f]{8,} |entry at )/,
+  // The steps of a range's move or split. Another event reports the change as a whole.
+  /^group \d{19}: (add learner|promote|demote|remove|change voters|transfer leadership|replica) /,
+  /^range \d+ is being split/,
+  /^placement: transfer_leader /,
+];
+
+/** True for what a healthy cluster does all the time, and what needs no operator. */
+export const isRoutine = ({ severity, text }: Api["Event"]) =>
+  severity === "debug" || (severity === "info" && ROUTINE.some((pattern) => pattern.test(text)));
+
+/** Keeps only the first of the events that say the same. */
+export function withoutRepeats(events: Api["Event"][]): Api["Event"][] {
+  const seen = new Set<string>();
+  return events.filter(({ text, fields }) => {
+    const content = JSON.stringify([text, fields]);
+    return !seen.has(content) && seen.add(content);
+  });
+}
+
+function limited(events: Api["Event"][]): Api["Event"][] {
+  let routine = 0;
+  let others = 0;
+  return events.filter((event) => (isRoutine(event) ? ++routine : ++others) <= EVENTS_MAX);
+}
 
 const eventsAfter = async (since: number) =>
   (await get<{ events: Api["Event"][] }>("/v1/events", { since, limit: 10_000 })).events;
@@ -16,10 +46,10 @@ async function refresh(known: Api["Event"][] = []): Promise<Api["Event"][]> {
     // A restart numbers the events from 1 again, so we check that our newest one is still there.
     const [first, ...added] = await eventsAfter(Number(newest.id) - 1);
     if (first?.id === newest.id && first.time === newest.time) {
-      return added.length === 0 ? known : [...added.reverse(), ...known].slice(0, EVENTS_MAX);
+      return added.length === 0 ? known : limited([...added.reverse(), ...known]);
     }
   }
-  return (await eventsAfter(0)).reverse().slice(0, EVENTS_MAX);
+  return limited((await eventsAfter(0)).reverse());
 }
 
 /** The latest events of this node, newest first. */

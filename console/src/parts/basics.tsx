@@ -25,10 +25,11 @@ export function Card(props: Children & { title?: string; actions?: ComponentChil
 }
 
 const TONES: Record<string, string[]> = {
-  good: ["ok", "live", "done", "active"],
+  good: ["ok", "live", "done", "active", "up"],
   warn: ["degraded", "suspect", "under_replicated", "draining", "leaving", "warning", "paused",
-    "stale"],
-  bad: ["unavailable", "dead", "leaderless", "failed", "error", "offline", "lost"],
+    "stale", "partly_down", "lagging"],
+  bad: ["unavailable", "dead", "leaderless", "failed", "error", "offline", "lost", "down",
+    "unreachable"],
   busy: ["running", "leader", "starting"],
 };
 
@@ -58,8 +59,8 @@ export function Loaded<T>(props: { from: Polled<T>; children: (data: T) => Compo
   </>;
 }
 
-export function Bar({ part, label }: { part: number; label: string }) {
-  return <progress value={part} max={1} aria-label={label} />;
+export function Bar({ part, label, tone }: { part: number; label: string; tone?: "warn" }) {
+  return <progress class={tone} value={part} max={1} aria-label={label} />;
 }
 
 /** Titles that begin with # are those of numbers. An empty title is that of buttons. */

@@ -1,35 +1,92 @@
-// The change feeds, with how far their consumers are behind and the space that this takes.
+// The change feeds, with how far their consumers are behind and how close they are to being lost.
 
-import { type Api, get } from "../lib/api";
-import { duration, size } from "../lib/format";
+import { type Api, get, send } from "../lib/api";
+import { duration, sentence, size } from "../lib/format";
 import { usePoll } from "../lib/poll";
-import { Badge, Card, Empty, Loaded, Notice, Screen, Table } from "../parts/basics";
+import { Badge, Bar, Card, Empty, Loaded, Notice, Screen, Table } from "../parts/basics";
 import { Span } from "../parts/span";
 
 type Feed = Api["Feed"];
 
-function FeedTable({ feeds }: { feeds: Feed[] }) {
-  return <Table label="feeds" titles={["Name", "Keys", "User", "State", "#Lag", "#Space"]}>
-    {feeds.map((feed) => <tr key={feed.name}>
-      <td>{feed.name}</td>
-      <td><Span of={feed} /></td>
-      <td>{feed.user || <span class="muted">none</span>}</td>
-      <td><Badge state={feed.state} /></td>
-      <td class="number">{duration(feed.lag_seconds * 1_000)}</td>
-      <td class="number">{size(feed.history_bytes)}</td>
-    </tr>)}
-  </Table>;
+/** Health calls a feed lagging once it has used this share of a limit. */
+const LAGGING_SHARE = 0.5;
+
+/** The value of -history_max_mb in bytes. Undefined if there is no limit, or the node is older. */
+async function getRangeLimit(): Promise<number | undefined> {
+  const metrics = await (await send("GET", "/metrics")).text();
+  return Number(/^multiraft_history_range_limit_bytes (.*)$/m.exec(metrics)?.[1]) || undefined;
+}
+
+/**
+ * The limit applies to each range, but a feed reports the sum of its ranges, so the quotient is
+ * only an upper bound. Health judges each range, and tells us on which side of a half the feed is.
+ */
+function Share({ feed, isLagging, limit }: { feed: Feed; isLagging: boolean; limit?: number }) {
+  const bound = limit === undefined ? undefined : feed.history_bytes / limit;
+  const label = `Share of the limit that ${feed.name} uses`;
+  if (isLagging && (bound === undefined || bound <= LAGGING_SHARE || bound > 1)) {
+    return <><Bar part={LAGGING_SHARE} label={label} tone="warn" />over 50 %</>;
+  }
+  if (bound === undefined) return <span class="muted">unknown</span>;
+  const share = isLagging ? bound : Math.min(bound, LAGGING_SHARE);
+  return <>
+    <Bar part={share} label={label} tone={isLagging ? "warn" : undefined} />
+    {share > 0 && "up to "}{Math.ceil(100 * share)} %
+  </>;
+}
+
+function Row({ feed, isLagging, limit }: { feed: Feed; isLagging: boolean; limit?: number }) {
+  const isLost = feed.state === "lost";
+  return <tr>
+    <td>{feed.name} {feed.compact && <span class="label">compact</span>}</td>
+    <td><Span of={feed} /></td>
+    <td>{feed.user || <span class="muted">none</span>}</td>
+    <td><Badge state={isLagging && !isLost ? "lagging" : feed.state} /></td>
+    {/* The changes that a lost feed has dropped count neither as lag nor as space. */}
+    <td class="number">{isLost ? "–" : duration(feed.lag_seconds * 1_000)}</td>
+    <td class="number">{size(feed.history_bytes)}</td>
+    {isLost ? <td class="wrap muted">{sentence(feed.lost_detail ?? "changes were dropped")}.</td>
+      : <td><Share {...{ feed, isLagging, limit }} /></td>}
+  </tr>;
+}
+
+function FeedTable({ feeds, lagging }: { feeds: Feed[]; lagging: string[] }) {
+  const limit = usePoll(getRangeLimit, 60_000).data;
+  const rank = ({ name, state }: Feed) => (state === "lost" ? 0 : lagging.includes(name) ? 1 : 2);
+  return <>
+    <Table label="feeds"
+      titles={["Name", "Keys", "User", "State", "#Lag", "#Space", "Share of the limit"]}>
+      {[...feeds].sort((a, b) => rank(a) - rank(b)).map((feed) =>
+        <Row key={feed.name} feed={feed} isLagging={lagging.includes(feed.name)} limit={limit} />)}
+    </Table>
+    {limit !== undefined && <p class="muted hint">
+      Each range keeps at most {size(limit)} for its feeds and snapshots together, as set by{" "}
+      <code>-history_max_mb</code>, and less if a disk runs short. The space of a feed is the sum of
+      all its ranges, so its fullest range may use a smaller share than shown.
+    </p>}
+  </>;
 }
 
 export function Feeds() {
-  // Each request asks the ranges of all feeds, so this screen polls less often than the others.
-  const polled = usePoll(() => get<Api["Feeds"]>("/v1/feeds"), 5_000);
+  // Health is loaded with the feeds, so that both describe the same moment.
+  const polled = usePoll(
+    () => Promise.all([get<Api["Feeds"]>("/v1/feeds"), get<Api["Health"]>("/v1/health")]), 5_000);
+  const [{ feeds = [] } = {}, health] = polled.data ?? [];
+  const lagging = health?.lagging_feeds ?? [];
   return <Screen title="Feeds">
-    {polled.data?.feeds.some(({ state }) => state === "lost") && <Notice tone="warn">
+    {feeds.some(({ state }) => state === "lost") && <Notice tone="bad">
       A lost feed has dropped changes that were not acknowledged. Its consumer must begin again
       without a position.
     </Notice>}
-    <Card><Loaded from={polled}>{({ feeds }) => (feeds.length > 0 ? <FeedTable feeds={feeds} />
+    {lagging.length > 0 && <Notice tone="warn">
+      A lagging feed has used more than half of its space, and is lost when it reaches the limit.
+      Start or repair its consumer.
+    </Notice>}
+    {feeds.length > 0 && (health?.ranges.leaderless ?? 0) > 0 && <Notice tone="warn">
+      Some ranges have no leader, so the lag and the space may be larger than shown.
+    </Notice>}
+    <Card><Loaded from={polled}>{() => (feeds.length > 0
+      ? <FeedTable feeds={feeds} lagging={lagging} />
       : <Empty>
         No feeds yet. A feed keeps the changes of keys until its consumer has them. Create one
         with <code>multiraftctl feed create</code>.

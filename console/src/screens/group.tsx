@@ -6,6 +6,7 @@ import { count, duration, plural, size } from "../lib/format";
 import { go, href } from "../lib/location";
 import { usePoll } from "../lib/poll";
 import { useUser } from "../lib/user";
+import { isSilent } from "../lib/zones";
 import { type Action, ActionButton } from "../parts/action";
 import { Badge, Card, Facts, Loaded, Notice, Screen, Table } from "../parts/basics";
 import { StoreCard } from "./etcd_store";
@@ -79,20 +80,23 @@ const destroy = (group: Group, setGone: (isGone: boolean) => void): Action => ({
   },
 });
 
-function Row({ group, member, mayChange }: { group: Group; member: Member; mayChange: boolean }) {
+function Row(props: { group: Group; member: Member; responds: boolean; mayChange: boolean }) {
+  const { group, member, responds, mayChange } = props;
   const about = `node ${member.id}`;
+  // A leader clears `active` at each check of its quorum, so a healthy member can briefly lack it.
+  const replication = member.active === false ? "no recent response" : member.state ?? "–";
   return <tr>
     <td><strong>Node {member.id}</strong> <span class="muted mono">{member.api_address}</span></td>
     <td>
       <Badge state={member.leader ? "leader" : member.type} />{" "}
       {member.leaving && <Badge state="leaving" />}
     </td>
-    <td>{member.active === false ? "unreachable" : member.state ?? "–"}</td>
+    <td>{responds ? replication : <Badge state="unreachable" />}</td>
     <td class="number">{member.lag === undefined ? "–" : count(member.lag)}</td>
     <td>{mayChange && <div class="buttons">
       {member.type === "learner" &&
         <ActionButton label="Promote" about={about} action={() => promote(group, member)} />}
-      {member.type === "voter" && !member.leader &&
+      {member.type === "voter" && !member.leader && responds &&
         <ActionButton label="Make leader" about={about} action={() => lead(group, member)} />}
       <ActionButton label="Remove" about={about} tone="danger"
         action={() => remove(group, member)} />
@@ -103,7 +107,9 @@ function Row({ group, member, mayChange }: { group: Group; member: Member; mayCh
 function Details({ group }: { group: Group }) {
   // The cluster chooses the members of the registry itself.
   const mayChange = useUser().is("operator") && group.id !== 0;
-  const others = (usePoll(getNodes, 10_000).data ?? []).map(({ id }) => id)
+  const nodes = usePoll(getNodes, 10_000).data ?? [];
+  const silent = nodes.filter(isSilent).map(({ id }) => id);
+  const others = nodes.map(({ id }) => id)
     .filter((id) => !group.members.some((member) => member.id === id));
   return <>
     {group.stopped && <Notice tone="bad">This replica has stopped: {group.stopped}</Notice>}
@@ -122,7 +128,8 @@ function Details({ group }: { group: Group }) {
       <ActionButton label="Add a member" action={() => add(group, others)} />}>
       <Table label="members" titles={["Node", "Role", "Replication", "#Lag in entries", ""]}>
         {group.members.map((member) =>
-          <Row key={member.replica} group={group} member={member} mayChange={mayChange} />)}
+          <Row key={member.replica} group={group} member={member} mayChange={mayChange}
+            responds={!silent.includes(member.id)} />)}
       </Table>
     </Card>
   </>;

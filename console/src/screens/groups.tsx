@@ -1,11 +1,12 @@
 // The list of explicit groups. Only the rows in view exist, so ten thousand scroll smoothly.
 
 import { useMemo, useRef, useState } from "preact/hooks";
-import { type Api, change, getAll, getNodes } from "../lib/api";
+import { type Api, change, getAll } from "../lib/api";
 import { count, listOf, plural, wholeNumber, words } from "../lib/format";
 import { href } from "../lib/location";
 import { usePoll } from "../lib/poll";
 import { useUser } from "../lib/user";
+import { isSilent, useNodes, zonesOf } from "../lib/zones";
 import { type Action, ActionButton, type Field } from "../parts/action";
 import { Badge, Card, Empty, Filter, Loaded, Screen, Titles } from "../parts/basics";
 import { createStore, storeSummary } from "./etcd_store";
@@ -16,10 +17,16 @@ type Group = Api["Group"];
 const ROW_HEIGHT = 40;
 const ROWS_BEYOND_VIEW = 10;
 
+/** Three live nodes, in as many zones as possible. */
+function suggestedMembers(nodes: Api["Node"][]): number[] {
+  const zones = zonesOf(nodes.filter(({ state }) => state === "live"));
+  return [0, 1, 2].flatMap((i) => zones.flatMap((zone) => zone.nodes[i]?.id ?? [])).slice(0, 3);
+}
+
 const groupFields = (nodes: Api["Node"][]): Field[] => [
   { name: "id", label: "Number", hint: "Leave it empty to let the cluster choose." },
   { name: "members", label: "Nodes", hint: "Node numbers, separated by commas.",
-    value: nodes.filter((n) => n.state === "live").slice(0, 3).map((n) => n.id).join(", ") },
+    value: suggestedMembers(nodes).join(", ") },
 ];
 
 const create = (nodes: Api["Node"][]): Action => ({
@@ -39,7 +46,7 @@ function matches(group: Group, filter: string): boolean {
   return String(group.id).startsWith(filter) || words(group.state).includes(filter);
 }
 
-function Row({ group, index }: { group: Group; index: number }) {
+function Row({ group, index, silent }: { group: Group; index: number; silent: number[] }) {
   return <tr aria-rowindex={index + 2}>
     <td>
       <a href={href("groups", { id: String(group.id) })}>Group {group.id}</a>{" "}
@@ -49,12 +56,14 @@ function Row({ group, index }: { group: Group; index: number }) {
     <td><Badge state={group.state} /></td>
     <td>{group.leader === null ? "–" : `Node ${group.leader}`}</td>
     <td>{group.members.map(({ id, type }) =>
-      <span class="label">{id}{type === "learner" && " (learner)"}</span>)}
+      <span class={`label ${silent.includes(id) ? "bad" : ""}`}>
+        {id}{silent.includes(id) ? " (unreachable)" : type === "learner" && " (learner)"}
+      </span>)}
     </td>
   </tr>;
 }
 
-function List({ groups }: { groups: Group[] }) {
+function List({ groups, silent }: { groups: Group[]; silent: number[] }) {
   const box = useRef<HTMLDivElement>(null);
   const [filter, setFilter] = useState("");
   const [top, setTop] = useState(0);
@@ -80,7 +89,7 @@ function List({ groups }: { groups: Group[] }) {
         <tbody>
           {gap(first)}
           {shown.slice(first, end).map((group, i) =>
-            <Row key={group.id} group={group} index={first + i} />)}
+            <Row key={group.id} group={group} index={first + i} silent={silent} />)}
           {gap(shown.length - end)}
         </tbody>
       </table>
@@ -89,14 +98,15 @@ function List({ groups }: { groups: Group[] }) {
   </Card>;
 }
 
-export function Groups() {
+export function Groups({ health }: { health?: Api["Health"] }) {
   const groups = usePoll(
     async () => (await getAll<Api["Groups"]>("/v1/groups")).flatMap((page) => page.groups), 3_000);
-  const nodes = usePoll(getNodes, 30_000).data;
+  const nodes = useNodes(health);
+  const silent = nodes?.filter(isSilent).map(({ id }) => id) ?? [];
   return <Screen title="Groups" actions={useUser().is("operator") && nodes && <>
     <ActionButton label="Create an etcd store" action={() => createStore(groupFields(nodes))} />
     <ActionButton label="Create a group" tone="primary" action={() => create(nodes)} />
   </>}>
-    <Loaded from={groups}>{(all) => <List groups={all} />}</Loaded>
+    <Loaded from={groups}>{(all) => <List groups={all} silent={silent} />}</Loaded>
   </Screen>;
 }

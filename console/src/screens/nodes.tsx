@@ -4,8 +4,10 @@ import { type Api, change, getNodes } from "../lib/api";
 import { count, duration, plural, size } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { useUser } from "../lib/user";
+import { hasNames, isSilent, zonesOf } from "../lib/zones";
 import { type Action, ActionButton } from "../parts/action";
 import { Badge, Bar, Card, Loaded, Screen, Table } from "../parts/basics";
+import { ZoneTitle } from "../parts/zones";
 
 type Node = Api["Node"];
 
@@ -38,9 +40,10 @@ const remove = (node: Node): Action => ({
 });
 
 function Row({ node }: { node: Node }) {
-  const { disk, last_heard_ms: silence } = node;
+  const { last_heard_ms: silence } = node;
+  // The last figures of a silent node would pass for current ones.
+  const { disk, load }: Partial<Node> = isSilent(node) ? {} : node;
   const about = `node ${node.id}`;
-  const isSilent = node.state === "dead" || node.state === "suspect";
   return <tr>
     <td>
       <strong>Node {node.id}</strong> {node.self && <span class="muted">(this one)</span>}
@@ -48,16 +51,17 @@ function Row({ node }: { node: Node }) {
     </td>
     <td>
       <Badge state={node.state} />
-      {isSilent && silence !== null && <div class="muted">unreachable for {duration(silence)}</div>}
+      {isSilent(node) && silence !== null &&
+        <div class="muted">unreachable for {duration(silence)}</div>}
     </td>
-    <td class="wrap">{Object.entries(node.labels ?? {}).map(([name, value]) =>
+    <td class="labels">{Object.entries(node.labels ?? {}).map(([name, value]) => name !== "zone" &&
       <span class="label">{name}={value}</span>)}
     </td>
     <td>{disk && disk.total_bytes > 0 && <>
       <Bar part={1 - disk.free_bytes / disk.total_bytes} label={`Used disk space of ${about}`} />
       <div class="muted">{size(disk.free_bytes)} free of {size(disk.total_bytes)}</div>
     </>}</td>
-    <td class="number">{node.load && `${Math.round(node.load.cpu * 100)} %`}</td>
+    <td class="number">{load && `${Math.round(load.cpu * 100)} %`}</td>
     <td class="number">{count(node.ranges)}</td>
     <td class="number">{count(node.groups.length)}</td>
     <td class="number">{count(node.leaders)}</td>
@@ -71,16 +75,22 @@ function Row({ node }: { node: Node }) {
   </tr>;
 }
 
-export function Nodes() {
+function NodeTable({ nodes, health }: { nodes: Node[]; health?: Api["Health"] }) {
   const titles =
     ["Node", "State", "Labels", "Disk", "#CPU", "#Ranges", "#Groups", "#Leads", "Version", ""];
+  const zones = zonesOf(nodes, health);
+  return <Table label="nodes" titles={titles}>{zones.flatMap((zone) => [
+    hasNames(zones) && <tr key={`zone ${zone.name}`}>
+      <td class="zone" colSpan={titles.length}><ZoneTitle zone={zone} /></td>
+    </tr>,
+    ...zone.nodes.map((node) => <Row key={node.id} node={node} />),
+  ])}</Table>;
+}
+
+export function Nodes({ health }: { health?: Api["Health"] }) {
   return <Screen title="Nodes">
     <Loaded from={usePoll(getNodes, 2_000)}>{(nodes) => <>
-      <Card>
-        <Table label="nodes" titles={titles}>
-          {nodes.map((node) => <Row key={node.id} node={node} />)}
-        </Table>
-      </Card>
+      <Card><NodeTable nodes={nodes} health={health} /></Card>
       <p class="muted">
         To add a node, start <code>multiraft</code> with a new <code>-id</code> and{" "}
         <code>-join {nodes.find((node) => node.self)?.raft_address}</code>.

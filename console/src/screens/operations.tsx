@@ -1,7 +1,8 @@
 // Changes of the cluster, and what has happened on this node.
 
 import { useState } from "preact/hooks";
-import { useEvents } from "../lib/events";
+import type { Api } from "../lib/api";
+import { isRoutine, useEvents } from "../lib/events";
 import { usePoll } from "../lib/poll";
 import { EventList, OperationList, fieldsOf, getOperations } from "../parts/activity";
 import { Card, Choice, Empty, Filter, Loaded, Screen } from "../parts/basics";
@@ -9,17 +10,27 @@ import { Card, Choice, Empty, Filter, Loaded, Screen } from "../parts/basics";
 const EVENTS_SHOWN = 200;
 const ENDED_OPERATIONS_SHOWN = 8;
 
+const KINDS = {
+  problems: ({ severity }: Api["Event"]) => severity === "warning" || severity === "error",
+  notable: (event: Api["Event"]) => !isRoutine(event),
+  all: () => true,
+};
+
 function Events() {
   const [filter, setFilter] = useState("");
-  const [kind, setKind] = useState<"all" | "problems">("all");
-  const events = useEvents()?.filter((event) => (kind === "all" || event.severity !== "info") &&
+  const [kind, setKind] = useState<keyof typeof KINDS>("notable");
+  const events = useEvents()?.filter((event) => KINDS[kind](event) &&
     `${event.text} ${fieldsOf(event)}`.toLowerCase().includes(filter.trim().toLowerCase()));
   return <Card title="Events of this node" actions={<>
     <Filter label="Filter events" value={filter} onChange={setFilter} />
-    <Choice label="Severity" options={["all", "problems"]} value={kind} onChange={setKind} />
+    <Choice label="Kind of events" options={["problems", "notable", "all"]} value={kind}
+      onChange={setKind} />
   </>}>
     {events?.length ? <EventList events={events.slice(0, EVENTS_SHOWN)} />
-      : <Empty>{events ? "No event matches." : "Loading…"}</Empty>}
+      : <Empty>
+        {events ? "No event matches." : "Loading…"}
+        {events && kind !== "all" && " Choose “all” to include elections and other routine events."}
+      </Empty>}
   </Card>;
 }
 

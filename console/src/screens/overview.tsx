@@ -1,12 +1,14 @@
 // Is the cluster well, and what is it doing?
 
-import { type Api, get, getNodes } from "../lib/api";
-import { useEvents } from "../lib/events";
-import { count, duration, plural, sentence, words } from "../lib/format";
+import { type Api, get } from "../lib/api";
+import { isRoutine, useEvents, withoutRepeats } from "../lib/events";
+import { count, duration, sentence, words } from "../lib/format";
 import { type Polled, usePoll } from "../lib/poll";
+import { hasNames, isSilent, useNodes, zonesOf } from "../lib/zones";
 import { EventList, OperationList, getOperations } from "../parts/activity";
-import { Card, Empty, Loaded, Screen, Table, toneOf } from "../parts/basics";
+import { Card, Empty, Loaded, Screen, toneOf } from "../parts/basics";
 import { Chart } from "../parts/chart";
+import { ZoneCard, outageText } from "../parts/zones";
 
 /** A new cluster has less than 15 minutes to show, and its charts are at least this wide. */
 const SAMPLES_MIN = 24;
@@ -37,10 +39,8 @@ async function getTraffic(nodes: number[]) {
   };
 }
 
-function Charts({ health }: { health: Api["Health"] }) {
-  // The list is long with many groups, and changes only with the counts in the health.
-  const nodes = usePoll(getNodes, 60_000, JSON.stringify(health.nodes)).data;
-  const ids = nodes?.filter(({ state }) => !["dead", "suspect"].includes(state)).map((n) => n.id);
+function Charts({ nodes }: { nodes?: Api["Node"][] }) {
+  const ids = nodes?.filter((node) => !isSilent(node)).map(({ id }) => id);
   const traffic = usePoll(() => getTraffic(ids ?? []), 5_000, String(ids)).data;
   const times = traffic?.times ?? [];
   return <div class="grid three">
@@ -76,31 +76,13 @@ function toleranceText(nodes: number) {
   return `The cluster tolerates the failure of any ${nodes === 1 ? "one node" : `${nodes} nodes`}.`;
 }
 
-function Zones({ health }: { health: Api["Health"] }) {
-  const tolerance = health.zone_failure_tolerance;
-  return <Card title="Zones">
-    <p class="muted">{tolerance === 0
-      ? "The failure of one zone can make some keys unavailable."
-      : `The cluster tolerates the failure of any ${tolerance === 1 ? "one zone"
-        : `${tolerance} zones`}.`}
-    </p>
-    <Table label="zones" titles={["Zone", "Nodes", "If it fails now"]}>
-      {health.zones.map(({ name, nodes, critical_groups: critical }) => <tr key={name}>
-        <td><strong>{name}</strong></td>
-        <td class="wrap">{nodes.join(", ")}</td>
-        <td><span class={`badge ${critical === 0 ? "good" : "warn"}`}>
-          {critical === 0 ? "all groups continue" : `${plural(critical, "group")} may stop`}
-        </span></td>
-      </tr>)}
-    </Table>
-  </Card>;
-}
-
 function Summary({ health }: { health: Api["Health"] }) {
   const { groups, ranges } = health;
+  const nodes = useNodes(health);
+  const zones = zonesOf(nodes ?? [], health);
   return <>
     <section class={`card health ${toneOf(health.status)}`} aria-label="Health">
-      <h2>{HEADLINES[health.status]}</h2>
+      <h2>{outageText(zones)}{HEADLINES[health.status]}</h2>
       {health.status !== "unavailable" && <p class="muted">
         {health.status === "ok" && "Every group has all its replicas, and they have caught up. "}
         {toleranceText(health.failure_tolerance)}
@@ -112,7 +94,10 @@ function Summary({ health }: { health: Api["Health"] }) {
       {health.problems.length > 0 && <ul>{health.problems.map(({ summary, advice, command }) =>
         <li>
           <strong>{sentence(summary)}</strong>
-          <p>{advice}: <code>{command}</code></p>
+          <p>
+            {advice.split("`").map((part, i) => (i % 2 === 0 ? part : <code>{part}</code>))}:{" "}
+            <code>{command}</code>
+          </p>
         </li>)}
       </ul>}
     </section>
@@ -125,14 +110,14 @@ function Summary({ health }: { health: Api["Health"] }) {
       />
     </div>
     {/* The fields are missing if a proxy has sent the request to a node of an older version. */}
-    {"zones" in health && health.zones.length > 0 && <Zones health={health} />}
-    <Charts health={health} />
+    {"zones" in health && hasNames(zones) && <ZoneCard zones={zones} health={health} />}
+    <Charts nodes={nodes} />
   </>;
 }
 
 export function Overview({ health }: { health: Polled<Api["Health"]> }) {
   const operations = usePoll(getOperations, 5_000);
-  const events = useEvents();
+  const events = useEvents()?.filter((event) => !isRoutine(event));
   return <Screen title="Overview">
     <Loaded from={health}>{(data) => <Summary health={data} />}</Loaded>
     <div class="grid two">
@@ -143,8 +128,9 @@ export function Overview({ health }: { health: Polled<Api["Health"]> }) {
             : <Empty>Nothing is being changed. Moves, drains and removals appear here.</Empty>;
         }}</Loaded>
       </Card>
-      <Card title="Latest events" actions={<a href="#/operations">All events</a>}>
-        {events ? <EventList events={events.slice(0, 6)} /> : <Empty>Loading…</Empty>}
+      <Card title="Latest events of this node" actions={<a href="#/operations">All events</a>}>
+        {events?.length ? <EventList events={withoutRepeats(events).slice(0, 6)} />
+          : <Empty>{events ? "This node has had only routine events lately." : "Loading…"}</Empty>}
       </Card>
     </div>
   </Screen>;

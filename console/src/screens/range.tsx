@@ -5,6 +5,7 @@ import { fromPrintable } from "../lib/bytes";
 import { compact, sentence, size } from "../lib/format";
 import { usePoll } from "../lib/poll";
 import { useUser } from "../lib/user";
+import { isSilent } from "../lib/zones";
 import { type Action, ActionButton } from "../parts/action";
 import { Card, Facts } from "../parts/basics";
 import { endOf, spanText, startOf } from "./range_map";
@@ -50,7 +51,8 @@ export function RangeCard(props: { range: Range; next?: Range; nodes: Api["Node"
   const { range, next, nodes } = props;
   const placement =
     usePoll(() => get<Range>(`/v1/ranges/${range.id}`), 3_000, range.id).data?.placement;
-  const targets = nodes.map(({ id }) => id).filter((id) => !range.members.some((m) => m.id === id));
+  const targets = nodes.filter((node) => !isSilent(node)).map(({ id }) => id)
+    .filter((id) => !range.members.some((member) => member.id === id));
   const rate = (number?: number) => (number === undefined ? undefined : `${compact(number)}/s`);
   return <Card title={`Range ${spanText(startOf(range), endOf(range))}`}
     actions={useUser().is("operator") && <>

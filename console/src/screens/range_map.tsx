@@ -1,9 +1,11 @@
-// The map: key order across, nodes down, and a cell for each replica.
+// The map: key order across, nodes down by zone, and a cell for each replica.
 
 import { type Api } from "../lib/api";
 import { fromJson, printable } from "../lib/bytes";
 import { compact, size } from "../lib/format";
+import { type Zone, hasNames, isSilent } from "../lib/zones";
 import { toneOf } from "../parts/basics";
+import { ZoneTitle } from "../parts/zones";
 
 type Range = Api["Range"];
 export type Measure = "size" | "load";
@@ -23,22 +25,23 @@ const amountText = (amount: number, measure: Measure) =>
 function cellClass(range: Range, node: Api["Node"]): string {
   const member = range.members.find(({ id }) => id === node.id);
   if (!member) return "cell";
-  const isSilent = node.state === "dead" || node.state === "suspect";
   const role = member.leaving ? "leaving" : member.type;
-  return `cell ${role} ${range.leader === node.id ? "leads" : ""} ${isSilent ? "silent" : ""}`;
+  const leads = range.leader === node.id;
+  return `cell ${role} ${leads ? "leads" : ""} ${isSilent(node) ? "silent" : ""}`;
 }
 
 interface Props {
   ranges: Range[];
-  nodes: Api["Node"][];
+  zones: Zone[];
   measure: Measure;
   selected?: Range;
   onSelect: (range: Range) => void;
 }
 
-export function RangeMap({ ranges, nodes, measure, selected, onSelect }: Props) {
+export function RangeMap({ ranges, zones, measure, selected, onSelect }: Props) {
   const most = Math.max(1, ...ranges.map((range) => amountOf(range, measure)));
   const step = Math.ceil(ranges.length / AXIS_LABELS);
+  const hasTitles = hasNames(zones);
 
   function onKeyDown(event: KeyboardEvent, index: number) {
     const next = { ArrowLeft: index - 1, ArrowRight: index + 1, Home: 0, End: ranges.length - 1 }[
@@ -52,11 +55,15 @@ export function RangeMap({ ranges, nodes, measure, selected, onSelect }: Props) 
 
   return <>
     <div class={`map by-${measure} ${ranges.length > 60 ? "dense" : ""}`}>
-      <div class="map-nodes">{nodes.map((node) => <div key={node.id}>
-        <i class={toneOf(node.state)} role="img" aria-label={node.state} />
-        <strong>Node {node.id}</strong>
-        <span class="muted">{node.ranges}</span>
-      </div>)}</div>
+      <div class="map-nodes">{zones.flatMap((zone) => [
+        hasTitles &&
+          <div key={`zone ${zone.name}`} class="map-zone"><ZoneTitle zone={zone} /></div>,
+        ...zone.nodes.map((node) => <div key={node.id}>
+          <i class={toneOf(node.state)} role="img" aria-label={node.state} />
+          <strong>Node {node.id}</strong>
+          <span class="muted">{node.ranges}</span>
+        </div>),
+      ])}</div>
       <div class="map-scroll"><div class="map-sheet">
         <div class="map-ranges" role="group" aria-label="Ranges in key order">
           {ranges.map((range, index) => {
@@ -70,7 +77,10 @@ export function RangeMap({ ranges, nodes, measure, selected, onSelect }: Props) 
               tabIndex={range === (selected ?? ranges[0]) ? 0 : -1}
               style={{ "--level": `${Math.round(100 * amount / most)}%` }}
               onClick={() => onSelect(range)} onKeyDown={(event) => onKeyDown(event, index)}>
-              {nodes.map((node) => <span key={node.id} class={cellClass(range, node)} />)}
+              {zones.flatMap(({ name, nodes }) => [
+                hasTitles && <span key={`zone ${name}`} class="map-zone" />,
+                ...nodes.map((node) => <span key={node.id} class={cellClass(range, node)} />),
+              ])}
             </button>;
           })}
         </div>

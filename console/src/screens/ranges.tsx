@@ -7,6 +7,7 @@ import { count, plural } from "../lib/format";
 import { go, href } from "../lib/location";
 import { usePoll } from "../lib/poll";
 import { useUser } from "../lib/user";
+import { zonesOf } from "../lib/zones";
 import { ActionButton } from "../parts/action";
 import { Card, Choice, Empty, Jump, Loaded, Screen } from "../parts/basics";
 import { Placement, Rules } from "./placement";
@@ -19,9 +20,10 @@ interface Props {
   /** The map begins with the range of this key. */
   from: Bytes;
   cluster?: Api["Cluster"];
+  health?: Api["Health"];
 }
 
-export function Ranges({ from, cluster }: Props) {
+export function Ranges({ from, cluster, health }: Props) {
   const [measure, setMeasure] = useState<Measure>("size");
   // A key and not an id, so that the selection survives splits and merges.
   const [selectedKey, select] = useState<Bytes>();
@@ -50,7 +52,7 @@ export function Ranges({ from, cluster }: Props) {
     </>}>
       <Loaded from={polled}>{() => ranges.length === 0
         ? <Empty>There is no range yet. The first appears once all nodes can hold one.</Empty>
-        : <RangeMap {...{ ranges, nodes, measure, selected }}
+        : <RangeMap {...{ ranges, measure, selected }} zones={zonesOf(nodes, health)}
           onSelect={(range) => select(startOf(range))} />}
       </Loaded>
       {ranges.length > 0 && !selected && <p class="muted hint">
