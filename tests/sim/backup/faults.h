@@ -1,0 +1,52 @@
+#pragma once
+// Makes the storage, the clocks, the followers and the cluster fail, and repairs them again.
+
+#include <deque>
+#include <string>
+#include <vector>
+
+#include "followers.h"
+#include "judge.h"
+#include "scene.h"
+
+namespace multiraft::backup_sim {
+
+class Faults {
+ public:
+  Faults(Scene& scene, Judge& judge, std::deque<FollowerService>& followers)
+      : scene_(scene), judge_(judge), followers_(followers) {}
+
+  /// Blocks until Settings::faults_ns has passed, and the last of these faults has been repaired.
+  void run_lane(const std::vector<Fault>& lane);
+
+ private:
+  enum class Effect : uint8_t {
+    kMayStopBackup,
+    kHarmless,  ///< If it is the only fault, the backup must stay recent.
+  };
+
+  void inject(Fault fault);
+  void inject_in_storage(Fault fault, FollowerService& follower);
+  void inject_in_followers(Fault fault, FollowerService& follower);
+  void inject_in_cluster(Fault fault, FollowerService& follower);
+  void shift_clocks(Fault fault, FollowerService& follower);
+  void damage_file(Fault fault);
+  void unmount();
+  /// Gives the follower the time to notice that files are missing.
+  void await_check();
+  void terminate(FollowerService& follower, int64_t duration_ns);
+  bool is_only_fault() const;
+  /// Lets a fault last.
+  void endure(const std::string& fault, Effect effect, int64_t duration_ns);
+  /// Sets a switch for the duration of a fault.
+  template <class T>
+  void endure_with(T& setting, T faulty, T normal, const std::string& fault, Effect effect);
+  int64_t choose_duration();
+  Effect effect_on_one_follower() const;
+
+  Scene& scene_;
+  Judge& judge_;
+  std::deque<FollowerService>& followers_;
+};
+
+}  // namespace multiraft::backup_sim

@@ -1,0 +1,159 @@
+#include "world.h"
+
+#include <deque>
+#include <string_view>
+
+#include "faults.h"
+#include "followers.h"
+#include "judge.h"
+
+namespace multiraft::backup_sim {
+namespace {
+
+/// The longest pauses of a follower between two attempts are five minutes, and two can add up.
+constexpr int64_t kRecoveryNsMax = 12 * kMinute;
+constexpr int64_t kExitNsMax = 10 * kMinute;
+
+class World {
+ public:
+  World(const Settings& settings, bool prints_notes) : scene_(settings, prints_notes) {
+    for (size_t i = 1; i <= settings.followers; ++i) {
+      followers_.emplace_back(scene_, "follower " + std::to_string(i));
+    }
+    scene_.cluster.populate(scene_.random);
+    scene_.location.on_change = [this](std::string_view verb, const std::string& name) {
+      scene_.note(std::string(verb) + " " + name);
+      if (verb == "removes") ++scene_.outcome.removed_files;
+    };
+    scene_.location.around_change = [this](Process& process) { count_crash_step(process); };
+  }
+
+  Outcome run() {
+    scene_.scheduler.run([this] {
+      start([this] { write(); });
+      start([this] { watch(); });
+      for (FollowerService& follower : followers_) start([&follower] { follower.run(); });
+      endure_faults();
+      expect_recovery();
+      if (scene_.settings.awaits_retention) expect_retention();
+      shut_down();
+    });
+    return scene_.outcome;
+  }
+
+ private:
+  void start(Task body) { scene_.scheduler.spawn(nullptr, std::move(body)); }
+
+  void write() {
+    Cluster& cluster = scene_.cluster;
+    Prng random = scene_.random.fork();
+    while (scene_.pause(random.chance(0.01) ? scene_.random_units(1, 6)
+                                            : scene_.random_units(0, 0.3))) {
+      cluster.write_keys(random);
+      if (random.chance(0.4)) cluster.write_group(random);
+      if (random.chance(0.05)) cluster.replace_user();
+      if (random.chance(0.02)) cluster.create_or_delete_group(random);
+    }
+  }
+
+  void watch() {
+    std::string problem;
+    while (scene_.pause(scene_.random_units(0, 2))) {
+      if (std::exchange(problem, judge_.health_problem()) != problem) {
+        scene_.note("HEALTH " + (problem.empty() ? "ok" : problem));
+      }
+      judge_.audit();
+    }
+  }
+
+  void count_crash_step(Process& process) {
+    if (scene_.now_ns() > scene_.settings.faults_ns) return;
+    if (++scene_.outcome.crash_steps != scene_.settings.crash_step) return;
+    scene_.note("FAULT the follower crashes");
+    process.kill();
+    start([this] { judge_.audit(); });
+  }
+
+  void endure_faults() {
+    size_t running = scene_.settings.schedule.lanes.size();
+    for (const std::vector<Fault>& lane : scene_.settings.schedule.lanes) {
+      start([this, &lane, &running] {
+        faults_.run_lane(lane);
+        --running;
+        scene_.scheduler.wake(&running);
+      });
+    }
+    scene_.pause(scene_.settings.faults_ns);
+    while (running > 0) scene_.scheduler.wait(&running);
+  }
+
+  /// Health can still be ok from before the last fault, so it must stay ok for longer than that.
+  void expect_recovery() {
+    scene_.note("the faults have ended");
+    const Settings& settings = scene_.settings;
+    const int64_t deadline_ns = scene_.now_ns() + kRecoveryNsMax + settings.max_age_ns;
+    const int64_t proof_ns = settings.max_age_ns + 2 * settings.groups_every_ns;
+    for (int64_t ok_since_ns = scene_.now_ns(); scene_.now_ns() - ok_since_ns < proof_ns;) {
+      if (!scene_.pause(settings.unit_ns / 4)) return;
+      const std::string problem = judge_.health_problem();
+      if (problem.empty()) continue;
+      if (judge_.has_seen_damage() && scene_.now_ns() > deadline_ns - kRecoveryNsMax / 2)
+        accept_loss();
+      if (scene_.now_ns() > deadline_ns) return scene_.fail("STUCK: " + problem);
+      ok_since_ns = scene_.now_ns();
+    }
+    judge_.audit();
+    judge_.expect_recent("the faults have ended");
+  }
+
+  /// `backup accept-loss`.
+  void accept_loss() {
+    const auto backups = scene_.cluster.view().backups();
+    for (const registry::BackupRecord& record : *backups) {
+      scene_.cluster.apply(
+          registry::NoteBackupEvent{.name = record.name,
+                                    .type = registry::NoteBackupEvent::Type::kLossAccepted,
+                                    .now_ms = scene_.cluster.clock.now_ms()});
+    }
+  }
+
+  /// A base may just have begun, and the sets after it are needed until the next base is too old.
+  void expect_retention() {
+    const Settings& settings = scene_.settings;
+    const int64_t began_ns = scene_.now_ns();
+    if (!scene_.pause(2 * settings.keep_ns + 3 * settings.base_every_ns)) return;
+    for (const auto& [name, file] : scene_.location.files) {
+      const bool describes_location =
+          name == continuous::kIdentityFile || name.starts_with("retention/keep_");
+      if (file.written_ns < began_ns && !describes_location) {
+        return scene_.fail("LEAK: " + name + " remains since " + elapsed_text(file.written_ns));
+      }
+    }
+  }
+
+  void shut_down() {
+    scene_.end();
+    for (FollowerService& follower : followers_) follower.kill(0);
+    const int64_t deadline_ns = scene_.now_ns() + kExitNsMax;
+    while (scene_.scheduler.thread_count() > 1 && scene_.now_ns() < deadline_ns) {
+      scene_.scheduler.sleep(kSecond);
+    }
+    if (scene_.scheduler.thread_count() > 1 && scene_.outcome.violation.empty()) {
+      scene_.outcome.violation =
+          "STUCK: a thread continues although all of its calls are cancelled";
+    }
+  }
+
+  Scene scene_;
+  Judge judge_{scene_};
+  std::deque<FollowerService> followers_;
+  Faults faults_{scene_, judge_, followers_};
+};
+
+}  // namespace
+
+Outcome simulate(const Settings& settings, bool prints_notes) {
+  return World(settings, prints_notes).run();
+}
+
+}  // namespace multiraft::backup_sim
