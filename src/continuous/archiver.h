@@ -79,7 +79,7 @@ class Archiver {
   /// Ok if the catalog can restore `tip`.
   Status judge(const Catalog& catalog, const Point& tip);
   void take_verdict(const Catalog& catalog, const Before& before);
-  void report_contents(const Catalog& catalog, const Before& before);
+  void report_contents(const Catalog& catalog, const Before& before, uint64_t now_ms);
   void apply_retention(const Catalog& catalog, const Before& before);
   Status prepare_removal();
   void request_check() MR_REQUIRES(mutex_);

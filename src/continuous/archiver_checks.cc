@@ -79,13 +79,16 @@ Status Archiver::check() {
 }
 
 /// The report needs the period in force, which retention reads first. It must reach the cluster
-/// before the first removal, or the record could claim points that are gone.
+/// before the first removal, or the record could claim points that are gone. For the same
+/// reason, both use one reading of the clock.
 void Archiver::apply_retention(const Catalog& catalog, const Before& before) {
+  const uint64_t now_ms = place_.reporter.last_time_ms();
   before_removal_ = [&] {
     place_.keep_ms = retention_.keep_ms();
-    report_contents(catalog, before);
+    report_contents(catalog, before, now_ms);
   };
-  place_.reporter.note_result(Duty::kRetention, retention_.apply(catalog, place_.recently_saved()));
+  place_.reporter.note_result(Duty::kRetention,
+                              retention_.apply(catalog, place_.recently_saved(), now_ms));
   if (before_removal_) std::exchange(before_removal_, nullptr)();
 }
 
@@ -136,11 +139,10 @@ void Archiver::take_verdict(const Catalog& catalog, const Before& before) {
   }
 }
 
-void Archiver::report_contents(const Catalog& catalog, const Before& before) {
+void Archiver::report_contents(const Catalog& catalog, const Before& before, uint64_t now_ms) {
   std::vector<Point> points = intact_points(catalog);
   std::optional<RestorePlan> plan;
   if (!points.empty()) plan = catalog.plan_for(points.back(), UINT64_MAX);
-  const uint64_t now_ms = place_.reporter.last_time_ms();
   groups_.take_stock(catalog, plan ? &*plan : nullptr, now_ms);
 
   const Record record = place_.reporter.record();
@@ -159,7 +161,7 @@ void Archiver::report_contents(const Catalog& catalog, const Before& before) {
     newest_ms = newest_ms_;
   }
   // Earlier points than the last one before the period may be removed before the next report.
-  const uint64_t end_ms = std::min(newest_ms, now_ms);
+  const uint64_t end_ms = points.empty() ? 0 : std::min(points.back().time_ms, now_ms);
   uint64_t oldest_ms = newest_ms;
   for (auto point = points.rbegin(); point != points.rend(); ++point) {
     oldest_ms = std::min(oldest_ms, point->time_ms);

@@ -8,6 +8,26 @@
 
 namespace multiraft::continuous {
 
+namespace {
+
+/// The first points of a base that has lost its registry cannot be restored into a new cluster. If
+/// no later point has a registry either, all stay, because the next set of groups needs a base.
+void drop_points_without_registry(const Catalog& catalog, std::vector<Point>& points) {
+  const auto lacks_registry = [&](const Point& point) {
+    return catalog.plan_for(point, point.time_ms).users_ms == 0;
+  };
+  const auto first = std::find_if(points.rbegin(), points.rend(), [&](const Point& point) {
+    if (point.number > 0) return false;
+    const RunId& base = *catalog.segments().at(point.segment).start->base;
+    return catalog.bases().at(base).lacks_registry && lacks_registry(point);
+  });
+  if (first == points.rend()) return;
+  const auto whole = std::partition_point(first.base(), points.end(), lacks_registry);
+  if (whole != points.end()) points.erase(points.begin(), whole);
+}
+
+}  // namespace
+
 std::vector<Point> intact_points(const Catalog& catalog) {
   std::vector<Point> points = catalog.restore_points();
   if (points.empty()) return points;
@@ -25,6 +45,7 @@ std::vector<Point> intact_points(const Catalog& catalog) {
     is_after_damage = !is_unused && !catalog.check_chain({id, segment.written});
   }
   if (oldest) std::erase_if(points, [&](const Point& point) { return point.segment < *oldest; });
+  drop_points_without_registry(catalog, points);
   return points;
 }
 

@@ -73,7 +73,8 @@ int64_t Retention::interval_ns() const {
   return std::min(usual_ns, std::max(kFirstRoundNs, (env_.clock().now() - began_) / 2));
 }
 
-Status Retention::apply(const Catalog& catalog, const std::set<std::string>& busy) {
+Status Retention::apply(const Catalog& catalog, const std::set<std::string>& busy,
+                        uint64_t now_ms) {
   const Result<RetentionFiles> files = RetentionFiles::list(storage_);
   if (files || keep_ms_ == 0) {
     choose_period((files ? *files : RetentionFiles()).recorded_keep_ms(catalog));
@@ -81,7 +82,7 @@ Status Retention::apply(const Catalog& catalog, const std::set<std::string>& bus
   const Status read = files ? update_ages(catalog, *files) : files.status();
   Status lasting = warn_once(is_read_failure_noted_, "cannot look for old files", read);
   if (!read) return lasting;
-  remove_old(catalog, *files, busy);
+  remove_old(catalog, *files, busy, now_ms);
   // The location is new, or its volume is missing for now. Nothing may be written below a mount.
   if (catalog.segments().empty()) {
     known_ages_.reset();
@@ -144,9 +145,9 @@ uint64_t Retention::age_ms(const std::string& path) const {
 }
 
 void Retention::remove_old(const Catalog& catalog, const RetentionFiles& files,
-                           const std::set<std::string>& busy) {
+                           const std::set<std::string>& busy, uint64_t now_ms) {
   const uint64_t keep_ms = keep_ms_;
-  const RunId unheld = oldest_needed_segment(catalog, UINT64_MAX, keep_ms, [&](const Point& point) {
+  const RunId unheld = oldest_needed_segment(catalog, now_ms, keep_ms, [&](const Point& point) {
     return age_ms(point.path()) >= keep_ms + grace_ms(keep_ms);
   });
   std::vector<HoldFile> holds = files.holds;

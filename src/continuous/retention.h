@@ -42,7 +42,9 @@ class Retention {
   /// loaded; other unfinished archives are removed. It logs each failure once, and the next round
   /// tries again. A failed removal is only logged. It returns an error, which is for the cluster's
   /// record, if two rounds in a row could not read or write the state of retention.
-  Status apply(const Catalog& catalog, const std::set<std::string>& busy = {});
+  /// The period ends at the newest point, or at `now_ms` if that is earlier.
+  Status apply(const Catalog& catalog, const std::set<std::string>& busy = {},
+               uint64_t now_ms = UINT64_MAX);
   /// The period in force, once apply() has been called. Any thread.
   uint64_t keep_ms() const { return keep_ms_; }
   /// The time until the next round is due.
@@ -54,7 +56,7 @@ class Retention {
   Status update_ages(const Catalog& catalog, const RetentionFiles& files);
   uint64_t age_ms(const std::string& path) const;
   void remove_old(const Catalog& catalog, const RetentionFiles& files,
-                  const std::set<std::string>& busy);
+                  const std::set<std::string>& busy, uint64_t now_ms);
   void remove_own_files(const RetentionFiles& files);
   Status write_own_files(const RetentionFiles& files);
   /// Logs the first of a series of failures, and returns the later ones.
