@@ -30,7 +30,8 @@ type request struct {
 	isLongWork     bool     // A healthy node may need any time for it.
 	isOptional     bool     // It is not retried if the cluster is too old for it.
 	isStream       bool     // The body of a successful response is left open.
-	isProbe        bool     // The token is not sent, and the response may have any request id.
+	isAnonymous    bool     // The token is not sent.
+	isProbe        bool     // Its connection is kept only if there is no other.
 	isRenewal      bool     // Its hedges need neither a token nor an overdue attempt.
 	needsNoSlot    bool
 	timeoutMin     time.Duration // Replaces a shorter timeout of the client.
@@ -77,7 +78,7 @@ func (a *attempt) encode(extra []byte) {
 	}
 	head := appendAll(make([]byte, 0, size), r.method, " ", r.target, " HTTP/1.1\r\nHost: ", a.to.String(),
 		"\r\nUser-Agent: multiraft-go\r\nX-Request-Id: ", a.id, "\r\n", r.header)
-	if !r.isProbe {
+	if !r.isAnonymous {
 		head = append(head, a.credentials.authorization...)
 	}
 	if a.clusterID != "" {

@@ -17,10 +17,10 @@ const (
 )
 
 // cluster is what a client knows about its cluster, and chooses the address of each attempt. All
-// calls use the same address until it fails, so that only those in progress wait for a frozen node.
+// calls use the same address, so that only those in progress wait for a frozen node.
 //
-// Its methods are spread over health.go, hedge.go, identity.go, names.go and discovery.go. Those
-// that do not lock the mutex expect their caller to hold it.
+// Its methods are spread over health.go, hedge.go, identity.go, names.go, discovery.go and
+// survey.go. Those that do not lock the mutex expect their caller to hold it.
 type cluster struct {
 	pool     *pool
 	given    []endpoint
@@ -34,6 +34,7 @@ type cluster struct {
 	names     map[string]*name
 	addresses []*address // Those of the given endpoints come first, in their order.
 	current   *address
+	survey    survey
 	identity
 	time                      clusterTime
 	wasReached                bool
@@ -88,7 +89,7 @@ func (c *cluster) choose(n needs, now instant) (route, *waiting) {
 	defer c.mutex.Unlock()
 	if c.current == nil {
 		if c.holdVote(now); c.isChosen && c.current == nil {
-			c.current = c.pick(func(a *address) bool { return a.isFresh(now) })
+			c.current = c.pickNearest(func(a *address) bool { return a.isFresh(now) })
 		}
 	}
 	if c.current == nil {
@@ -99,6 +100,7 @@ func (c *cluster) choose(n needs, now instant) (route, *waiting) {
 		c.resolveNames(now - refreshInterval)
 		c.startDiscovery(now)
 	}
+	c.surveyIfDue(now)
 	to := c.current
 	if n.avoids(to) {
 		if other := c.pick(func(a *address) bool { return a.isFresh(now) && !n.avoids(a) }); other != nil {

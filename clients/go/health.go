@@ -40,6 +40,7 @@ type address struct {
 	hasLongProbe         bool // One of the open probes lasts for probeLifetime.
 	report               report
 	replacesIDs          bool
+	roundTrips           []time.Duration // Of its last probes.
 
 	node       string // The node that has responded last.
 	isProxy    bool
@@ -177,14 +178,14 @@ func (c *cluster) startProbe(a *address, now instant) {
 func (c *cluster) runProbe(p probe) {
 	to := p.to
 	way := route{to: to, needsNewConnection: true, acceptsOtherID: true}
-	livez := &request{method: http.MethodGet, target: "/livez", isProbe: true}
+	livez := &request{method: http.MethodGet, target: "/livez", isAnonymous: true, isProbe: true}
 	a := c.exchange(livez, way, p)
 	if a != nil && c.pool.files.areNewerAfter(a) {
 		a = c.exchange(livez, way, p)
 	}
 	var found report
 	if a != nil && a.err == nil {
-		found = report{id: a.field("Multiraft-Cluster"), timeMillis: a.number("Multiraft-Time"), at: time.Now()}
+		found = reportOf(a)
 		// From where the client runs, a learned private address may lead to another cluster.
 		if found.id == "" && (!to.isGiven || c.isNamed) {
 			found.id, a.err = c.askForCluster(p, a.hasOtherID)
@@ -199,9 +200,8 @@ func (c *cluster) runProbe(p probe) {
 	switch {
 	case a == nil:
 	case a.err == nil:
-		to.replacesIDs = a.hasOtherID
-		to.noteSender(&a.response, clock())
-		c.noteReport(to, found)
+		to.noteRoundTrip(a.progress() - a.startedAt)
+		c.passProbe(a, found)
 	case to.servedAt < p.began:
 		c.markDown(to, a.err)
 	}
@@ -209,6 +209,16 @@ func (c *cluster) runProbe(p probe) {
 		to.failedProbes = 0
 	}
 	to.probeDueAt = clock() + doubled(pauseMin/2, to.failedProbes, probePauseMax)
+}
+
+func reportOf(a *attempt) report {
+	return report{id: a.field("Multiraft-Cluster"), timeMillis: a.number("Multiraft-Time"), at: time.Now()}
+}
+
+func (c *cluster) passProbe(a *attempt, found report) {
+	a.to.replacesIDs = a.hasOtherID
+	a.to.noteSender(&a.response, clock())
+	c.noteReport(a.to, found)
 }
 
 // askForCluster serves for nodes of 0.3.0, whose headers name no cluster. It runs without the mutex.

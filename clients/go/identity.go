@@ -125,14 +125,14 @@ func (c *cluster) holdVote(now instant) {
 	}
 }
 
-// verifyAll verifies the matching addresses, and makes a random one of those that pass the current.
+// verifyAll verifies the matching addresses, and makes the nearest of those that pass the current.
 func (c *cluster) verifyAll(matches func(*address) bool, now instant) {
 	for _, a := range c.addresses {
 		if matches(a) {
 			c.verify(a, now)
 		}
 	}
-	c.current = c.pick(func(a *address) bool { return a.hasVote() && a.report.id == c.id })
+	c.current = c.pickNearest(func(a *address) bool { return a.hasVote() && a.report.id == c.id })
 }
 
 // isReplacedBy reports whether all given endpoints have led to this other cluster for long enough.

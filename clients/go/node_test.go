@@ -69,6 +69,8 @@ func (n *node) serve(w http.ResponseWriter, r *http.Request, handle http.Handler
 		refuse(w, http.StatusMisdirectedRequest, "wrong_cluster")
 	case path == "/livez" || path == "/v1/cluster" || path == "/v1/nodes":
 		fmt.Fprintf(w, `{"id":%q,"nodes":[{"api_address":%q}]}`, cluster, n.peer.Load())
+	case path == "/readyz":
+		http.NotFound(w, r) // The tests rely on the client's first choice, so no survey may move it.
 	default:
 		n.requests.Add(1)
 		handle(w, r)

@@ -10,6 +10,8 @@ const LIVE_NODE_HEDGE_MS = 10_000;
 const LOSSY_HEDGE_MS_MIN = 10;
 const LOSSY_BODY_BYTES_MAX = 64 << 10;
 const LOSSY_FOR_MS = 30_000;
+export const SURVEY_REQUESTS = 5;
+const ROUND_TRIPS_MAX = 4 * SURVEY_REQUESTS;
 
 /** One IP address of an endpoint, and what the client has heard from it. */
 export class Address {
@@ -25,6 +27,8 @@ export class Address {
   /** A proxy at this address replaces the id of every request. */
   replacesIds = false;
   isProxy = false;
+  /** Of its last probes. */
+  roundTripsMs: number[] = [];
   #node?: string;
   #usualMs?: number;
   #losesRequestsUntil = 0;
@@ -33,6 +37,14 @@ export class Address {
 
   get name(): string {
     return this.endpoint.name;
+  }
+
+  get distanceMs(): number {
+    return Math.min(...this.roundTripsMs);
+  }
+
+  noteRoundTrip(ms: number) {
+    if (this.roundTripsMs.push(ms) > ROUND_TRIPS_MAX) this.roundTripsMs.shift();
   }
 
   /** Takes note of the response of a node. */

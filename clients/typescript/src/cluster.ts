@@ -2,13 +2,14 @@ import type { Socket } from "node:net";
 import type { Address } from "./address";
 import { type Route, Sender } from "./attempt";
 import { Clock } from "./clock";
-import { Directory } from "./directory";
+import { Directory, REFRESH_MS } from "./directory";
 import { type Problem, Unavailable, unavailable } from "./errors";
 import { Identity } from "./identity";
 import { Probe, type ProbeOwner } from "./probe";
 import { noResponse, wrongCluster } from "./problems";
 import type { Reply } from "./request";
 import type { Settings } from "./settings";
+import { nearest, Survey, type SurveyOwner } from "./survey";
 import { afterIo } from "./waiting";
 
 /** An address is probed when a request and the address have been silent for this long. */
@@ -47,7 +48,7 @@ function pickRandom(addresses: Address[]): Address | undefined {
 }
 
 /** Keeps the health of the addresses across calls, and chooses the address for each attempt. */
-export class Cluster implements ProbeOwner {
+export class Cluster implements ProbeOwner, SurveyOwner {
   readonly identity: Identity;
   readonly sender: Sender;
   clock = new Clock();
@@ -55,6 +56,7 @@ export class Cluster implements ProbeOwner {
   readonly #sockets = new Set<Socket>();
   readonly #directory: Directory;
   readonly #probes = new Map<Address, Probe>();
+  readonly #survey = new Survey(this);
   readonly #suspects = new Set<Address>();
   /** The successful probes that wait for the choice of the cluster. Undefined after that choice. */
   #ballots?: Map<Address, Reply>;
@@ -74,6 +76,7 @@ export class Cluster implements ProbeOwner {
   close() {
     this.#isClosed = true;
     clearTimeout(this.#timer);
+    this.#survey.stop();
     this.#directory.close();
     for (const probe of this.#probes.values()) probe.end();
     for (const socket of this.#sockets) socket.destroy();
@@ -84,11 +87,19 @@ export class Cluster implements ProbeOwner {
     const { current } = this;
     if (!current) return undefined;
     this.#directory.refresh(current, now);
+    if (!this.#isClosed) this.#survey.startIfDue(current, now);
     if (!tried.includes(current)) return { address: current };
     const last = tried.at(-1);
     const others = this.#directory.addresses.filter((a) => a !== last && isFresh(a, now));
     const address = pickRandom(others.filter((a) => !tried.includes(a))) ?? pickRandom(others);
     return address ? { address } : { address: current, needsNewConnection: true };
+  }
+
+  destinations(): Address[] {
+    const { addresses, given, endpoints } = this.#directory;
+    const usable = addresses.some((a) => isGiven(a) && a.isProxy) ? given : endpoints;
+    for (const endpoint of usable) endpoint.refresh(REFRESH_MS, this.#changed);
+    return usable.flatMap((endpoint) => endpoint.addresses);
   }
 
   /** Starts the lookups and probes that a call needs if it lacks an address or the time. */
@@ -174,6 +185,7 @@ export class Cluster implements ProbeOwner {
    * something. If one is overdue, all end together, because they could otherwise overlap for ever.
    */
   noteIdle() {
+    this.#survey.noteIdle();
     if (this.#probes.size === 0) return;
     const connecting = [...this.#probes.values()].filter((probe) => probe.holdsProcess);
     const isHopeless = !this.current && connecting.some((probe) => probe.isOverdue);
@@ -198,11 +210,11 @@ export class Cluster implements ProbeOwner {
     const clusterId = reply.headers["multiraft-cluster"];
     if (clusterId) this.identity.noteProbe(address, clusterId, reply.endedAt);
     if (this.#ballots) this.#ballots.set(address, reply);
-    else this.#accept(reply);
+    else this.accept(reply);
   }
 
   /** Uses the address of a successful probe, unless it belongs to another cluster. */
-  #accept(reply: Reply) {
+  accept(reply: Reply) {
     const { address } = reply;
     const { identity } = this;
     const found = reply.headers["multiraft-cluster"];
@@ -297,7 +309,7 @@ export class Cluster implements ProbeOwner {
     if (candidates.length === 0) return;
     const dueAt = Math.min(...candidates.map(({ heardAt }) => heardAt)) + CHOICE_MS;
     if (this.#countAwaitedProbes() > 0 && this.#waitUntil(dueAt, now)) return;
-    this.current = pickRandom(candidates);
+    this.current = pickRandom(nearest(candidates));
   }
 
   /** Returns false if the choice has to wait for more responses. */
@@ -312,7 +324,7 @@ export class Cluster implements ProbeOwner {
     if (isOpen && this.#waitUntil(first.endedAt + VOTE_MS, now)) return false;
     this.identity.id = id;
     this.#ballots = undefined;
-    for (const reply of ballots.values()) this.#accept(reply);
+    for (const reply of ballots.values()) this.accept(reply);
     return true;
   }
 

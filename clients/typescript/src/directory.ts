@@ -6,7 +6,7 @@ import { getJson, type Reply } from "./request";
 import { type HostAndPort, parseEndpoint } from "./settings";
 
 const LEARNED_ENDPOINTS_MAX = 8;
-const REFRESH_MS = 60_000;
+export const REFRESH_MS = 60_000;
 /** A request of the discovery may take this long, and a failed one is repeated after this time. */
 const DISCOVERY_MS = 5000;
 const FORBIDDEN_MS = 86_400_000;

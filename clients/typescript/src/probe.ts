@@ -90,6 +90,7 @@ export class Probe {
         const isOutdated = this.sender.credentials.haveChanged(attempt.secrets, reply.problem);
         return this.end(isOutdated ? undefined : reply);
       }
+      address.noteRoundTrip(reply.endedAt - attempt.startedAt);
       address.replacesIds = (reply.headers["x-request-id"] ?? attempt.id) !== attempt.id;
       if (address.pool.hasIdle) attempt.connection.socket.destroy();
       const { identity } = this.sender;

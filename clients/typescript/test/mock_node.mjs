@@ -27,7 +27,7 @@ export async function startNode(t, fields = {}) {
   };
   const server = createServer((request, response) => {
     if (request.url === "/livez") node.probes++;
-    else if (!/^\/v1\/(cluster|nodes)/.test(request.url)) node.requests.push(request);
+    else if (!/^\/(readyz|v1\/cluster|v1\/nodes)/.test(request.url)) node.requests.push(request);
     if (node.isFrozen) return;
     response.setHeader("Multiraft-Served-By", "1").setHeader("Multiraft-Time", Date.now());
     response.setHeader("X-Request-Id", request.headers["x-request-id"]);
@@ -36,6 +36,8 @@ export async function startNode(t, fields = {}) {
     const expected = request.headers["multiraft-cluster"] ?? node.cluster;
     if (!node.isOld && expected !== node.cluster) return refuse(response, 421, "wrong_cluster");
     if (request.url === "/livez") return node.probe(response);
+    // The tests rely on the client's first choice, so no survey may move it.
+    if (request.url === "/readyz") return refuse(response, 404, "no_such_path");
     if (request === node.requests.at(-1)) return node.handle(response, request);
     const nodes = node.peers.map(({ address }) => ({ api_address: address }));
     response.end(JSON.stringify({ id: node.cluster, nodes }));

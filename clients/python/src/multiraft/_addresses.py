@@ -15,6 +15,8 @@ from ._system import backoff, now, reraise_if_foreign
 ADDRESSES_PER_NAME_MAX = 32
 LOOKUP_SECONDS = 60
 LOOKUP_AFTER_FAILURE_SECONDS = 1
+SURVEY_REQUESTS = 5
+ROUND_TRIPS_MAX = 4 * SURVEY_REQUESTS
 NEVER = -math.inf
 
 
@@ -48,6 +50,7 @@ class Address:
         self.replaces_ids = False
         self.loses_requests_until = NEVER
         self.usual_seconds = 0.0
+        self.round_trips: tuple[float, ...] = ()  # The seconds of its last probes.
 
     def __str__(self) -> str:
         ip = self.socket_address[0]
@@ -57,6 +60,13 @@ class Address:
     def overdue_seconds(self) -> float:
         """It rises with the load, so it must be read again before each decision."""
         return 3 * self.usual_seconds
+
+    @property
+    def distance(self) -> float:
+        return min(self.round_trips, default=math.inf)
+
+    def note_round_trip(self, seconds: float) -> None:
+        self.round_trips = (*self.round_trips, seconds)[-ROUND_TRIPS_MAX:]
 
     def hear(self, time: float) -> None:
         self.heard_at, self.suspect_at, self.failure = time, math.inf, None

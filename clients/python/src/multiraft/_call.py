@@ -191,7 +191,7 @@ class Call:
             self._observe(time)
         if time >= prober.due_at or not current or time >= current.suspect_at:
             prober.tend()
-        elif is_slow and prober.is_busy():
+        elif is_slow and prober.is_busy() or prober.needs_reader():
             prober.tend()
 
         start_at = self._next_start(time)
@@ -215,7 +215,7 @@ class Call:
             if current := scope.cluster.current:
                 until = min(until, current.suspect_at)
         own = [attempt.connection for attempt in self._open]
-        if is_slow and prober.is_busy():
+        if is_slow and prober.is_busy() or prober.needs_reader():
             until = min(until, time + self._tick(time))
             return scope.runtime.wait(own, until, prober.connections())
         return scope.runtime.wait(own, until)

@@ -15,6 +15,7 @@ from ._messages import parse_object
 from ._pool import Exchange, Pool
 from ._runtime import Runtime
 from ._settings import is_cluster_id
+from ._survey import Survey, pick_nearest
 from ._system import chance, log, now, reraise_if_foreign
 from ._values import Json
 
@@ -51,15 +52,21 @@ class Prober:
         self._runtime = runtime
         self._credentials = credentials
         self._errands: list[Errand] = []
+        self._survey = Survey(cluster, pool)
         self._first_discovery_at = NEVER
         self._next_sweep_at = NEVER
         self._has_reminder = False
 
     def connections(self) -> list[Connection]:
-        return [errand.exchange.connection for errand in self._errands.copy()]
+        own = [errand.exchange.connection for errand in self._errands.copy()]
+        return own + self._survey.connections()
 
     def is_busy(self) -> bool:
-        return bool(self._errands) or self._is_resolving()
+        return bool(self._errands or self._survey.open) or self._is_resolving()
+
+    def needs_reader(self) -> bool:
+        """Without an event loop, a survey's times are right only if the calls wait for it too."""
+        return bool(self._survey.open) and self._runtime.is_blocking
 
     def _is_resolving(self) -> bool:
         return any(endpoint.lookup for endpoint in self._cluster.endpoints())
@@ -78,10 +85,10 @@ class Prober:
             chance.shuffle(ready)
             if not ready:
                 cluster.forget_early_failures(since)
-                self._survey(time, is_urgent=True)
+                self._search(time, is_urgent=True)
                 return None
             if (current := cluster.current) is None:
-                cluster.use(current := ready[0])
+                cluster.use(current := pick_nearest(ready))
                 self.due_at = NEVER
                 if self._discover(current, time):
                     self._first_discovery_at = time
@@ -93,7 +100,7 @@ class Prober:
             if current not in tried:
                 return current
             if all(address in tried for address in ready):
-                self._survey(time, is_urgent=False)
+                self._search(time, is_urgent=False)
                 if self._expects_alternative(tried, time):
                     return None
             return min(ready, key=lambda address: tried.get(address, NEVER))
@@ -116,7 +123,7 @@ class Prober:
             if not probe.address.failure and probe.address not in tried
         )
 
-    def _survey(self, time: float, is_urgent: bool) -> None:
+    def _search(self, time: float, is_urgent: bool) -> None:
         """Probes the addresses that are not ready. It is urgent if none is."""
         cluster = self._cluster
         for endpoint in cluster.endpoints():
@@ -178,7 +185,7 @@ class Prober:
         if not self._pool.is_closed:
             self.tend()
             current = self._cluster.current
-            if self._errands or current and current.suspect_at != math.inf:
+            if self._errands or self._survey.open or current and current.suspect_at != math.inf:
                 self.remind()
 
     def tend(self) -> None:
@@ -194,6 +201,10 @@ class Prober:
             if not cluster.is_chosen:
                 cluster.count_votes(time, self._awaits_votes())
             self.due_at = self._tend_current(time)
+            self._survey.tend(time)
+            self.due_at = min(self.due_at, self._survey.due_at)
+            if self._survey.open:
+                self.remind()
             if self.is_busy():
                 self.due_at = min(self.due_at, time + TICK_SECONDS)
 
@@ -280,7 +291,9 @@ class Prober:
             detail = document_of(exchange).get("detail", "")
             failure = ConnectionError(f"/livez has returned status {status}: {detail}")
             cluster.mark_down(address, failure, time)
-        elif address.cluster and cluster.id or address.is_given and not cluster.is_named:
+            return
+        address.note_round_trip(exchange.connection.active_at - exchange.started_at)
+        if address.cluster and cluster.id or address.is_given and not cluster.is_named:
             address.pass_probe(time)
         else:
             # A node of 0.3.0 ignores Multiraft-Cluster, and may belong to a different cluster.

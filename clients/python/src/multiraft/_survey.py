@@ -1,0 +1,124 @@
+"""Measures the distances of the addresses, and moves the client to one that is clearly nearer."""
+
+import math
+from dataclasses import dataclass, field
+
+from ._addresses import NEVER, SURVEY_REQUESTS, Address
+from ._cluster import Cluster
+from ._connection import Connection
+from ._pool import Exchange, Pool
+from ._system import chance, log
+
+ADDRESSES_MAX = 8
+SURVEY_SECONDS_MAX = 2
+PAUSE_SECONDS_MIN = 1
+PAUSE_SECONDS_MAX = 60
+EQUAL_SECONDS = 0.0005
+
+
+def is_clearly_less(seconds: float, other: float) -> bool:
+    return 1.5 * seconds + EQUAL_SECONDS < other
+
+
+def pick_nearest(addresses: list[Address]) -> Address:
+    """Returns a random one of those that are equally near."""
+    least = min(each.distance for each in addresses)
+    return chance.choice([each for each in addresses if each.distance <= least + EQUAL_SECONDS])
+
+
+@dataclass(eq=False, slots=True)
+class Measurement:
+    exchange: Exchange
+    seconds: list[float] = field(default_factory=list)
+
+
+class Survey:
+    """Its failures mark no address as down. Whoever calls tend() holds the lock of the cluster."""
+
+    def __init__(self, cluster: Cluster, pool: Pool) -> None:
+        self.due_at = math.inf  # When the next survey starts, or the running one ends.
+        self.open: list[Measurement] = []
+        self._cluster = cluster
+        self._pool = pool
+        self._medians: dict[Address, float] = {}  # Of the complete measurements.
+        self._pause = PAUSE_SECONDS_MIN
+        self._current: Address | None = None
+        self._moved_at = NEVER
+
+    def connections(self) -> list[Connection]:
+        return [each.exchange.connection for each in self.open.copy()]
+
+    def tend(self, time: float) -> None:
+        current = self._cluster.current
+        if current and current is not self._current:
+            self._note_failover(current, time)
+        if self.open:
+            for measurement in self.open.copy():
+                self._check(measurement, time)
+            if not self.open:
+                self._conclude(time)
+        elif current and time >= self.due_at:
+            self._start(current, time)
+
+    def _note_failover(self, current: Address, time: float) -> None:
+        self._current = current
+        # A node that fails soon after each return must be tried ever more rarely.
+        if time - self._moved_at >= PAUSE_SECONDS_MAX:
+            self._pause = PAUSE_SECONDS_MIN
+            if not self.open:
+                self.due_at = min(self.due_at, time + PAUSE_SECONDS_MIN)
+
+    def _start(self, current: Address, time: float) -> None:
+        cluster = self._cluster
+        has_proxy = any(each.is_given and each.is_proxy for each in cluster.addresses())
+        others = []
+        for endpoint in cluster.given if has_proxy else cluster.endpoints():
+            endpoint.refresh(time)
+            others += [each for each in endpoint.addresses if each is not current]
+        if not others or cluster.id is None:
+            self._conclude(time)
+            return
+        chance.shuffle(others)
+        self.due_at = time + SURVEY_SECONDS_MAX
+        for address in current, *others[:ADDRESSES_MAX - 1]:
+            # The idle connection to the current address is for the call that is about to start.
+            self.open.append(Measurement(self._send(address, may_reuse=address is not current)))
+
+    def _send(self, address: Address, may_reuse: bool = True) -> Exchange:
+        return self._pool.send(address, "GET", "/readyz", may_reuse=may_reuse)
+
+    def _check(self, measurement: Measurement, time: float) -> None:
+        exchange, seconds, cluster = measurement.exchange, measurement.seconds, self._cluster
+        address, connection, response = exchange.address, exchange.connection, exchange.response
+        if not (connection.has_ended() or time >= self.due_at):
+            return
+        self.open.remove(measurement)
+        is_ready = response.is_complete and response.status == 200 and time < self.due_at
+        if not is_ready or response.fields.get("multiraft-cluster") != cluster.id:
+            if response.status == 503:
+                address.round_trips = ()
+            self._pool.discard(connection)
+            return
+        seconds.append(connection.active_at - exchange.started_at)
+        address.note_round_trip(seconds[-1])
+        self._pool.give_back(connection)
+        if len(seconds) < SURVEY_REQUESTS:
+            self.open.append(Measurement(self._send(address), seconds))
+        elif cluster.verify(exchange, time, is_probe=True) is None:
+            address.pass_probe(time)
+            self._medians[address] = sorted(seconds)[SURVEY_REQUESTS // 2]
+
+    def _conclude(self, time: float) -> None:
+        cluster, current = self._cluster, self._cluster.current
+        medians, self._medians = self._medians, {}
+        self._pause = min(2 * self._pause, PAUSE_SECONDS_MAX)
+        self.due_at = time + self._pause
+        # Jitter only adds time, so it hardly ever makes a median less than another one's minimum.
+        nearer = [
+            address for address, median in medians.items()
+            if current and is_clearly_less(median, current.distance) and cluster.is_up(address)
+        ]
+        if nearer:
+            self._current, self._moved_at = pick_nearest(nearer), time
+            log.debug("%s is nearer than %s", self._current, current)
+            cluster.use(self._current)
