@@ -52,6 +52,7 @@ int run(int argc, const char* const* argv) {
                  printable_message(access.status().message()).c_str());
     return static_cast<int>(Exit::kUsage);
   }
+  access->names = std::make_shared<client::HostNames>();
   Session session(std::move(*options), *env, std::move(*access));
   const Exit exit = line.command->run(session, line.arguments);
   session.flush();

@@ -131,7 +131,7 @@ Answer Session::call(client::Request request) {
 Result<client::Response> Session::send_write(client::Request request) {
   // A write to an endpoint that hangs would end in doubt. A read can pass over it, and the client
   // then stays with the one that has answered.
-  if (options_.client.endpoints.size() > 1 && !std::exchange(has_chosen_endpoint_, true)) {
+  if (access_.may_have_alternatives() && !std::exchange(has_chosen_endpoint_, true)) {
     auto alive = client_->call(make_request("GET", "/livez"));
     if (!alive) return alive.status();
   }

@@ -8,6 +8,17 @@
 
 namespace multiraft::client {
 
+size_t Access::address_count() const {
+  size_t count = 0;
+  for (const env::Address& endpoint : endpoints) count += names ? names->count(endpoint) : 1;
+  return count;
+}
+
+bool Access::may_have_alternatives() const {
+  if (endpoints.size() != 1) return !endpoints.empty();
+  return names && is_host_name(endpoints[0].host) && endpoints[0].host != "localhost";
+}
+
 Result<Access> prepare_access(env::Environment& env, const Options& options) {
   const auto refuse = [](const char* why) { return Status(StatusCode::kInvalidArgument, why); };
   if (options.endpoints.empty()) return refuse("a client needs an endpoint");

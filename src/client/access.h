@@ -7,6 +7,7 @@
 
 #include "client/cluster_pin.h"
 #include "client/credential_files.h"
+#include "client/host_names.h"
 #include "env/env.h"
 #include "multiraft/client.h"
 
@@ -17,13 +18,20 @@ struct Credentials {
   std::string token;  ///< For `Authorization: Bearer`, unless a file has one. Empty: none.
 };
 
-/// Its copies share their credentials and their cluster.
+/// Its copies share their credentials, their cluster and their names.
 struct Access {
   std::vector<env::Address> endpoints;
   Credentials credentials{};
   std::shared_ptr<ClusterPin>
       cluster{};                  ///< Null: each client keeps the first one that it reaches.
   bool starts_at_random = false;  ///< As in Options.
+  /// Null: the network resolves a name, and all its addresses count as one endpoint.
+  std::shared_ptr<HostNames> names{};
+
+  /// The addresses of the endpoints, as far as they have been looked up.
+  size_t address_count() const;
+  /// False if the endpoints cannot lead to more than one machine.
+  bool may_have_alternatives() const;
 };
 
 /// Parses the endpoints and reads the files. `env` must outlive the result. kInvalidArgument says

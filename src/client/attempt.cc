@@ -5,6 +5,7 @@
 
 #include "client/fields.h"
 #include "client/problem.h"
+#include "security/client_network.h"
 
 namespace multiraft::client {
 namespace {
@@ -43,19 +44,37 @@ AttemptContext::AttemptContext(env::Environment& environment, env::Executor& thr
       times(limits),
       id_prefix_(std::to_string(environment.random_u64()) + "-") {}
 
-AddressState& AttemptContext::state_of(const env::Address& address) {
+AttemptContext::~AttemptContext() {
+  MutexLock lock(inbox_->mutex);
+  inbox_->is_open = false;
+}
+
+AddressState& AttemptContext::state_of(const Destination& to) {
   // Redirects can name any number of addresses.
   constexpr size_t kStatesMax = 1'024;
   if (states_.size() > kStatesMax) states_.clear();
-  return states_[{address.host, address.port}];
+  return states_[{to.address.host, to.address.port, to.ordinal}];
+}
+
+void AttemptContext::resolve(const Destination& to, Callback<void(Result<env::Address>)> done) {
+  if (!to.ordinal) return done(to.address);
+  access.names->find(to.address, *to.ordinal,
+                     [&thread = executor, inbox = inbox_,
+                      done = std::move(done)](Result<env::Address> found) mutable {
+                       MutexLock lock(inbox->mutex);
+                       if (!inbox->is_open) return;
+                       thread.post([done = std::move(done), found = std::move(found)]() mutable {
+                         done(std::move(found));
+                       });
+                     });
 }
 
 std::string AttemptContext::next_request_id() { return id_prefix_ + std::to_string(++ids_); }
 
-Attempt::Attempt(AttemptContext& context, env::Address address, Request request, Kind kind,
+Attempt::Attempt(AttemptContext& context, Destination to, Request request, Kind kind,
                  env::MonotonicTime deadline)
     : context_(context),
-      address_(std::move(address)),
+      to_(std::move(to)),
       kind_(kind),
       deadline_(deadline),
       started_at_(context.env.clock().now()),
@@ -72,14 +91,14 @@ void Attempt::start(Link idle, Events events) {
   events_ = std::move(events);
   if (const auto& files = context_.access.credentials.files) credentials_ = files->current();
   if (idle.connection && idle.connection->is_open() && !idle.connection->is_outdated() &&
-      idle.address == address_ && idle.tls == credentials_.tls) {
+      idle.to == to_ && idle.tls == credentials_.tls) {
     link_ = std::move(idle);
     return send_request();
   }
   // A node of 0.3.0 ignores Multiraft-Cluster, and would apply a write for any cluster. We do not
   // ask on every connection, because behind a proxy each request may reach a frozen node.
   if (kind_ == Kind::kProbe || !context_.access.cluster->is_given() ||
-      context_.state_of(address_).has_our_cluster) {
+      context_.state_of(to_).has_our_cluster) {
     return send_request();
   }
   exchange(make_get("/livez"), &Attempt::on_liveness);
@@ -125,20 +144,28 @@ void Attempt::connect(Request request, Handler handler) {
                        handler](Result<std::unique_ptr<env::Stream>> stream) mutable {
     cancel_timer();
     if (!stream) return fail_unsent(stream.status().message());
-    const env::Address host{address_.host.empty() ? "localhost" : address_.host, address_.port};
+    const env::Address host{address().host.empty() ? "localhost" : address().host, address().port};
     link_ = {std::make_unique<Connection>(context_.env, context_.executor, std::move(*stream),
                                           host.to_string()),
-             address_, credentials_.tls};
+             to_, credentials_.tls};
     exchange(std::move(request), handler);
   };
-  env::Network& network = credentials_.tls ? *credentials_.tls : context_.env.network();
-  network.connect(context_.executor, address_, context_.times.connect_ns,
-                  if_alive(lifetime_, std::move(on_connected)));
+  auto on_resolved = [this, done = if_alive(lifetime_, std::move(on_connected))](
+                         const Result<env::Address>& ip) mutable {
+    if (!ip) return fail_unsent(ip.status().message());
+    const int64_t limit_ns = context_.times.connect_ns;
+    if (!credentials_.tls) {
+      return context_.env.network().connect(context_.executor, *ip, limit_ns, std::move(done));
+    }
+    credentials_.tls->connect_to_host(context_.executor, address().host, *ip, limit_ns,
+                                      std::move(done));
+  };
+  context_.resolve(to_, if_alive(lifetime_, std::move(on_resolved)));
 }
 
 void Attempt::on_liveness(Result<Response> response) {
   if (!response || response->status >= 500) return fail_confirmation(response);
-  context_.state_of(address_).note_response(*response, context_.env.clock().now() - sent_at_);
+  context_.state_of(to_).note_response(*response, context_.env.clock().now() - sent_at_);
   if (const std::string_view id = response->field(kClusterField); !id.empty()) {
     return accept_cluster(id) ? send_request() : fail_in_other_cluster();
   }
@@ -212,17 +239,17 @@ void Attempt::on_response(Result<Response> response) {
   }
   // The duration of a stream says nothing about the usual response time.
   if (!has_delivered_) {
-    context_.state_of(address_).note_response(*response, context_.env.clock().now() - sent_at_);
+    context_.state_of(to_).note_response(*response, context_.env.clock().now() - sent_at_);
   }
   should_repeat_ = response->status == 401 && have_credentials_changed();
-  response->endpoint = address_.to_string();
+  response->endpoint = address().to_string();
   finish(std::move(response));
 }
 
 /// The probe is the only request on its connection, so another id there is the work of a proxy.
 void Attempt::on_id_probe(Result<Response> response) {
   const bool is_replaced = response && has_other_id(*response);
-  if (is_replaced) context_.state_of(address_).replaces_request_ids = true;
+  if (is_replaced) context_.state_of(to_).replaces_request_ids = true;
   const bool lacks_body = events_.sink && held_->status / 100 == 2;
   if (is_replaced && !lacks_body) {
     origin_.reset();
@@ -236,7 +263,7 @@ void Attempt::on_id_probe(Result<Response> response) {
 
 Attempt::Origin Attempt::origin_of(const Response& head) {
   if (origin_) return *origin_;
-  AddressState& state = context_.state_of(address_);
+  AddressState& state = context_.state_of(to_);
   if (has_other_id(head)) {
     if (!state.replaces_request_ids && !is_refusal_of_head(head)) {
       return origin_.emplace(Origin::kOtherRequest);
@@ -257,8 +284,8 @@ bool Attempt::has_other_id(const Response& head) const {
 }
 
 bool Attempt::accept_cluster(std::string_view id) {
-  const bool is_ours = context_.access.cluster->accept(id, address_, context_.env.clock().now());
-  context_.state_of(address_).has_our_cluster = is_ours;
+  const bool is_ours = context_.access.cluster->accept(id, address(), context_.env.clock().now());
+  context_.state_of(to_).has_our_cluster = is_ours;
   if (!is_ours) other_cluster_ = id;
   return is_ours;
 }
@@ -271,7 +298,7 @@ bool Attempt::have_credentials_changed() const {
 void Attempt::fail_unsent(const std::string& why) {
   // Here only the probe is unsent, and the request has had a response that cannot be trusted.
   if (held_) return on_id_probe(Status(StatusCode::kUnavailable, why));
-  context_.state_of(address_).has_our_cluster = false;
+  context_.state_of(to_).has_our_cluster = false;
   should_repeat_ = have_credentials_changed();
   finish(Status(StatusCode::kUnavailable, why));
 }

@@ -9,8 +9,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <tuple>
 
 #include "base/lifetime.h"
+#include "base/mutex.h"
 #include "client/access.h"
 #include "client/address_state.h"
 #include "client/connection.h"
@@ -29,9 +31,14 @@ struct Times {
 class AttemptContext {
  public:
   AttemptContext(env::Environment& environment, env::Executor& thread, Access way, Times limits);
+  ~AttemptContext();
+  AttemptContext(const AttemptContext&) = delete;
+  AttemptContext& operator=(const AttemptContext&) = delete;
 
   /// Valid until the next call.
-  AddressState& state_of(const env::Address& address);
+  AddressState& state_of(const Destination& to);
+  /// Calls `done` on the executor's thread with the address to connect to, perhaps at once.
+  void resolve(const Destination& to, Callback<void(Result<env::Address>)> done);
   std::string next_request_id();
 
   env::Environment& env;
@@ -40,16 +47,23 @@ class AttemptContext {
   const Times times;
 
  private:
+  /// A lookup may end after the executor.
+  struct Inbox {
+    Mutex mutex;
+    bool is_open MR_GUARDED_BY(mutex) = true;
+  };
+
+  const std::shared_ptr<Inbox> inbox_ = std::make_shared<Inbox>();
   const std::string id_prefix_;
   uint64_t ids_ = 0;
-  std::map<std::pair<std::string, uint16_t>, AddressState> states_;
+  std::map<std::tuple<std::string, uint16_t, std::optional<size_t>>, AddressState> states_;
 };
 
 /// A connection that passes from one attempt to the next.
 struct Link {
   std::unique_ptr<Connection> connection;
-  env::Address address;
-  std::shared_ptr<env::Network> tls;  ///< That has opened it; null for plain HTTP.
+  Destination to;
+  std::shared_ptr<security::ClientNetwork> tls;  ///< That has opened it; null for plain HTTP.
 };
 
 /// Used on the executor's thread. The destructor ends the attempt without calling a callback;
@@ -71,7 +85,7 @@ class Attempt {
     std::function<bool(const Response& head, std::string_view bytes)> sink{};
   };
 
-  Attempt(AttemptContext& context, env::Address address, Request request, Kind kind,
+  Attempt(AttemptContext& context, Destination to, Request request, Kind kind,
           env::MonotonicTime deadline);
   ~Attempt();
   Attempt(const Attempt&) = delete;
@@ -80,7 +94,8 @@ class Attempt {
   /// Uses `idle` if it is still good, and leads to the same address.
   void start(Link idle, Events events);
 
-  const env::Address& address() const { return address_; }
+  const Destination& destination() const { return to_; }
+  const env::Address& address() const { return to_.address; }
   env::MonotonicTime started_at() const { return started_at_; }
   /// True once the request itself has begun to be written.
   bool is_sent() const { return is_sent_; }
@@ -122,7 +137,7 @@ class Attempt {
   void finish(Result<Response> result);
 
   AttemptContext& context_;
-  const env::Address address_;
+  const Destination to_;
   const Kind kind_;
   const env::MonotonicTime deadline_;
   const env::MonotonicTime started_at_;

@@ -76,6 +76,10 @@ Caller::Caller(env::Environment& env, env::Executor& executor, Access access, Ti
     : context_(env, executor, std::move(access), times),
       hedge_timer_(context_, [this](bool is_down) { return hedge(is_down); }) {
   MR_ASSERT(!endpoints_.empty());
+  const std::shared_ptr<HostNames>& names = context_.access.names;
+  for (const env::Address& endpoint : endpoints_) {
+    first_ordinals_.push_back(names ? names->first_ordinal(endpoint) : 0);
+  }
 }
 
 Caller::~Caller() { cancel_timer(); }
@@ -113,7 +117,9 @@ void Caller::call(Request request, BodySink sink, Done done) {
 void Caller::choose_random_endpoint() {
   if (!wants_random_endpoint_ || context_.access.cluster->id().empty()) return;
   wants_random_endpoint_ = false;
-  preferred_ = context_.env.random_u64() % endpoints_.size();
+  const uint64_t random = context_.env.random_u64();
+  const size_t endpoint = random % endpoints_.size();
+  preferred_ = {endpoint, random / endpoints_.size() % addresses_at(endpoint)};
 }
 
 void Caller::begin(Request request, BodySink sink, Done done) {
@@ -158,7 +164,17 @@ void Caller::begin_round() {
 void Caller::ask_endpoint() {
   redirected_ = false;
   request_.target = target_;
-  ask(endpoints_[preferred_]);
+  ask(preferred_destination());
+}
+
+Destination Caller::preferred_destination() const {
+  const env::Address& endpoint = endpoints_[preferred_.endpoint];
+  if (!context_.access.names || !is_host_name(endpoint.host)) return {endpoint};
+  return {endpoint, first_ordinals_[preferred_.endpoint] + preferred_.step};
+}
+
+size_t Caller::addresses_at(size_t endpoint) const {
+  return context_.access.names ? context_.access.names->count(endpoints_[endpoint]) : 1;
 }
 
 /// The time stays the same from the first attempt that may have been applied. Until then it is
@@ -169,12 +185,13 @@ void Caller::set_first_attempt() {
   request_.fields.push_back({kTimeField, std::to_string(cluster_time_.now_ms())});
 }
 
-void Caller::ask(const env::Address& address) {
+void Caller::ask(const Destination& to) {
   set_first_attempt();
   // A redirect must not be able to send the credentials to another server.
-  const Attempt::Kind kind =
-      address == endpoints_[preferred_] ? Attempt::Kind::kAuthenticated : Attempt::Kind::kAnonymous;
-  open_.push_back({std::make_unique<Attempt>(context_, address, request_, kind, deadline_),
+  const Attempt::Kind kind = to.address == endpoints_[preferred_.endpoint]
+                                 ? Attempt::Kind::kAuthenticated
+                                 : Attempt::Kind::kAnonymous;
+  open_.push_back({std::make_unique<Attempt>(context_, to, request_, kind, deadline_),
                    request_.target, preferred_, redirected_});
   Attempt* const attempt = open_.back().attempt.get();
   current_ = attempt;
@@ -189,7 +206,7 @@ void Caller::ask(const env::Address& address) {
   attempt->start(std::move(idle_), std::move(events));
   // The last endpoint of a round may be a proxy, and a new connection can reach another node.
   const bool has_other_way =
-      redirected_ || asked_in_round_ + 1 < endpoints_.size() || is_safe_at_any_time();
+      redirected_ || asked_in_round_ + 1 < address_count() || is_safe_at_any_time();
   if (is_repeatable_ && has_other_way) {
     hedge_timer_.watch({attempt, hedges_, sink_ || request_.body.size() > kHeavyBodyBytes,
                         is_long_work(request_)});
@@ -228,7 +245,7 @@ bool Caller::hedge(bool is_down) {
   ++hedges_;
   prefer_next();
   if (redirected_) stop_following_redirects();
-  if (redirected_ || ++asked_in_round_ >= endpoints_.size()) {
+  if (redirected_ || ++asked_in_round_ >= address_count()) {
     begin_round();
   } else {
     ask_endpoint();
@@ -250,12 +267,12 @@ void Caller::on_attempt_ended(const Attempt* attempt, Result<Response> result) {
   if (attempt != current_) return on_slow_result(ended, std::move(result));
   hedge_timer_.stop();
   current_ = nullptr;
-  preferred_ = ended.endpoint;
+  preferred_ = ended.position;
   redirected_ = ended.is_redirected;
   idle_ = ended.attempt->take_link();
   if (attempt->should_repeat() && time_to_retry() > 0) {
     request_.target = std::move(ended.target);
-    return ask(attempt->address());
+    return ask(attempt->destination());
   }
   if (!result) return on_failure(*attempt, result.status());
   on_response(*attempt, std::move(*result));
@@ -265,9 +282,9 @@ void Caller::note_overtaken(const Attempt& winner) {
   const env::MonotonicTime now = context_.env.clock().now();
   for (const OpenAttempt& open : open_) {
     const auto since = open.attempt->silent_since();
-    if (since && open.attempt->address() == winner.address() &&
+    if (since && open.attempt->destination() == winner.destination() &&
         now - winner.started_at() < (winner.started_at() - *since) / 2) {
-      context_.state_of(winner.address()).note_lost_request(now);
+      context_.state_of(winner.destination()).note_lost_request(now);
     }
   }
 }
@@ -286,7 +303,7 @@ void Caller::on_slow_result(OpenAttempt& slow, Result<Response> result) {
   const bool is_refusal =
       status / 100 == 4 && status != 421 && status != 429 && !slow.attempt->should_repeat();
   if (is_verdict(*result) || (is_read && is_refusal)) {
-    preferred_ = slow.endpoint;
+    preferred_ = slow.position;
     idle_ = slow.attempt->take_link();
     return finish(std::move(result));
   }
@@ -327,7 +344,9 @@ void Caller::on_response(const Attempt& attempt, Response response) {
     }
   }
   const auto answered = std::ranges::find(endpoints_, attempt.address());
-  if (answered != endpoints_.end()) preferred_ = static_cast<size_t>(answered - endpoints_.begin());
+  if (answered != endpoints_.end() && *answered != endpoints_[preferred_.endpoint]) {
+    preferred_ = {static_cast<size_t>(answered - endpoints_.begin())};
+  }
   if (is_read || is_verdict(response)) return finish(std::move(response));
   if (status >= 500 && !is_not_applied(response) && !open_.empty()) {
     doubt_ = response.endpoint + ": " + describe_refusal(response);
@@ -360,7 +379,7 @@ void Caller::follow_redirect(Response response) {
   }
   redirected_ = true;
   request_.target = std::move(location->target);
-  ask(location->address);
+  ask({location->address});
 }
 
 /// Lets nodes forward this request and later ones to a member of the group. False if that changes
@@ -392,7 +411,7 @@ void Caller::ask_next(const env::Address& failed, const std::string& why) {
     return ask_again_later(0, std::move(none));
   }
   prefer_next();
-  if (time_to_retry() <= 0 || ++asked_in_round_ >= endpoints_.size()) {
+  if (time_to_retry() <= 0 || ++asked_in_round_ >= address_count()) {
     return end_round(std::move(none));
   }
   ask_endpoint();
@@ -421,7 +440,12 @@ void Caller::end_round(Status failure) {
 }
 
 void Caller::prefer_next() {
-  preferred_ = (preferred_ + 1) % endpoints_.size();
+  if (const Destination left = preferred_destination(); left.ordinal) {
+    context_.access.names->set_first_ordinal(left.address, *left.ordinal + 1);
+  }
+  if (++preferred_.step >= addresses_at(preferred_.endpoint)) {
+    preferred_ = {(preferred_.endpoint + 1) % endpoints_.size()};
+  }
   ++endpoints_given_up_;
 }
 
@@ -431,8 +455,7 @@ void Caller::prefer_next() {
 void Caller::on_deferral(Response response) {
   const int64_t pause = retry_after_ns(response);
   const bool may_be_cut_off = pause + last_response_ns_ >= time_left();
-  if (may_be_cut_off && !changes_nothing(request_) &&
-      endpoints_given_up_ + 1 >= endpoints_.size()) {
+  if (may_be_cut_off && !changes_nothing(request_) && endpoints_given_up_ + 1 >= address_count()) {
     return give_up(std::move(response));
   }
   deferral_ = response;

@@ -40,11 +40,17 @@ class Caller {
   static constexpr int64_t kPauseMinNs = 50 * env::kMillisecond;
   static constexpr int64_t kPauseMaxNs = 1 * env::kSecond;
 
+  /// One address of one endpoint.
+  struct Position {
+    size_t endpoint = 0;
+    size_t step = 0;  ///< Counts the addresses of its name, from that of first_ordinals_.
+  };
+
   /// An attempt that has not ended, and the state of the round when it began.
   struct OpenAttempt {
     std::unique_ptr<Attempt> attempt;
     std::string target;
-    size_t endpoint = 0;  ///< That was asked, or that has sent the redirect.
+    Position position;  ///< That was asked, or that has sent the redirect.
     bool is_redirected = false;
   };
 
@@ -55,7 +61,10 @@ class Caller {
   int64_t time_to_retry() const;
   void begin_round();
   void ask_endpoint();
-  void ask(const env::Address& address);
+  Destination preferred_destination() const;
+  size_t addresses_at(size_t endpoint) const;
+  size_t address_count() const { return context_.access.address_count(); }
+  void ask(const Destination& to);
   bool deliver(const Attempt* attempt, const Response& head, std::string_view bytes);
   bool is_safe_at_any_time() const;
   bool may_start_new_rounds() const;
@@ -80,8 +89,10 @@ class Caller {
 
   AttemptContext context_;
   const std::vector<env::Address>& endpoints_ = context_.access.endpoints;
-  size_t preferred_ = 0;  ///< The endpoint that answered last, or the one after a failure.
-  bool wants_random_endpoint_ = context_.access.starts_at_random && endpoints_.size() > 1;
+  std::vector<size_t> first_ordinals_;  ///< For each endpoint; as in HostNames.
+  Position preferred_;  ///< The address that answered last, or the one after a failure.
+  bool wants_random_endpoint_ =
+      context_.access.starts_at_random && context_.access.may_have_alternatives();
   bool wants_forwarding_ = false;  ///< The target of a redirect could not be reached.
   int64_t last_response_ns_ = 0;   ///< How long the last attempt with a response has taken.
   ClusterTime cluster_time_{context_.env.clock()};

@@ -67,6 +67,7 @@ class StandaloneClient final : public Client {
     auto process = std::make_unique<ProcessState>();
     Result<Access> access = prepare_access(*process->env, options_);
     if (!access) return access.status();
+    access->names = std::make_shared<HostNames>();
     process->cluster = access->cluster;
     if (!cluster_id_.empty()) process->cluster->accept(cluster_id_, {}, {});
     process->client = make_client(*process->env, std::move(*access), options_);

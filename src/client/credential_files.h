@@ -10,6 +10,10 @@
 #include "env/env.h"
 #include "multiraft/client.h"
 
+namespace multiraft::security {
+class ClientNetwork;
+}  // namespace multiraft::security
+
 namespace multiraft::client {
 
 /// Thread-safe. While a file is missing or invalid, as during its replacement, the last valid
@@ -18,7 +22,7 @@ class CredentialFiles {
  public:
   struct Loaded {
     /// Connects by TLS. It is a new object whenever the CA, the certificate or the key has changed.
-    std::shared_ptr<env::Network> tls;
+    std::shared_ptr<security::ClientNetwork> tls;
     std::string token;  ///< Empty if there is no token file.
 
     friend bool operator==(const Loaded&, const Loaded&) = default;

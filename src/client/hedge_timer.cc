@@ -54,7 +54,7 @@ int64_t HedgeTimer::patience_ns() {
   // The end of an upload waits in the buffers of the kernel, where its progress cannot be seen.
   if (subject_.is_heavy) return longest_ns;
   const auto short_ns =
-      context_.state_of(subject_.attempt->address()).hedge_after_ns(context_.env.clock().now());
+      context_.state_of(subject_.attempt->destination()).hedge_after_ns(context_.env.clock().now());
   if (!short_ns || !subject_.attempt->is_connected()) return longest_ns / 2;
   return std::min(std::min(*short_ns, longest_ns / 2) << std::min(subject_.earlier_hedges, 16U),
                   longest_ns);
@@ -62,8 +62,8 @@ int64_t HedgeTimer::patience_ns() {
 
 /// Connecting has a limit of its own. Behind a proxy, a probe may reach any node.
 bool HedgeTimer::is_at_node() {
-  return subject_.attempt->is_connected() &&
-         !context_.state_of(subject_.attempt->address()).hedge_after_ns(context_.env.clock().now());
+  return subject_.attempt->is_connected() && !context_.state_of(subject_.attempt->destination())
+                                                  .hedge_after_ns(context_.env.clock().now());
 }
 
 bool HedgeTimer::needs_probe() {
@@ -74,7 +74,7 @@ bool HedgeTimer::needs_probe() {
 void HedgeTimer::start_probe(const char* target) {
   is_probing_ = true;
   probe_ =
-      std::make_unique<Attempt>(context_, subject_.attempt->address(), make_get(target),
+      std::make_unique<Attempt>(context_, subject_.attempt->destination(), make_get(target),
                                 Attempt::Kind::kProbe, context_.env.clock().now() + kProbeLimitNs);
   probe_->start({}, {[this](const Result<Response>& response) {
                   is_probing_ = false;

@@ -19,7 +19,7 @@ mr_unite(mr_env_posix sources)
 add_library(mr_env_posix STATIC ${sources})
 target_precompile_headers(mr_env_posix REUSE_FROM mr_common_headers)
 mr_public_headers(${MR_PUBLIC_ROOT}/env_posix env posix/line_writer.h posix/posix_env.h posix/process.h
-                  posix/run_command.h)
+                  posix/resolver.h posix/run_command.h posix/socket_address.h)
 target_include_directories(mr_env_posix PRIVATE ${MR_PRIVATE_ROOT}/env
                            INTERFACE ${MR_PUBLIC_ROOT}/env_posix)
 target_link_libraries(mr_env_posix

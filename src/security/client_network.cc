@@ -10,28 +10,6 @@
 namespace multiraft::security {
 namespace {
 
-class ClientNetwork final : public env::Network {
- public:
-  ClientNetwork(env::Environment& env, std::shared_ptr<const TlsContext> context)
-      : env_(env), context_(std::move(context)) {}
-
-  Result<std::unique_ptr<env::Listener>> listen(
-      env::Executor&, const env::Address&, Callback<void(std::unique_ptr<env::Stream>)>) override {
-    return Status(StatusCode::kUnsupported, "the network of a client does not listen");
-  }
-
-  void connect(env::Executor& executor, const env::Address& address, int64_t timeout_ns,
-               Callback<void(Result<std::unique_ptr<env::Stream>>)> done) override {
-    const std::string host = address.host.empty() ? "localhost" : address.host;
-    connect_with_tls(env_, executor, address, timeout_ns,
-                     std::make_unique<TlsSession>(context_, host), std::move(done));
-  }
-
- private:
-  env::Environment& env_;
-  const std::shared_ptr<const TlsContext> context_;
-};
-
 template <class T>
 Result<T> parse_file(const ReadClientFile& read, const std::string& path,
                      Result<T> (*parser)(std::string_view)) {
@@ -58,9 +36,31 @@ Result<Identity> read_identity(const ReadClientFile& read, const ClientFiles& fi
 
 }  // namespace
 
-Result<std::shared_ptr<env::Network>> make_client_network(env::Environment& env,
-                                                          const ClientFiles& files,
-                                                          ReadClientFile read) {
+ClientNetwork::ClientNetwork(env::Environment& env, std::shared_ptr<const TlsContext> context)
+    : env_(env), context_(std::move(context)) {}
+
+Result<std::unique_ptr<env::Listener>> ClientNetwork::listen(
+    env::Executor&, const env::Address&, Callback<void(std::unique_ptr<env::Stream>)>) {
+  return Status(StatusCode::kUnsupported, "the network of a client does not listen");
+}
+
+void ClientNetwork::connect(env::Executor& executor, const env::Address& address,
+                            int64_t timeout_ns,
+                            Callback<void(Result<std::unique_ptr<env::Stream>>)> done) {
+  connect_to_host(executor, address.host, address, timeout_ns, std::move(done));
+}
+
+void ClientNetwork::connect_to_host(env::Executor& executor, const std::string& host,
+                                    const env::Address& address, int64_t timeout_ns,
+                                    Callback<void(Result<std::unique_ptr<env::Stream>>)> done) {
+  connect_with_tls(env_, executor, address, timeout_ns,
+                   std::make_unique<TlsSession>(context_, host.empty() ? "localhost" : host),
+                   std::move(done));
+}
+
+Result<std::shared_ptr<ClientNetwork>> make_client_network(env::Environment& env,
+                                                           const ClientFiles& files,
+                                                           ReadClientFile read) {
   if (!read) {
     read = [&env](const std::string& path) {
       return read_credentials_file(env.file_system(), path);
@@ -85,7 +85,7 @@ Result<std::shared_ptr<env::Network>> make_client_network(env::Environment& env,
     return Status(StatusCode::kInvalidArgument,
                   files.certificate + " " + context.status().message());
   }
-  return std::shared_ptr<env::Network>(std::make_shared<ClientNetwork>(env, std::move(*context)));
+  return std::make_shared<ClientNetwork>(env, std::move(*context));
 }
 
 }  // namespace multiraft::security

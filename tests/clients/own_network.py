@@ -3,6 +3,7 @@
 import contextlib
 import ctypes
 import pathlib
+import select
 import socket
 import struct
 import threading
@@ -84,3 +85,29 @@ def switched_off(host: str, port: int) -> Iterator[None]:
     """Connections get no response at all, because the queue of the listener is full."""
     with socket.create_server((host, port), backlog=0), socket.create_connection((host, port)):
         yield
+
+
+@contextlib.contextmanager
+def relayed(host: str, port: int, node_port: int) -> Iterator[None]:
+    """Passes the bytes of each connection to a node on 127.0.0.1, so that TLS ends at the node."""
+
+    def carry(client: socket.socket) -> None:
+        with contextlib.suppress(OSError), client:
+            with socket.create_connection(("127.0.0.1", node_port)) as node:
+                while True:
+                    source = select.select([client, node], [], [])[0][0]
+                    if not (data := source.recv(1 << 16)):
+                        return
+                    (node if source is client else client).sendall(data)
+
+    def accept() -> None:
+        with contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=carry, args=[listener.accept()[0]], daemon=True).start()
+
+    with socket.create_server((host, port)) as listener:
+        threading.Thread(target=accept, daemon=True).start()
+        try:
+            yield
+        finally:
+            listener.shutdown(socket.SHUT_RDWR)

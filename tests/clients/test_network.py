@@ -3,13 +3,14 @@
 import json
 import os
 import pathlib
+import socket
 import subprocess
 
 import own_network
 import pytest
-from driver import Driver, at_once, outcome
+from driver import REPLY_DEADLINE_S, Driver, at_once, environment_with, outcome
 from fault_proxy import Fault
-from harness import PORTS, STEADY, Cluster, eventually
+from harness import BIN, PORTS, STEADY, Cluster, eventually
 
 
 @pytest.fixture(scope="module")
@@ -93,6 +94,34 @@ def test_Addresses_OfOneName_FailSeparately(drivers, node, records, new_proxy, p
 
     ports = {driver: PORTS.take() for driver in drivers}
     at_once(check, drivers)
+
+
+def test_Multiraftctl_PassesOverAFrozenAddress_AndVerifiesTheName(node, records, new_cluster):
+    """The C library puts 127.0.0.1 first. The certificate lacks the other address."""
+    nodes = new_cluster(flags=[*STEADY, "-tls_names=db.test"], security="strict")
+    secure = nodes.start(1)[1]
+    records["db.test"] = records["other.test"] = ["127.0.0.1", "127.0.1.2"]
+    wrapper = own_network.resolver_wrapper(nodes.folder)
+    port = PORTS.take()
+
+    def ctl(name, *words):
+        settings = {"ENDPOINTS": f"{name}:{port}", "SECURITY_DIR": str(nodes.security.path)}
+        return subprocess.run(
+            [*wrapper, BIN / "multiraftctl", *words], env=environment_with(settings),
+            capture_output=True, text=True, timeout=REPLY_DEADLINE_S)
+
+    # Like a frozen node, the first listener lets its kernel accept the connections.
+    with (socket.create_server(("127.0.0.1", port)) as frozen,
+          own_network.relayed("127.0.1.2", port, secure.api_port)):
+        commands = ["put k v", "user set ada reader:*", "lock l -- true"]
+        for done in at_once(lambda command: ctl("db.test", *command.split()), commands):
+            assert done.returncode == 0, done
+        frozen.setblocking(False)
+        frozen.accept()[0].close()
+        frozen.close()
+        assert ctl("db.test", "get", "k").stdout.strip() == "v"
+        refused = ctl("other.test", "get", "k")
+        assert refused.returncode != 0 and "certificate" in refused.stderr, refused
 
 
 # redis/go-redis#1127

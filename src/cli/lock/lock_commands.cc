@@ -73,7 +73,8 @@ class OutageRetrier {
         return attempt;
       }
       // One frozen node is no outage, even at the end of --wait.
-      const bool has_asked_all = !has_responded_ || failures >= options.endpoints.size();
+      const size_t addresses = session_.access().address_count();
+      const bool has_asked_all = !has_responded_ || failures >= addresses;
       if (attempt.kind == AttemptKind::kRefused || (boot_time_ms() >= end_ms && has_asked_all)) {
         // "Nothing was changed" would be a guess once we have sent a write.
         exit = attempt.kind == AttemptKind::kNoAnswer && key_.expiry_ms() > boot_time_ms()
@@ -84,7 +85,7 @@ class OutageRetrier {
         return attempt;
       }
       // Each attempt goes to the next endpoint, so by now all of them have failed.
-      const size_t outage_from = options.endpoints.size() + 1;
+      const size_t outage_from = addresses + 1;
       if (has_responded_ && failures == outage_from) session_.report_outage(attempt.response);
       absl::SleepFor(absl::Milliseconds(failures < outage_from ? kAttemptPauseMs : kOutagePauseMs));
     }
@@ -266,7 +267,7 @@ void release_lock(Session& session, LockKey& key) {
                               "; its key may stay until about " + expiry_text(key) +
                               ", unless you delete it");
     }
-    if (failures < options.endpoints.size()) continue;
+    if (failures < session.access().address_count()) continue;
     // The command has ended, so from now on a signal may end the wait.
     for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
       if (!is_ignored_by_caller(signal)) std::signal(signal, SIG_DFL);

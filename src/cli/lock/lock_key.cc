@@ -33,7 +33,7 @@ std::unique_ptr<client::Client> LockKey::client_for_next_endpoint() const {
   client::Options options = session_.options().client;
   // A short attempt passes over a frozen node. If all nodes fail, the cluster may just be slow, so
   // attempts grow. Several of them always fit between two renewals' deadlines.
-  const size_t rounds = failures_ / std::max<size_t>(options.endpoints.size(), 3);
+  const size_t rounds = failures_ / std::max<size_t>(session_.access().address_count(), 3);
   const int64_t timeout_ms =
       std::min({std::min(kFirstTimeoutMs, options.timeout_ms / 3) << std::min<size_t>(rounds, 16),
                 static_cast<int64_t>(ttl_seconds_) * 1'000 / 8, options.timeout_ms});
