@@ -61,15 +61,17 @@ class ClusterClock {
     }
     return std::nullopt;
   }
-  /// True if it has shown this time twice. Also true if it has leapt over it and was slow later,
-  /// because the leap then looks like an outage.
-  bool is_ambiguous(uint64_t time_ms) const {
+  /// True if it has shown this time twice. A leap over the time counts as showing it if the leap is
+  /// no longer than `pause_ns`, or if the clock was slow later, because it then looks like a pause.
+  bool is_ambiguous(uint64_t time_ms, int64_t pause_ns) const {
     bool has_shown = false;
     bool has_passed = false;
     for (size_t i = 0; i < errors_.size(); ++i) {
       const bool begins_earlier = moment_in(i, time_ms + 1) > errors_[i].since_ns;
       if (begins_earlier && (has_shown || (has_passed && errors_[i].error_ns < 0))) return true;
       has_shown |= begins_earlier && moment_in(i, time_ms) <= end_of(i);
+      has_shown |= !begins_earlier && !has_passed && i > 0 &&
+                   errors_[i].error_ns - errors_[i - 1].error_ns <= pause_ns;
       has_passed |= !begins_earlier;
     }
     return false;

@@ -48,7 +48,7 @@ class Judge::Reading {
 
   /// A time that the cluster's clock has shown twice does not identify a point for --at.
   Result<Restored> restore_labelled(uint64_t time_ms) {
-    if (!catalog_ || !scene_.cluster.clock.is_ambiguous(time_ms)) return restore_at(time_ms);
+    if (!catalog_ || !scene_.is_ambiguous(time_ms)) return restore_at(time_ms);
     const std::optional<continuous::Point> point = catalog_->find_point(time_ms);
     return point ? restore(catalog_->plan_for(*point, time_ms)) : restore_at(time_ms);
   }
@@ -230,7 +230,7 @@ void Judge::expect_saved(int64_t moment_ns, const std::string& circumstance) {
 
 Status Judge::check_promise(Reading& reading, const Promise& promise) {
   const uint64_t time_ms = promise.point.time_ms;
-  const bool has_unique_time = !scene_.cluster.clock.is_ambiguous(time_ms);
+  const bool has_unique_time = !scene_.is_ambiguous(time_ms);
   const Result<Restored> restored =
       has_unique_time ? reading.restore_at(time_ms) : reading.restore_point(promise.point);
   if (!restored) return restored.status();

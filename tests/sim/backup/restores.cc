@@ -54,7 +54,7 @@ void run_slow_restore(Scene& scene, Judge& judge) {
   }
   if (!restored) return scene.fail("UNFINISHED: " + subject + " fails: " + restored.message());
   Demand demand = judge.demand_at(*at_ms);
-  if (scene.cluster.clock.is_ambiguous(*at_ms)) demand.earliest = {};
+  if (scene.is_ambiguous(*at_ms)) demand.earliest = {};
   demand.ignored_groups = std::move(missing);
   const Result<Moments> compared = compare(scene.cluster, target.contents(), demand);
   if (!compared) return scene.fail(compared.status().message() + ", in " + subject);

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <utility>
 
+#include "continuous/catalog.h"
 #include "kv/snapshot_format.h"
 
 namespace multiraft::backup_sim {
@@ -23,6 +24,12 @@ int64_t Scene::random_units(double low, double high) {
   const auto unit_ns = static_cast<double>(settings.unit_ns);
   return random_ns(random, static_cast<int64_t>(low * unit_ns),
                    static_cast<int64_t>(high * unit_ns));
+}
+
+bool Scene::is_ambiguous(uint64_t time_ms) const {
+  constexpr int64_t kIdlePauseNs =
+      static_cast<int64_t>(continuous::kIdlePauseMs) * env::kMillisecond;
+  return cluster.clock.is_ambiguous(time_ms, 2 * settings.every_ns + kIdlePauseNs);
 }
 
 bool Scene::pause(int64_t duration_ns) {

@@ -34,7 +34,8 @@ class Scene {
   /// Ends the run.
   void fail(const std::string& violation);
   void end();
-  bool is_over() const { return is_over_; }
+  /// True if the cluster's clock does not tell which moment an --at with this time means.
+  bool is_ambiguous(uint64_t time_ms) const;
 
   const Settings settings;
   Prng random;
