@@ -147,7 +147,8 @@ Status GroupSaver::run_round(Round round) {
                   return set.is_unchanged(group);
                 });
   }
-  has_news |= !small.empty() || (round == Round::kLast && set.have_users_changed(users_directory));
+  has_news |=
+      !small.empty() || (round == Round::kLast && set.has_registry_changed(users_directory));
   if (has_news) MR_RETURN_IF_ERROR(save(set, small));
   if (round == Round::kLast) return set.first_failure();
   is_set_owed_ = false;

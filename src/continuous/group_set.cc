@@ -127,10 +127,13 @@ bool GroupSet::is_dispensable(GroupId group) {
   return is_unused;
 }
 
-bool GroupSet::have_users_changed(const std::string& directory) {
+bool GroupSet::has_registry_changed(const std::string& directory) {
   const registry::RegistryView* then = registry_in(directory);
   const auto is_equal = [](const auto& a, const auto& b) { return *a == *b; };
+  constexpr auto kId = &registry::GroupRecord::id;
   return then == nullptr || then->rules() != registry_->rules() ||
+         !std::ranges::equal(explicit_groups_of(*then), explicit_groups_of(*registry_), {}, kId,
+                             kId) ||
          !std::ranges::equal(then->users()->users(), registry_->users()->users(), is_equal);
 }
 

@@ -24,8 +24,8 @@ class GroupSet {
   /// Asks each group for its revision, and writes nothing.
   Result<std::set<GroupId>> find_changed();
   bool is_unchanged(GroupId group) const { return unchanged_.contains(group); }
-  /// After find_changed(): compares the users and the rules with those in an archive.
-  bool have_users_changed(const std::string& directory);
+  /// After find_changed(): compares users, rules and the list of groups with an archive.
+  bool has_registry_changed(const std::string& directory);
   /// Saves the registry, the `chosen` groups, and those that have no copy yet. Call it once.
   Result<backup::Archive> write(const std::set<GroupId>& chosen);
 

@@ -143,10 +143,13 @@ Result<std::vector<Status>> verify(env::Environment& env, storage::Storage& stor
   for (const auto& [directory, own] : found) {
     if (!is_still_used(directory)) continue;
     size_t marks = 0;
+    std::ptrdiff_t own_end = 0;
     for (const Finding& finding : own) {
       const std::string& message = finding.problem.message();
       if (std::ranges::find(problems, message, &Status::message) != problems.end()) continue;
-      problems.push_back(finding.problem);
+      // The cluster's record gets only the first problem, and the follower marks the file that it
+      // names. So it must be one that the catalog does not know yet.
+      problems.insert(problems.begin() + own_end++, finding.problem);
       if (finding.path.empty() || finding.problem.code() == StatusCode::kUnsupported) continue;
       if (marks++ < kMarksPerDirectoryMax) mark_suspect(storage, finding.path);
     }
