@@ -4,6 +4,7 @@
 #include <array>
 #include <iterator>
 
+#include "backup/archive.h"
 #include "base/range_groups.h"
 #include "restores.h"
 
@@ -95,10 +96,11 @@ void Faults::inject_in_storage(Fault fault, FollowerService& follower) {
 
 void Faults::damage_file(Fault fault) {
   auto& files = scene_.location.files;
-  // Without a segment, a location that loses its identity is rightly taken for another one.
-  if (std::ranges::none_of(
-          files, [](const auto& file) { return file.first.ends_with(continuous::kSavedFile); }))
-    return;
+  // Without an intact segment, a location that loses its identity is rightly taken for another one.
+  const auto is_intact_start = [](const auto& each) {
+    return each.first.ends_with(continuous::kStartFile) && !each.second.is_corrupt;
+  };
+  if (std::ranges::none_of(files, is_intact_start)) return;
   const auto file =
       std::next(files.begin(), static_cast<std::ptrdiff_t>(scene_.random.below(files.size())));
   scene_.note("FAULT " + file->first + (fault == Fault::kFileCorrupt ? " is corrupt" : " is lost"));
@@ -107,6 +109,8 @@ void Faults::damage_file(Fault fault) {
   };
   const bool is_last_point =
       is_change_file(*file) && std::none_of(std::next(file), files.end(), is_change_file);
+  const bool is_manifest_of_set = file->first.starts_with(continuous::kGroupsDirectory) &&
+                                  file->first.ends_with(backup::kListName);
   if (fault != Fault::kFileCorrupt) {
     files.erase(file);
   } else {
@@ -114,10 +118,13 @@ void Faults::damage_file(Fault fault) {
   }
   judge_.note_damage();
   if (fault == Fault::kFileLostUnverified) return await_check();
-  // Nothing in the location shows that its last file is lost, until a follower continues.
-  if (is_last_point && fault == Fault::kFileLost) {
-    const uint64_t claimed_ms = judge_.claimed_ms();
-    while (judge_.claimed_ms() == claimed_ms && scene_.now_ns() < 2 * scene_.settings.faults_ns &&
+  // Without its last point, a location looks complete, and without its manifest, a set looks
+  // unfinished. Only a follower can notice these losses.
+  if ((is_last_point || is_manifest_of_set) && fault == Fault::kFileLost) {
+    const int64_t wait_ms =
+        (scene_.settings.groups_every_ns + scene_.settings.unit_ns) / env::kMillisecond;
+    const uint64_t until_ms = scene_.cluster.clock.now_ms() + static_cast<uint64_t>(wait_ms);
+    while (judge_.claimed_ms() < until_ms && scene_.now_ns() < 2 * scene_.settings.faults_ns &&
            scene_.pause(kSecond)) {
     }
   }

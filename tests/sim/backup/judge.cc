@@ -170,8 +170,12 @@ void Judge::check_record(Reading& reading) {
   if (backups.empty() || backups.front().record.restore_point_ms == 0) return;
   const registry::BackupRecord& record = backups.front().record;
   const registry::BackupContents& contents = record.details.contents;
-  const bool reports_damage = backups.front().has(service::BackupFault::kVerifyFailed);
-  if (reports_damage && record.details.damage_request > record.details.base_requests_served) return;
+  if (backups.front().has(service::BackupFault::kVerifyFailed)) {
+    const bool awaits_base = record.details.damage_request > record.details.base_requests_served;
+    if (awaits_base || has_unknown_damage_) return;
+    return check_recent(reading, "verify has asked for no base",
+                        {{.keys_ns = first_moment_of(record.restore_point_ms)}});
+  }
   scene_.note("the record has " + time_text(contents.oldest_point_ms) + " to " +
               time_text(record.restore_point_ms));
   const bool is_ok = health_problem().empty();
@@ -182,10 +186,10 @@ void Judge::check_record(Reading& reading) {
   if (is_new && newest->point.time_ms == record.restore_point_ms) {
     promises_.push_back(std::move(*newest));
   }
-  if (contents.oldest_point_ms != 0 && !reports_damage) {
+  if (contents.oldest_point_ms != 0) {
     check_claim(reading, "oldest", contents.oldest_point_ms);
   }
-  if (has_unknown_damage_ || reports_damage) return;
+  if (has_unknown_damage_) return;
   check_recent(reading, is_ok ? "health is ok" : "the record claims more", claimed);
 }
 
