@@ -48,7 +48,7 @@ class Judge::Reading {
 
   /// A time that the cluster's clock has shown twice does not identify a point for --at.
   Result<Restored> restore_labelled(uint64_t time_ms) {
-    if (!catalog_ || !scene_.cluster.clock.is_ambiguous(time_ms)) return restore_at(time_ms);
+    if (!catalog_ || !scene_.is_ambiguous(time_ms)) return restore_at(time_ms);
     const std::optional<continuous::Point> point = catalog_->find_point(time_ms);
     return point ? restore(catalog_->plan_for(*point, time_ms)) : restore_at(time_ms);
   }
@@ -170,8 +170,12 @@ void Judge::check_record(Reading& reading) {
   if (backups.empty() || backups.front().record.restore_point_ms == 0) return;
   const registry::BackupRecord& record = backups.front().record;
   const registry::BackupContents& contents = record.details.contents;
-  const bool reports_damage = backups.front().has(service::BackupFault::kVerifyFailed);
-  if (reports_damage && record.details.damage_request > record.details.base_requests_served) return;
+  if (backups.front().has(service::BackupFault::kVerifyFailed)) {
+    const bool awaits_base = record.details.damage_request > record.details.base_requests_served;
+    if (awaits_base || has_unknown_damage_) return;
+    return check_recent(reading, "verify has asked for no base",
+                        {{.keys_ns = first_moment_of(record.restore_point_ms)}});
+  }
   scene_.note("the record has " + time_text(contents.oldest_point_ms) + " to " +
               time_text(record.restore_point_ms));
   const bool is_ok = health_problem().empty();
@@ -182,10 +186,10 @@ void Judge::check_record(Reading& reading) {
   if (is_new && newest->point.time_ms == record.restore_point_ms) {
     promises_.push_back(std::move(*newest));
   }
-  if (contents.oldest_point_ms != 0 && !reports_damage) {
+  if (contents.oldest_point_ms != 0) {
     check_claim(reading, "oldest", contents.oldest_point_ms);
   }
-  if (has_unknown_damage_ || reports_damage) return;
+  if (has_unknown_damage_) return;
   check_recent(reading, is_ok ? "health is ok" : "the record claims more", claimed);
 }
 
@@ -230,7 +234,7 @@ void Judge::expect_saved(int64_t moment_ns, const std::string& circumstance) {
 
 Status Judge::check_promise(Reading& reading, const Promise& promise) {
   const uint64_t time_ms = promise.point.time_ms;
-  const bool has_unique_time = !scene_.cluster.clock.is_ambiguous(time_ms);
+  const bool has_unique_time = !scene_.is_ambiguous(time_ms);
   const Result<Restored> restored =
       has_unique_time ? reading.restore_at(time_ms) : reading.restore_point(promise.point);
   if (!restored) return restored.status();
