@@ -159,6 +159,24 @@ def test_Reservation_EndsWithoutItsClient_AndWithoutItsNode(nodes):
     assert nodes[3].request("PUT", "/v1/kv/a/left", "v").status == 204
 
 
+def test_Reservation_InALineOfMoreThanFiveSeconds_KeepsItsPlace(nodes):
+    def queue(number, selector, ms, age_ms):
+        body = {"keys": [selector], "reserve": {"id": str(number), "ms": ms, "age_ms": age_ms}}
+        headers = {"Multiraft-Timeout": "30000"}
+        answer = nodes[0].request("POST", "/v1/txn/refresh", body, headers=headers, timeout=60)
+        assert answer.status == 200, answer
+        return answer.json()["reserved"]
+
+    # Each of these stays within its share of wasted time.
+    key, span = {"key": "x/line", "mode": "write"}, {"prefix": "x/line", "mode": "write"}
+    assert queue(71, key, 1700, 30000)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        older = [pool.submit(queue, 72, key, 2000, 20000)]
+        older.append(pool.submit(queue, 73, span, 2000, 10000))
+        assert queue(74, {"key": "x/line"}, 1, 0)
+        assert [each.result(timeout=1) for each in older] == [True, True]
+
+
 def test_TransactionThatWaitsForAReservation_KeepsNoOtherKeyLocked(nodes):
     transact(nodes[0], puts("a/lease", "x/slow"))
     reserve(nodes[0], 9, "x/slow")

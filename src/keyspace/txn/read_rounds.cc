@@ -27,6 +27,8 @@ constexpr int kFailedRoundsMax = 3;
 /// The parts of a read may return this much together, although less of it is legal. Their sizes are
 /// not known until they arrive.
 constexpr size_t kAllPartsBytesMax = 8 * kv::kPartBytesMax;
+/// With less time left, a reservation does not queue again.
+constexpr int64_t kLineWaitNsMin = 500 * env::kMillisecond;
 
 void send_part(RangeCaller& ranges, const admission::Account& account, std::string key,
                service::PartRequest request, RangeCaller::Done done) {
@@ -127,7 +129,9 @@ class ReadRounds : public std::enable_shared_from_this<ReadRounds> {
   // -- Reservations are taken in ascending order, like the locks of an attempt that waits.
 
   void reserve_next() {
+    line_wait_ends_.reset();
     if (next_reserved_ < parts_.size()) {
+      line_wait_ends_ = order_.account.wait_until(ranges_.clock.now());
       return ask({&parts_[next_reserved_++]}, PartAction::kReserve, &ReadRounds::reserve_next);
     }
     for (size_t i = 0; i + 1 < parts_.size(); ++i) {
@@ -292,7 +296,22 @@ class ReadRounds : public std::enable_shared_from_this<ReadRounds> {
     failure_ = std::move(failure);
   }
 
+  /// A line of slow functions can be longer than one wait may be. A client that got the error would
+  /// take the range for unavailable, and lose its place to newer calls.
+  bool may_queue_again(const RangeReply& failure) const {
+    const env::MonotonicTime now = ranges_.clock.now();
+    return failure.error().code == StatusCode::kUnavailable && line_wait_ends_ &&
+           *line_wait_ends_ <= now && order_.account.due() &&
+           !order_.account.is_due(now + kLineWaitNsMin);
+  }
+
   void retry_or_fail(RangeReply failure) {
+    if (may_queue_again(failure)) {
+      // The reservations of the lower ranges have ended by their timers.
+      next_reserved_ = 0;
+      is_reserved_ = true;
+      return start();
+    }
     release();
     if (failure.error().reason == service::kRangeMoved &&
         ranges_.pause(retry_, [self = shared_from_this()] { self->start(); })) {
@@ -330,6 +349,7 @@ class ReadRounds : public std::enable_shared_from_this<ReadRounds> {
   Part* middle_ = nullptr;  ///< The one that this round reads between the passes.
   size_t under_way_ = 0;
   size_t next_reserved_ = 0;  ///< The parts before this one may have a reservation.
+  std::optional<env::MonotonicTime> line_wait_ends_;  ///< While a part waits for its reservation.
   int failed_rounds_ = 0;
   bool is_reserved_ = true;  ///< No range has denied the reservation.
   bool is_refused_ = false;

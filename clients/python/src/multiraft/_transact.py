@@ -10,6 +10,7 @@ from ._transaction import Run
 from .errors import Unavailable
 
 COMMIT_SECONDS_MIN = 0.25
+COMMIT_SECONDS_MAX = 2.0
 
 T = TypeVar("T")
 
@@ -58,7 +59,8 @@ async def transact(keys: Keys, function: Callable[[Run], Awaitable[T]]) -> T:
                 if operations and contention.reservation:
                     contention.after_write(run.footprint(operations))
                 return result
-            margin = min(max(margin, 4 * (now() - commit_at), COMMIT_SECONDS_MIN), timeout / 2)
+            margin = max(margin, 4 * (now() - commit_at), COMMIT_SECONDS_MIN)
+            margin = min(margin, COMMIT_SECONDS_MAX, timeout / 2)
             pause = backoff(conflicts, first=0.005, longest=0.5)
             conflicts += 1
             # Without writes, no outcome can be unknown, so all of the time may be used.
