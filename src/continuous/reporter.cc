@@ -66,7 +66,9 @@ backup::MaybeFailure Reporter::send(std::optional<std::string> follower,
   report.base_max_age_seconds = max_age_of_copies(options_.base_every_ns, options_);
   report.groups_max_age_seconds = max_age_of_copies(options_.groups_every_ns, options_);
   Record record;
+  const env::MonotonicTime sent_at = clock_.now();
   backup::MaybeFailure failure = send_report(*client_, report, record);
+  if (!failure) accepted_at_ = sent_at;
   const MutexLock lock(mutex_);
   if (!failure) record_ = std::move(record);
   // A standby could do no better while the cluster is down.
@@ -148,6 +150,25 @@ void Reporter::schedule_report() {
 Status Reporter::report() {
   const Status lost(StatusCode::kCancelled, "another follower has taken over");
   if (!is_active_) return lost;
+  const auto give_up = [&] {
+    is_active_ = false;
+    thread_->cancel(timer_);
+    options_.log(lost.message());
+    on_lost_();
+    return lost;
+  };
+  // A successor may have come, and left the turn vacant. The record would then accept what we knew
+  // about the location before.
+  if (clock_.now() - accepted_at_ >= kMissedReportsMax * interval_ns_) {
+    std::optional<Record> record;
+    const backup::MaybeFailure unread = read_record(*client_, name_, record);
+    if (unread) {
+      const MutexLock lock(mutex_);
+      if (!are_writes_failing_) restart_patience();
+      return backup::status_of(*unread);
+    }
+    if (record && record->follower != id_) return give_up();
+  }
   const bool was_vacant = is_vacant_;
   {
     const MutexLock lock(mutex_);
@@ -157,11 +178,7 @@ Status Reporter::report() {
   const backup::MaybeFailure failure = is_vacant_ ? send("", id_) : send(id_, "");
   if (!failure) return Status::ok();
   if (!is_turn_taken(*failure) && !is_wrong_location(*failure)) return backup::status_of(*failure);
-  is_active_ = false;
-  thread_->cancel(timer_);
-  options_.log(lost.message());
-  on_lost_();
-  return lost;
+  return give_up();
 }
 
 Status Reporter::confirm() {

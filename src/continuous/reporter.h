@@ -96,6 +96,7 @@ class Reporter {
   std::string other_follower_;
   uint64_t other_reports_ = 0;
   env::MonotonicTime other_seen_at_;
+  env::MonotonicTime accepted_at_;  ///< When the last successful report was sent.
   const std::unique_ptr<env::Executor> thread_;
 };
 

@@ -22,8 +22,9 @@ endforeach()
 add_test(NAME backup_sim COMMAND backup_sim)
 add_test(NAME backup_sim_crashes COMMAND backup_sim --crashes --seeds 1)
 # Seeds that have found errors: a record that claimed points without a registry, one that claimed a
-# point which retention removed while the clock went back, and a deleted group that SIGTERM missed.
-foreach(seed 347 505 2889)
+# point which retention removed while the clock went back, a deleted group that SIGTERM missed, and
+# replaced followers that reported into a vacant turn.
+foreach(seed 347 505 2889 10087 11419)
   add_test(NAME backup_sim_${seed} COMMAND backup_sim --first ${seed} --seeds 1)
 endforeach()
 set_tests_properties(backup_sim backup_sim_crashes PROPERTIES TIMEOUT 900)
