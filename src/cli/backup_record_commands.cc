@@ -193,14 +193,14 @@ void explain_unreported(Session& session, const backup::MaybeFailure& failure) {
 
 }  // namespace
 
-void report_verified(Session& session, ClusterId owner, const std::string& name,
-                     const std::string& location_id, const std::vector<Status>& problems,
-                     bool needs_base) {
-  const std::unique_ptr<client::Client> client = client_of_owner(session, owner, !problems.empty());
-  if (!client) return;
-  explain_unreported(session,
-                     continuous::report_verification(*client, name, location_id,
-                                                     summary_of_damage(problems), needs_base));
+bool report_verified(Session& session, ClusterId owner, const std::string& name,
+                     const std::string& location_id, const std::string& damage, bool needs_base) {
+  const std::unique_ptr<client::Client> client = client_of_owner(session, owner, !damage.empty());
+  if (!client) return false;
+  const backup::MaybeFailure failure =
+      continuous::report_verification(*client, name, location_id, damage, needs_base);
+  explain_unreported(session, failure);
+  return !failure;
 }
 
 void report_verified(Session& session, const backup::Archive& saved,

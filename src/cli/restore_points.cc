@@ -7,6 +7,7 @@
 #include "cli/backup_record_commands.h"
 #include "cli/continuous_commands.h"
 #include "cli/input.h"
+#include "continuous/damage.h"
 #include "continuous/point_choice.h"
 #include "continuous/recovery_search.h"
 #include "continuous/times.h"
@@ -232,6 +233,17 @@ void show_catalog(Session& session, const continuous::Catalog& catalog, bool lis
     session.complain("the backup is damaged: " + problem.message());
 }
 
+std::string advice_after_damage(bool needs_base, bool is_reported) {
+  if (!needs_base) return "restore points that need these files cannot be restored";
+  if (is_reported) {
+    return "the newest restore points need a new base, which has been requested. Keep the follower "
+           "running, and check with backup status that it has saved one";
+  }
+  return "the newest restore points need a new base, but the cluster has not received this result, "
+         "so health may show nothing wrong yet. Run verify with the cluster's --endpoints to "
+         "request one, or run backup now --wait";
+}
+
 }  // namespace
 
 Exit inspect_continuous(Session& session, const Arguments& arguments, storage::Storage& location) {
@@ -270,20 +282,19 @@ Exit verify_continuous(Session& session, storage::Storage& location) {
                          [&](const std::string& text) { session.show_progress(text); });
   session.show_progress("");
   if (!problems) return explain_backup_error(session, problems.status());
+  const continuous::DamageSummary damage = continuous::summarize_damage(location, *problems);
   const bool needs_base = continuous::needs_new_base(location, *catalog, *problems);
+  bool is_reported = false;
   if (const auto identity = continuous::read_identity(location); identity && *identity) {
     const continuous::Identity& own = **identity;
-    report_verified(session, own.cluster, own.name, own.id, *problems, needs_base);
+    is_reported = report_verified(session, own.cluster, own.name, own.id, damage.text,
+                                  needs_base || !damage.is_complete);
   }
   if (!problems->empty()) {
-    // The marks that verify has left take the damaged points out of the periods.
-    const Result<continuous::Catalog> marked = continuous::Catalog::load(location);
+    // The periods must leave out the damaged points even if verify could leave no marks.
+    const auto marked = continuous::Catalog::load(location, continuous::named_files(*problems));
     show_catalog(session, marked ? *marked : *catalog, /*lists_points=*/false, *problems);
-    return session.fail(
-        Exit::kFailure,
-        needs_base ? "the newest restore points need a new base. Keep the follower running, and "
-                     "check with backup list that it has saved one"
-                   : "restore points that need these files cannot be restored");
+    return session.fail(Exit::kFailure, advice_after_damage(needs_base, is_reported));
   }
   show_catalog(session, *catalog, /*lists_points=*/false, *problems);
   if (catalog->periods().empty()) return Exit::kNotFound;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "continuous/archiver.h"
+#include "continuous/damage.h"
 
 namespace multiraft::continuous {
 namespace {
@@ -64,7 +65,7 @@ Status Archiver::check() {
     check_at_ = clock_.now() + retention_.interval_ns();
   }
   MR_RETURN_IF_ERROR(place_.check_identity());
-  mark_named_file(place_.storage, place_.reporter.record().verify_error);
+  mark_named_files(place_.storage, place_.reporter.record().verify_error);
   place_.forget_saved();
   Result<Catalog> catalog = Catalog::load(place_.storage);
   // A file that could not be read for a moment must not cost a base, or raise an alert.

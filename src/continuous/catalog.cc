@@ -7,6 +7,7 @@
 
 #include "backup/source.h"
 #include "continuous/change_file.h"
+#include "continuous/change_set.h"
 #include "continuous/times.h"
 
 namespace multiraft::continuous {
@@ -38,11 +39,28 @@ Result<std::vector<RunId>> list_runs(storage::Storage& storage, const std::strin
   return ids;
 }
 
-bool is_suspect(const storage::Listing& listing, const std::string& name) {
-  return std::ranges::binary_search(listing.files, name + kSuspectSuffix);
+using Suspects = std::set<std::string>;
+
+bool is_suspect(const storage::Listing& listing, const Suspects& suspects,
+                const std::string& directory, const std::string& name) {
+  return std::ranges::binary_search(listing.files, name + kSuspectSuffix) ||
+         (!suspects.empty() && suspects.contains(directory + "/" + name));
 }
 
-Result<SavedArchive> load_archive(storage::Storage& storage, const std::string& directory) {
+/// An intact file is useless if it does not begin where `previous` ends.
+Status check_suspect(storage::Storage& storage, const Point& previous, const Point& point) {
+  const Result<ChangeFileHeader> header = check_change_file(storage, point);
+  if (!header) return header.status();
+  const auto link_to = [&](const auto& before) {
+    if (before) return check_link(storage, *header, position_checksum(before->position));
+    return before.status();
+  };
+  return previous.number == 0 ? link_to(read_and_decode(storage, previous.path(), decode_start))
+                              : link_to(check_change_file(storage, previous));
+}
+
+Result<SavedArchive> load_archive(storage::Storage& storage, const Suspects& suspects,
+                                  const std::string& directory) {
   const auto inner = storage::subdirectory(storage, directory);
   const auto source = backup::open_archive(*inner);
   if (!source && !is_damage(source.status())) return source.status();
@@ -59,7 +77,7 @@ Result<SavedArchive> load_archive(storage::Storage& storage, const std::string& 
     Status state;
     if (!std::ranges::binary_search(listing->files, file.name)) {
       state = Status(StatusCode::kCorruption, inner->describe(file.name) + " is missing");
-    } else if (saved.state && is_suspect(*listing, file.name)) {
+    } else if (saved.state && is_suspect(*listing, suspects, directory, file.name)) {
       const Status read = (*source)->read(file, nullptr).status();
       if (!read && !is_damage(read)) return read;
       if (!read) state = Status(StatusCode::kCorruption, read.message());
@@ -78,12 +96,12 @@ Result<SavedArchive> load_archive(storage::Storage& storage, const std::string& 
   return saved;
 }
 
-Status load_archives(storage::Storage& storage, const std::string& directory,
-                     std::map<RunId, SavedArchive>& archives) {
+Status load_archives(storage::Storage& storage, const Suspects& suspects,
+                     const std::string& directory, std::map<RunId, SavedArchive>& archives) {
   const auto ids = list_runs(storage, directory);
   if (!ids) return ids.status();
   for (const RunId& id : *ids) {
-    Result<SavedArchive> saved = load_archive(storage, directory + "/" + id.text());
+    Result<SavedArchive> saved = load_archive(storage, suspects, directory + "/" + id.text());
     if (!saved) return saved.status();
     archives.emplace(id, std::move(*saved));
   }
@@ -91,21 +109,24 @@ Status load_archives(storage::Storage& storage, const std::string& directory,
 }
 
 /// Lists the change files up to `number_max`.
-Status list_changes(storage::Storage& storage, const RunId& id, uint64_t number_max,
-                    Segment& segment) {
-  const Result<storage::Listing> listing = storage.list(segment_directory(id));
+Status list_changes(storage::Storage& storage, const Suspects& suspects, const RunId& id,
+                    uint64_t number_max, Segment& segment) {
+  const std::string directory = segment_directory(id);
+  const Result<storage::Listing> listing = storage.list(directory);
   if (!listing) return listing.status();
   segment.changes.clear();
   segment.files = listing->files.size();
   segment.unbroken = 0;
   segment.damage = Status::ok();
   segment.is_marked_saved = std::ranges::binary_search(listing->files, kSavedFile);
+  segment.is_marked_last = std::ranges::binary_search(listing->files, kLastFile);
   for (const std::string& name : listing->files) {
     const std::optional<Point> point = Point::parse(id, name);
     if (!point || point->number > number_max) continue;
     if (segment.unbroken == segment.changes.size() && segment.unbroken + 1 == point->number) {
-      const Status read =
-          is_suspect(*listing, name) ? check_change_file(storage, *point).status() : Status::ok();
+      const Status read = is_suspect(*listing, suspects, directory, name)
+                              ? check_suspect(storage, last_point(id, segment), *point)
+                              : Status::ok();
       if (!read && !is_damage(read)) return read;
       if (read) ++segment.unbroken;
       if (!read) segment.damage = Status(StatusCode::kCorruption, read.message());
@@ -116,12 +137,13 @@ Status list_changes(storage::Storage& storage, const RunId& id, uint64_t number_
   return Status::ok();
 }
 
-Result<Segment> load_segment(storage::Storage& storage, const RunId& id) {
+Result<Segment> load_segment(storage::Storage& storage, const Suspects& suspects, const RunId& id) {
   Segment segment{SegmentStart()};
-  MR_RETURN_IF_ERROR(list_changes(storage, id, std::numeric_limits<uint64_t>::max(), segment));
+  MR_RETURN_IF_ERROR(
+      list_changes(storage, suspects, id, std::numeric_limits<uint64_t>::max(), segment));
   // Of two files that were created while a directory was read, its listing may show only the later.
   if (segment.unbroken < segment.written) {
-    MR_RETURN_IF_ERROR(list_changes(storage, id, segment.written, segment));
+    MR_RETURN_IF_ERROR(list_changes(storage, suspects, id, segment.written, segment));
   }
   const std::string start_path = Point{id}.path();
   segment.start = read_and_decode(storage, start_path, decode_start);
@@ -173,19 +195,19 @@ Point last_point(const RunId& id, const Segment& segment) {
 /// Segments are read in their order, then the sets, and then the bases. Whatever a segment or a set
 /// refers to was written before it, so a follower that writes meanwhile cannot make a file look
 /// missing.
-Result<Catalog> Catalog::load(storage::Storage& storage) {
+Result<Catalog> Catalog::load(storage::Storage& storage, const std::set<std::string>& suspects) {
   const auto identity = read_identity(storage);
   if (!identity && identity.status().code() != StatusCode::kCorruption) return identity.status();
   Catalog catalog(storage);
   const auto ids = list_runs(storage, kChangesDirectory);
   if (!ids) return ids.status();
   for (const RunId& id : *ids) {
-    Result<Segment> segment = load_segment(storage, id);
+    Result<Segment> segment = load_segment(storage, suspects, id);
     if (!segment) return segment.status();
     catalog.segments_.emplace(id, std::move(*segment));
   }
-  MR_RETURN_IF_ERROR(load_archives(storage, kGroupsDirectory, catalog.group_sets_));
-  MR_RETURN_IF_ERROR(load_archives(storage, kBasesDirectory, catalog.bases_));
+  MR_RETURN_IF_ERROR(load_archives(storage, suspects, kGroupsDirectory, catalog.group_sets_));
+  MR_RETURN_IF_ERROR(load_archives(storage, suspects, kBasesDirectory, catalog.bases_));
   catalog.count_eras();
   for (auto& [id, segment] : catalog.segments_) catalog.link(id, segment);
   return catalog;
@@ -309,17 +331,33 @@ std::vector<Point> Catalog::restore_points() const {
   return points;
 }
 
+bool Catalog::has_loss_between(const RunId& earlier, const RunId& later) const {
+  for (auto each = segments_.find(earlier); each->first < later;) {
+    const bool is_empty = !each->second.start && each->second.changes.empty();
+    if (!is_empty && !check_chain({each->first, each->second.written})) return true;
+    const Result<SegmentStart>& next = (++each)->second.start;
+    if (next && next->previous && !segments_.contains(next->previous->segment)) return true;
+  }
+  return false;
+}
+
 std::vector<Period> Catalog::periods() const {
   std::vector<Period> periods;
+  RunId last_segment;
   for (const Point& point : restore_points()) {
-    const SegmentStart& start = *segments_.at(point.segment).start;
+    const Segment& segment = segments_.at(point.segment);
+    const SegmentStart& start = *segment.start;
+    const bool was_running = segment.is_marked_last && start.previous && start.previous->number > 0;
     // Before the first point of a follower or of a chain, nobody saw whether the keys changed.
-    const bool is_first = start.base ? point.number == 0 && !start.previous : point.number == 1;
+    const bool is_first =
+        start.base ? point.number == 0 && !start.previous : point.number == 1 && !was_running;
     const uint64_t pause_ms = 2 * start.every_ms + (is_first ? 0 : kIdlePauseMs);
     if (periods.empty() || point.time_ms < periods.back().last_ms ||
-        point.time_ms - periods.back().last_ms > pause_ms) {
+        point.time_ms - periods.back().last_ms > pause_ms ||
+        has_loss_between(last_segment, point.segment)) {
       periods.push_back({point.time_ms});
     }
+    last_segment = point.segment;
     periods.back().last_ms = point.time_ms;
     periods.back().next_due_ms = point.time_ms + 2 * start.every_ms + kIdlePauseMs;
     ++periods.back().points;

@@ -47,6 +47,7 @@ struct Segment {
   uint64_t era = 0;
   size_t files = 0;              ///< In its listing.
   bool is_marked_saved = false;  ///< Its own base was finished, and is not obsolete.
+  bool is_marked_last = false;   ///< See kLastFile.
   bool has_base = false;         ///< Its own base is complete.
   /// Ok if it has a base, or if its previous point can be restored.
   Status foundation{};
@@ -89,7 +90,7 @@ struct RestorePlan {
   uint64_t edition() const;
 };
 
-/// Restore points that follow each other without a long pause.
+/// Restore points that follow each other without a long pause, and without a lost point.
 struct Period {
   uint64_t first_ms = 0;
   uint64_t last_ms = 0;
@@ -111,8 +112,10 @@ Result<uint64_t> read_last_sequence(storage::Storage& storage);
 /// A view of a location, made from its listings and small files. A follower may write meanwhile.
 class Catalog {
  public:
-  /// Fails only if the storage does, or if the key is wrong. Damage is recorded.
-  static Result<Catalog> load(storage::Storage& storage);
+  /// Fails only if the storage does, or if the key is wrong. Damage is recorded. The files
+  /// `suspects` count as marked, for a process that may not write.
+  static Result<Catalog> load(storage::Storage& storage,
+                              const std::set<std::string>& suspects = {});
 
   const std::map<RunId, Segment>& segments() const { return segments_; }
   const std::map<RunId, SavedArchive>& bases() const { return bases_; }
@@ -151,6 +154,8 @@ class Catalog {
   explicit Catalog(storage::Storage& storage) : storage_(&storage) {}
   void link(const RunId& id, Segment& segment);
   void count_eras();
+  /// True if points are lost between two neighbors among the restore points, in these segments.
+  bool has_loss_between(const RunId& earlier, const RunId& later) const;
   /// The last of `points` that is not after the first moment at which the clock showed `at_ms`.
   std::optional<Point> choose(const std::vector<Point>& points, uint64_t at_ms) const;
   /// Fails if a point after `chosen` and not after `at_ms` may have been written.

@@ -41,8 +41,11 @@ Result<Point> save_last_point(Workplace& place, backup::SnapshotHolder& snapshot
   const backup::Failure failure =
       backup::FeedReader(*stream_client, *client, snapshots, place.env, options, consumer)
           .run(end.position);
-  if (chain.has_chain() && chain.end().point.number > 0) return chain.end().point;
-  return backup::status_of(failure);
+  if (!chain.has_chain() || chain.end().point.number == 0) return backup::status_of(failure);
+  const Point last = chain.end().point;
+  // Without this file, `inspect` only takes the pause before the point for an interruption.
+  (void)storage::write_small(place.storage, segment_directory(last.segment) + "/" + kLastFile, "");
+  return last;
 }
 
 }  // namespace multiraft::continuous

@@ -21,6 +21,8 @@ inline const std::string kChangesDirectory = "changes";
 inline const std::string kStartFile = "START";
 /// An empty file in a segment, which tells a base that was lost from one that was never finished.
 inline const std::string kSavedFile = "SAVED";
+/// An empty file in a segment that a running follower has begun only for its last point.
+inline const std::string kLastFile = "LAST";
 /// Ends the name of an empty file beside one that `verify` has found damaged. It is only a reason
 /// to read that file, so it does no harm once the file has been repaired.
 inline const std::string kSuspectSuffix = ".suspect";

@@ -2,6 +2,7 @@
 
 #include <gmock/gmock.h>
 
+#include "continuous/damage.h"
 #include "continuous/restorable.h"
 #include "continuous/test_location.h"
 #include "continuous/verify.h"
@@ -62,9 +63,9 @@ TEST_F(Plans, ASetFromTheFuture_IsNotKeptBeyondTheNextBase) {
 TEST_F(Plans, AFileThatAMessageNames_IsMarkedOnlyIfItExists) {
   const Point point = location.add_changes(location.add_base(100), 110);
   const size_t files = location.storage.files().size();
-  mark_named_file(location.storage, "/mnt/" + Point{point.segment, 2, 120}.path() + ": bad");
+  mark_named_files(location.storage, "/mnt/" + Point{point.segment, 2, 120}.path() + ": bad");
   EXPECT_EQ(location.storage.files().size(), files);
-  mark_named_file(location.storage, "2 faults; the first: s3://b/bases/" + point.path() + ": bad");
+  mark_named_files(location.storage, "2 faults; the first: s3://b/bases/" + point.path() + ": bad");
   EXPECT_TRUE(location.storage.files().contains(point.path() + kSuspectSuffix));
 }
 

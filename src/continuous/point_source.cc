@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "continuous/damage.h"
 #include "continuous/times.h"
 
 namespace multiraft::continuous {
@@ -39,6 +40,8 @@ Result<std::unique_ptr<PointSource>> PointSource::open(env::Environment& env,
                                                        const std::string& temporary_directory,
                                                        const backup::Progress& progress) {
   std::unique_ptr<PointSource> self(new PointSource());
+  self->location_ = &storage;
+  self->point_ = plan.point;
   self->name_ = storage.describe("") + " at " + time_text(plan.point.time_ms);
   Result<Part> base = open_part(storage, base_directory(plan.base));
   if (!base) return base.status();
@@ -46,7 +49,7 @@ Result<std::unique_ptr<PointSource>> PointSource::open(env::Environment& env,
   MR_RETURN_IF_ERROR(self->open_groups(storage, plan));
   Result<ChangeSet> changes =
       ChangeSet::collect(env, storage, plan, span, temporary_directory, progress);
-  if (!changes) return changes.status();
+  if (!changes) return self->explain(changes.status());
   self->changes_ = std::move(*changes);
 
   backup::Archive& archive = self->archive_;
@@ -89,8 +92,14 @@ backup::Source& PointSource::source_of(GroupId group) {
   return found != sources_.end() ? *found->second : *base_.source;
 }
 
+Status PointSource::explain(const Status& error) const {
+  return location_ != nullptr ? note_damage(*location_, point_, error) : error;
+}
+
 Result<registry::RegistryView> PointSource::read_registry() {
-  return source_of(registry::kRegistryGroup).read_registry();
+  Result<registry::RegistryView> view = source_of(registry::kRegistryGroup).read_registry();
+  if (!view) return explain(view.status());
+  return view;
 }
 
 Result<backup::KeySpan> PointSource::keys_of(const backup::ArchiveFile& file) {
@@ -100,14 +109,18 @@ Result<backup::KeySpan> PointSource::keys_of(const backup::ArchiveFile& file) {
     return Status(StatusCode::kCancelled, "only the boundaries are needed");
   });
   const Status read = backup::read_stored(*base_.storage, file.name, reader);
-  if (!read && !has_row) return read;
+  if (!read && !has_row) return explain(read);
   const kv::RangeDescriptor range = reader.summary().descriptor;
   return backup::KeySpan{range.start, range.end};
 }
 
 Result<backup::StateSummary> PointSource::read(const backup::ArchiveFile& file,
                                                const backup::RecordSink& sink) {
-  if (!is_range_file(file)) return source_of(file.group).read(file, sink);
+  if (!is_range_file(file)) {
+    Result<backup::StateSummary> summary = source_of(file.group).read(file, sink);
+    if (!summary) return explain(summary.status());
+    return summary;
+  }
   const std::vector<backup::ArchiveFile>& saved = base_.source->archive().files;
   const auto original = std::ranges::find(saved, file.name, &backup::ArchiveFile::name);
   MR_ASSERT(original != saved.end());
@@ -132,7 +145,7 @@ Result<backup::StateSummary> PointSource::read(const backup::ArchiveFile& file,
         }
         return emit(record.key, record.stored);
       });
-  if (!summary) return summary;
+  if (!summary) return explain(summary.status());
   if (changes) MR_RETURN_IF_ERROR(changes->advance_to(span->end, emit));
   summary->keys = keys;
   return summary;

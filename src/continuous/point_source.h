@@ -18,7 +18,7 @@ namespace multiraft::continuous {
 class PointSource final : public backup::Source {
  public:
   /// Reads and checks all change files. Only the keys in `span` get their changes, so use no
-  /// others.
+  /// others. If this or a later call meets a damaged file, see note_damage().
   static Result<std::unique_ptr<PointSource>> open(env::Environment& env, storage::Storage& storage,
                                                    const RestorePlan& plan,
                                                    const backup::KeySpan& span,
@@ -50,7 +50,10 @@ class PointSource final : public backup::Source {
   static Result<Part> open_part(storage::Storage& storage, const std::string& directory);
   Status open_groups(storage::Storage& storage, const RestorePlan& plan);
   backup::Source& source_of(GroupId group);
+  Status explain(const Status& error) const;
 
+  storage::Storage* location_ = nullptr;  ///< Null for the output of `backup save`.
+  Point point_;
   std::string name_;
   uint64_t edition_ = 0;
   Part base_;

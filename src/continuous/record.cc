@@ -16,7 +16,6 @@ namespace {
 
 // The cluster refuses more.
 constexpr size_t kReportedGroupsMax = 64;
-constexpr size_t kReportedMessageBytesMax = 1024;
 
 std::string record_path(const std::string& name) {
   return "/v1/backups/" + client::percent_encode(name);

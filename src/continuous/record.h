@@ -14,6 +14,9 @@
 
 namespace multiraft::continuous {
 
+/// The cluster refuses a longer error, so the functions below shorten it.
+inline constexpr size_t kReportedMessageBytesMax = 1024;
+
 /// The restore points of the keys. Each point from the oldest to the newest can be restored.
 struct RestorablePeriod {
   uint64_t oldest_ms = 0;

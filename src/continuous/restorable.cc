@@ -1,8 +1,7 @@
 #include "continuous/restorable.h"
 
-#include <absl/strings/str_split.h>
-
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <set>
 
@@ -49,35 +48,42 @@ std::vector<Point> intact_points(const Catalog& catalog) {
   return points;
 }
 
-void mark_named_file(storage::Storage& storage, const std::string& message) {
-  const std::vector<std::string> words = absl::StrSplit(message, absl::ByAnyChar("/: "));
-  for (size_t i = 2; i < words.size(); ++i) {
-    const std::string& kind = words[i - 2];
-    const bool is_ours =
-        kind == kChangesDirectory || kind == kBasesDirectory || kind == kGroupsDirectory;
-    if (!is_ours || !RunId::parse(words[i - 1])) continue;
-    const std::string directory = kind + "/" + words[i - 1];
-    const Result<storage::Listing> listing = storage.list(directory);
-    if (listing && std::ranges::binary_search(listing->files, words[i]) &&
-        !std::ranges::binary_search(listing->files, words[i] + kSuspectSuffix)) {
-      mark_suspect(storage, directory + "/" + words[i]);
-    }
-    return;
-  }
-}
-
 void Sampler::expect(const Catalog& catalog, const RestorePlan& plan) {
-  directories_ = {{base_directory(plan.base), catalog.bases().at(plan.base).files}};
+  newest_ = {{base_directory(plan.base), catalog.bases().at(plan.base).files}};
   const std::set<std::string> needed = plan.archives();
   for (const auto& [id, set] : catalog.group_sets()) {
     if (needed.contains(groups_directory(id))) {
-      directories_.emplace_back(groups_directory(id), set.files);
+      newest_.emplace_back(groups_directory(id), set.files);
     }
   }
   for (RunId id = plan.point.segment; !catalog.segments().at(id).has_base;) {
     id = catalog.segments().at(id).start->previous->segment;
-    directories_.emplace_back(segment_directory(id), catalog.segments().at(id).files);
+    newest_.emplace_back(segment_directory(id), catalog.segments().at(id).files);
   }
+  expect_older(catalog, plan.base);
+}
+
+/// A chain leads past any other base, so only the loss of its first one removes its points.
+void Sampler::expect_older(const Catalog& catalog, const RunId& newest_base) {
+  constexpr size_t kFirstBasesMax = 4;
+  first_bases_.clear();
+  older_.clear();
+  older_segments_.clear();
+  for (const auto& [id, segment] : catalog.segments()) {
+    if (id >= newest_base || !segment.foundation) continue;
+    older_segments_.push_back(id.text());
+    older_.emplace_back(segment_directory(id), segment.files);
+    if (!segment.has_base) continue;
+    const SegmentStart& start = *segment.start;
+    const bool is_first = !start.previous || !catalog.check_chain(*start.previous);
+    (is_first ? first_bases_ : older_)
+        .emplace_back(base_directory(*start.base), catalog.bases().at(*start.base).files);
+    // The oldest one stays, because a bucket's lifecycle rule removes it first.
+    if (first_bases_.size() <= kFirstBasesMax) continue;
+    older_.push_back(first_bases_[1]);
+    first_bases_.erase(first_bases_.begin() + 1);
+  }
+  std::ranges::sort(older_segments_);
 }
 
 Result<bool> Sampler::has_changed(storage::Storage& storage, const Point& tip) {
@@ -91,13 +97,20 @@ Result<bool> Sampler::has_changed(storage::Storage& storage, const Point& tip) {
     if (name.ends_with(kSuspectSuffix)) ++suspects;
   }
   if (std::exchange(suspects_, suspects) != suspects || files != tip.number + 1) return true;
-  if (directories_.empty()) return false;
-  for (const size_t index : std::set<size_t>{0, ++turn_ % directories_.size()}) {
-    const Result<storage::Listing> listing = storage.list(directories_[index].first);
+  if (newest_.empty()) return false;
+  ++turn_;
+  std::map<std::string, size_t> chosen(first_bases_.begin(), first_bases_.end());
+  chosen.insert({newest_.front(), newest_[turn_ % newest_.size()]});
+  if (!older_.empty()) chosen.insert(older_[turn_ % older_.size()]);
+  for (const auto& [directory, expected] : chosen) {
+    const Result<storage::Listing> listing = storage.list(directory);
     if (!listing) return listing.status();
-    if (listing->files.size() != directories_[index].second) return true;
+    if (listing->files.size() != expected) return true;
   }
-  return false;
+  if (older_segments_.empty()) return false;
+  const Result<storage::Listing> segments = storage.list(kChangesDirectory);
+  if (!segments) return segments.status();
+  return !std::ranges::includes(segments->directories, older_segments_);
 }
 
 }  // namespace multiraft::continuous

@@ -13,22 +13,26 @@ namespace multiraft::continuous {
 /// The last restore points that no damage divides, in their order.
 std::vector<Point> intact_points(const Catalog& catalog);
 
-/// Marks the file that a message of `verify` names, if it exists. That `verify` may have had no
-/// right to write, and may know the location by another address.
-void mark_named_file(storage::Storage& storage, const std::string& message);
-
-/// Lists a few of the directories that the newest point needs. One thread at a time.
+/// Lists a few of the directories that the restore points need. One thread at a time.
 class Sampler {
  public:
-  /// `plan` is from `catalog`.
+  /// `plan` is that of the newest point of `catalog`.
   void expect(const Catalog& catalog, const RestorePlan& plan);
-  /// True if the segment of `tip`, the base, or one of the other directories in turn has lost a
-  /// file, or has got a mark from `verify`.
+  /// True if a segment is gone, or if a directory has lost a file or has got a mark. Each call
+  /// lists the segment of `tip`, its base, the bases with which chains begin, and in turn one other
+  /// directory of the newest point and one of the older points.
   Result<bool> has_changed(storage::Storage& storage, const Point& tip);
 
  private:
-  /// With the numbers of their files. The base is the first.
-  std::vector<std::pair<std::string, size_t>> directories_;
+  /// With the numbers of their files.
+  using Directories = std::vector<std::pair<std::string, size_t>>;
+
+  void expect_older(const Catalog& catalog, const RunId& newest_base);
+
+  Directories newest_;  ///< The base is the first.
+  Directories first_bases_;
+  Directories older_;
+  std::vector<std::string> older_segments_;  ///< Their sorted names.
   size_t turn_ = 0;
   size_t suspects_ = 0;  ///< In the segment of the tip.
 };

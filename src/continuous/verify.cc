@@ -75,7 +75,8 @@ class Verifier {
       MR_RETURN_IF_ERROR(note(reads[i].header.status(), segment.changes[i].path()));
       if (!reads[i].header || i >= segment.unbroken || (i > 0 && !reads[i - 1].header)) continue;
       const uint64_t from = i > 0 ? reads[i - 1].end : position_checksum(segment.start->position);
-      MR_RETURN_IF_ERROR(note(check_link(storage_, *reads[i].header, from)));
+      MR_RETURN_IF_ERROR(
+          note(check_link(storage_, *reads[i].header, from), segment.changes[i].path()));
     }
     return Status::ok();
   }
@@ -143,13 +144,10 @@ Result<std::vector<Status>> verify(env::Environment& env, storage::Storage& stor
   for (const auto& [directory, own] : found) {
     if (!is_still_used(directory)) continue;
     size_t marks = 0;
-    std::ptrdiff_t own_end = 0;
     for (const Finding& finding : own) {
       const std::string& message = finding.problem.message();
       if (std::ranges::find(problems, message, &Status::message) != problems.end()) continue;
-      // The cluster's record gets only the first problem, and the follower marks the file that it
-      // names. So it must be one that the catalog does not know yet.
-      problems.insert(problems.begin() + own_end++, finding.problem);
+      problems.push_back(finding.problem);
       if (finding.path.empty() || finding.problem.code() == StatusCode::kUnsupported) continue;
       if (marks++ < kMarksPerDirectoryMax) mark_suspect(storage, finding.path);
     }

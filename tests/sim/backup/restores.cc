@@ -5,6 +5,7 @@
 #include "backup/restore.h"
 #include "connection.h"
 #include "continuous/catalog.h"
+#include "continuous/damage.h"
 #include "continuous/point_source.h"
 #include "continuous/record.h"
 #include "continuous/restore_hold.h"
@@ -73,12 +74,9 @@ bool run_verify(Scene& scene) {
     scene.fail("UNFINISHED: verify fails: " + problems.status().message());
     return false;
   }
-  const std::string error =
-      problems->empty()
-          ? ""
-          : std::to_string(problems->size()) + " faults; the first: " + problems->front().message();
+  const auto [error, is_complete] = continuous::summarize_damage(*storage, *problems);
   scene.note("verify finds " + (error.empty() ? "nothing" : error));
-  const bool needs_base = continuous::needs_new_base(*storage, *catalog, *problems);
+  const bool needs_base = !is_complete || continuous::needs_new_base(*storage, *catalog, *problems);
   const auto identity = continuous::read_identity(*storage);
   if (!identity || !*identity) return false;
   const std::unique_ptr<backup::Clients> clients = connect(process, scene.cluster);
