@@ -1,10 +1,10 @@
 mr_module(env
   PUBLIC blocking_pool.h clock.h direct_writer.h env.h event_history.h event_log.h executor.h file_system.h network.h
          memory/memory_environment.h peer.h whole_file.h yield_cpu.h external_sorter.h unnamed_file.h
-         check_close.h
+         check_close.h inherit_owner.h
   SOURCES address.cc blocking_pool.cc event_history.cc executor.cc external_sorter.cc file_system.cc
           memory/memory_environment.cc memory/memory_file_system.cc
-          posix/check_close.cc  # It does nothing for a simulated file.
+          posix/check_close.cc posix/inherit_owner.cc  # They do nothing for a simulated file.
           posix/yield_cpu.cc  # It has no observable effect, so simulations use it too.
   DEPS mr_base)
 

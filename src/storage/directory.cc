@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "base/mutex.h"
 #include "env/check_close.h"
+#include "env/inherit_owner.h"
 #include "storage/names.h"
 #include "storage/parts.h"
 #include "storage/storage.h"
@@ -21,6 +22,14 @@ std::string parent_of(const std::string& path) {
   const size_t slash = path.rfind('/');
   if (slash == std::string::npos) return ".";
   return slash == 0 ? "/" : path.substr(0, slash);
+}
+
+/// The file system has no status code for a lack of rights.
+Status with_remedy(const Status& status) {
+  if (!status.message().ends_with("Permission denied")) return status;
+  return {status.code(), status.message() +
+                             ". Run the command as the owner of the backup. If only some of its "
+                             "files belong to another user, correct that with chown -R"};
 }
 
 class DirectoryWriter final : public FileWriter {
@@ -71,10 +80,11 @@ class Directory final : public Storage {
     const std::string path = describe(name);
     {
       const MutexLock lock(creation_mutex_);
-      MR_RETURN_IF_ERROR(create_durably(parent_of(path)));
+      MR_RETURN_IF_ERROR(with_remedy(create_durably(parent_of(path))));
     }
     auto file = fs_.open(temporary_name(path, env_.random_u64()), env::OpenMode::kCreateNew);
-    if (!file) return file.status();
+    if (!file) return with_remedy(file.status());
+    env::inherit_owner((*file)->descriptor(), (*file)->path());
     return std::unique_ptr<FileWriter>(
         std::make_unique<DirectoryWriter>(fs_, std::move(*file), path));
   }
@@ -82,7 +92,7 @@ class Directory final : public Storage {
   Status read(const std::string& name, ByteSink sink) override {
     MR_RETURN_IF_ERROR(check_name(name));
     auto file = fs_.open(describe(name), env::OpenMode::kRead);
-    if (!file) return file.status();
+    if (!file) return with_remedy(file.status());
     std::string buffer(kReadBytes, '\0');
     for (uint64_t offset = 0;; offset += kReadBytes) {
       const Result<size_t> size = (*file)->read_at(offset, buffer);
@@ -142,7 +152,8 @@ class Directory final : public Storage {
     if (!directory.empty()) MR_RETURN_IF_ERROR(check_name(directory));
     auto names = fs_.list(describe(directory));
     if (names.status().code() == StatusCode::kNotFound) return std::vector<std::string>();
-    if (names) std::erase(*names, kLostAndFound);
+    if (!names) return with_remedy(names.status());
+    std::erase(*names, kLostAndFound);
     return names;
   }
 
@@ -160,6 +171,11 @@ class Directory final : public Storage {
     if (!exists || *exists) return exists.status();
     MR_RETURN_IF_ERROR(create_durably(parent));
     MR_RETURN_IF_ERROR(fs_.create_directories(path));
+    // A new location belongs to its creator, wherever it is.
+    if (path.size() > path_.size()) {
+      const auto created = fs_.open(path, env::OpenMode::kRead);
+      if (created) env::inherit_owner((*created)->descriptor(), path);
+    }
     return fs_.sync_directory(parent);
   }
 

@@ -1,8 +1,11 @@
 #include <gtest/gtest.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include <filesystem>
 
 #include "base/testing/scratch.h"
+#include "env/inherit_owner.h"
 #include "env/posix/posix_env.h"
 #include "env/sim/sim_environment.h"
 #include "storage/names.h"
@@ -86,6 +89,33 @@ TEST_F(DirectoryTest, LinksAndLostAndFound_DoNoHarm) {
   ASSERT_TRUE(storage_->remove_tree(""));
   EXPECT_EQ(*env_->file_system().list(top_), Names{"lost+found"});
   EXPECT_EQ(*read_small(*outside, "kept", 10), "content");
+}
+
+TEST_F(DirectoryTest, WhatRootCreatesInside_GetsTheOwnerOfItsParent_ButNotThroughALink) {
+  if (::geteuid() != 0) GTEST_SKIP() << "only root can give files away";
+  constexpr uid_t kUser = 65534;
+  const auto owner_of = [](const std::filesystem::path& path) {
+    struct stat info {};
+    EXPECT_EQ(::stat(path.c_str(), &info), 0) << path;
+    return info.st_uid;
+  };
+  std::filesystem::create_directories(root_ / "outside");
+  ASSERT_EQ(::chown(root_.c_str(), kUser, kUser), 0);
+  ASSERT_TRUE(write_small(*storage_, "first", ""));
+  EXPECT_EQ(owner_of(top_), 0U);
+
+  ASSERT_EQ(::chown(top_.c_str(), kUser, kUser), 0);
+  ASSERT_TRUE(write_small(*storage_, "a/b/f", ""));
+  for (const char* name : {"a", "a/b", "a/b/f"}) EXPECT_EQ(owner_of(top_ / name), kUser) << name;
+
+  std::filesystem::create_symlink(root_ / "outside", top_ / "link");
+  ASSERT_TRUE(write_small(*storage_, "link/f", ""));
+  std::filesystem::create_hard_link(root_ / "outside/f", top_ / "hard");
+  for (const char* name : {"link", "link/f", "hard"}) {
+    const auto file = env_->file_system().open(top_ / name, env::OpenMode::kRead);
+    env::inherit_owner((*file)->descriptor(), top_ / name);
+    EXPECT_EQ(owner_of(top_ / name), 0U) << name;
+  }
 }
 
 TEST_F(DirectoryTest, NameOutsideOfTheStorage_IsRefused) {
