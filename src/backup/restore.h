@@ -57,6 +57,9 @@ class Restorer {
     std::optional<Span> only_keys;
     Progress progress;
     Progress warn;  ///< For what cannot be brought back as it was.
+    /// What the warning about expired keys recommends.
+    std::string revival_command =
+        "multiraftctl backup rollback LOCATION --start '' --keep-existing --include-expired";
     /// Called once the cluster has recorded this run, before any other change. May be null.
     std::function<void()> on_started;
   };

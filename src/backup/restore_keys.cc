@@ -91,8 +91,9 @@ void Restorer::warn_of_expired_keys() const {
   if (expired_keys_ == 0) return;
   options_.warn("warning: " + std::to_string(expired_keys_) +
                 " keys of the backup have expired since it was saved, so the restore does not "
-                "bring them back. In the sharded keyspace, multiraftctl backup rollback "
-                "--keep-existing --include-expired does");
+                "bring them back. To get those of the sharded keyspace, run this afterwards, with "
+                "the same endpoints and credentials: " +
+                options_.revival_command);
 }
 
 RowSource Restorer::rows_of(const ArchiveFile& file) {

@@ -20,6 +20,7 @@
 #include "cli/session.h"
 #include "cli/snapshot_use.h"
 #include "cli/store_options.h"
+#include "continuous/times.h"
 
 namespace multiraft::cli {
 namespace {
@@ -161,7 +162,7 @@ Exit run_save(Session& session, const Arguments& arguments) {
 Exit run_inspect(Session& session, const Arguments& arguments) {
   const auto location = open_location(session.environment(), arguments);
   if (!location) return session.refuse_usage(location.status().message());
-  const Result<bool> is_continuous = continuous::is_continuous(**location);
+  const Result<bool> is_continuous = is_continuous_backup(session.environment(), **location);
   if (!is_continuous) return explain(session, is_continuous.status());
   if (*is_continuous) return inspect_continuous(session, arguments, **location);
   const auto source = backup::open_archive(**location);
@@ -177,7 +178,7 @@ Exit run_inspect(Session& session, const Arguments& arguments) {
 Exit run_verify(Session& session, const Arguments& arguments) {
   const auto location = open_location(session.environment(), arguments);
   if (!location) return session.refuse_usage(location.status().message());
-  const Result<bool> is_continuous = continuous::is_continuous(**location);
+  const Result<bool> is_continuous = is_continuous_backup(session.environment(), **location);
   if (!is_continuous) return explain(session, is_continuous.status());
   if (*is_continuous) return verify_continuous(session, **location);
   const auto source = backup::open_archive(**location);
@@ -272,14 +273,28 @@ Result<std::string> restore_plan(Session& session, continuous::PointSource& sour
          "keyspace without making them unavailable.";
 }
 
+/// The rollback that brings back the expired keys of this restore. `at_ms` is 0 for a single
+/// backup.
+std::string revival_command(const Arguments& arguments, uint64_t at_ms) {
+  std::string command = "multiraftctl backup rollback " + location_words(arguments);
+  if (at_ms != 0) command += " --at " + continuous::time_text(at_ms);
+  if (arguments.has("only")) {
+    command += " --start FIRST_KEY --end END_KEY";
+  } else {
+    command += " --start " + shell_word(arguments.text("start"));
+    if (arguments.has("end")) command += " --end " + shell_word(arguments.text("end"));
+  }
+  return command + " --keep-existing --include-expired";
+}
+
 Exit run_restore(Session& session, const Arguments& arguments) {
   const Result<size_t> parallel = read_parallel(arguments);
   if (!parallel) return session.refuse_usage(parallel.status().message());
   if (is_spelled_rollback(arguments)) return run_spelled_rollback(session, arguments);
   if (arguments.has("include-expired")) {
     return session.refuse_usage(
-        "a restore keeps each key's expiry time. To bring back expired keys, run backup rollback "
-        "--keep-existing --include-expired afterwards");
+        "a restore keeps each key's expiry time. Run it without --include-expired; if keys have "
+        "expired, it prints the backup rollback command that brings them back");
   }
   const auto location = open_location(session.environment(), arguments);
   if (!location) return session.refuse_usage(location.status().message());
@@ -304,6 +319,9 @@ Exit run_restore(Session& session, const Arguments& arguments) {
   } else if (!session.is_confirmed(arguments, "This restores " + *plan)) {
     return Exit::kUsage;
   }
+  const Result<bool> is_continuous = continuous::is_continuous(**location);
+  if (!is_continuous) return explain(session, is_continuous.status());
+  options.revival_command = revival_command(arguments, *is_continuous ? archive.snapshot_ms : 0);
   options.source = point.source.get();
   options.on_started = [&point] { point.begin_changes(); };
   options.parallel = *parallel;
@@ -319,8 +337,7 @@ Exit run_restore(Session& session, const Arguments& arguments) {
     if (!is_part) show(session, archive);
     session.complain("nothing was changed. The files are intact, and the checks have passed");
   } else if (!is_part) {
-    const Result<bool> is_continuous = continuous::is_continuous(**location);
-    if (is_continuous && *is_continuous) report_restored(session, (*location)->describe(""));
+    if (*is_continuous) report_restored(session, (*location)->describe(""));
     session.complain(
         "the restore is complete. Create your feeds again, and give the backups of this cluster a "
         "new location");

@@ -56,10 +56,15 @@ Exit wait_for_base(Session& session, const continuous::Record& requested) {
       return session.fail(Exit::kNotFound, "the record of " + requested.name + " was deleted");
     }
     if (record->base_requests_served >= requested.base_requests) break;
-    const std::string cause = record->is_failing         ? ": " + record->last_error
-                              : record->follower.empty() ? ": no follower is running"
-                              : record->is_stale         ? ": the backup is stale"
-                                                         : "";
+    // A follower reports at least every five seconds. One that was killed stays in the record.
+    const bool is_silent =
+        record->period.newest_ms != 0 && record->reported_ms + 15'000 < record->now_ms;
+    std::string cause = record->is_stale ? ": the backup is stale" : "";
+    if (record->follower.empty() || is_silent) {
+      cause =
+          ": no follower is running. Start it, or run multiraftctl backup forget " + requested.name;
+    }
+    if (record->is_failing && !is_silent) cause = ": " + record->last_error;
     session.show_progress("waiting for a base of " + requested.name + printable_message(cause));
   }
   session.show_progress("");

@@ -294,6 +294,12 @@ CommandLine parse_command_line(int argc, const char* const* argv) {
     if (dashes != words.end()) hint.clear();
     words.erase(dashes, words.end());
   }
+  const auto is_at = [](std::string_view word) {
+    return word == "--at" || word.starts_with("--at=");
+  };
+  if (hint.empty() && unknown.empty() && std::ranges::any_of(words, is_at)) {
+    hint = "Put a time that contains spaces in quotes, as in: --at \"$(date)\"";
+  }
   if (!unknown.empty()) return usage_error(unknown + (hint.empty() ? "" : "\n" + hint));
   try {
     parser.app.parse(static_cast<int>(words.size()), words.data());

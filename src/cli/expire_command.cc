@@ -83,7 +83,7 @@ Exit run_expire(Session& session, const Arguments& arguments) {
   const auto opened = open_location(session.environment(), arguments);
   if (!opened) return session.refuse_usage(opened.status().message());
   storage::Storage& location = **opened;
-  const Result<bool> is_continuous = continuous::is_continuous(location);
+  const Result<bool> is_continuous = is_continuous_backup(session.environment(), location);
   if (!is_continuous) return explain_backup_error(session, is_continuous.status());
   if (!*is_continuous) {
     return session.fail(

@@ -1,6 +1,8 @@
 #include "cli/location.h"
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_cat.h>
+#include <absl/strings/str_replace.h>
 
 #include <algorithm>
 #include <array>
@@ -9,6 +11,7 @@
 
 #include "base/typed_path.h"
 #include "base/typed_text.h"
+#include "continuous/catalog.h"
 #include "env/posix/run_command.h"
 #include "s3/s3.h"
 #include "storage/packing.h"
@@ -140,6 +143,36 @@ Result<std::unique_ptr<storage::Storage>> open_location(env::Environment& env,
     packing.key = *key;
   }
   return storage::with_packing(env, std::move(*place), packing);
+}
+
+Result<bool> is_continuous_backup(env::Environment& env, storage::Storage& location) {
+  const std::string path = location.describe("");
+  if (!s3::is_s3_url(path)) {
+    const Result<bool> exists = env.file_system().exists(path);
+    if (exists && !*exists) {
+      return Status(StatusCode::kNotFound,
+                    path + " does not exist. Check the path, and that its volume is mounted");
+    }
+  }
+  return continuous::is_continuous(location);
+}
+
+std::string location_words(const Arguments& arguments) {
+  std::string words = shell_word(arguments.text(kLocation.name));
+  for (const OptionSpec& option : location_options({})) {
+    if (!arguments.has(option.name)) continue;
+    words += " --" + std::string(option.name) + " " + shell_word(arguments.text(option.name));
+  }
+  return words;
+}
+
+std::string shell_word(std::string_view text) {
+  const auto is_plain = [](char c) {
+    return absl::ascii_isalnum(static_cast<unsigned char>(c)) ||
+           std::string_view("/.:_-").find(c) != std::string_view::npos;
+  };
+  if (!text.empty() && std::ranges::all_of(text, is_plain)) return std::string(text);
+  return absl::StrCat("'", absl::StrReplaceAll(std::string(text), {{"'", "'\\''"}}), "'");
 }
 
 }  // namespace multiraft::cli

@@ -2,6 +2,8 @@
 // The place that a backup command names: a directory or an S3 URL, with its key.
 
 #include <memory>
+#include <string>
+#include <string_view>
 #include <vector>
 
 #include "cli/command.h"
@@ -17,5 +19,12 @@ std::vector<OptionSpec> location_options(std::vector<OptionSpec> others);
 /// request. kInvalidArgument says which argument is wrong. `env` outlives the result.
 Result<std::unique_ptr<storage::Storage>> open_location(env::Environment& env,
                                                         const Arguments& arguments);
+/// As continuous::is_continuous(), for a backup that is to be read. kNotFound if the location is a
+/// directory that does not exist.
+Result<bool> is_continuous_backup(env::Environment& env, storage::Storage& location);
+/// The location and its options, as words for a shell.
+std::string location_words(const Arguments& arguments);
+/// In quotes, if a shell needs them.
+std::string shell_word(std::string_view text);
 
 }  // namespace multiraft::cli

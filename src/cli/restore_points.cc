@@ -7,6 +7,7 @@
 #include "cli/backup_record_commands.h"
 #include "cli/continuous_commands.h"
 #include "cli/input.h"
+#include "cli/location.h"
 #include "continuous/point_choice.h"
 #include "continuous/recovery_search.h"
 #include "continuous/times.h"
@@ -310,7 +311,7 @@ Exit open_restore_point(Session& session, const Arguments& arguments, storage::S
   };
   const Result<ChosenTime> at = read_at(session, arguments, ClusterUse::kAlways);
   if (!at) return session.refuse_usage(at.status().message());
-  const Result<bool> is_continuous = continuous::is_continuous(location);
+  const Result<bool> is_continuous = is_continuous_backup(session.environment(), location);
   if (!is_continuous) return explain_backup_error(session, is_continuous.status());
   if (!*is_continuous) {
     const Exit exit = take(continuous::PointSource::open_saved(location));

@@ -47,6 +47,9 @@ class Archiver {
   void serve_snapshot(BeginBase begin);
   /// For a follower that is ending. Blocks.
   void save_changed_groups() { groups_.save_changed(); }
+  void save_ages() {
+    checks_.run_between_steps([this] { retention_.save_ages(); });
+  }
 
  private:
   enum class Chain : uint8_t {

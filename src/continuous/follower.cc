@@ -73,6 +73,11 @@ backup::Failure Follower::take_turn() {
       [this] {
         if (!name_.empty()) reporter_.announce(name_);
       });
+  // No follower will ever use a name that was guessed for the location of another backup.
+  if (failure && failure->status().code() == StatusCode::kConflict && !name_.empty() &&
+      discard_unused_record(*client_, name_)) {
+    options_.log("if health reports " + name_ + ", run multiraftctl backup forget " + name_);
+  }
   if (failure) return *failure;
 
   const std::shared_ptr<backup::Clients> clients = make_clients_();
@@ -139,6 +144,15 @@ backup::MaybeFailure Follower::examine(bool has_turn, Identification& found) {
   const Result<Identification> result = identify(storage_, options_.location, *cluster, records);
   if (!result) return has_begun_ ? as_outage(result.status()) : result.status();
   found = *result;
+  if (has_turn && !found.is_stored) {
+    for (const Record& other : backups_besides(records, name_)) {
+      options_.log(absl::StrCat(
+          "warning: this begins a new backup, but the cluster already has the backup ", other.name,
+          " in ", other.location,
+          ". If that is a mistake, stop this follower, and run multiraftctl backup forget ",
+          name_));
+    }
+  }
   if (has_turn || found.identity.name == name_) return std::nullopt;
   backup::MaybeFailure failure = discard_unused_record(*client_, name_);
   if (!failure) name_ = found.identity.name;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "registry/types.h"
 
 namespace multiraft::continuous {
 namespace {
@@ -11,6 +12,11 @@ namespace {
 constexpr uint64_t kLargeGroupBytes = 64 * limits::kMiB;
 /// The times of two nodes may differ by this much without a new set.
 constexpr uint64_t kCopyLeadMsMax = 10'000;
+
+int64_t listing_interval_ns(const FollowOptions& options) {
+  return static_cast<int64_t>(std::clamp<uint64_t>(options.max_age_seconds / 5, 1, 60)) *
+         env::kSecond;
+}
 
 /// Null unless it has been finished.
 const SavedArchive* find_archive(const Catalog& catalog, const std::string& directory) {
@@ -24,6 +30,7 @@ const SavedArchive* find_archive(const Catalog& catalog, const std::string& dire
 GroupSaver::GroupSaver(Workplace& place)
     : place_(place),
       clock_(place.env.clock()),
+      list_at_(clock_.now() + listing_interval_ns(place.options)),
       rounds_(place.env, "backup-groups", [this] { return save_if_due(); }),
       large_groups_(place.env, "backup-large", [this] { return save_large_group(); }) {}
 
@@ -90,27 +97,46 @@ std::map<GroupId, GroupCopy> GroupSaver::known_copies() {
   return copies_;
 }
 
+/// If the registry cannot be read, the stream or the next round reports why.
+bool GroupSaver::has_found_new_group() {
+  Result<std::set<GroupId>> groups = list_explicit_groups(place_.clients);
+  list_at_ = clock_.now() + listing_interval_ns(place_.options);
+  if (!groups) return false;
+  const std::set<GroupId> earlier = std::exchange(listed_, std::move(*groups));
+  const std::map<GroupId, GroupCopy> known = known_copies();
+  return std::ranges::any_of(listed_, [&](GroupId group) {
+    return group != registry::kDefaultGroup && !earlier.contains(group) && !known.contains(group);
+  });
+}
+
 env::MonotonicTime GroupSaver::save_if_due() {
   const env::MonotonicTime now = clock_.now();
   const env::MonotonicTime next = now + place_.options.groups_every_ns;
   bool is_regular = false;
+  bool is_failing = false;
+  env::MonotonicTime at;
   {
     const MutexLock lock(mutex_);
     // A set cannot be restored without a base. take_stock() tells when there is one.
     if (users_.directory.empty() || !place_.clients.check_running()) return next;
-    const env::MonotonicTime at = std::min(*due_at_, retry_at_.value_or(*due_at_));
-    if (now < at) return at;
+    at = std::min(*due_at_, retry_at_.value_or(*due_at_));
+    is_failing = retry_at_.has_value();
     const auto is_overdue = now >= *due_at_;
     is_regular = is_overdue || is_set_owed_;
     if (is_overdue) due_at_ = next;
   }
+  if (now < at && (now < list_at_ || !has_found_new_group())) return std::min(at, list_at_);
+  // Only a round that also repeats what has failed may end the report of that failure.
+  Round round = is_failing ? Round::kIfChanged : Round::kNewGroups;
+  if (is_regular) round = Round::kRegular;
   is_set_owed_ = is_regular;
-  const Status saved = run_round(is_regular ? Round::kRegular : Round::kIfChanged);
+  const Status saved = run_round(round);
   if (place_.reporter.note_result(Duty::kGroups, saved)) place_.options.log(saved.message());
   const MutexLock lock(mutex_);
   retry_at_.reset();
   if (saved) pauses_.reset();
   if (!saved) retry_at_ = clock_.now() + pauses_.next_ns();
+  if (round == Round::kNewGroups) return clock_.now();
   // A round that takes longer than the interval must not keep the cluster busy all the time.
   due_at_ = std::max(*due_at_, clock_.now() + place_.options.groups_every_ns / 4);
   return clock_.now();
@@ -133,10 +159,11 @@ Status GroupSaver::run_round(Round round) {
   if (!changed)
     return {changed.status().code(), "cannot save the groups: " + changed.status().message()};
   std::set<GroupId> small = *changed;
-  bool has_news = round == Round::kRegular;
+  bool has_news = round == Round::kRegular || round == Round::kNewGroups;
   {
     const MutexLock lock(mutex_);
     for (const auto& [group, copy] : copies_) {
+      if (round == Round::kNewGroups && !copy.directory.empty()) small.erase(group);
       if (copy.file.bytes < kLargeGroupBytes || round == Round::kLast) continue;
       if (small.erase(group) > 0) large_.insert(group);
     }

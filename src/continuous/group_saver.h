@@ -18,7 +18,7 @@ namespace multiraft::continuous {
 
 /// Each round writes a set with the registry and the groups that have changed. A group that fails
 /// is left out and tried again. A large group gets its own set on a second thread, so that it
-/// delays no small one. Any thread may call it.
+/// delays no small one. A new group does not wait for the next round. Any thread may call it.
 class GroupSaver {
  public:
   /// `place` outlives it.
@@ -33,9 +33,11 @@ class GroupSaver {
   void save_changed();
 
  private:
-  enum class Round : uint8_t { kRegular, kIfChanged, kLast };
+  enum class Round : uint8_t { kRegular, kIfChanged, kNewGroups, kLast };
 
   env::MonotonicTime save_if_due();
+  /// True once for each group that is not known from the location.
+  bool has_found_new_group();
   env::MonotonicTime save_large_group();
   Status run_round(Round round);
   Status save(GroupSet& set, const std::set<GroupId>& changed);
@@ -48,6 +50,8 @@ class GroupSaver {
   Backoff pauses_{env::kSecond, 3'600 * env::kSecond};
   bool is_set_owed_ = false;  ///< The last regular round has failed as a whole.
   std::set<GroupId> failed_;  ///< In the last round.
+  env::MonotonicTime list_at_;
+  std::set<GroupId> listed_;
   // -- Used on the thread for large groups.
   GroupId last_large_;
 

@@ -14,6 +14,9 @@
 
 namespace multiraft::continuous {
 
+/// The explicit groups and stores that the cluster has now. Reads only the registry, and blocks.
+Result<std::set<GroupId>> list_explicit_groups(const backup::Clients& clients);
+
 /// Blocks; one thread. The failure of one group is remembered, and does not end a call.
 class GroupSet {
  public:

@@ -68,6 +68,15 @@ std::string guess_name(const std::vector<Record>& records, const std::string& lo
   }
 }
 
+std::vector<Record> backups_besides(std::vector<Record> records, const std::string& name) {
+  const auto own = std::ranges::find(records, name, &Record::name);
+  if (own != records.end() && has_begun(*own)) return {};
+  std::erase_if(records, [](const Record& record) {
+    return !record.name.starts_with(kFollowedPrefix) || !has_begun(record);
+  });
+  return records;
+}
+
 Result<Identification> identify(storage::Storage& storage, const std::string& location,
                                 ClusterId cluster, const std::vector<Record>& records) {
   // Another follower may be writing the first files, so the identity is read last.

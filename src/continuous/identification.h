@@ -25,4 +25,7 @@ struct Identification {
 Result<Identification> identify(storage::Storage& storage, const std::string& location,
                                 ClusterId cluster, const std::vector<Record>& records);
 
+/// The continuous backups that the cluster has, unless the one called `name` is among them.
+std::vector<Record> backups_besides(std::vector<Record> records, const std::string& name);
+
 }  // namespace multiraft::continuous

@@ -178,6 +178,7 @@ Status Recorder::finish() {
   (void)place_.reporter.confirm();
   archiver_.save_changed_groups();
   place_.options.log("saved the last restore point, " + time_text(last->time_ms));
+  archiver_.save_ages();
   return Status::ok();
 }
 

@@ -15,11 +15,31 @@ constexpr uint64_t kDefaultKeepMs = 7 * kDayMs;
 constexpr int64_t kRoundNsMax = 3'600 * env::kSecond;
 constexpr int64_t kFirstRoundNs = 60 * env::kSecond;
 
+/// The time between two points, or 0 if it is so long that no follower may have run.
+uint64_t short_pause_ms(const Segment& segment, uint64_t from_ms, uint64_t until_ms) {
+  constexpr uint64_t kPauseMsMax = 35'000;
+  const uint64_t every_ms = segment.start ? segment.start->every_ms : 0;
+  const bool is_short = until_ms > from_ms && until_ms - from_ms <= 2 * every_ms + kPauseMsMax;
+  return is_short ? until_ms - from_ms : 0;
+}
+
+/// The time of the newest point after which short pauses add up to `run_ms`; 0 if there is none.
+uint64_t start_of_run_ms(const Catalog& catalog, uint64_t run_ms) {
+  const std::vector<Point> points = catalog.restore_points();
+  uint64_t sum_ms = 0;
+  for (size_t i = points.size(); i > 1; --i) {
+    const Point& from = points[i - 2];
+    sum_ms +=
+        short_pause_ms(catalog.segments().at(from.segment), from.time_ms, points[i - 1].time_ms);
+    if (sum_ms >= run_ms) return from.time_ms;
+  }
+  return 0;
+}
+
 /// For a location without recorded ages, such as one of 0.4.0. Followers have run at least during
 /// the short pauses between restore points. A jump of a clock looks like an outage, and does not
 /// count. The margin covers jumps that are too small to be seen.
 Ages estimate_ages(const Catalog& catalog) {
-  constexpr uint64_t kPauseMsMax = 35'000;
   constexpr uint64_t kMarginMs = 3'600'000;
   Ages ages;
   uint64_t run_ms = 0;
@@ -29,13 +49,8 @@ Ages estimate_ages(const Catalog& catalog) {
   for (auto at = catalog.segments().rbegin(); at != catalog.segments().rend(); ++at) {
     const auto& [id, segment] = *at;
     note(last_point(id, segment));
-    const uint64_t every_ms = segment.start ? segment.start->every_ms : 0;
     for (size_t i = 1; i < segment.changes.size(); ++i) {
-      const uint64_t from_ms = segment.changes[i - 1].time_ms;
-      const uint64_t until_ms = segment.changes[i].time_ms;
-      if (until_ms > from_ms && until_ms - from_ms <= 2 * every_ms + kPauseMsMax) {
-        run_ms += until_ms - from_ms;
-      }
+      run_ms += short_pause_ms(segment, segment.changes[i - 1].time_ms, segment.changes[i].time_ms);
     }
     if (!segment.changes.empty()) note(segment.changes.front());
     note(Point{id});
@@ -89,8 +104,41 @@ Status Retention::apply(const Catalog& catalog, const std::set<std::string>& bus
     return Status::ok();
   }
   remove_own_files(*files);
-  return warn_once(is_write_failure_noted_, "cannot record the state of retention",
-                   write_own_files(*files));
+  MR_RETURN_IF_ERROR(warn_once(is_write_failure_noted_, "cannot record the state of retention",
+                               write_own_files(*files)));
+  return check_backlog(catalog, now_ms);
+}
+
+void Retention::save_ages() {
+  if (written_by_.empty()) return;
+  const Result<RetentionFiles> files = RetentionFiles::list(storage_);
+  // Each round records the period, so without it the volume is missing.
+  if (files && files->keeps.empty()) return;
+  // Another follower may have measured more than this one knows.
+  if (files && !files->ages.empty() && files->ages.back() != known_ages_) return;
+  const Status saved = files ? write_ages(*files) : files.status();
+  if (!saved) options_.log("warning: cannot record the state of retention: " + saved.message());
+}
+
+/// A follower that is killed loses its time since the last round. Outages and jumps of a clock also
+/// lengthen the history, but they are no fault of retention, and leave no run of points.
+Status Retention::check_backlog(const Catalog& catalog, uint64_t now_ms) {
+  const uint64_t keep_ms = keep_ms_;
+  const uint64_t start_ms = start_of_run_ms(catalog, 2 * (keep_ms + grace_ms(keep_ms)));
+  const auto oldest = [&](absl::FunctionRef<bool(const Point&)> is_old) {
+    return oldest_needed_segment(catalog, now_ms, keep_ms, is_old);
+  };
+  const RunId due = oldest([&](const Point& point) { return point.time_ms <= start_ms; });
+  const RunId kept = oldest([&](const Point& point) { return is_old_enough(point); });
+  const bool has_backlog = due > kept && due > catalog.segments().begin()->first;
+  const bool is_news = !std::exchange(is_backlog_noted_, has_backlog);
+  if (!has_backlog) return Status::ok();
+  const std::string text = absl::StrCat(
+      "the history is more than twice as long as --keep, as when the follower keeps being killed. "
+      "Let it run, or run multiraftctl backup expire ",
+      storage_.describe(""), " --keep ", keep_text(keep_ms));
+  if (is_news) options_.log("warning: " + text);
+  return {StatusCode::kUnavailable, text};
 }
 
 void Retention::choose_period(uint64_t recorded_ms) {
@@ -144,12 +192,15 @@ uint64_t Retention::age_ms(const std::string& path) const {
   return static_cast<uint64_t>((env_.clock().now() - written_by_.at(path)) / env::kMillisecond);
 }
 
+bool Retention::is_old_enough(const Point& point) const {
+  const uint64_t keep_ms = keep_ms_;
+  return age_ms(point.path()) >= keep_ms + grace_ms(keep_ms);
+}
+
 void Retention::remove_old(const Catalog& catalog, const RetentionFiles& files,
                            const std::set<std::string>& busy, uint64_t now_ms) {
-  const uint64_t keep_ms = keep_ms_;
-  const RunId unheld = oldest_needed_segment(catalog, now_ms, keep_ms, [&](const Point& point) {
-    return age_ms(point.path()) >= keep_ms + grace_ms(keep_ms);
-  });
+  const RunId unheld = oldest_needed_segment(
+      catalog, now_ms, keep_ms_, [&](const Point& point) { return is_old_enough(point); });
   std::vector<HoldFile> holds = files.holds;
   std::erase_if(holds, [&](const HoldFile& hold) { return age_ms(hold.path()) >= kHoldMs; });
   const RunId oldest = with_holds(catalog, unheld, holds);
@@ -208,8 +259,12 @@ Status Retention::write_own_files(const RetentionFiles& files) {
   if (files.keeps.empty() || files.keeps.back().keep_ms != keep_ms_) {
     MR_RETURN_IF_ERROR(files.record_keep(storage_, keep_ms_));
   }
+  if (env_.clock().now() - ages_saved_at_ < interval_ns() / 2) return Status::ok();
+  return write_ages(files);
+}
+
+Status Retention::write_ages(const RetentionFiles& files) {
   const env::MonotonicTime now = env_.clock().now();
-  if (now - ages_saved_at_ < interval_ns() / 2) return Status::ok();
   Ages ages;
   for (const auto& [path, time] : written_by_) ages[path] = age_ms(path);
   const AgesFile file{files.ages.empty() ? 1 : files.ages.back().sequence + 1, env_.random_u64()};

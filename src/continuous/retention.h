@@ -41,10 +41,13 @@ class Retention {
   /// has the directories that this process has been saving at any moment since before `catalog` was
   /// loaded; other unfinished archives are removed. It logs each failure once, and the next round
   /// tries again. A failed removal is only logged. It returns an error, which is for the cluster's
-  /// record, if two rounds in a row could not read or write the state of retention.
+  /// record, if two rounds in a row could not read or write the state of retention, or if so much
+  /// running time was lost that the history has grown far beyond the period.
   /// The period ends at the newest point, or at `now_ms` if that is earlier.
   Status apply(const Catalog& catalog, const std::set<std::string>& busy = {},
                uint64_t now_ms = UINT64_MAX);
+  /// For a follower that is ending: passes on the time since the last round. Logs a failure.
+  void save_ages();
   /// The period in force, once apply() has been called. Any thread.
   uint64_t keep_ms() const { return keep_ms_; }
   /// The time until the next round is due.
@@ -55,10 +58,13 @@ class Retention {
   /// Takes over what earlier followers have measured, and begins to count for new files.
   Status update_ages(const Catalog& catalog, const RetentionFiles& files);
   uint64_t age_ms(const std::string& path) const;
+  bool is_old_enough(const Point& point) const;
+  Status check_backlog(const Catalog& catalog, uint64_t now_ms);
   void remove_old(const Catalog& catalog, const RetentionFiles& files,
                   const std::set<std::string>& busy, uint64_t now_ms);
   void remove_own_files(const RetentionFiles& files);
   Status write_own_files(const RetentionFiles& files);
+  Status write_ages(const RetentionFiles& files);
   /// Logs the first of a series of failures, and returns the later ones.
   Status warn_once(bool& is_noted, const std::string& subject, const Status& status) const;
 
@@ -75,6 +81,7 @@ class Retention {
   std::set<std::string> removed_;
   bool is_first_round_ = true;
   bool is_held_ = false;
+  bool is_backlog_noted_ = false;
   bool is_read_failure_noted_ = false;
   bool is_removal_failure_noted_ = false;
   bool is_write_failure_noted_ = false;

@@ -54,6 +54,20 @@ class RetentionTest : public testing::Test {
     }
   }
 
+  /// Each follower lives for 20 seconds, which is too short for a second round.
+  void run_briefly(int followers, uint64_t keep_ms, bool is_killed) {
+    for (int i = 1; i <= followers; ++i) {
+      restart(keep_ms);
+      env_.advance(20 * env::kSecond);
+      if (i % 3 == 0) {
+        add_base();
+      } else {
+        tip_ = location_.add_changes(*tip_, label_ms());
+      }
+      if (!is_killed) retention_->save_ages();
+    }
+  }
+
   uint64_t oldest_ms() { return location_.times().front(); }
   uint64_t history_hours() { return (location_.times().back() - oldest_ms()) / kHourMs; }
   int64_t logged(const std::string& text) const {
@@ -93,6 +107,26 @@ TEST_F(RetentionTest, KeepsThePeriodAndItsGrace_AndLittleMore_AlsoAcrossRestarts
   EXPECT_TRUE(location_.catalog().problems().empty());
   EXPECT_LE(storage_.list(kRetentionDirectory)->files.size(), 3);
   EXPECT_EQ(logged("warning"), 0);
+}
+
+TEST_F(RetentionTest, FollowersThatEndBeforeTheirSecondRound_PassOnTheirTime) {
+  constexpr uint64_t kKeepMs = 240'000;
+  run_briefly(60, kKeepMs, /*is_killed=*/false);
+  EXPECT_GE(label_ms() - oldest_ms(), kKeepMs + grace_ms(kKeepMs));
+  EXPECT_LE(label_ms() - oldest_ms(), 2 * kKeepMs);
+  EXPECT_EQ(logged("warning"), 0);
+}
+
+TEST_F(RetentionTest, FollowersThatKeepBeingKilled_ReportTheBacklog_UnlikeAfterAnOutage) {
+  constexpr uint64_t kKeepMs = 240'000;
+  run_briefly(6, kKeepMs, /*is_killed=*/true);
+  env_.advance(86'400 * env::kSecond);
+  run_briefly(24, kKeepMs, /*is_killed=*/true);
+  EXPECT_EQ(logged("warning"), 0);
+  run_briefly(12, kKeepMs, /*is_killed=*/true);
+  EXPECT_THAT(round().message(), HasSubstr("backup expire"));
+  ASSERT_TRUE(expire(storage_, expiry(kKeepMs), nullptr));
+  EXPECT_TRUE(round());
 }
 
 TEST_F(RetentionTest, AllClocksJumpAhead_NothingGoesBeforeItsTime) {

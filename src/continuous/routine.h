@@ -21,6 +21,8 @@ class Routine {
   void wake() {
     thread_->post([this] { run(); });
   }
+  /// Runs `work` on the thread, between two steps, and waits for it.
+  void run_between_steps(const std::function<void()>& work) { thread_->run_and_wait(work); }
   /// Waits for the step that is running.
   void stop() { thread_->stop(); }
 

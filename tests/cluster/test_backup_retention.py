@@ -4,6 +4,7 @@ src/continuous/retention_test.cc has the cases that need days."""
 import json
 import os
 import pathlib
+import shutil
 import signal
 import subprocess
 from collections.abc import Callable, Iterator
@@ -51,7 +52,7 @@ def location(tmp_path: pathlib.Path) -> Iterator[Location]:
 
 @pytest.mark.smoke
 def test_ShorterKeep_DeletesNothing_UntilExpireIsConfirmed(node: Node, location: Location) -> None:
-    assert "no continuous backup" in location.run(node, "expire", "--keep=1d", status=3).stderr
+    assert "does not exist" in location.run(node, "expire", "--keep=1d", status=3).stderr
     follower = location.follow([node], *HURRIED, "--keep", "30d")
     location.wait_logged(follower, "saved the base", times=3)
     follower.terminate()
@@ -151,3 +152,19 @@ def test_RemoteAddress_IsRefusedByEachCommand_WithoutItsSecret(
         for name in "./s3:prod", "backup-2031-01-31T12:00:00+01:00", "s3://backups/why?/.":
             run(name, "save", status=0)
         assert (here / "s3:prod/MANIFEST").exists() and "why?/MANIFEST" in s3.objects
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can write to another user's directory")
+def test_WhatRootCreates_BelongsToTheOwnerOfTheLocation(
+        node: Node, location: Location, tmp_path: pathlib.Path) -> None:
+    follower = location.follow([node])
+    location.next_point(node)
+    follower.kill()
+    follower.wait()
+    top = tmp_path / "backup"
+    shutil.rmtree(top / "retention", ignore_errors=True)  # As in a location of 0.4.0.
+    for path in top, *top.rglob("*"):
+        os.chown(path, 65534, 65533)
+    location.run(node, "expire", "--keep", "1d", "--yes")
+    assert list(top.glob("retention/keep_*"))
+    assert {(path.stat().st_uid, path.stat().st_gid) for path in top.rglob("*")} == {(65534, 65533)}

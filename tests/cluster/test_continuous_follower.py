@@ -15,6 +15,7 @@ from contents import get_json, group_space, read_items
 from following import QUICKLY, Location, seconds_of
 from harness import Node, eventually
 from history import values_of
+from lockers import ctl_words
 from test_backup import ctl
 from test_backup_faults import one_node
 from test_cli_feeds import NewCluster
@@ -257,3 +258,74 @@ def test_MissingChangeFile_IsNoticedWithoutVerify(
     oldest = records(node)[0]["oldest_point"]
     plan = location.run(node, "inspect", "--at", oldest, "-o", "json").stdout
     assert json.loads(plan)["keys"] == oldest
+
+
+def test_NewGroup_IsSavedLongBeforeTheNextRound_AndNoOtherWithIt(
+        new_cluster: NewCluster, node: Node, location: Location) -> None:
+    ctl(node, "group", "create", 7, 1)
+    location.follow([node], *QUICKLY, "--max-age", "5s")
+    location.next_point(node)
+    put(node, b"k", space=group_space(7))
+    ctl(node, "group", "create", 8, 1)
+    eventually(lambda: "group 8" in copies(node, location), "a copy of the new group")
+    eventually(lambda: len(records(node)[0]["groups"]) == 3, "the record has the new group")
+    assert copies(node, location)["group 7"]["directory"].startswith("bases/")
+    assert not read_items(restored(new_cluster, location), group_space(8))
+
+
+def test_NewGroup_ThatCannotBeSaved_ShowsInHealth(node: Node, tmp_path: pathlib.Path) -> None:
+    with RefusingS3() as s3, in_bucket(s3, tmp_path) as bucket:
+        bucket.follow([node], *QUICKLY, "--max-age", "2s")
+        bucket.next_point(node)
+        s3.refuses = lambda request: request.method == "PUT" and "/group-7" in request.path
+        ctl(node, "group", "create", 7, 1)
+        eventually(lambda: b"cannot save group 7" in node.request("GET", "/v1/health").body,
+                   "health names the group")
+        s3.refuses = None
+        eventually(lambda: not records(node)[0].get("failing"), "the group is saved")
+
+
+def test_WrongLocations_AreExplained_AndThatOfAnotherClusterLeavesNoRecord(
+        new_cluster: NewCluster, node: Node, location: Location, tmp_path: pathlib.Path) -> None:
+    for verb in "inspect", "verify", "restore":
+        assert "does not exist" in location.run(node, verb, status=3).stderr
+    unquoted = location.run(node, "restore", "--at", *"Fri Jan 31 12:00:00 UTC 2031".split(),
+                            status=2)
+    assert "in quotes" in unquoted.stderr
+    follower = location.follow([node])
+    location.next_point(node)
+    assert "already has" not in location.log_of(follower)
+    other = one_node(new_cluster)
+    assert "its own location" in location.run(other, "follow", status=4).stderr
+    assert not records(other)
+
+    (record,) = records(node)
+    (tmp_path / "logs").mkdir()
+    with Location(tmp_path / "bakup", tmp_path / "logs") as typo:
+        typo.wait_logged(typo.follow([node]), f"already has the backup {record['name']}")
+
+
+def test_Sigterm_SavesTheAgesForRetention(
+        node: Node, location: Location, tmp_path: pathlib.Path) -> None:
+    follower = location.follow([node])
+    location.next_point(node)
+    eventually(lambda: records(node)[0].get("restore_point"), "the base has been checked")
+    stop(follower)
+    assert list((tmp_path / "backup/retention").glob("ages_*"))
+
+
+@pytest.mark.parametrize("end", [signal.SIGTERM,
+                                 pytest.param(signal.SIGKILL, marks=pytest.mark.long)])
+def test_WaitingForABase_SaysThatNoFollowerRuns(
+        node: Node, location: Location, end: signal.Signals) -> None:
+    follower = location.follow([node])
+    eventually(lambda: records(node) and records(node)[0].get("restore_point"), "a base")
+    follower.send_signal(end)
+    follower.wait()
+    log = location.logs / "now.log"
+    with log.open("wb") as output, subprocess.Popen(
+            [*ctl_words([node]), "backup", "now", "--wait"], stderr=output) as waiting:
+        try:
+            eventually(lambda: "backup forget" in log.read_text(), "advice for the operator", 60)
+        finally:
+            waiting.kill()

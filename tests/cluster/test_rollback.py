@@ -3,6 +3,7 @@
 import base64
 import json
 import os
+import shlex
 import struct
 import subprocess
 import threading
@@ -289,8 +290,9 @@ def test_LocksAndRenewedSessions_StayAndExpiredKeysComeBackOnRequest(new_cluster
     target = one_node(new_cluster)
     eventually(lambda: "2 keys of the backup have expired"
                in saved.run(target, "restore", "--dry-run").stderr, "the session has expired too")
-    assert "2 keys of the backup have expired" in saved.run(target, "restore", "--yes").stderr
-    roll_back(target, "--keep-existing", "--include-expired")
+    said = saved.run(target, "restore", "--yes").stderr
+    assert "2 keys of the backup have expired" in said
+    ctl(target, *shlex.split(said.split("credentials: multiraftctl ")[1].splitlines()[0]), "--yes")
     assert read_items(target, SHARDED)[b"k/coupon"].expires_at is None
 
 
