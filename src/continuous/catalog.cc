@@ -83,6 +83,7 @@ Result<SavedArchive> load_archive(storage::Storage& storage, const Suspects& sus
       if (!read) state = Status(StatusCode::kCorruption, read.message());
     }
     const bool is_group = file.name.starts_with("group-");
+    if (is_group) saved.copied.push_back(file.group);
     if (state) {
       if (is_group) saved.groups.push_back(file);
     } else if (file.name.starts_with("range-")) {

@@ -32,6 +32,8 @@ struct SavedArchive {
   bool lacks_registry = false;
   uint64_t era = 0;  ///< That of the last segment before it.
   size_t files = 0;  ///< In its listing.
+  std::vector<GroupId>
+      copied{};  ///< The groups whose files its manifest names, even if they are lost.
 };
 
 struct Segment {

@@ -234,6 +234,23 @@ std::set<std::string> Catalog::archives_since(const Point& oldest) const {
   const bool is_base_whole =
       bases_.at(plan.base).missing.empty() && bases_.at(plan.base).losses.empty();
   std::set<std::string> directories = plan.archives();
+  // A copy that counts as lost may only be unreadable for now, or be repaired.
+  const auto keep_last_copy = [&](GroupId group) {
+    const RunId head = std::max(plan.base, plan.groups.value_or(RunId()));
+    std::optional<GroupSource> last;
+    for (const auto* archives : {&bases_, &group_sets_}) {
+      for (const auto& [id, saved] : *archives) {
+        if (id <= head && (!last || id > last->id) && std::ranges::count(saved.copied, group) > 0) {
+          last = GroupSource{id, &saved, archives == &bases_};
+        }
+      }
+    }
+    if (last) directories.insert(last->directory());
+  };
+  for (const GroupId group : plan.missing) keep_last_copy(group);
+  for (const auto& [group, copy] : plan.copies) {
+    if (copy.is_outdated) keep_last_copy(group);
+  }
   for (const auto& [id, set] : group_sets_) {
     // Whatever its time says, a set from before a whole base is never chosen.
     if (!set.has_manifest || (is_base_whole && id < plan.base)) continue;

@@ -98,15 +98,24 @@ std::map<GroupId, GroupCopy> GroupSaver::known_copies() {
 }
 
 /// If the registry cannot be read, the stream or the next round reports why.
-bool GroupSaver::has_found_new_group() {
-  Result<std::set<GroupId>> groups = list_explicit_groups(place_.clients);
+std::optional<GroupSaver::Round> GroupSaver::round_for_new_groups() {
+  Result<FoundersByGroup> groups = list_explicit_groups(place_.clients);
   list_at_ = clock_.now() + listing_interval_ns(place_.options);
-  if (!groups) return false;
-  const std::set<GroupId> earlier = std::exchange(listed_, std::move(*groups));
+  if (!groups) return std::nullopt;
+  const FoundersByGroup earlier = std::exchange(listed_, std::move(*groups));
   const std::map<GroupId, GroupCopy> known = known_copies();
-  return std::ranges::any_of(listed_, [&](GroupId group) {
-    return group != registry::kDefaultGroup && !earlier.contains(group) && !known.contains(group);
-  });
+  std::optional<Round> round;
+  for (const auto& [group, founders] : listed_) {
+    if (group == registry::kDefaultGroup) continue;
+    const auto before = earlier.find(group);
+    if (!known.contains(group)) {
+      if (before == earlier.end()) round = Round::kNewGroups;
+    } else if (before == earlier.end() ? !earlier.empty() : before->second != founders) {
+      // Its copy may be that of a deleted group with the same id.
+      return Round::kIfChanged;
+    }
+  }
+  return round;
 }
 
 env::MonotonicTime GroupSaver::save_if_due() {
@@ -125,9 +134,11 @@ env::MonotonicTime GroupSaver::save_if_due() {
     is_regular = is_overdue || is_set_owed_;
     if (is_overdue) due_at_ = next;
   }
-  if (now < at && (now < list_at_ || !has_found_new_group())) return std::min(at, list_at_);
+  std::optional<Round> early;
+  if (now < at && now >= list_at_) early = round_for_new_groups();
+  if (now < at && !early) return std::min(at, list_at_);
   // Only a round that also repeats what has failed may end the report of that failure.
-  Round round = is_failing ? Round::kIfChanged : Round::kNewGroups;
+  Round round = is_failing ? Round::kIfChanged : early.value_or(Round::kNewGroups);
   if (is_regular) round = Round::kRegular;
   is_set_owed_ = is_regular;
   const Status saved = run_round(round);

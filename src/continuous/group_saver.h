@@ -37,7 +37,7 @@ class GroupSaver {
 
   env::MonotonicTime save_if_due();
   /// True once for each group that is not known from the location.
-  bool has_found_new_group();
+  std::optional<Round> round_for_new_groups();
   env::MonotonicTime save_large_group();
   Status run_round(Round round);
   Status save(GroupSet& set, const std::set<GroupId>& changed);
@@ -51,7 +51,7 @@ class GroupSaver {
   bool is_set_owed_ = false;  ///< The last regular round has failed as a whole.
   std::set<GroupId> failed_;  ///< In the last round.
   env::MonotonicTime list_at_;
-  std::set<GroupId> listed_;
+  FoundersByGroup listed_;
   // -- Used on the thread for large groups.
   GroupId last_large_;
 

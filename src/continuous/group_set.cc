@@ -46,12 +46,13 @@ Status read_beginning(client::Client& client, GroupId group, backup::StateReader
 
 }  // namespace
 
-Result<std::set<GroupId>> list_explicit_groups(const backup::Clients& clients) {
+Result<FoundersByGroup> list_explicit_groups(const backup::Clients& clients) {
   backup::StateReader reader;
   MR_RETURN_IF_ERROR(read_beginning(*clients.make(), registry::kRegistryGroup, reader));
-  std::set<GroupId> ids;
-  for (const auto* group : explicit_groups_of(reader.registry())) ids.insert(group->id);
-  return ids;
+  FoundersByGroup groups;
+  for (const auto* group : explicit_groups_of(reader.registry()))
+    groups[group->id] = group->founders;
+  return groups;
 }
 
 GroupSet::GroupSet(Workplace& place, std::map<GroupId, GroupCopy> copies)

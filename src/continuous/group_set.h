@@ -6,6 +6,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "backup/archive.h"
 #include "continuous/catalog.h"
@@ -14,8 +15,11 @@
 
 namespace multiraft::continuous {
 
+/// A group that is deleted and created again has other founders.
+using FoundersByGroup = std::map<GroupId, std::vector<ReplicaId>>;
+
 /// The explicit groups and stores that the cluster has now. Reads only the registry, and blocks.
-Result<std::set<GroupId>> list_explicit_groups(const backup::Clients& clients);
+Result<FoundersByGroup> list_explicit_groups(const backup::Clients& clients);
 
 /// Blocks; one thread. The failure of one group is remembered, and does not end a call.
 class GroupSet {

@@ -163,6 +163,20 @@ TEST_F(Plans, ALostFileOfASet_CostsOnlyItsOwnGroup) {
   EXPECT_EQ(plan.copies.at(GroupId(8)).current_ms, 130);
 }
 
+TEST_F(Plans, TheOnlyCopyOfAGroup_IsKept_AlthoughItCountsAsLost) {
+  const Point first = location.add_base(100);
+  const RunId older = location.add_groups(110, 120, {.files = {copy(7, 1)}});
+  const RunId only = location.add_groups(130, 140, {.files = {copy(7, 2)}});
+  location.unavailable = {GroupId(7)};
+  const Point second = location.add_base(200, first);
+  location.storage.erase(groups_directory(only) + "/group-7");
+  EXPECT_TRUE(location.catalog().archives_since(second).contains(groups_directory(only)));
+
+  ASSERT_TRUE(location.storage.remove_tree(groups_directory(older)).is_ok());
+  ASSERT_THAT(location.catalog().plan(std::nullopt)->missing, testing::ElementsAre(GroupId(7)));
+  EXPECT_TRUE(location.catalog().archives_since(second).contains(groups_directory(only)));
+}
+
 TEST_F(Plans, ASetFromTheFuture_StaysUsable_AfterItsSegmentsAreRemoved) {
   location.add_groups(kNowMs + kDayMs, kNowMs + kDayMs, {.files = {copy(7, 1)}});
   location.unavailable = {GroupId(7)};

@@ -272,6 +272,12 @@ def test_NewGroup_IsSavedLongBeforeTheNextRound_AndNoOtherWithIt(
     assert copies(node, location)["group 7"]["directory"].startswith("bases/")
     assert not read_items(restored(new_cluster, location), group_space(8))
 
+    former = copies(node, location)["group 8"]["directory"]
+    ctl(node, "group", "delete", 8, "--yes")
+    ctl(node, "group", "create", 8, 1)
+    eventually(lambda: copies(node, location).get("group 8", {}).get("directory", former) != former,
+               "a copy of the group that was created again")
+
 
 def test_NewGroup_ThatCannotBeSaved_ShowsInHealth(node: Node, tmp_path: pathlib.Path) -> None:
     with RefusingS3() as s3, in_bucket(s3, tmp_path) as bucket:
