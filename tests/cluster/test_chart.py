@@ -105,7 +105,7 @@ def test_Alerts_AreThoseOfTheFile_LimitedToTheNamespace():
         # Without the limited selectors, the lists of labels and the functions, no name may remain.
         rest = re.sub(r'\w+\{namespace="db"[^}]*\}|\b(by|without|on|ignoring) \([^)]*\)', "",
                       rule["expr"])
-        names = set(re.findall(r"\b[a-z_]\w*\b(?! *\()", rest))
+        names = set(re.findall(r"\b[a-z_]\w*\b(?! *\()", re.sub(r'"[^"]*"', "", rest)))
         assert names <= {"and", "or", "unless", "bool", "offset", "group_left"}, rule["expr"]
         assert rule["labels"].pop("namespace") == "db"
         rule["expr"] = re.sub(r'\{namespace="db"\}|namespace="db",', "", rule["expr"])
