@@ -16,6 +16,17 @@ namespace {
 
 constexpr int64_t kCheckpointMsMin = keyspace::kCheckpointNsMin / env::kMillisecond;
 constexpr int64_t kCheckpointMsMax = 3'600'000;
+constexpr int64_t kRegistryPatienceMs = 5'000;
+
+/// A node that has just started, or has just seen an election, may not know the registry's leader
+/// yet. The calls that open a feed then fail at once, whereas those for keys would wait.
+template <class T, class Begin>
+Result<T> route_patiently(const Gate& gate, StatusCode if_interrupted, const Begin& begin) {
+  for (RetryTimer timer(kRegistryPatienceMs);; timer.pause()) {
+    Result<T> result = route<T>(gate, if_interrupted, begin);
+    if (result.status().code() != StatusCode::kUnavailable || timer.left_ms() == 0) return result;
+  }
+}
 
 class ConsumedFeed final : public KeyFeed {
  public:
@@ -73,8 +84,8 @@ class ConsumedFeed final : public KeyFeed {
   Status open_session(const KeyFeedOptions& options) {
     const keyspace::FeedOpening opening{!options.position.empty(), options.consumer,
                                         access_ == KeyFeedAccess::kTakeOver, random_number()};
-    const auto opened =
-        route<keyspace::FeedSession>(gate_, kWrites, [&](keyspace::Router& router, auto done) {
+    const auto opened = route_patiently<keyspace::FeedSession>(
+        gate_, kWrites, [&](keyspace::Router& router, auto done) {
           router.feeds().open(router.local_caller(), name_, opening, std::move(done));
         });
     if (opened) session_ = *opened;
@@ -83,7 +94,7 @@ class ConsumedFeed final : public KeyFeed {
 
   Status restart() {
     const auto restarted =
-        route<service::Done>(gate_, kWrites, [this](keyspace::Router& router, auto done) {
+        route_patiently<service::Done>(gate_, kWrites, [this](keyspace::Router& router, auto done) {
           router.feeds().restart(router.local_caller(), name_, std::move(done));
         });
     return restarted.status();
@@ -155,7 +166,7 @@ Result<std::unique_ptr<KeyFeed>> Keyspace::feed(std::string_view name,
       options.checkpoint_ms > library::kCheckpointMsMax) {
     return library::invalid("checkpoint_ms must be from 100 to 3,600,000");
   }
-  const auto definition = library::route<keyspace::FeedDefinition>(
+  const auto definition = library::route_patiently<keyspace::FeedDefinition>(
       gate_, library::kReads, [&](keyspace::Router& router, auto done) {
         router.feeds().definition(router.local_caller(), std::string(name), std::move(done));
       });

@@ -370,7 +370,9 @@ TEST_F(KeyspaceTest, CompactFeed_HasTheNewestValues_AndErasedSpans) {
   ASSERT_TRUE(keys.erase_all(KeySpan::with_prefix("log/")));
   for (const char* value : {"old", "new"}) value_of(keys.put("log/1", value));
   nodes_[0].reset();
-  keys = start(options(1));
+  // The registry may have no leader yet.
+  nodes_[0] = value_of(NodeHost::start(options(1)));
+  keys = Keyspace(*nodes_[0]);
 
   feed = value_of(keys.feed("copy", resumed));
   const std::vector<KeyEvent> later = events_until(*feed, Kind::kIdle);
