@@ -1,5 +1,5 @@
 #pragma once
-// The restore point that a follower saves when it is told to stop.
+// The restore point that a follower saves when it stops.
 
 #include "backup/snapshot_holder.h"
 #include "continuous/chain_writer.h"

@@ -158,7 +158,7 @@ backup::MaybeFailure Recorder::begin_base(const RunId& base, backup::Snapshot& s
   return std::nullopt;
 }
 
-/// The stream may be waiting for its next event for ten seconds, so this reads the feed by itself.
+/// The stream may wait ten seconds for its next event, so this reads the feed on a new connection.
 /// If the stream acknowledges one more point meanwhile, the second attempt begins after that.
 Status Recorder::finish() {
   is_finishing_ = true;

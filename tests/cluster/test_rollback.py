@@ -246,7 +246,7 @@ def test_InterruptedRollback_IsCompletedByASecondRun(mistake):
                  "orders/", "--yes")
         with subprocess.Popen([BIN / "multiraftctl", "--endpoints", proxy.address, *words]) as run:
             try:
-                eventually(proxy.is_holding.is_set, "the rollback is under way")
+                eventually(proxy.is_holding.is_set, "the rollback has begun")
             finally:
                 run.terminate()
     written = state(node, "orders/")

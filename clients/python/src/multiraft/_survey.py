@@ -33,7 +33,7 @@ class Measurement:
 
 
 class Survey:
-    """Its failures mark no address as down. Whoever calls tend() holds the lock of the cluster."""
+    """Its failures mark no address as down. The caller of tend() holds the lock of the cluster."""
 
     def __init__(self, cluster: Cluster, pool: Pool) -> None:
         self.due_at = math.inf  # When the next survey starts, or the running one ends.
