@@ -14,6 +14,7 @@ import openapi  # noqa: E402
 import scratch  # noqa: E402
 import settings  # noqa: E402
 import stores  # noqa: E402
+from following import Location  # noqa: E402
 from harness import BIN, STEADY, Cluster  # noqa: E402
 from networks import Network  # noqa: E402
 from scratch import small_disk  # noqa: E402
@@ -190,3 +191,10 @@ def stored_cluster(request, new_cluster, storage):
     yield start
     for cluster in clusters if not has_failed(request) else ():
         settings.revive_and_compare(cluster)
+
+
+@pytest.fixture
+def location(tmp_path):
+    """A directory for a continuous backup. Its followers end with the test."""
+    with Location(tmp_path / "backup", tmp_path) as made:
+        yield made

@@ -7,7 +7,7 @@ import pathlib
 import shutil
 import signal
 import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
 import pytest
 from following import Location
@@ -42,12 +42,6 @@ class SmallS3(MockS3):
 def node(new_cluster: NewCluster) -> Node:
     started: Node = one_node(new_cluster)
     return started
-
-
-@pytest.fixture
-def location(tmp_path: pathlib.Path) -> Iterator[Location]:
-    with Location(tmp_path / "backup", tmp_path) as made:
-        yield made
 
 
 @pytest.mark.smoke

@@ -6,7 +6,7 @@ import signal
 import subprocess
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import Any
 
 import pytest
@@ -39,12 +39,6 @@ class RefusingS3(s3_mock.MockS3):
 def node(new_cluster: NewCluster) -> Node:
     started: Node = one_node(new_cluster)
     return started
-
-
-@pytest.fixture
-def location(tmp_path: pathlib.Path) -> Iterator[Location]:
-    with Location(tmp_path / "backup", tmp_path) as made:
-        yield made
 
 
 def in_bucket(s3: s3_mock.MockS3, logs: pathlib.Path) -> Location:

@@ -3,7 +3,6 @@
 import os
 import pathlib
 import subprocess
-from collections.abc import Iterator
 
 import pytest
 from contents import get_json
@@ -21,12 +20,6 @@ from test_continuous_backup import change_files, keys_of, put, restored
 def node(new_cluster: NewCluster) -> Node:
     started: Node = one_node(new_cluster)
     return started
-
-
-@pytest.fixture
-def location(tmp_path: pathlib.Path) -> Iterator[Location]:
-    with Location(tmp_path / "backup", tmp_path) as made:
-        yield made
 
 
 def stop_and_forget(node: Node, follower: "subprocess.Popen[bytes]") -> None:
