@@ -1,32 +1,37 @@
-// The TypeScript workload of bench/clients/run. The arguments are the endpoints.
-import { Agent, request } from "node:http";
+// The TypeScript workload of bench/clients/run. The argument is the setup, as JSON.
+import { readFileSync } from "node:fs";
 import { createInterface } from "node:readline";
+import pg from "pg";
 import { Client } from "../../clients/typescript/dist/index.js";
 
-const VALUE = Buffer.alloc(128, "v");
-const db = new Client(process.argv.slice(2));
-const [host, port] = process.argv[2].split(":");
-const agent = new Agent({ keepAlive: true });
+const setup = JSON.parse(process.argv[2]);
+const KEYS = Array.from({ length: setup.keys }, (_, i) => `key-${String(i).padStart(5, "0")}`);
+const VALUE = "v".repeat(128);
+const SELECT = "SELECT value FROM records WHERE key = $1";
+const UPDATE = "UPDATE records SET value = $2 WHERE key = $1";
+const { ca, token_file: tokenFile } = setup.credentials;
+const db = new Client(setup.endpoints, { ca, tokenFile });
+const connections = [];
 
-const bare = (method, body) => new Promise((resolve, reject) => {
-  request({ host, port, method, agent, path: "/v1/kv/key" }, (response) => {
-    const chunks = [];
-    if (response.statusCode >= 300) reject(new Error(`status ${response.statusCode}`));
-    response.on("data", (chunk) => chunks.push(chunk));
-    response.on("end", () => resolve(Buffer.concat(chunks)));
-  }).on("error", reject).end(body);
-});
+async function connect() {
+  const fields = Object.fromEntries(setup.postgres.split(" ").map((field) => field.split("=")));
+  const { host, port, user, dbname: database, sslrootcert } = fields;
+  const ssl = sslrootcert ? { host, ca: readFileSync(sslrootcert) } : false;
+  const connection = new pg.Client({ host, port, user, database, ssl });
+  await connection.connect();
+  return connection;
+}
 
 const calls = {
-  "get": () => db.get("key"),
-  "put": () => db.put("key", VALUE),
-  "bare get": () => bare("GET"),
-  "bare put": () => bare("PUT", VALUE),
+  "get": (key) => db.get(key),
+  "put": (key) => db.put(key, VALUE),
+  "sql get": (key, sql) => sql.query({ name: "get", text: SELECT, values: [key] }),
+  "sql put": (key, sql) => sql.query({ name: "put", text: UPDATE, values: [key, VALUE] }),
 };
 
-async function repeat(call, end, result) {
+async function repeat(call, sql, end, result) {
   for (let began; (began = performance.now()) < end; result.count++) {
-    await call().catch((error) => {
+    await call(KEYS[Math.floor(Math.random() * KEYS.length)], sql).catch((error) => {
       console.error(error);
       result.errors++;
     });
@@ -40,9 +45,11 @@ for await (const line of createInterface({ input: process.stdin })) {
   if (op === "scan") {
     for await (const _ of db.scan({ prefix: "scan/", limit })) result.count++;
   } else {
+    while (op.startsWith("sql") && connections.length < tasks) connections.push(await connect());
     const end = performance.now() + seconds * 1000;
-    await Promise.all(Array.from({ length: tasks }, () => repeat(calls[op], end, result)));
+    const task = (_, i) => repeat(calls[op], connections[i], end, result);
+    await Promise.all(Array.from({ length: tasks }, task));
   }
   console.log(JSON.stringify(result));
 }
-await db.close();
+await Promise.all([db.close(), ...connections.map((connection) => connection.end())]);

@@ -1,10 +1,9 @@
-"""The Python workloads of bench/clients/run: workload.py [--asyncio] ENDPOINT..."""
+"""The Python workloads of bench/clients/run: workload.py [--asyncio] SETUP"""
 
 import asyncio
 import contextlib
-import http.client
 import json
-import re
+import random
 import sys
 import time
 from collections.abc import Iterator
@@ -12,9 +11,14 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import multiraft
+import psycopg
 
-VALUE = b"v" * 128
-BARE = {"bare get": ("GET", b""), "bare put": ("PUT", VALUE)}
+SETUP = json.loads(sys.argv[-1])
+KEYS = [f"key-{number:05}" for number in range(SETUP["keys"])]
+VALUE = "v" * 128
+SELECT = "SELECT value FROM records WHERE key = %s"
+UPDATE = "UPDATE records SET value = %s WHERE key = %s"
+SQL_OPTIONS = {"conninfo": SETUP["postgres"], "autocommit": True, "prepare_threshold": 0}
 
 
 class Job:
@@ -26,10 +30,10 @@ class Job:
         self.errors: list[Exception] = []
         self.scanned = 0
 
-    def calls(self) -> Iterator[None]:
-        """Measures the body of the caller's loop until the job's time is over."""
+    def calls(self) -> Iterator[str]:
+        """Yields random keys and measures the caller's loop, until the job's time is over."""
         while (began := time.monotonic()) < self.end:
-            yield
+            yield random.choice(KEYS)
             self.durations.append(time.monotonic() - began)
 
     @contextlib.contextmanager
@@ -45,25 +49,25 @@ class Job:
         print(json.dumps({**result, "slowest_s": max(self.durations, default=0)}), flush=True)
 
 
-def serve_blocking(endpoints: list[str]) -> None:
-    connections: dict[int, http.client.HTTPConnection] = {}
+def serve_blocking() -> None:
+    cursors: dict[int, Any] = {}
 
     def repeat(task: int) -> None:
-        connection = connections.setdefault(task, http.client.HTTPConnection(endpoints[0]))
+        if job.op.startswith("sql") and task not in cursors:
+            cursors[task] = psycopg.connect(**SQL_OPTIONS).cursor()
         with job.task():
-            for _ in job.calls():
+            for key in job.calls():
                 if job.op == "get":
-                    db.get("key")
+                    assert db.get(key)
                 elif job.op == "put":
-                    db.put("key", VALUE)
+                    db.put(key, VALUE)
+                elif job.op == "sql get":
+                    assert cursors[task].execute(SELECT, (key,)).fetchone()
                 else:
-                    method, body = BARE[job.op]
-                    connection.request(method, "/v1/kv/key", body or None)
-                    response = connection.getresponse()
-                    response.read()
-                    assert response.status < 300, response.status
+                    cursors[task].execute(UPDATE, (VALUE, key))
 
-    with multiraft.Client(endpoints) as db, ThreadPoolExecutor(1024) as pool:
+    db = multiraft.Client(SETUP["endpoints"], **SETUP["credentials"])
+    with db, ThreadPoolExecutor(1024) as pool:
         for job in map(Job, sys.stdin):
             if job.op == "scan":
                 job.scanned = sum(1 for _ in db.scan(prefix="scan/", limit=job.limit))
@@ -71,34 +75,27 @@ def serve_blocking(endpoints: list[str]) -> None:
             job.report()
 
 
-async def serve_asyncio(endpoints: list[str]) -> None:
-    streams: dict[int, Any] = {}
-
-    async def bare(task: int, method: str, body: bytes) -> None:
-        """asyncio has no HTTP client, so this is the least that a program can do on its streams."""
-        if task not in streams:
-            host, port = endpoints[0].split(":")
-            streams[task] = await asyncio.open_connection(host, int(port))
-        reader, writer = streams[task]
-        fields = f"Host: {endpoints[0]}\r\nContent-Length: {len(body)}\r\n"
-        writer.write(f"{method} /v1/kv/key HTTP/1.1\r\n{fields}\r\n".encode() + body)
-        head = await reader.readuntil(b"\r\n\r\n")
-        assert head.startswith(b"HTTP/1.1 2"), head
-        if length := re.search(rb"Content-Length: (\d+)", head):
-            await reader.readexactly(int(length[1]))
+async def serve_asyncio() -> None:
+    cursors: dict[int, Any] = {}
 
     async def repeat(task: int) -> None:
+        if job.op.startswith("sql") and task not in cursors:
+            cursors[task] = (await psycopg.AsyncConnection.connect(**SQL_OPTIONS)).cursor()
         with job.task():
-            for _ in job.calls():
+            for key in job.calls():
                 if job.op == "get":
-                    await db.get("key")
+                    assert await db.get(key)
                 elif job.op == "put":
-                    await db.put("key", VALUE)
+                    await db.put(key, VALUE)
+                elif job.op == "sql get":
+                    assert await (await cursors[task].execute(SELECT, (key,))).fetchone()
                 else:
-                    await bare(task, *BARE[job.op])
+                    await cursors[task].execute(UPDATE, (VALUE, key))
 
-    async with multiraft.AsyncClient(endpoints) as db:
-        for job in map(Job, sys.stdin):
+    async with multiraft.AsyncClient(SETUP["endpoints"], **SETUP["credentials"]) as db:
+        # The client's timers must run between jobs, as they would in an application.
+        while line := await asyncio.to_thread(sys.stdin.readline):
+            job = Job(line)
             if job.op == "scan":
                 async for _ in db.scan(prefix="scan/", limit=job.limit):
                     job.scanned += 1
@@ -108,6 +105,6 @@ async def serve_asyncio(endpoints: list[str]) -> None:
 
 if __name__ == "__main__":
     if sys.argv[1] == "--asyncio":
-        asyncio.run(serve_asyncio(sys.argv[2:]))
+        asyncio.run(serve_asyncio())
     else:
-        serve_blocking(sys.argv[1:])
+        serve_blocking()

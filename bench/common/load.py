@@ -2,7 +2,6 @@
 
 import concurrent.futures
 import contextlib
-import http.client
 import json
 import os
 import pathlib
@@ -21,7 +20,7 @@ sys.path.insert(0, str(HERE.parents[1] / "tests/cluster"))
 import harness  # noqa: E402
 import http_client  # noqa: E402
 import idempotency_keys  # noqa: E402, F401
-from harness import PORTS, eventually, launch  # noqa: E402
+from harness import eventually  # noqa: E402
 
 KEYS = 1000
 VALUE_BYTES = 128
@@ -34,6 +33,8 @@ class Multiraft:
     """Three nodes of the program in `bin_dir`; `wrapper` is a command to run each of them with."""
 
     kind = "multiraft"
+    token = ""  # Of the user that sends the load, if that is not the admin.
+    headers = ""  # Further lines for each request of the load.
 
     def __init__(self, name, bin_dir, flags=(), wrapper=(), security=None):
         self.name = name
@@ -105,77 +106,6 @@ class Multiraft:
         self.cluster.close()
 
 
-class Etcd:
-    """With a security.Directory it uses TLS, between nodes with certificates on both sides."""
-
-    name = kind = program = "etcd"
-    token = ""  # Its authentication stays off, which is in its favour.
-
-    def __init__(self, security=None):
-        self.security = security
-        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="etcd-bench-"))
-        self.processes = []
-        self.clients = []
-
-    def start(self):
-        ports = [(PORTS.take(), PORTS.take()) for _ in range(NODES)]
-        self.clients = [client for client, _ in ports]
-        host = "https://127.0.0.1" if self.security else "http://127.0.0.1"
-        tls = self._set_up_tls() if self.security else []
-        members = ",".join(f"n{i}={host}:{peer}" for i, (_, peer) in enumerate(ports))
-        for i, (client, peer) in enumerate(ports):
-            command = [self.program, "--name", f"n{i}", "--data-dir", str(self.folder / str(i))]
-            for role, port in (("client", client), ("peer", peer)):
-                command += [f"--listen-{role}-urls", f"{host}:{port}"]
-            command += ["--advertise-client-urls", f"{host}:{client}"]
-            command += ["--initial-advertise-peer-urls", f"{host}:{peer}"]
-            command += ["--initial-cluster", members, "--log-level", "error", *tls]
-            self.processes.append(launch(command, self.folder / f"{i}.log"))
-        self.ports()
-
-    def _set_up_tls(self):
-        """Returns the flags."""
-        http_client.SECURE_PORTS.update(dict.fromkeys(self.clients, self))
-        certificate, key = self.folder / "tls.crt", self.folder / "tls.key"
-        command = ["openssl", "req", "-new", "-subj", "/CN=etcd", "-noenc", "-newkey", "ec"]
-        command += ["-pkeyopt", "ec_paramgen_curve:P-256", "-out", certificate, "-keyout", key]
-        command += ["-CA", self.security.ca_file, "-CAkey", self.security.path / "ca.key"]
-        command += ["-addext", "subjectAltName=IP:127.0.0.1"]
-        command += ["-addext", "basicConstraints=CA:FALSE"]
-        subprocess.run(command, check=True, capture_output=True)
-        flags = ["--peer-client-cert-auth", f"--peer-trusted-ca-file={self.security.ca_file}"]
-        for role in ("", "peer-"):
-            flags += [f"--{role}cert-file={certificate}", f"--{role}key-file={key}"]
-        return flags
-
-    def connection(self, host, port, timeout):
-        context = self.security.context()
-        return http.client.HTTPSConnection(host, port, timeout=timeout, context=context)
-
-    def pids(self):
-        return [process.pid for process in self.processes]
-
-    def ports(self):
-        leader = eventually(self._find_leader, "etcd has a leader")
-        return [leader, *(port for port in self.clients if port != leader)]
-
-    def _find_leader(self):
-        for client in self.clients:
-            try:
-                status = http_client.request(client, "POST", "/v3/maintenance/status", {}).json()
-            except (OSError, ValueError):
-                return None
-            if status.get("leader") and status["leader"] == status["header"]["member_id"]:
-                return client
-        return None
-
-    def close(self):
-        for process in self.processes:
-            process.kill()
-            process.wait()
-        shutil.rmtree(self.folder, ignore_errors=True)
-
-
 @contextlib.contextmanager
 def running(*systems):
     with contextlib.ExitStack() as stack:
@@ -208,7 +138,7 @@ def cpu_seconds(pids):
     return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)
 
 
-def wrk(ports, seconds, connections, *script_arguments, token=None):
+def wrk(ports, seconds, connections, *script_arguments, token=None, headers=""):
     """The connections are shared out among `ports`, a thread of wrk for each.
 
     Requests to a secure node carry `token`, or else that of the admin.
@@ -221,6 +151,7 @@ def wrk(ports, seconds, connections, *script_arguments, token=None):
     command += ["-s", str(HERE / "requests.lua"), url, "--"]
     command += map(str, script_arguments)
     environment = {**os.environ, "PORTS": ",".join(map(str, ports))}
+    environment["BENCH_HEADERS"] = headers
     environment["BENCH_TOKEN"] = token or (security.token if security else "")
     done = subprocess.run(command, capture_output=True, text=True, check=True, env=environment)
     result = json.loads(done.stdout.strip().splitlines()[-1])
@@ -242,7 +173,8 @@ def fill(system, connections=16):
 def run_load(system, ports, seconds, connections, *script_arguments):
     """One run: rate, latencies, and the CPU time of all servers per successful request."""
     before = cpu_seconds(system.pids())
-    result = wrk(ports, seconds, connections, *script_arguments)
+    sender = {"token": system.token, "headers": system.headers} if hasattr(system, "token") else {}
+    result = wrk(ports, seconds, connections, *script_arguments, **sender)
     succeeded = max(1, result["requests"] - result["refused"])
     return {
         "rate": succeeded / result["seconds"],

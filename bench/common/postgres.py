@@ -1,6 +1,7 @@
 """PostgreSQL with two standbys, of which one must have synced a write before it is acknowledged.
 
-The servers are children of the benchmark and listen on loopback. No system service is involved.
+Unless it is plain, all connections use TLS, and pg_receivewal streams the log into an archive. The
+servers are children of the benchmark and listen on loopback. No system service is involved.
 """
 
 import os
@@ -11,9 +12,12 @@ import signal
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterable
 
 import harness
 import load
+import self_signed
+from delay_relay import Relay
 
 CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / ".cache")
 UNPACKED = CACHE / "multiraft/postgresql"  # By scripts/deps.
@@ -22,16 +26,20 @@ listen_addresses = '127.0.0.1'
 shared_buffers = 256MB
 max_wal_size = 4GB
 max_connections = 300
+# The standbys connect under this name, which tells them from the archive.
+cluster_name = standby
 # Every statement of the benchmark has one good plan, which uses the primary key.
 jit = off
 enable_seqscan = off
+# A bitmap scan locks rows in the order of their pages, so that transfers could deadlock.
+enable_bitmapscan = off
 plan_cache_mode = force_generic_plan
 """
 # Only the owner of the directory reaches the superuser, through the socket in it.
 ACCESS = """
 local all admin trust
-host replication admin 127.0.0.1/32 trust
-host postgres bench 127.0.0.1/32 trust
+{host} replication admin 127.0.0.1/32 trust
+{host} postgres bench 127.0.0.1/32 trust
 """
 # The free space lets an update stay on its page, so that it need not change the index.
 SCHEMA = """
@@ -49,10 +57,13 @@ def find_tools(root: pathlib.Path) -> pathlib.Path | None:
 
 
 class Postgres:
+    """If it `is_distant`, the standbys reach the primary through `relay`."""
+
     name = "PostgreSQL"
     kind = "postgres"
+    token = headers = ""
 
-    def __init__(self) -> None:
+    def __init__(self, *, is_plain: bool, is_distant: bool = False) -> None:
         tools = find_tools(UNPACKED) or find_tools(pathlib.Path("/"))
         if not tools:
             sys.exit("PostgreSQL is missing; run scripts/deps bench")
@@ -60,6 +71,10 @@ class Postgres:
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="postgres-"))
         self.port = harness.PORTS.take()
         self.servers: list[subprocess.Popen[bytes]] = []
+        self.is_plain = is_plain
+        self.is_distant = is_distant
+        self.relay: Relay | None = None
+        self.ca_file: pathlib.Path | None = None
         self.as_owner = ["setpriv", "--pdeathsig=QUIT"]
 
     def start(self) -> None:
@@ -67,20 +82,31 @@ class Postgres:
             self._give_up_root()
         primary = self.directory / "0"
         self._run("initdb", "--username=admin", "--auth=trust", "--locale=C", "--no-sync", primary)
-        (primary / "pg_hba.conf").write_text(ACCESS)
+        access = ACCESS.format(host="host" if self.is_plain else "hostssl")
+        (primary / "pg_hba.conf").write_text(access)
         with (primary / "postgresql.conf").open("a") as settings:
             settings.write(f"{SETTINGS}unix_socket_directories = '{self.directory}'\n")
-        self._launch(primary, self.port)
+            settings.write("" if self.is_plain else self._set_up_tls())
+        self._launch("postgres", primary, f"--port={self.port}")
         is_ready = [f"{self.tools}/pg_isready", "-q", f"--host={self.directory}", f"-p{self.port}"]
         harness.eventually(lambda: subprocess.call(is_ready) == 0, "PostgreSQL starts")
         self.sql(SCHEMA)
 
+        self.relay = Relay([self.port]) if self.is_distant else None
+        source = ("--host=127.0.0.1", "-Uadmin")
+        port = self.relay.ports[self.port] if self.relay else self.port
         for number in range(1, load.NODES):
             standby = self.directory / str(number)
-            self._run("pg_basebackup", "--host=127.0.0.1", f"--port={self.port}", "-Uadmin",
-                      "--write-recovery-conf", "--checkpoint=fast", "--no-sync", "-D", standby)
-            self._launch(standby, harness.PORTS.take())
-        self.sql("ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'")
+            self._run("pg_basebackup", *source, f"--port={port}", "--write-recovery-conf",
+                      "--checkpoint=fast", "--no-sync", "-D", standby)
+            self._launch("postgres", standby, f"--port={harness.PORTS.take()}")
+        if not self.is_plain:
+            archive = self.directory / "archive"
+            archive.mkdir()
+            self._give_away(archive)
+            self._launch("pg_receivewal", archive, *source, f"--port={self.port}", "--no-loop")
+            harness.eventually(lambda: any(archive.iterdir()), "the archive of PostgreSQL's log")
+        self.sql("ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (standby)'")
         self.sql("SELECT pg_reload_conf()")
         in_quorum = "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'"
         harness.eventually(lambda: int(self.sql(in_quorum)) == load.NODES - 1, "a quorum")
@@ -89,12 +115,30 @@ class Postgres:
         return self._run("psql", f"--host={self.directory}", f"--port={self.port}", "-Uadmin",
                          "--no-psqlrc", "-At", "-c", statements, "postgres")
 
+    def insert(self, table: str, rows: Iterable[tuple[str, str]]) -> None:
+        """Neither keys nor values may contain a tab, a newline or a backslash."""
+        file = self.directory / "rows"
+        file.write_text("".join(f"{key}\t{value}\n" for key, value in rows))
+        self._give_away(file)
+        self.sql(f"COPY {table} FROM '{file}'")
+        self.sql("VACUUM ANALYZE")
+
     def ports(self) -> list[int]:
         """Only the primary's, because a standby may return outdated values."""
         return [self.port]
 
+    def connection_string(self, is_far: bool = False) -> str:
+        """For a client in the primary's zone, or in another one."""
+        port = self.relay.ports[self.port] if self.relay and is_far else self.port
+        mode = f"verify-full sslrootcert={self.ca_file}" if self.ca_file else "disable"
+        return (f"host=127.0.0.1 port={port} user=bench dbname=postgres client_encoding=UTF8 "
+                f"sslmode={mode}")
+
     def pids(self) -> list[int]:
-        """The three servers and their children, which do all the work."""
+        """The archiver, the three servers, and their children, which do all the work."""
+        if any(server.poll() is not None for server in self.servers):
+            logs = (path.read_text()[-500:] for path in self.directory.glob("*.log"))
+            sys.exit("a process of PostgreSQL has exited:\n" + "\n".join(logs))
         parents = {server.pid for server in self.servers}
         found = list(parents)
         for path in pathlib.Path("/proc").glob("[0-9]*/stat"):
@@ -106,10 +150,22 @@ class Postgres:
         return found
 
     def close(self) -> None:
-        for server in self.servers:
+        for server in reversed(self.servers):
             server.send_signal(signal.SIGQUIT)  # Unlike SIGKILL, this also stops its children.
             server.wait()
+        if self.relay:
+            self.relay.close()
         shutil.rmtree(self.directory, ignore_errors=True)
+
+    def _set_up_tls(self) -> str:
+        """Returns the settings."""
+        self.ca_file, key = self_signed.create(self.directory)
+        self._give_away(key)
+        return f"ssl = on\nssl_cert_file = '{self.ca_file}'\nssl_key_file = '{key}'\n"
+
+    def _give_away(self, path: pathlib.Path) -> None:
+        owner = self.directory.stat()
+        os.chown(path, owner.st_uid, owner.st_gid)
 
     def _give_up_root(self) -> None:
         """PostgreSQL refuses to run as root, and other users cannot read root's cache."""
@@ -130,8 +186,8 @@ class Postgres:
             sys.exit(f"{tool} has failed:\n{done.stderr}")
         return done.stdout
 
-    def _launch(self, data: pathlib.Path, port: int) -> None:
-        command = [*self.as_owner, str(self.tools / "postgres"), "-D", str(data), "-p", str(port)]
+    def _launch(self, tool: str, data: pathlib.Path, *arguments: str) -> None:
+        command = [*self.as_owner, str(self.tools / tool), "-D", str(data), *arguments]
         with data.with_suffix(".log").open("ab") as log:
             self.servers.append(subprocess.Popen(command, cwd=self.directory, stderr=log,
                                                  env={"PATH": os.defpath}))

@@ -1,27 +1,11 @@
--- wrk script: writes or reads random keys of one of the two systems under comparison.
--- Arguments behind `--`: SYSTEM (multiraft|v1|keyspace|etcd|plain) OPERATION (put|get|fill|txn) KEYS
+-- wrk script: writes or reads random keys of a cluster.
+-- Arguments behind `--`: SYSTEM (multiraft|v1|keyspace|plain) OPERATION (put|get|fill|txn) KEYS
 -- VALUE_BYTES or, for `plain`, a path to GET. Prints one JSON line at the end. The threads take the
 -- ports in the environment's PORTS, "9090,9091", in turn. For multiraft a list of groups per thread
--- may follow, "1,4,5" "2,3"; the default is group 1. BENCH_TOKEN is sent with every request.
+-- may follow, "1,4,5" "2,3"; the default is group 1. BENCH_TOKEN and the lines in BENCH_HEADERS are
+-- sent with every request.
 
 local with_idempotency_key = require("idempotency_keys")
-
-local alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
-
-local function base64(text)
-  local out = {}
-  for i = 1, #text, 3 do
-    local a, b, c = text:byte(i, i + 2)
-    local n = a * 65536 + (b or 0) * 256 + (c or 0)
-    for shift = 18, 0, -6 do
-      local digit = math.floor(n / 2 ^ shift) % 64 + 1
-      out[#out + 1] = alphabet:sub(digit, digit)
-    end
-    if not b then out[#out - 1] = "=" end
-    if not c then out[#out] = "=" end
-  end
-  return table.concat(out)
-end
 
 local requests = {}
 local in_order = false
@@ -42,13 +26,6 @@ end
 
 local function request_for(system, operation, group, key, value)
   local json = { ["Content-Type"] = "application/json" }
-  if system == "etcd" then
-    if operation == "get" then
-      return wrk.format("POST", "/v3/kv/range", json, '{"key":"' .. base64(key) .. '"}')
-    end
-    local body = '{"key":"' .. base64(key) .. '","value":"' .. base64(value) .. '"}'
-    return wrk.format("POST", "/v3/kv/put", json, body)
-  end
   if system == "keyspace" or system == "v1" then
     local base = system == "v1" and "/v1/groups/" .. group or "/v1"
     if operation == "txn" then return wrk.format("POST", base .. "/txn", json, puts_below(key, value)) end
@@ -62,8 +39,9 @@ end
 
 local function with_token(request)
   local token = os.getenv("BENCH_TOKEN") or ""
-  if token == "" then return request end
-  return (request:gsub("\r\n", "\r\nAuthorization: Bearer " .. token .. "\r\n", 1))
+  local lines = os.getenv("BENCH_HEADERS") or ""
+  if token ~= "" then lines = lines .. "Authorization: Bearer " .. token .. "\r\n" end
+  return (request:gsub("\r\n", "\r\n" .. lines, 1))
 end
 
 local threads = 0

@@ -2,10 +2,12 @@
 
 import contextlib
 import json
+import os
 import pathlib
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
+from typing import Any
 
 import harness
 
@@ -46,10 +48,14 @@ class Client:
 
 
 @contextlib.contextmanager
-def connected(protocol: str, ports: Sequence[int], connections: int) -> Iterator[Client]:
+def connected(protocol: str, ports: Sequence[int], connections: int,
+              system: Any = None) -> Iterator[Client]:
+    """The client uses the `ca_file`, `token` and `headers` of `system`, if there is one."""
     command = [str(word) for word in (program(), protocol, connections, *ports)]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-                          text=True) as process:
+    settings = {"BENCH_CA_FILE": str(system.ca_file or ""), "BENCH_TOKEN": system.token,
+                "BENCH_HEADERS": system.headers} if system else {}
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                          env={**os.environ, **settings}) as process:
         try:
             yield Client(process)
         finally:

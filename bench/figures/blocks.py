@@ -8,6 +8,7 @@ import math
 from recording import Recording, duration, paragraph, rounded, table
 
 ETCD = "etcd 3.5"
+POSTGRES = "PostgreSQL"
 RATE_AND_CPU = ("rate_ratio", "cpu_ratio")
 SCALE_LOADS = {"uniform": "uniform keys, {rate} requests per second",
                "zipfian": "Zipfian keys, {rate} requests per second",
@@ -21,18 +22,17 @@ def ratios(run: Recording, title: str, case: str) -> list[str]:
 
 
 def http(run: Recording) -> list[str]:
-    clients = {"spread": "", "leader": ", all clients at the leader"}
     return [table(["request", "rate", "CPU time"], [
-        ratios(run, operation.upper() + title, f"{operation}, {through}, 64 connections / {ETCD}")
-        for operation in ("put", "get") for through, title in clients.items()])]
+        ratios(run, operation.upper(), f"{operation}, spread, 64 connections / {ETCD}")
+        for operation in ("put", "get")])]
 
 
 def http_summary(run: Recording) -> list[str]:
     put, get = (run.text(f"{operation}, spread, 64 connections / {ETCD}", "rate_ratio")
                 for operation in ("put", "get"))
-    return [paragraph(f"""With one Raft group, three nodes that share a machine with their clients
-        serve {put} times as many PUTs and {get} times as many linearizable GETs as etcd 3.5 does
-        through gRPC.""")]
+    return [paragraph(f"""With one Raft group, TLS, a user and a continuous backup, three nodes that
+        share a machine with their clients serve {put} times as many PUTs and {get} times as many
+        linearizable GETs as etcd 3.5 does with TLS and a user.""")]
 
 
 def etcd(run: Recording) -> list[str]:
@@ -55,16 +55,46 @@ def etcd(run: Recording) -> list[str]:
                 {run.text("an idle store", "memory_kib")} KiB on all nodes together.""")]
 
 
-def ycsb(run: Recording) -> list[str]:
-    def cell(case: str) -> str:
-        text = run.text(case, "cpu_ratio")
-        return f"**{text}**" if run.value(case, "cpu_ratio") > 1 else text
+def cost(run: Recording, case: str, figure: str) -> str:
+    """A ratio, in bold if multiraft needs more."""
+    text = run.text(case, figure)
+    return f"**{text}**" if float(text.replace(",", "")) > 1 else text
 
+
+def ycsb(run: Recording) -> list[str]:
     workloads = {"A": "A: half reads, half writes", "C": "C: reads", "E": "E: short scans",
-                 "transfer": "transfers between two accounts"}
-    return [table(["workload", "PostgreSQL", ETCD], [
-        [title, cell(f"{name} / PostgreSQL"), cell(f"{name} / {ETCD}")]
+                 "many": "reads of ten keys at one instant",
+                 "transfer": "transfers between two of 8,000 accounts",
+                 "shared": "transfers among ten accounts"}
+    return [table(["workload", POSTGRES, ETCD], [
+        [title, *(cost(run, f"{name} / {peer}", "cpu_ratio") for peer in (POSTGRES, ETCD))]
         for name, title in workloads.items()])]
+
+
+def ycsb_summary(run: Recording) -> list[str]:
+    mixed, reads, transfer = (run.text(f"{name} / {POSTGRES}", "cpu_ratio")
+                              for name in ("A", "C", "transfer"))
+    return [paragraph(f"""Against PostgreSQL with TLS, synchronous standbys and a log archive, the
+        sharded keyspace needs {mixed} times the CPU time for half writes, {reads} times for reads,
+        and {transfer} times for a transaction across ranges.""")]
+
+
+def round_trips(run: Recording) -> list[str]:
+    calls = {"get": "`get`", "put": "`put`", "get_many": "`get_many` of ten keys",
+             "two adds": "`batch` of two adds",
+             "transfer": "`transact` that reads and writes two keys"}
+    return [table(["round trips between zones", "multiraft", POSTGRES], [
+        [title, run.text(case, "round_trips"),
+         rounded(run.value(f"{case} in SQL", "round_trips", POSTGRES))]
+        for case, title in calls.items()])]
+
+
+def shared_keys(run: Recording) -> list[str]:
+    cases = ("reads with a common key", "orders with a common counter",
+             "transfers among ten accounts")
+    return [table(["calls per second", "multiraft", POSTGRES], [
+        [case, run.text(case, "rate"), rounded(run.value(case, "rate", POSTGRES))]
+        for case in cases])]
 
 
 def growth(run: Recording) -> list[str]:
@@ -147,8 +177,8 @@ def latency(run: Recording) -> list[str]:
         µs for a GET. The disk syncs in {rounded(run.value("limit", "sync_us", "machine"))} µs.""")]
 
 
-def tls(run: Recording) -> list[str]:
-    return [table(["with TLS and a token, against neither", "rate", "CPU time"], [
+def deployment(run: Recording) -> list[str]:
+    return [table(["with TLS, a user and a backup, against none", "rate", "CPU time"], [
         ratios(run, operation.upper(), f"{operation}, spread, 64 connections / plain")
         for operation in ("put", "get")])]
 
@@ -211,8 +241,8 @@ def follow(run: Recording) -> list[str]:
     return [paragraph(f"""Under {run.text("following", "keys_per_s")} writes per second, the newest
         restore point of a [continuous backup](operate/continuous-backup.md) is at most
         {run.text("following", "age_max_s")} seconds old, with the default interval of 5 seconds.
-        The follower uses {run.text("following", "core_percent")}% of a core. A deleted prefix of
-        {run.options["keys"]:,} keys is back in {run.text("prefix", "seconds")} seconds.""")]
+        The backup agent uses {run.text("following", "core_percent")}% of a core. A deleted prefix
+        of {run.options["keys"]:,} keys is back in {run.text("prefix", "seconds")} seconds.""")]
 
 
 def tail(run: Recording) -> list[str]:
@@ -258,6 +288,13 @@ def split(run: Recording) -> list[str]:
 
 def clients(run: Recording) -> list[str]:
     names = run.options["clients"]
-    return [table(["rate against bare requests", *(CLIENTS[name] for name in names)], [
-        [operation.upper(), *(run.text(f"{name} {operation}", "rate_ratio") for name in names)]
-        for operation in ("put", "get")])]
+
+    def cell(case: str) -> str:
+        return "; ".join(cost(run, f"{case} / {POSTGRES}", f"{part}_ratio")
+                         for part in ("client", "total"))
+
+    return [table(["CPU time: client; client and servers", *(CLIENTS[name] for name in names)], [
+        [f"{operation.upper()}, {title}",
+         *(cell(f"{name} {operation}, {tasks} at a time") for name in names)]
+        for tasks, title in ((64, "64 concurrent calls"), (1, "one call at a time"))
+        for operation in ("get", "put")])]

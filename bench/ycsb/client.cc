@@ -6,18 +6,18 @@
 // It runs one job for each line of its input, and then prints a line of JSON. The connections stay
 // open between jobs, so that the caller can measure the servers' CPU time without their set-up.
 // A job consists of words of the form NAME=NUMBER; see Job.
+//
+// If BENCH_CA_FILE names a certificate authority, the connections use TLS. BENCH_TOKEN is the token
+// of a user of multiraft or etcd, and BENCH_HEADERS has further header lines for multiraft.
 
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <sys/epoll.h>
-#include <sys/socket.h>
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
 #include <chrono>
 #include <cinttypes>
 #include <cmath>
+#include <csignal>
 #include <cstdio>
 #include <cstdlib>
 #include <deque>
@@ -28,6 +28,7 @@
 #include <vector>
 
 #include "protocol.h"
+#include "stream.h"
 
 namespace multiraft::bench {
 namespace {
@@ -38,6 +39,7 @@ using Kind = Operation::Kind;
 constexpr auto kPauseAfterFailure = std::chrono::milliseconds(50);
 constexpr auto kStallLimit = std::chrono::minutes(2);
 constexpr size_t kValuePoolBytes = 8 << 20;
+constexpr uint64_t kKeysReadTogether = 10;
 
 [[noreturn]] void give_up(const std::string& reason) {
   std::cerr << "bench_ycsb: " << reason << "\n";
@@ -53,13 +55,15 @@ struct Job {
         {"load", &load},         {"milliseconds", &milliseconds},
         {"zipfian", &zipfian},   {"update", &update},
         {"insert", &insert},     {"scan", &scan},
-        {"transfer", &transfer}, {"scan_rows_max", &scan_rows_max}};
+        {"transfer", &transfer}, {"scan_rows_max", &scan_rows_max},
+        {"many", &many}};
     std::istringstream words(line);
     for (std::string name; std::getline(words >> std::ws, name, '=');) {
       if (!fields.contains(name) || !(words >> *fields.at(name))) give_up("invalid job: " + line);
     }
     const bool is_valid = (load > 0 || records > 1) && value_bytes < kValuePoolBytes &&
-                          scan_rows_max > 0 && (runs == 0 || capacity >= runs);
+                          scan_rows_max > 0 && (runs == 0 || capacity >= runs) &&
+                          (many == 0 || records >= kKeysReadTogether);
     if (!is_valid) give_up("invalid job: " + line);
   }
 
@@ -77,7 +81,7 @@ struct Job {
   uint64_t milliseconds = 0;  ///< Without `load`: the duration of a mix of operations.
   uint64_t zipfian = 0;       ///< 1: YCSB's skewed choice of records instead of a uniform one.
   /// Percentages of the operations. The rest are reads.
-  uint64_t update = 0, insert = 0, scan = 0, transfer = 0;
+  uint64_t update = 0, insert = 0, scan = 0, transfer = 0, many = 0;
   uint64_t scan_rows_max = 100;
 };
 
@@ -116,6 +120,12 @@ class Workload {
       operation.kind = Kind::kTransfer;
       const uint64_t other = (record + 1 + random_() % (job.records - 1)) % job.records;
       operation.other_key = key_at(job, position(job, other));
+    } else if (percentile < job.update + job.insert + job.scan + job.transfer + job.many) {
+      operation.kind = Kind::kReadMany;
+      while (operation.keys.size() < kKeysReadTogether) {
+        std::string key = key_at(job, position(job, draw_record(job)));
+        if (std::ranges::count(operation.keys, key) == 0) operation.keys.push_back(std::move(key));
+      }
     }
     return operation;
   }
@@ -162,19 +172,12 @@ class Client {
     for (size_t i = 0; i < connections; ++i) {
       Connection& connection = connections_[i];
       connection.protocol = make_protocol();
-      connection.socket = ::socket(AF_INET, SOCK_STREAM, 0);
-      const int on = 1;
-      ::setsockopt(connection.socket, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-      sockaddr_in address{};
-      address.sin_family = AF_INET;
-      address.sin_port = htons(ports[i % ports.size()]);
-      address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-      if (::connect(connection.socket, reinterpret_cast<sockaddr*>(&address), sizeof address) !=
-          0) {
-        give_up("cannot connect to port " + std::to_string(ntohs(address.sin_port)));
+      const uint16_t port = ports[i % ports.size()];
+      if (!connection.stream.connect(port, connection.protocol->handshake())) {
+        give_up("cannot connect to port " + std::to_string(port) + "; see the server's log");
       }
       epoll_event event{.events = EPOLLIN, .data = {.ptr = &connection}};
-      ::epoll_ctl(poller_, EPOLL_CTL_ADD, connection.socket, &event);
+      ::epoll_ctl(poller_, EPOLL_CTL_ADD, connection.stream.descriptor(), &event);
     }
   }
 
@@ -203,7 +206,7 @@ class Client {
 
  private:
   struct Connection {
-    int socket = -1;
+    Stream stream;
     std::unique_ptr<Protocol> protocol;
     Operation operation;
     Clock::time_point since;  ///< When the operation, or the pause after its failure, began.
@@ -227,21 +230,17 @@ class Client {
     send(connection);
   }
 
-  /// The socket blocks, which is safe because the server has at most one request to read from it.
   static void send(Connection& connection) {
     std::string& output = connection.protocol->output;
-    while (!output.empty()) {
-      const ssize_t sent = ::send(connection.socket, output.data(), output.size(), MSG_NOSIGNAL);
-      if (sent <= 0) give_up("a server has closed its connection; see its log");
-      output.erase(0, static_cast<size_t>(sent));
-    }
+    if (!connection.stream.send(output)) give_up("a server has closed its connection; see its log");
+    output.clear();
   }
 
   void receive(const Job& job, Connection& connection) {
     Protocol& protocol = *connection.protocol;
-    const ssize_t size = ::recv(connection.socket, buffer_.data(), buffer_.size(), 0);
-    if (size <= 0) give_up("a server has closed its connection; see its log. " + protocol.error);
-    protocol.input.append(buffer_.data(), static_cast<size_t>(size));
+    if (!connection.stream.receive(buffer_, protocol.input)) {
+      give_up("a server has closed its connection; see its log. " + protocol.error);
+    }
     const Protocol::Progress progress = protocol.receive();
     send(connection);
     if (progress == Protocol::Progress::kFailed) {
@@ -299,6 +298,7 @@ int main(int argc, char** argv) {
   if (argc < 4 || !protocols.contains(argv[1])) {
     bench::give_up("usage: bench_ycsb multiraft|postgres|etcd CONNECTIONS PORT... < JOBS");
   }
+  std::signal(SIGPIPE, SIG_IGN);
   std::vector<uint16_t> ports;
   for (int i = 3; i < argc; ++i) ports.push_back(static_cast<uint16_t>(std::stoul(argv[i])));
   bench::Client client(protocols.at(argv[1]), std::stoul(argv[2]), ports);

@@ -74,12 +74,16 @@ class EtcdProtocol final : public Protocol {
   }
   ~EtcdProtocol() override { nghttp2_session_del(session_); }
 
+  Handshake handshake() const override { return {.alpn = "\2h2"}; }
+
   void begin(const Operation& operation) override {
     operation_ = &operation;
     const std::string key = bytes_field(1, operation.key);
     switch (operation.kind) {
       case Operation::Kind::kRead:
         return call("Range", key);
+      case Operation::Kind::kReadMany:
+        return read_together(operation.keys);
       case Operation::Kind::kUpdate:
       case Operation::Kind::kInsert:
         return call("Put", key + bytes_field(2, operation.value));
@@ -117,10 +121,17 @@ class EtcdProtocol final : public Protocol {
  private:
   static constexpr size_t kPrefixBytes = 5;
 
+  void read_together(const std::vector<std::string>& keys) {
+    std::string transaction;
+    for (const std::string& key : keys) {
+      transaction += bytes_field(2, bytes_field(1, bytes_field(1, key)));
+    }
+    call("Txn", transaction);
+  }
+
   void read_accounts() {
     is_reading_accounts_ = true;
-    call("Txn", bytes_field(2, bytes_field(1, bytes_field(1, operation_->key))) +
-                    bytes_field(2, bytes_field(1, bytes_field(1, operation_->other_key))));
+    read_together({operation_->key, operation_->other_key});
   }
 
   void write_accounts(std::string_view read) {
@@ -147,13 +158,15 @@ class EtcdProtocol final : public Protocol {
     request_ += message;
     const std::string path = "/etcdserverpb.KV/" + std::string(method);
     const std::array headers = {header(":method", "POST"),
-                                header(":scheme", "http"),
+                                header(":scheme", token_.empty() ? "http" : "https"),
                                 header(":authority", "localhost"),
                                 header(":path", path),
                                 header("content-type", "application/grpc"),
-                                header("te", "trailers")};
+                                header("te", "trailers"),
+                                header("token", token_)};
+    const size_t count = headers.size() - (token_.empty() ? 1 : 0);
     const nghttp2_data_provider body{.source = {.ptr = this}, .read_callback = read_request};
-    nghttp2_submit_request(session_, nullptr, headers.data(), headers.size(), &body, nullptr);
+    nghttp2_submit_request(session_, nullptr, headers.data(), count, &body, nullptr);
     flush();
   }
 
@@ -203,6 +216,7 @@ class EtcdProtocol final : public Protocol {
     return 0;
   }
 
+  const std::string token_ = setting("BENCH_TOKEN");
   nghttp2_session* session_ = nullptr;
   const Operation* operation_ = nullptr;
   std::string request_;

@@ -17,12 +17,21 @@ size_t position_of(std::string_view text, std::string_view part, size_t from = 0
 
 class MultiraftProtocol final : public Protocol {
  public:
+  MultiraftProtocol() {
+    const std::string token = setting("BENCH_TOKEN");
+    if (!token.empty()) head_ += "Authorization: Bearer " + token + "\r\n";
+  }
+
+  Handshake handshake() const override { return {}; }
+
   void begin(const Operation& operation) override {
     operation_ = &operation;
     rows_left_ = operation.rows;
     switch (operation.kind) {
       case Operation::Kind::kRead:
         return get("/v1/kv/" + operation.key);
+      case Operation::Kind::kReadMany:
+        return get_many(operation.keys);
       case Operation::Kind::kUpdate:
       case Operation::Kind::kInsert:
         return write("PUT /v1/kv/" + operation.key, operation.value);
@@ -57,14 +66,23 @@ class MultiraftProtocol final : public Protocol {
   }
 
  private:
-  void get(const std::string& path) {
-    output += "GET " + path + " HTTP/1.1\r\nHost: localhost\r\n\r\n";
+  void get(const std::string& path) { output += "GET " + path + head_ + "\r\n"; }
+
+  /// Like the client libraries, this sends a transaction without an idempotency key.
+  void get_many(const std::vector<std::string>& keys) {
+    std::string body = R"({"then":[)";
+    for (const std::string& key : keys) body += R"({"get":{"key":")" + key + R"("}},)";
+    body.back() = ']';
+    send("POST /v1/txn", "", body + "}");
   }
 
   void write(const std::string& method_and_path, std::string_view body) {
-    output += method_and_path + " HTTP/1.1\r\nHost: localhost\r\n" +
-              ::bench::idempotency_header_lines() +
-              "Content-Length: " + std::to_string(body.size()) + "\r\n\r\n";
+    send(method_and_path, ::bench::idempotency_header_lines(), body);
+  }
+
+  void send(const std::string& method_and_path, const std::string& lines, std::string_view body) {
+    output += method_and_path + head_ + lines + "Content-Length: " + std::to_string(body.size()) +
+              "\r\n\r\n";
     output += body;
   }
 
@@ -88,6 +106,8 @@ class MultiraftProtocol final : public Protocol {
     return true;
   }
 
+  /// What follows the path in every request.
+  std::string head_ = " HTTP/1.1\r\nHost: localhost\r\n" + setting("BENCH_HEADERS");
   const Operation* operation_ = nullptr;
   size_t rows_left_ = 0;
 };

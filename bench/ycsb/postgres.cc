@@ -13,8 +13,9 @@ namespace {
 
 using namespace std::string_view_literals;
 
-constexpr std::array<std::pair<std::string_view, std::string_view>, 6> kStatements = {{
+constexpr std::array<std::pair<std::string_view, std::string_view>, 7> kStatements = {{
     {"read", "SELECT value FROM records WHERE key = $1"},
+    {"many", "SELECT key, value FROM records WHERE key = ANY ($1)"},
     {"update", "UPDATE records SET value = $2 WHERE key = $1"},
     {"insert", "INSERT INTO records VALUES ($1, $2)"},
     {"open", "INSERT INTO accounts VALUES ($1, $2)"},
@@ -37,12 +38,16 @@ class PostgresProtocol final : public Protocol {
     }
   }
 
+  Handshake handshake() const override { return {.request = "\0\0\0\x08\x04\xd2\x16\x2f"sv}; }
+
   void begin(const Operation& operation) override {
     has_failed_ = false;
     const std::string& key = operation.key;
     switch (operation.kind) {
       case Operation::Kind::kRead:
         return execute("read", {key});
+      case Operation::Kind::kReadMany:
+        return execute("many", {array_of(operation.keys)});
       case Operation::Kind::kUpdate:
         return execute("update", {key, operation.value});
       case Operation::Kind::kInsert:
@@ -80,6 +85,13 @@ class PostgresProtocol final : public Protocol {
   }
 
  private:
+  static std::string array_of(const std::vector<std::string>& keys) {
+    std::string text = "{";
+    for (const std::string& key : keys) text += key + ',';
+    text.back() = '}';
+    return text;
+  }
+
   void message(char type, std::string_view body) {
     output += type;
     append_big_endian(output, body.size() + 4, 4);

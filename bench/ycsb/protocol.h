@@ -3,9 +3,11 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdlib>
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace multiraft::bench {
 
@@ -13,14 +15,21 @@ namespace multiraft::bench {
 inline constexpr std::string_view kAccountPrefix = "account-";
 
 struct Operation {
-  enum class Kind { kRead, kUpdate, kInsert, kScan, kTransfer };
+  enum class Kind { kRead, kReadMany, kUpdate, kInsert, kScan, kTransfer };
 
   Kind kind = Kind::kRead;
   std::string key{};
   /// For a transfer, the account that receives. For a scan, a key beyond its last row.
   std::string other_key{};
   std::string_view value{};
-  size_t rows = 0;  ///< The limit of a scan.
+  size_t rows = 0;                  ///< The limit of a scan.
+  std::vector<std::string> keys{};  ///< The distinct keys of kReadMany.
+};
+
+/// What a server expects from a client that uses TLS.
+struct Handshake {
+  std::string_view request{};  ///< Precedes TLS; the server agrees with the byte 'S'.
+  std::string_view alpn{};     ///< In the wire format of that extension.
 };
 
 class Protocol {
@@ -29,6 +38,7 @@ class Protocol {
 
   virtual ~Protocol() = default;
 
+  virtual Handshake handshake() const = 0;
   /// Appends the first request of `operation`, which stays valid until it has ended, to `output`.
   virtual void begin(const Operation& operation) = 0;
   /// Removes what it has understood from `input`, and may append further requests to `output`.
@@ -42,6 +52,12 @@ class Protocol {
 std::unique_ptr<Protocol> make_multiraft_protocol();
 std::unique_ptr<Protocol> make_postgres_protocol();
 std::unique_ptr<Protocol> make_etcd_protocol();
+
+/// Returns an environment variable, or an empty string.
+inline std::string setting(const char* name) {
+  const char* value = std::getenv(name);
+  return value != nullptr ? value : "";
+}
 
 inline void append_big_endian(std::string& bytes, size_t number, int size) {
   for (int i = size - 1; i >= 0; --i) bytes += static_cast<char>(number >> (8 * i));

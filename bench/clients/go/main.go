@@ -1,20 +1,31 @@
-// Command workload is the Go workload of bench/clients/run. The arguments are the endpoints.
+// Command workload is the Go workload of bench/clients/run. The argument is the setup, as JSON.
 package main
 
 import (
-	"bytes"
 	"context"
+	"database/sql"
 	"encoding/json"
-	"errors"
-	"io"
+	"fmt"
 	"log"
 	"math"
-	"net/http"
+	"math/rand"
 	"os"
+	"strings"
 	"time"
 
 	"multiraft"
 )
+
+const connectionsMax = 64
+
+type setup struct {
+	Endpoints   []string
+	Keys        int
+	Credentials map[string]string
+	Postgres    string
+}
+
+type call func(key string) (any, error)
 
 type result struct {
 	Count   int     `json:"count"`
@@ -22,28 +33,30 @@ type result struct {
 	Slowest float64 `json:"slowest_s"`
 }
 
-var bareClient = http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 256}}
-
-func bare(method string, body []byte) (any, error) {
-	request, err := http.NewRequest(method, "http://"+os.Args[1]+"/v1/kv/key", bytes.NewReader(body))
+func must[T any](value T, err error) T {
 	if err != nil {
-		return nil, err
+		log.Fatal(err)
 	}
-	response, err := bareClient.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	defer response.Body.Close()
-	if response.StatusCode >= 300 {
-		return nil, errors.New(response.Status)
-	}
-	return io.ReadAll(response.Body)
+	return value
 }
 
-func repeat(call func() (any, error), seconds float64) (r result) {
+func addSQLCalls(calls map[string]call, connectionString, value string) {
+	pool := must(sql.Open("postgres", connectionString))
+	pool.SetMaxIdleConns(connectionsMax)
+	get := must(pool.Prepare("SELECT value FROM records WHERE key = $1"))
+	put := must(pool.Prepare("UPDATE records SET value = $2 WHERE key = $1"))
+	calls["sql get"] = func(key string) (any, error) {
+		var found []byte
+		err := get.QueryRow(key).Scan(&found)
+		return found, err
+	}
+	calls["sql put"] = func(key string) (any, error) { return put.Exec(key, value) }
+}
+
+func repeat(c call, keys []string, seconds float64) (r result) {
 	for start := time.Now(); time.Since(start).Seconds() < seconds; r.Count++ {
 		began := time.Now()
-		if _, err := call(); err != nil {
+		if _, err := c(keys[rand.Intn(len(keys))]); err != nil {
 			log.Print(err)
 			r.Errors++
 		}
@@ -53,17 +66,27 @@ func repeat(call func() (any, error), seconds float64) (r result) {
 }
 
 func main() {
-	ctx, value := context.Background(), bytes.Repeat([]byte("v"), 128)
-	db, err := multiraft.New(os.Args[1:])
-	if err != nil {
+	var given setup
+	if err := json.Unmarshal([]byte(os.Args[1]), &given); err != nil {
 		log.Fatal(err)
 	}
+	keys := make([]string, given.Keys)
+	for i := range keys {
+		keys[i] = fmt.Sprintf("key-%05d", i)
+	}
+	var options []multiraft.Option
+	if ca, ok := given.Credentials["ca"]; ok {
+		options = append(options, multiraft.WithCA(ca), multiraft.WithTokenFile(given.Credentials["token_file"]))
+	}
+	db := must(multiraft.New(given.Endpoints, options...))
 	defer db.Close()
-	calls := map[string]func() (any, error){
-		"get":      func() (any, error) { return db.Get(ctx, "key") },
-		"put":      func() (any, error) { return db.Put(ctx, "key", value) },
-		"bare get": func() (any, error) { return bare(http.MethodGet, nil) },
-		"bare put": func() (any, error) { return bare(http.MethodPut, value) },
+	ctx, value := context.Background(), []byte(strings.Repeat("v", 128))
+	calls := map[string]call{
+		"get": func(key string) (any, error) { return db.Get(ctx, key) },
+		"put": func(key string) (any, error) { return db.Put(ctx, key, value) },
+	}
+	if given.Postgres != "" {
+		addSQLCalls(calls, given.Postgres, string(value))
 	}
 	for input := json.NewDecoder(os.Stdin); input.More(); {
 		var job struct {
@@ -82,7 +105,7 @@ func main() {
 		}
 		results := make(chan result)
 		for i := 0; i < job.Tasks; i++ {
-			go func() { results <- repeat(calls[job.Op], job.Seconds) }()
+			go func() { results <- repeat(calls[job.Op], keys, job.Seconds) }()
 		}
 		for i := 0; i < job.Tasks; i++ {
 			r := <-results
