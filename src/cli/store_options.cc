@@ -45,7 +45,7 @@ std::vector<OptionSpec> store_options(std::vector<OptionSpec> more) {
       {"etcd-port", "PORT", "the port on which the group serves the etcd v3 API"},
       {"quota-bytes", "SIZE", "maximum size of the store, in bytes or with a unit (default: 2GiB)"},
       {"force", "", "accept a quota of at most 16KiB, or one below the space in use"},
-      {"compact-after", "SECONDS", "the store compacts history older than this (0: never)"},
+      {"compact-after", "SECONDS", "the store compacts revisions older than this (0: never)"},
       {"progress", "SECONDS", "interval of the store's progress notifications (default: 600)"},
       {"rate", "N", "requests per second that each node serves for the store (0: no limit)"},
       {"snapshot-format", "FORMAT", "what `etcdctl snapshot save` gets: etcd or multiraft (etcd)"},

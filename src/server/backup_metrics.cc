@@ -35,7 +35,7 @@ void add_backups(const service::Health& health, Families& f) {
              return r.details.contents.users.value_or(registry::BackupPart()).since_ms();
            });
   each_age("multiraft_backup_last_error_age_seconds",
-           "Time since the follower of a backup last reported an error",
+           "Time since the agent of a backup last reported an error",
            [](const BackupRecord& r) { return r.details.last_error_ms; });
   each_age("multiraft_backup_verify_age_seconds",
            "Time since backup verify last checked a backup, whatever its result",

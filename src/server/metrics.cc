@@ -374,7 +374,7 @@ void add_stores(const etcd::Stores& all, Families& f) {
   f.gauge("multiraft_etcd_stores", "Stores that accept calls on this node", stores.stores);
   f.gauge("multiraft_etcd_stores_full", "Stores that have used up their quota", all.full().size());
   f.gauge("multiraft_etcd_watchers", "Watchers of stores on this node", stores.watchers);
-  f.gauge("multiraft_etcd_watchers_behind", "Watchers reading history or waiting for their client",
+  f.gauge("multiraft_etcd_watchers_behind", "Watchers catching up or waiting for their client",
           stores.watchers_behind);
   f.gauge("multiraft_etcd_leases", "Leases in the replicas on this node", stores.leases);
   f.gauge("multiraft_etcd_store_memory_bytes", "Memory of watchers and waiting calls",
