@@ -20,7 +20,9 @@ set(changes "")
 # Without this test, git would name the commit of a project that contains a copy of this one.
 if(EXISTS ${ROOT}/.git)
   execute_process(COMMAND git -C ${ROOT} rev-parse HEAD OUTPUT_VARIABLE commit ERROR_QUIET)
+  # The checks of a release write their record while they run, and they also build the packages.
   execute_process(COMMAND git -C ${ROOT} --no-optional-locks status --porcelain --untracked-files=no
+                          -- . ":(exclude)tests/long_checks"
                   OUTPUT_VARIABLE changes ERROR_QUIET)
 endif()
 if(commit MATCHES "^[0-9a-f]+")

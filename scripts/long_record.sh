@@ -42,3 +42,10 @@ record_pass() {
   )
   echo "$text" >"$long_record"
 }
+
+# A check that draws random inputs can fail on code on which it has passed. It must then run again.
+record_failure() {
+  local text
+  has_passed_on_this_code "$1" || return 0
+  text=$(awk -v name="$1" '$1 != name' "$long_record") && echo "$text" >"$long_record"
+}

@@ -5,6 +5,7 @@ import pathlib
 import re
 import shlex
 import shutil
+import subprocess
 import tempfile
 
 import pytest
@@ -40,6 +41,29 @@ def later_package(packages, session_folder):
     later.mkdir()
     run("dpkg-deb", "-Znone", "--build", tree, later)
     return later
+
+
+@pytest.fixture
+def binaries(packages, folder):
+    run("dpkg-deb", "--extract", *packages.glob("multiraft_*.deb"), folder / "deb")
+    return folder / "deb/usr/bin"
+
+
+@pytest.fixture
+def cluster_tests(binaries):
+    """Runs a tier of the cluster tests on the packaged binaries."""
+    for name in ("linearizability_check", "storage_tool"):
+        tool = CHECKOUT / "build/release/bin" / name
+        assert tool.exists(), f"{tool} is missing: run scripts/check first"
+        (binaries / name).symlink_to(tool)
+
+    def run_tier(tier):
+        # run() would keep only the end of the output, which does not say why a test has failed.
+        subprocess.run([CHECKOUT / "scripts/cluster_tests", "--tier", tier], check=True,
+                       stdin=subprocess.DEVNULL,
+                       env={**os.environ, "MULTIRAFT_BIN_DIR": str(binaries)})
+
+    return run_tier
 
 
 @pytest.fixture

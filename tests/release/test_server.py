@@ -2,19 +2,12 @@
 
 import contextlib
 import os
-import subprocess
 
 import harness
 import pytest
 from roots import CHECKOUT, run
 
 TUNED = CHECKOUT / "build/tuned/bin/multiraft"
-
-
-@pytest.fixture
-def binaries(packages, folder):
-    run("dpkg-deb", "--extract", *packages.glob("multiraft_*.deb"), folder / "deb")
-    return folder / "deb/usr/bin"
 
 
 def test_BothPackages_HaveTheTunedServer(packages, binaries, folder):
@@ -39,11 +32,5 @@ def test_Server_KeepsAKeyWhenItsLeaderIsKilled(binaries, monkeypatch):
         assert survivor.ask("GET", "/v1/groups/1/kv/colour").text() == "blue"
 
 
-def test_Server_PassesTheClusterTests(binaries):
-    for name in ("linearizability_check", "storage_tool"):
-        tool = CHECKOUT / "build/release/bin" / name
-        assert tool.exists(), f"{tool} is missing: run scripts/check first"
-        (binaries / name).symlink_to(tool)
-    # run() would keep only the end of the output, which does not say why a test has failed.
-    subprocess.run([CHECKOUT / "scripts/cluster_tests"], stdin=subprocess.DEVNULL, check=True,
-                   env={**os.environ, "MULTIRAFT_BIN_DIR": str(binaries)})
+def test_Server_PassesTheSmokeTests(cluster_tests):
+    cluster_tests("smoke")

@@ -6,6 +6,8 @@ add_test(NAME figures_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p no:ca
                                    ${PROJECT_SOURCE_DIR}/bench/figures/figures_test.py)
 add_test(NAME steps_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p no:cacheprovider
                                  ${CMAKE_CURRENT_SOURCE_DIR}/steps_test.py)
+add_test(NAME release_checks_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p no:cacheprovider
+                                          ${CMAKE_CURRENT_SOURCE_DIR}/release_checks_test.py)
 add_test(NAME long_record_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p no:cacheprovider
                                        ${CMAKE_CURRENT_SOURCE_DIR}/long_record_test.py)
 add_test(NAME tiers_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest -p no:cacheprovider
