@@ -91,6 +91,10 @@ class Postgres:
         is_ready = [f"{self.tools}/pg_isready", "-q", f"--host={self.directory}", f"-p{self.port}"]
         harness.eventually(lambda: subprocess.call(is_ready) == 0, "PostgreSQL starts")
         self.sql(SCHEMA)
+        # A standby syncs each file when it starts, and two thirds of them belong to the templates.
+        for template in ("template0", "template1"):
+            self.sql(f"ALTER DATABASE {template} IS_TEMPLATE false")
+            self.sql(f"DROP DATABASE {template}")
 
         self.relay = Relay([self.port]) if self.is_distant else None
         source = ("--host=127.0.0.1", "-Uadmin")
@@ -105,7 +109,8 @@ class Postgres:
             archive.mkdir()
             self._give_away(archive)
             self._launch("pg_receivewal", archive, *source, f"--port={self.port}", "--no-loop")
-            harness.eventually(lambda: any(archive.iterdir()), "the archive of PostgreSQL's log")
+            archiver = "SELECT 1 FROM pg_stat_replication WHERE application_name = 'pg_receivewal'"
+            harness.eventually(lambda: self.sql(archiver).strip(), "the archiver connects")
         self.sql("ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (standby)'")
         self.sql("SELECT pg_reload_conf()")
         in_quorum = "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'"
@@ -176,7 +181,8 @@ class Postgres:
             if parent.name.startswith("multiraft-bench-"):
                 parent.chmod(0o711)
         if self.tools.is_relative_to(UNPACKED):
-            shutil.copytree(UNPACKED, self.directory / "package", symlinks=True)
+            shutil.copytree(UNPACKED, self.directory / "package", symlinks=True,
+                            ignore=shutil.ignore_patterns("bitcode", "doc", "locale", "man"))
             self.tools = self.directory / "package" / self.tools.relative_to(UNPACKED)
 
     def _run(self, tool: str, *arguments: str | pathlib.Path) -> str:
