@@ -6,6 +6,7 @@ import re
 import shutil
 import subprocess
 
+import manual
 import pytest
 from harness import ROOT, STEADY
 
@@ -84,6 +85,7 @@ def test_Page_WithTheInstalledPackage_PrintsWhatItSays(secure_cluster, tmp_path,
         variables = {f"MULTIRAFTCTL_{name}": str(value) for name, value in credentials.items()}
         output = run(command, project, MULTIRAFTCTL_ENDPOINTS=endpoint, **variables)
         assert output.splitlines() == re.findall(r"// prints (.*)", program)
+        assert output.startswith(manual.first_output(f"docs/use/{client}.md"))
 
 
 @pytest.mark.long

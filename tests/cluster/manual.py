@@ -9,14 +9,16 @@ import re
 import shlex
 import subprocess
 import tempfile
+import textwrap
 from dataclasses import dataclass, field
 
 from clock import SLOWDOWN
 from harness import BIN, ROOT
 
 PATTERNS = ("README.md", "docs/start.md", "docs/security.md", "docs/use/*.md", "docs/operate/*.md")
-# tests/clients runs these pages, with a copy of the package and access to the npm registry.
-CLIENT_PAGES = {"docs/use/go.md", "docs/use/typescript.md"}
+# Other tests install the libraries as these pages say, and run their programs: tests/clients those
+# in Go and TypeScript, and tests/install that in C++. Only their output is recorded here.
+PROGRAM_PAGES = {"docs/use/go.md", "docs/use/typescript.md", "docs/use/library.md"}
 # tests/etcd/kubernetes runs this page, with a real etcd and a real kube-apiserver.
 MOVING_PAGE = "docs/use/moving-from-etcd.md"
 DEADLINE_S = 180
@@ -30,6 +32,7 @@ PART = re.compile(
 )
 COMMENT = re.compile(r"\s+# (?:(prints|fails with) (.*)|.*)$")
 SHELLS = ("sh", "bash", "shell", "console")
+PROGRAMS = ("python", "go", "ts", "cpp")  # manual.sh has a function for each.
 FILE_NAME = re.compile(r"# (\w+\.py)\n")
 # show_output of manual.sh prints these lines.
 SHOWN = re.compile(r"^--- output\n(.*?)^--- end of output$", re.M | re.S)
@@ -45,7 +48,7 @@ class Page:
 
 def pages() -> list[str]:
     found = {str(path.relative_to(ROOT)) for glob in PATTERNS for path in ROOT.glob(glob)}
-    return sorted(found - CLIENT_PAGES - {MOVING_PAGE})
+    return sorted(found - PROGRAM_PAGES - {MOVING_PAGE})
 
 
 def is_complete(command: str) -> bool:
@@ -79,28 +82,38 @@ def calls_of(block: str) -> list[str]:
     return calls
 
 
-def parse(text: str) -> Page:
+def parse(text: str, runs_commands: bool = True) -> Page:
+    """Without `runs_commands`, it runs only the programs that an output follows."""
     page = Page()
-    has_example = False
+    example = None
     for part in PART.finditer(text):
+        is_skipped = part["skipped"] or (part["language"] in SHELLS and not runs_commands)
         if part["step"] == "no cluster":
             page.has_cluster = False
         elif part["step"]:
             page.calls += calls_of(part["step"])
-        elif part["skipped"]:
+        elif is_skipped:
             page.skipped += 1
         elif part["language"] in SHELLS:
             page.calls += ["begin_example", *calls_of(part["body"])]
         elif part["output"]:
-            assert has_example, f"an output must follow a block that is run: {part[0]}"
+            assert example, f"an output must follow a block that is run: {part[0]}"
+            if example["language"] in PROGRAMS:
+                command = shlex.join([f"run_{example['language']}_program", example["body"]])
+                page.calls += ["begin_example", shlex.join(["run", command, ""])]
             page.calls.append("show_output")
             page.outputs.append(part)
         elif part["language"] == "python" and (name := FILE_NAME.match(part["body"])):
             page.calls.append(f"printf %s {shlex.quote(part['body'])} >{name[1]}")
         else:
             assert part["language"], f"a block needs ```sh, ```text or the like: {part[0]}"
-        has_example = part["language"] in SHELLS and not part["skipped"]
+        example = part if part["language"] in SHELLS + PROGRAMS and not is_skipped else None
     return page
+
+
+def first_output(path: str) -> str:
+    """For the tests that run the program of one of PROGRAM_PAGES."""
+    return parse((ROOT / path).read_text(), runs_commands=False).outputs[0]["body"]
 
 
 def unshare() -> list[str]:
@@ -156,11 +169,14 @@ def run(text: str, slowdown: int = SLOWDOWN) -> str:
     return ""
 
 
-def record(text: str) -> tuple[str, str]:
+def record(text: str, runs_commands: bool = True, slowdown: int = SLOWDOWN) -> tuple[str, str]:
     """Returns what has gone wrong or nothing, and the page with the outputs of this run."""
-    page = parse(text)
-    failure, outputs = execute(page, SLOWDOWN) if page.outputs else ("", [])
+    page = parse(text, runs_commands)
+    while page.calls and page.calls[-1] != "show_output":
+        page.calls.pop()
+    failure, outputs = execute(page, slowdown)
     if not failure:
         for block, real in reversed(list(zip(page.outputs, outputs, strict=True))):
-            text = text[:block.start("body")] + real + text[block.end("body"):]
+            indented = textwrap.indent(real, block[0].partition("`")[0])
+            text = text[:block.start("body")] + indented + text[block.end("body"):]
     return failure, text

@@ -15,7 +15,7 @@ prepare() {
   mount -t tmpfs -o size=16g manual "$3"
   mkdir "$3/tmp"
   mount -t tmpfs -o size=1g manual "$3/tmp"
-  manual_files=$3/test
+  manual_files=$3/test manual_root=$1 manual_build=${2%/*}
   mkdir -p "$manual_files/bin" "$3"/checkout/{scripts,build/release}
   cd "$3/checkout"
   ln -s "$1"/scripts/{quickstart,demo_load} scripts
@@ -102,6 +102,28 @@ show_output() {
   done
   echo "--- end of output"
 }
+
+# Each of these takes the source of a program, and runs it with the library of the checkout.
+run_python_program() { PYTHONPATH=clients/python/src python3 -B -c "$1"; }
+
+run_go_program() (
+  cd "$(mktemp -d)" && printf %s "$1" >main.go && go mod init example 2>/dev/null &&
+    go mod edit -require multiraft@v0.0.0 -replace "multiraft=$manual_root/clients/go" &&
+    GOPROXY=off go run .
+)
+
+run_ts_program() (
+  cd "$(mktemp -d)" && printf %s "$1" >main.mjs && mkdir node_modules &&
+    ln -s "$manual_root/clients/typescript" node_modules/multiraft && node main.mjs
+)
+
+run_cpp_program() (
+  local flags
+  mkdir cpp && cd cpp && printf %s "$1" >main.cc &&
+    command -p cmake --install "$manual_build" --component library --prefix "$PWD" >/dev/null &&
+    read -r -a flags < <(pkg-config --cflags --libs "$(find "$PWD" -name multiraft.pc)") &&
+    c++ -std=c++20 main.cc "${flags[@]}" && ./a.out
+)
 
 # A node would occupy its terminal. It is left running once it is ready.
 run_node() {

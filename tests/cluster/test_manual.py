@@ -10,7 +10,7 @@ from harness import ROOT
 
 # They mostly wait, for elections and for placement.
 PAGES_AT_ONCE = 6
-SKIPPED_BLOCKS_MAX = 19
+SKIPPED_BLOCKS_MAX = 18
 
 
 @pytest.fixture(scope="module")
@@ -54,6 +54,13 @@ def test_Output_IsRecorded_AndFailsWhenItsWordsChange(namespaces):
     assert manual.record(page.format("old\n")) == ("", page.format("red\nid 17\n"))
     assert manual.run(page.format("red\nid 18\n")) == ""
     assert "lacks ['blue']" in manual.run(page.format("blue\nid 17\n"))
+
+
+def test_Output_AfterAProgram_IsThatOfTheProgram_AndKeepsItsIndentation(namespaces):
+    page = "<!-- test: no cluster -->\n```python\nprint('red')\n```\n"
+    page += "\n  ```text output\n{}  ```\n"
+    assert manual.record(page.format("")) == ("", page.format("  red\n"))
+    assert "lacks ['blue']" in manual.run(page.format("  blue\n"))
 
 
 @pytest.mark.parametrize("text", [
