@@ -19,6 +19,8 @@ constexpr char kAlertRecord = 0x15;
 constexpr size_t kInputBytesMin = 4 * limits::kKiB;
 constexpr size_t kInputBytesMax = 64 * limits::kKiB;
 constexpr size_t kKeptOutputBytesMax = 2 * limits::kKiB;
+/// The header, nonce and tag of a record, rounded up.
+constexpr size_t kRecordOverheadBytes = 32;
 /// Some messages are answered while reading. A peer must not pile up these answers.
 constexpr size_t kUnaskedOutputBytesMax = 16 * limits::kKiB;
 /// RFC 8446 5.5 allows 2^24.5 records with one key, and OpenSSL does not count them.
@@ -125,6 +127,11 @@ void TlsSession::commit_input(size_t bytes) {
   input_end_ = bytes;
   if (std::exchange(has_input_, true)) return;
   is_plain_ = input_[0] != kHandshakeRecord && input_[0] != kAlertRecord;
+}
+
+void TlsSession::expect_output(size_t bytes) {
+  const size_t needed = output_.size() + bytes + (1 + bytes / kRecordBytes) * kRecordOverheadBytes;
+  if (needed > output_.capacity()) output_.reserve(needed);
 }
 
 std::string_view TlsSession::take_output() {

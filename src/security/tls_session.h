@@ -43,6 +43,8 @@ class TlsSession {
 
   // -- To the network.
   size_t output_bytes() const { return output_.size(); }
+  /// Makes room for the records of so many bytes, so that the output is not copied as it grows.
+  void expect_output(size_t bytes);
   /// Valid until the next call of this function or of release_output().
   std::string_view take_output();
   /// Frees large buffers, because nothing more is to be sent for now.

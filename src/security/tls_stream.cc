@@ -142,6 +142,7 @@ class TlsStream final : public env::AuthenticatedStream {
   }
 
   void send(Callback<void(Status)> done) {
+    session_->expect_output(bytes_of_next_piece());
     Status status;
     do {
       status = encrypt_record();
@@ -156,6 +157,14 @@ class TlsStream final : public env::AuthenticatedStream {
       if (is_shut_down_) send_end();
       done(std::move(written));
     });
+  }
+
+  size_t bytes_of_next_piece() const {
+    size_t bytes = 0;
+    for (size_t i = first_unsent_; i < unsent_.size() && bytes < kPieceBytes; ++i) {
+      bytes += unsent_[i].size();
+    }
+    return std::min(bytes, kPieceBytes);
   }
 
   /// Short parts share a record, since each record has a fixed cost.
