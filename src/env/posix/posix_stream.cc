@@ -180,7 +180,12 @@ class StreamState final : public ExecutorResident,
       message.msg_iov = unsent_.data() + first_unsent_;
       message.msg_iovlen = std::min(unsent_.size() - first_unsent_, kPartsPerCall);
       // Get EPIPE instead of SIGPIPE.
-      const ssize_t n = ::sendmsg(socket_.fd(), &message, MSG_NOSIGNAL | MSG_DONTWAIT);
+      constexpr int kFlags = MSG_NOSIGNAL | MSG_DONTWAIT;
+      // TLS always writes a single part, for which the kernel then need not copy in a list.
+      const iovec& first = *message.msg_iov;
+      const ssize_t n = message.msg_iovlen == 1
+                            ? ::send(socket_.fd(), first.iov_base, first.iov_len, kFlags)
+                            : ::sendmsg(socket_.fd(), &message, kFlags);
       if (n < 0) {
         if (errno == EINTR) continue;
         return errno == EWOULDBLOCK ? EAGAIN : errno;
