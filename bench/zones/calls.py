@@ -29,7 +29,12 @@ class Library:
         self.db.batch([Op.add(key, 1) for key in keys])
 
     def put_and_add(self, keys: list[str]) -> None:
-        self.db.batch([Op.put(keys[0], "0"), Op.add(keys[1], 1)])
+        # Like the statement in SQL, this add returns no sum, whereas that of a batch would.
+        def order(txn: multiraft.Transaction) -> None:
+            txn.put(keys[0], "0")
+            txn.add(keys[1], 1)
+
+        self.db.transact(order)
 
     def transfer(self, keys: list[str]) -> None:
         def move(txn: multiraft.Transaction) -> None:
