@@ -10,15 +10,6 @@ import (
 )
 
 const (
-	// Without this limit, a burst of calls would open more connections than a node accepts.
-	slotsMax = 128
-	// An overdue attempt that has waited for this long trades its slot for a spare one.
-	slotTime      = 500 * time.Millisecond
-	spareSlotsMax = 384
-	laneSlotsMax  = 8
-	// A slot of a lane serves one rejection in this time, even if the node rejects at once.
-	lanePause = 250 * time.Millisecond
-
 	// Uploads share these bytes until the peer has acknowledged them. The largest weight is lower
 	// than the largest value, because one connection alone does not fill a long link.
 	uploadBytesMax  = 4 << 20
@@ -78,11 +69,11 @@ func (t *ticket) admit(ctx context.Context, r *request, deadline instant) bool {
 
 // releaseUnused gives back what the call's oldest attempt no longer needs.
 func (t *ticket) releaseUnused(a *attempt, now instant) {
-	silence := now - a.progress()
-	if !a.isUploading || silence >= uploadStallTime {
+	silent := now - a.progress()
+	if !a.isUploading || silent >= uploadStallTime {
 		t.upload.release()
 	}
-	isStuck := silence >= slotTime && now >= a.overdueAt() && a.wasSent()
+	isStuck := silent >= slotTime(a.to.usual()) && a.wasSent()
 	if t.slot.gate != &t.slots || !isStuck {
 		return
 	}
@@ -102,7 +93,7 @@ func (t *ticket) release() {
 func (t *ticket) pauseLaneSlot(sentAt instant) {
 	if slot := t.slot; t.lane != nil && slot.gate == &t.lane.gate {
 		t.slot = permit{}
-		time.AfterFunc(sentAt+lanePause-clock(), slot.release)
+		time.AfterFunc(sentAt+laneSlotTime-clock(), slot.release)
 	}
 }
 

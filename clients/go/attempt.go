@@ -32,7 +32,7 @@ type request struct {
 	isStream       bool     // The body of a successful response is left open.
 	isAnonymous    bool     // The token is not sent.
 	isProbe        bool     // Its connection is kept only if there is no other.
-	isRenewal      bool     // Its hedges need neither a token nor an overdue attempt.
+	isRenewal      bool     // Its hedges need no token.
 	needsNoSlot    bool
 	timeoutMin     time.Duration // Replaces a shorter timeout of the client.
 }
@@ -132,10 +132,6 @@ func (a *attempt) write(c *connection) {
 }
 
 func (a *attempt) progress() instant { return instant(a.progressAt.Load()) }
-
-// overdueAt returns when the silence of the attempt becomes unusual for its address. That changes
-// while the attempt waits, because a burst makes the address slower.
-func (a *attempt) overdueAt() instant { return a.progress() + a.to.overdueTime() }
 
 // measureUpload counts acknowledgements as progress, because the kernel accepts an upload long
 // before a slow link has carried it.

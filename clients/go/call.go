@@ -2,15 +2,10 @@ package multiraft
 
 import (
 	"context"
-	"net/http"
 	"time"
 )
 
 const (
-	attemptsPerCallMax = 6
-	retryTimeMin       = 100 * time.Millisecond
-	marginMin          = 50 * time.Millisecond
-	marginMax          = 500 * time.Millisecond
 	// A call that waits looks at its attempts and their addresses at least this often.
 	reviewInterval = 100 * time.Millisecond
 	uploadPollMin  = 5 * time.Millisecond
@@ -38,6 +33,7 @@ type call struct {
 	first, failed    *attempt // The first attempt, and the one that has failed last.
 	hedges, failures int
 	pausedUntil      instant
+	reaction         reaction // To the attempt that has failed last.
 
 	idempotencyKey  string
 	idempotencyTime int64  // 0 below cluster version 4.
@@ -152,7 +148,7 @@ func (c *call) advance(ctx context.Context) (wakeAt instant, changed <-chan stru
 		hedgeAt, needsToken = c.hedgeTime(now)
 		dueAt = longer(dueAt, hedgeAt)
 	}
-	if c.isFailed || c.isTooLate(longer(now, dueAt)) {
+	if c.isFailed || !c.maySend(longer(now, dueAt)) {
 		return wakeAt, nil
 	}
 	if now < dueAt {
@@ -162,7 +158,7 @@ func (c *call) advance(ctx context.Context) (wakeAt instant, changed <-chan stru
 	if !c.ticket.isAdmitted && !c.ticket.admit(ctx, c.request, c.deadline) {
 		return wakeAt, nil
 	}
-	if now = clock(); c.isTooLate(now) || c.interruption(ctx) != nil {
+	if now = clock(); !c.maySend(now) || c.interruption(ctx) != nil {
 		if len(c.open) == 0 {
 			c.ticket.release()
 		}
@@ -189,13 +185,11 @@ func (c *call) advance(ctx context.Context) (wakeAt instant, changed <-chan stru
 	return wakeAt, nil
 }
 
-// isTooLate reports whether the response to an attempt would arrive after the call has ended. The
-// application may have chosen a short timeout, so the first attempt is sent anyway, unless it is a
-// write that has already spent most of its time waiting.
-func (c *call) isTooLate(at instant) bool {
-	left := c.deadline - at
-	hasWaited := c.first != nil || (c.request.isWrite && at-c.began > left)
-	return left <= 0 || (hasWaited && left < retryTimeMin)
+// maySend does not count an attempt that is still connecting, because makeRoom can abort it.
+func (c *call) maySend(at instant) bool {
+	hasSent := c.request.isWrite && len(c.open) > 0 && c.open[len(c.open)-1].wasSent()
+	return maySend(sending{isWrite: c.request.isWrite, isFirst: c.first == nil, mayBeApplied: c.isInDoubt || hasSent,
+		hasTime: c.idempotencyTime != 0, elapsed: at - c.began, left: c.deadline - at})
 }
 
 func (c *call) mayBeApplied() bool { return c.request.isWrite && (c.isInDoubt || len(c.open) > 0) }
@@ -220,10 +214,8 @@ func (c *call) needs() (n needs) {
 }
 
 func (c *call) send(way route, now instant) {
-	left := c.deadline - now
-	margin := shorter(left/2, longer(marginMin, shorter(marginMax, left/10)))
 	extra := append(make([]byte, 0, 192), "Multiraft-Leader-Wait: 250\r\n"...)
-	extra = appendNumber(extra, "Multiraft-Timeout: ", longer(left-margin, time.Millisecond).Milliseconds())
+	extra = appendNumber(extra, "Multiraft-Timeout: ", nodeTimeout(c.deadline-now).Milliseconds())
 	if c.request.isWrite {
 		// The time stays the same from the first attempt that may have been applied. Until then it is
 		// renewed, so that a long outage does not make the request too old for its group.
@@ -236,15 +228,10 @@ func (c *call) send(way route, now instant) {
 		if c.idempotencyTime != 0 {
 			extra = appendNumber(extra, "Idempotency-Time: ", c.idempotencyTime)
 		}
-		// An open attempt is no reason for this header. It turns a rejection into a 504, which would
-		// leave the write in doubt even if that attempt is rejected too.
-		if c.isInDoubt {
-			extra = append(extra, "Idempotency-Retry: true\r\n"...)
-		}
 	}
 	if f := c.failed; way.needsNewConnection && f != nil && f.to == way.to && f.connection != nil {
-		if f.status == http.StatusTooManyRequests && len(c.open) == 0 {
-			way.needsNewConnection = false // It would only add to the load.
+		if !c.reaction.needsNewConnection && len(c.open) == 0 {
+			way.needsNewConnection = false
 		} else {
 			c.pool.closeIfIdle(f.connection) // Otherwise retries would fill the pool.
 		}
@@ -279,38 +266,51 @@ func (c *call) review(now instant) instant {
 func (c *call) conclude(a *attempt) bool {
 	a.interpret()
 	c.cluster.observe(a)
-	hasNewCredentials := c.pool.files.areNewerAfter(a)
-	isServed := a.err == nil || (isFinal(a.err) && !hasNewCredentials) ||
-		(c.request.isOptional && a.err.Code == "upgrade_needed")
-	if isServed && (len(c.open) > 1 || c.failed != nil) {
+	next := c.reactTo(a)
+	if next.action != actionRetry && (len(c.open) > 1 || c.failed != nil) {
 		c.cluster.noteRecovery(c.first, c.open[0], a)
 	}
-	isGroupDown := a.isFromNode && (a.status == http.StatusServiceUnavailable || a.status == http.StatusGatewayTimeout)
-	if isGroupDown && len(c.open) == 1 {
+	if next.needsLane && len(c.open) == 1 {
 		c.ticket.pauseLaneSlot(a.startedAt)
 	}
 	c.remove(a)
-	if isServed && (a.err == nil || isRemembered(a.err) || !c.request.isWrite) {
+	if next.action == actionEnd {
 		return true
 	}
 	a.stream.close()
-	c.isInDoubt = c.isInDoubt || (c.request.isWrite && a.isInDoubt)
-	if isServed {
+	c.isInDoubt = c.isInDoubt || next.isInDoubt
+	if next.action == actionAwaitOthers {
 		c.reason, c.isFailed = a.err, true
 	} else if !c.isFailed {
 		c.explain(a.err)
 	}
-	// Without a time, a retry would be applied again if the group had forgotten its key.
-	c.isFailed = c.isFailed || (c.isInDoubt && c.idempotencyTime == 0)
-	now, pause := clock(), backoff(c.failures)
-	if isGroupDown {
+	if next.needsLane {
 		c.ticket.joinLane(a.header)
-		// The lane limits the rate, so short pauses are cheap while the outage may be a mere election.
-		pause = shorter(pause, longer(lanePause, (now-c.began)/4))
 	}
-	c.failed, c.pausedUntil = a, now+a.retryAfter()+pause
+	retryAfter := ""
+	if a.isFromNode {
+		retryAfter = a.field("Retry-After")
+	}
+	c.failed, c.reaction = a, next
+	c.pausedUntil = clock() + retryPause(c.failures, retryAfter, randomFraction())
 	c.failures++
+	// A write that can never be sent again has no reason to wait for its deadline.
+	c.isFailed = c.isFailed || (c.isInDoubt && c.idempotencyTime == 0)
 	return false
+}
+
+func (c *call) reactTo(a *attempt) reaction {
+	r := c.request
+	hasNewCredentials := c.pool.files.areNewerAfter(a) // This also reads them again after a TLS error.
+	switch {
+	case a.err == nil:
+		return reaction{action: actionEnd}
+	case !a.isFromNode:
+		isInDoubt, _ := onFailure(a.failure, r.isWrite, a.mayHaveArrived)
+		return reaction{action: actionRetry, isInDoubt: isInDoubt, needsNewConnection: true}
+	}
+	return onRefusal(rejection{status: a.status, code: a.err.Code, outcome: a.outcome, isWrite: r.isWrite,
+		isOptional: r.isOptional, hasNewCredentials: hasNewCredentials})
 }
 
 // explain keeps the reason that helps most, and the later one of two that are equally helpful.
@@ -369,18 +369,4 @@ func (c *call) cleanUp() {
 	c.abortAll()
 	c.ticket.release()
 	c.ticket.leaveLane()
-}
-
-// isRemembered reports whether a group stores this refusal under the idempotency key, so that it
-// holds for all attempts. Any other refusal describes only the attempt that gets it.
-func isRemembered(err *Error) bool {
-	return err.Code == "precondition_failed" || err.Code == "not_a_number" || err.Code == "overflow"
-}
-
-func isFinal(err *Error) bool {
-	switch err.Code {
-	case "no_space", "idempotency_key_expired", "response_expired":
-		return true
-	}
-	return err.Kind != ErrUnavailable
 }

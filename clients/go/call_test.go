@@ -143,7 +143,7 @@ func TestLanePacesItsRetriesUntilTheGroupIsBack(t *testing.T) {
 		}
 	})
 	putAtOnce(t, db, calls)
-	if took := time.Duration(outage.Load()); took < (retries/laneSlotsMax-1)*lanePause {
+	if took := time.Duration(outage.Load()); took < (retries/laneSlotsMax-1)*laneSlotTime {
 		t.Fatalf("%d retries in %v", retries, took)
 	}
 }
@@ -168,11 +168,13 @@ func TestWriteWithoutTheClustersTimeIsNeitherHedgedNorResent(t *testing.T) {
 
 // golang/go#22158
 func TestIdleConnectionThatThePeerHasClosedIsNotUsed(t *testing.T) {
-	n := startNode(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.Header.Get("Idempotency-Retry") != "" {
-			t.Error("the write was sent on a closed connection")
-		}
-	})
+	n := newNode(t, reply(""))
+	// Without the time, a write that was sent on a closed connection would not be retried.
+	n.intercept = func(w http.ResponseWriter, _ *http.Request) bool {
+		w.Header().Del("Multiraft-Time")
+		return false
+	}
+	n.Start()
 	db := open(t, []string{n.address})
 	read(t, db)
 	awaitDiscovery(t, db)

@@ -7,11 +7,6 @@ import (
 	"time"
 )
 
-const (
-	pauseMin = 20 * time.Millisecond
-	pauseMax = time.Second
-)
-
 // An instant is a reading of the monotonic clock. Unlike a time.Time, it fits into an atomic
 // variable. Its zero value lies a day before the start of the process.
 type instant = time.Duration
@@ -31,14 +26,14 @@ func doubled(base time.Duration, times int, limit time.Duration) time.Duration {
 	return shorter(base, limit)
 }
 
-func backoff(failures int) time.Duration {
-	return time.Duration(randomBelow(int(doubled(pauseMin, failures, pauseMax))))
-}
+func backoff(failures int) time.Duration { return retryPause(failures, "", randomFraction()) }
 
 // randomUint64 avoids math/rand, which returns the same numbers in every process before Go 1.20.
 func randomUint64() uint64 { return new(maphash.Hash).Sum64() }
 
 func randomBelow(limit int) int { return int(randomUint64() % uint64(limit)) }
+
+func randomFraction() float64 { return float64(randomUint64()>>11) / (1 << 53) }
 
 func randomID() string {
 	var id [16]byte

@@ -9,9 +9,6 @@ import (
 const (
 	// Names, the list of nodes and the cluster's time are read again after this time.
 	refreshInterval = time.Minute
-	// A call changes to an address without a probe only if a node has responded there this recently.
-	// Otherwise a write could be sent to a frozen node, and its outcome would be unknown.
-	freshness = time.Second
 	// A call waits this long for the probe of another address before it uses the same one again.
 	alternativeWait = 250 * time.Millisecond
 )
@@ -110,7 +107,7 @@ func (c *cluster) choose(n needs, now instant) (route, *waiting) {
 		}
 	}
 	way := route{to: to, needsNewConnection: n.avoids(to), acceptsOtherID: to.replacesIDs, clusterID: c.id,
-		epoch: epoch(c.epoch.Load()), hedgeDelay: to.hedgeDelay(0, now)}
+		epoch: epoch(c.epoch.Load()), hedgeDelay: firstHedgeDelay(to.isProxy, now < to.lossyUntil, to.usual())}
 	if n.needsTime {
 		if c.time.isStale() {
 			return route{}, c.wait(noResponse(to), c.probeIfDue(to, now))

@@ -6,17 +6,7 @@ import (
 	"time"
 )
 
-const (
-	probeAfter    = 500 * time.Millisecond // Of silence at an address that owes a response.
-	downAfter     = 1500 * time.Millisecond
-	probeLifetime = 10 * time.Second
-	probePauseMax = 400 * time.Millisecond
-	// How many addresses are probed at once.
-	probedAddressesMax = 8
-	// A proxy may pass a probe to a frozen node. If no call can proceed without that address, further
-	// probes therefore join the silent one, up to this number. They last only for downAfter.
-	probesPerAddressMax = 3
-)
+const probePauseMax = 400 * time.Millisecond
 
 // address is one IP address of an endpoint. Its state depends only on what it has sent, and never
 // on the deadline of a call.
@@ -37,7 +27,7 @@ type address struct {
 
 	probes, failedProbes int // The open ones, and the failures in a row.
 	probedAt, probeDueAt instant
-	hasLongProbe         bool // One of the open probes lasts for probeLifetime.
+	hasLongProbe         bool // One of the open probes lasts for probeLifetime, and the others for downAfter.
 	report               report
 	replacesIDs          bool
 	roundTrips           []time.Duration // Of its last probes.
@@ -88,20 +78,13 @@ func (c *cluster) observe(a *attempt) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
 	now, to, id := clock(), a.to, a.field("Multiraft-Cluster")
-	switch {
-	case a.cause != nil:
-		if a.connection == nil || a.err.Code == "tls" {
-			c.markDown(to, a.err)
+	if a.cause == nil && a.failure != causeOtherRequest && !c.accepts(id, now) {
+		if a.failure = causeServedByOtherCluster; a.err != nil && a.err.Code == "wrong_cluster" {
+			a.failure = causeRefusedByOtherCluster
 		}
-	case a.hasOtherID && !a.acceptsOtherID:
-		if to.probes == 0 {
-			c.startProbe(to, now) // It finds out whether a proxy replaces all ids.
-		}
-	case !c.accepts(id, now):
-		a.isInDoubt = a.err == nil || a.err.Code != "wrong_cluster"
 		a.err, a.isFromNode = c.wrongCluster(to, id), false
-		c.markDown(to, a.err)
-	case a.isFromNode:
+	}
+	if a.isFromNode {
 		if c.id == "" {
 			c.id = id
 		}
@@ -111,6 +94,13 @@ func (c *cluster) observe(a *attempt) {
 		to.noteResponseTime(a, now)
 		to.noteSender(&a.response, now)
 		c.markUp(to)
+		return
+	}
+	switch _, change := onFailure(a.failure, a.request.isWrite, a.mayHaveArrived); {
+	case change == addressDown:
+		c.markDown(to, a.err)
+	case change == addressProbe && to.probes == 0:
+		c.startProbe(to, now)
 	}
 }
 

@@ -1,84 +1,41 @@
 package multiraft
 
-import (
-	"net/http"
-	"time"
-)
+import "time"
 
-const (
-	nodeHedgeDelay  = 2 * time.Second
-	proxyHedgeDelay = 500 * time.Millisecond
-	// A node that answers probes is working on the request, unless the connection has died unnoticed.
-	liveNodeHedgeDelay = 10 * time.Second
-	hedgeDelayMin      = 10 * time.Millisecond
-	// An address counts as losing requests for this long after a hedge has shown it.
-	lossMemory = 30 * time.Second
-	// A larger request is too expensive to be hedged on a mere suspicion.
-	eagerHedgeBytesMax = 64 << 10
-)
+// One connection can starve for this long on a full link, where a second copy would do harm.
+const starvationTime = 6 * time.Second
 
-func (a *address) overdueTime() time.Duration { return 3 * time.Duration(a.usualTime.Load()) }
+func (a *address) usual() time.Duration { return time.Duration(a.usualTime.Load()) }
 
 // noteResponseTime ignores rejections, which may come at once or only at the end of the timeout.
 func (a *address) noteResponseTime(served *attempt, now instant) {
-	if served.status >= http.StatusInternalServerError || (served.err != nil && !isFinal(served.err)) {
-		return
+	if served.err == nil || served.err.Kind != ErrUnavailable {
+		a.usualTime.Store(int64(usualTime(a.usual(), now-served.startedAt-served.uploadTime)))
 	}
-	took, usual := int64(now-served.startedAt-served.uploadTime), a.usualTime.Load()
-	if usual == 0 {
-		usual = took
-	}
-	a.usualTime.Store(usual + (took-usual)/8)
-}
-
-// hedgeDelay returns the silence after which a call sends its first hedge.
-func (a *address) hedgeDelay(bodyBytes int, now instant) time.Duration {
-	switch {
-	case now < a.lossyUntil && bodyBytes <= eagerHedgeBytesMax:
-		return longer(hedgeDelayMin, shorter(proxyHedgeDelay, a.overdueTime()))
-	case a.isProxy:
-		return proxyHedgeDelay
-	}
-	return nodeHedgeDelay
 }
 
 // hedgeTime returns when the call, which has open attempts, should send another one.
 func (c *call) hedgeTime(now instant) (at instant, needsToken bool) {
-	newest := c.open[len(c.open)-1]
-	delay, areDown := c.cluster.assess(c.open, now)
-	if c.request.isWrite && c.idempotencyTime == 0 && newest.wasSent() {
-		return c.deadline, false
-	}
-	// Abandoning an attempt puts a write in doubt, so that needs a sign that the attempt is lost.
-	if len(c.open) == attemptsPerCallMax && c.request.isWrite && !c.isInDoubt &&
-		!c.cluster.mayHaveLost(c.open[1].to, c.open[0].startedAt, now) {
-		return c.deadline, false
-	}
-	var progressAt, overdueAt instant
+	r, newest := c.request, c.open[len(c.open)-1]
+	var progressAt instant
 	for _, a := range c.open {
-		progressAt, overdueAt = longer(progressAt, a.progress()), longer(overdueAt, a.overdueAt())
+		progressAt = longer(progressAt, a.progress())
 	}
-	switch {
-	case areDown && !newest.isUploading:
-		return now, false
-	case areDown:
-		// A probe can fail only because this upload fills the link.
-		return progressAt + nodeHedgeDelay, false
-	case newest.isUploading && now-instant(c.admission.uploadedAt.Load()) < time.Second:
-		// One connection can starve for seconds on a full link, where a second copy would do harm.
-		delay = 4 * nodeHedgeDelay
-	case c.request.isUpload():
-		// A proxy has yet to pass the body on, and a node has yet to replicate it.
-		delay += time.Duration(len(c.request.body)) * time.Second >> 20
+	s := silence{timeout: c.deadline - c.began, hedges: c.hedges, usual: newest.to.usual(),
+		heard: instant(newest.to.heardAt.Load()) - progressAt, wasSent: newest.wasSent(), bodyBytes: len(r.body),
+		isLongWork: r.isLongWork, isRenewal: r.isRenewal}
+	if newest.isUploading && now-instant(c.admission.uploadedAt.Load()) < time.Second {
+		s.transit = starvationTime
 	}
-	longest := longer(hedgeDelayMin, (c.deadline-c.began)/3)
-	at = longer(progressAt+doubled(delay, c.hedges, longest), c.cluster.trustedUntil(newest, longest, now))
-	if c.request.isRenewal {
-		return at, false
+	isSecondSuspect := c.cluster.assess(c.open, &s, now)
+	if !hasRoom(len(c.open), r.isWrite, c.isInDoubt, isSecondSuspect) {
+		return c.deadline, false
 	}
-	// After a stall, the usual response time may exceed what this call has.
-	overdueAt = shorter(overdueAt, progressAt+longest)
-	return longer(longer(at, overdueAt), c.cluster.tokens.nextAt()), true
+	after, needsToken := hedgeAfter(s)
+	if at = progressAt + after; needsToken {
+		at = longer(at, c.cluster.tokens.nextAt())
+	}
+	return at, needsToken
 }
 
 // makeRoom aborts an open attempt if another one cannot be sent beside it. It returns false if that
@@ -104,42 +61,24 @@ func (c *call) makeRoom() bool {
 	return true
 }
 
-// assess describes the addresses of a call's open attempts. The delay is that of the newest one.
-func (c *cluster) assess(open []*attempt, now instant) (delay time.Duration, areDown bool) {
+// assess adds what is known about the addresses of a call's open attempts. It also keeps the node of
+// the newest one probed, because its responses keep the call from hedging.
+func (c *cluster) assess(open []*attempt, s *silence, now instant) (isSecondSuspect bool) {
 	c.mutex.Lock()
 	defer c.mutex.Unlock()
-	areDown = true
+	to := open[len(open)-1].to
+	s.isProxy, s.losesRequests, s.areAllDown = to.isProxy, now < to.lossyUntil, true
 	for _, a := range open {
-		areDown = areDown && a.to.failure != nil
-		delay = a.to.hedgeDelay(len(a.request.body), now)
+		s.areAllDown = s.areAllDown && a.to.failure != nil
 	}
-	return delay, areDown
-}
-
-// trustedUntil keeps a call from hedging while its node is heard from, because a copy would only
-// repeat the work. It also keeps that node probed.
-func (c *cluster) trustedUntil(a *attempt, longest time.Duration, now instant) instant {
-	if !a.wasSent() {
-		return 0
+	if s.isAtNode() && to.failure == nil {
+		c.expectResponse(to)
 	}
-	c.mutex.Lock()
-	defer c.mutex.Unlock()
-	if a.to.isProxy || a.to.failure != nil || now < a.to.lossyUntil {
-		return 0
+	if len(open) == 1 {
+		return false
 	}
-	c.expectResponse(a.to)
-	until := instant(a.to.heardAt.Load()) + shorter(nodeHedgeDelay, longest)
-	if a.request.isLongWork {
-		return until
-	}
-	return shorter(until, a.progress()+shorter(liveNodeHedgeDelay, longest))
-}
-
-// mayHaveLost reports whether the address loses requests, or was down at any time after since.
-func (c *cluster) mayHaveLost(to *address, since, now instant) bool {
-	c.mutex.Lock()
-	defer c.mutex.Unlock()
-	return to.failure != nil || to.failedAt > since || now < to.lossyUntil
+	second := open[1].to
+	return second.failure != nil || second.failedAt > open[0].startedAt || now < second.lossyUntil
 }
 
 // noteRecovery learns from a call that has needed several attempts. It gets the first one, the
@@ -154,12 +93,14 @@ func (c *cluster) noteRecovery(first, oldest, served *attempt) {
 	if oldest == served {
 		return
 	}
-	if oldest.isReused {
-		c.pool.closeIdle(oldest.to, oldest.startedAt)
+	learned := onOvertaking(now-served.startedAt, now-oldest.progress(), oldest.to == to, oldest.isReused)
+	if learned.earnsTokens {
+		c.tokens.reward()
 	}
-	if now-served.startedAt < (now-oldest.progress())/2 {
-		if c.tokens.reward(); oldest.to == to {
-			to.lossyUntil = now + lossMemory
-		}
+	if learned.losesRequests {
+		to.lossyUntil = now + lossMemory
+	}
+	if learned.closesIdle {
+		c.pool.closeIdle(oldest.to, oldest.startedAt)
 	}
 }

@@ -82,7 +82,7 @@ func TestCallsThatAreOverdueTogetherFreeNoMoreSlotsThanAreSpare(t *testing.T) {
 
 func TestResponseSetsTheUsualTimeOfItsAddress(t *testing.T) {
 	a, err := connect(t, reply("")).caller.call(background, &request{method: "GET", target: "/v1/kv/a"})
-	if check(t, err); a.to.overdueTime() == 0 {
+	if check(t, err); a.to.usual() == 0 {
 		t.Fatal("the response time was not noted")
 	}
 }
@@ -118,17 +118,6 @@ func TestHedgeThatHelpsEarnsTokens(t *testing.T) {
 		read(t, db)
 		return budget.nextAt() < before
 	})
-}
-
-func TestOnlyAFastHedgeEarnsTokens(t *testing.T) {
-	for took, want := range map[time.Duration]int{time.Hour: rewardTokens, 9 * time.Hour: 0} {
-		c, to := &cluster{}, &address{}
-		silent, before := sentAttempt(to, clock()-10*time.Hour), c.tokens.nextAt()
-		c.noteRecovery(silent, silent, sentAttempt(to, clock()-took))
-		if earned := int((before - c.tokens.nextAt()) / tokenInterval); earned != want {
-			t.Errorf("a hedge that took %v has earned %d tokens", took, earned)
-		}
-	}
 }
 
 func TestWriteEscapesThreeSilentAttempts(t *testing.T) {

@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 )
 
 // response is the result of an attempt.
@@ -24,9 +23,11 @@ type response struct {
 	cause      error // Why no complete response has arrived.
 
 	// attempt.interpret sets these.
-	isFromNode bool
-	isInDoubt  bool // The request may have been applied although it has failed.
-	err        *Error
+	isFromNode     bool
+	outcome        string       // That of a node's problem document.
+	failure        failureCause // Set unless isFromNode.
+	mayHaveArrived bool         // A node may have received the request.
+	err            *Error
 }
 
 // field takes a name in its canonical spelling, and is faster than Header.Get.
@@ -43,11 +44,6 @@ func (r *response) number(name string) (number int64) {
 		number, _ = strconv.ParseInt(text, 10, 64)
 	}
 	return number
-}
-
-func (r *response) retryAfter() time.Duration {
-	seconds, _ := strconv.ParseUint(r.field("Retry-After"), 10, 16)
-	return time.Duration(seconds) * time.Second
 }
 
 // isRefusalOfHead reports whether a node has refused a request before it could read its id.
@@ -68,15 +64,18 @@ func (a *attempt) interpret() {
 		a.err = networkError(a.to, a.cause, a.connection != nil)
 		// In TLS 1.3, a node refuses a client certificate only after the request was written.
 		isRefused := a.err.Code == "tls" && !a.isReused && strings.Contains(a.cause.Error(), "certificate")
-		a.isInDoubt = a.wasSent() && !isRefused
+		a.failure, a.mayHaveArrived = causeBroken, a.wasSent() && !isRefused
+		if a.connection == nil || a.err.Code == "tls" {
+			a.failure = causeUnreachable
+		}
 	case a.hasOtherID && !a.acceptsOtherID:
-		a.isInDoubt = true
+		a.failure, a.mayHaveArrived = causeOtherRequest, true
 		a.err = unavailable("connection_lost",
 			a.to.String()+" returned the response to another request; check any proxy")
 	case a.field("Multiraft-Served-By") != "" && a.decode():
-		a.isFromNode = true
+		a.isFromNode, a.mayHaveArrived = true, true
 	default:
-		a.isInDoubt = a.wasSent()
+		a.failure, a.mayHaveArrived = causeNotANode, a.wasSent()
 		a.err = unavailable("not_a_node", fmt.Sprintf(
 			"%v returned HTTP status %d, but not the response of a node; check the address and any proxy",
 			a.to, a.status))
@@ -94,35 +93,8 @@ func (a *attempt) decode() bool {
 		return false
 	}
 	a.err = &Error{Kind: kindOf(a.status, problem.Code), Code: problem.Code, Detail: problem.Detail, RequestID: a.field("X-Request-Id")}
-	// A request that is refused before it is routed has no outcome.
-	isRefusal := problem.Outcome == "" && (a.status < 500 || a.status == http.StatusServiceUnavailable)
-	a.isInDoubt = problem.Outcome != "not_applied" && !isRefusal
+	a.outcome = problem.Outcome
 	return true
-}
-
-func kindOf(status int, code string) error {
-	switch code {
-	case "snapshot_expired":
-		return ErrSnapshotExpired
-	case "feed_in_use", "feed_taken_over":
-		return ErrConditionFailed
-	}
-	switch status {
-	case http.StatusUnauthorized:
-		return ErrUnauthenticated
-	case http.StatusForbidden:
-		return ErrForbidden
-	case http.StatusGone:
-		return ErrCompacted
-	case http.StatusPreconditionFailed:
-		return ErrConditionFailed
-	case http.StatusRequestTimeout, http.StatusMisdirectedRequest, http.StatusTooManyRequests:
-		return ErrUnavailable
-	}
-	if status/100 == 4 {
-		return ErrInvalidRequest
-	}
-	return ErrUnavailable
 }
 
 func noResponse(from fmt.Stringer) *Error {

@@ -11,22 +11,16 @@ const (
 	surveyRequests = 5
 	roundTripsMax  = 4 * surveyRequests
 	surveyTimeMax  = 2 * time.Second
-	surveyPauseMin = time.Second
-	surveyPauseMax = time.Minute
-	equalTime      = 500 * time.Microsecond
 	unknownTime    = time.Duration(math.MaxInt64 / 2)
 )
 
 // survey schedules the measurements that move the client to an address that is clearly nearer.
 // Their failures mark no address as down.
 type survey struct {
-	isRunning      bool
-	pause          time.Duration
-	dueAt, movedAt instant
-	current        *address // If the cluster has another one, the client has failed over.
+	isRunning bool
+	pause     time.Duration // 0 until the client has chosen an address.
+	dueAt     instant
 }
-
-func isClearlyLess(d, other time.Duration) bool { return d+d/2+equalTime < other }
 
 func (a *address) noteRoundTrip(took time.Duration) {
 	if a.roundTrips = append(a.roundTrips, took); len(a.roundTrips) > roundTripsMax {
@@ -56,13 +50,10 @@ func (c *cluster) pickNearest(matches func(*address) bool) *address {
 // surveyIfDue needs a current address.
 func (c *cluster) surveyIfDue(now instant) {
 	s := &c.survey
-	// A node that fails soon after each return must be tried ever more rarely.
-	if s.current != c.current && now-s.movedAt >= surveyPauseMax {
-		if s.pause = surveyPauseMin; s.current == nil || s.dueAt > now+s.pause {
-			s.dueAt = now + s.pause
-		}
+	if s.pause == 0 {
+		s.pause, s.dueAt = surveyPauseMin, now+surveyPauseMin
 	}
-	if s.current = c.current; s.isRunning || now < s.dueAt {
+	if s.isRunning || now < s.dueAt {
 		return
 	}
 	hasProxy := c.pick(func(a *address) bool { return a.isGiven && a.isProxy }) != nil
@@ -137,14 +128,13 @@ func (c *cluster) noteMeasurement(a *attempt, times []time.Duration) bool {
 
 func (c *cluster) concludeSurvey(medians map[*address]time.Duration) {
 	s, now := &c.survey, clock()
-	s.isRunning, s.pause = false, shorter(2*s.pause, surveyPauseMax)
+	s.isRunning, s.pause = false, nextSurveyPause(s.pause)
 	s.dueAt = now + s.pause
-	// Jitter only adds time, so it hardly ever makes a median less than another one's minimum.
 	nearer := c.pickNearest(func(a *address) bool {
 		median, isMeasured := medians[a]
-		return isMeasured && a.failure == nil && c.current != nil && isClearlyLess(median, c.current.distance())
+		return isMeasured && a.failure == nil && c.current != nil && isClearlyNearer(median, c.current.distance())
 	})
 	if nearer != nil {
-		c.current, s.current, s.movedAt = nearer, nearer, now
+		c.current = nearer
 	}
 }

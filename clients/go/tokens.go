@@ -1,15 +1,6 @@
 package multiraft
 
-import (
-	"sync"
-	"time"
-)
-
-const (
-	tokensMax     = 32
-	tokenInterval = 250 * time.Millisecond // One token returns in this time.
-	rewardTokens  = 3
-)
+import "sync"
 
 // tokens is the budget for hedges, which keeps them from adding to an overload. The zero value is full.
 type tokens struct {

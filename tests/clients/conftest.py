@@ -14,7 +14,9 @@ from proxied_cluster import ProxiedCluster  # noqa: E402
 PREFIX_NUMBERS = itertools.count()
 
 # These unit tests need no server. `scripts/check_clients units` runs them by naming the files.
-collect_ignore = [f"test_python_{name}.py" for name in ("surroundings", "feeds", "contention")]
+collect_ignore = [
+    f"test_python_{name}.py" for name in ("surroundings", "feeds", "contention", "policy")
+]
 
 
 def cluster_factory(request):

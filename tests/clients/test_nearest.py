@@ -148,6 +148,23 @@ def test_NearNode_ThatIsPartitioned_IsNotReturnedTo(drivers, zones):
     at_once(check, drivers)
 
 
+def test_Write_IsNotRetried_AtANodeThatHasFrozenUnnoticed(drivers, zones, prefix):
+    """That attempt would leave the write in doubt, if the other node kept rejecting it."""
+
+    def check(driver):
+        proxies = zones(near, near)
+        db = open_at(driver, proxies)
+        first = used_by(db, proxies)[-1]
+        frozen = proxies[1 - first]
+        frozen.plan = Plan(lambda request: Fault.SILENCE, hides_nodes=True)
+        uses_until(db, proxies, lambda: len(survey_requests(frozen)) >= 2)
+        proxies[first].plan.script(UNAVAILABLE)
+        db.put(db.own(prefix), b"")
+        assert not frozen.plan.key_requests(), driver.language
+
+    at_once(check, drivers)
+
+
 def test_Node_ThatIsDrained_IsLeft_EvenForAFarOne(drivers, zones):
     def drained(request):
         return UNAVAILABLE if request.head.startswith(b"GET /readyz ") else None
@@ -180,6 +197,21 @@ def test_Jitter_OfTheNodeInUse_DoesNotMoveTheClient(drivers, zones):
         other.plan.choose = delaying(0.1)
         uses = uses_until(db, proxies, lambda: len(survey_requests(other)) > SURVEY_REQUESTS)
         assert set(uses) == {first}, (driver.language, uses)
+
+    at_once(check, drivers)
+
+
+def test_Surveys_BecomeRarer(drivers, zones):
+    def check(driver):
+        def refuse_and_note_surveys(request):
+            if request.head.startswith(b"GET /readyz "):
+                times.append(time.monotonic())
+            return Fault.DROP_REQUEST
+
+        times = []
+        proxies = zones(near, refuse_and_note_surveys)
+        uses_until(open_at(driver, proxies), proxies, lambda: len(times) >= 3)
+        assert times[2] - times[1] > 3, driver.language
 
     at_once(check, drivers)
 

@@ -14,6 +14,8 @@ SERVICE_S = 0.015
 TOKENS = 32
 TOKENS_PER_S = 4
 FORBIDDEN = problem(403, "forbidden")
+BUSY_FOR_A_SECOND = problem(429, "overloaded")
+BUSY_FOR_A_SECOND.headers += "Retry-After: 1\r\n"
 
 
 def as_a_proxy(response):
@@ -58,6 +60,26 @@ def test_Request_ThatIsLostAfterAStall_IsStillHedged(drivers, cluster, new_proxy
         assert outcome(db.begin("get", prefix)) == "ok", driver.language
 
     at_once(check, drivers)
+
+
+def test_Proxy_ThatHasLostARequest_GetsEarlyHedges(drivers, cluster, new_proxy, prefix):
+    """Otherwise every call that it passes to a frozen node would take half a second."""
+
+    def is_hedged_early(driver):
+        def note_the_time(request):
+            if request.is_for("kv"):
+                times.append(time.monotonic())
+                return Fault.SILENCE if len(times) % 2 else None
+
+        times = []
+        proxy = new_proxy(cluster.nodes[1], choose=note_the_time, edit_response=as_a_proxy)
+        db = driver.open([proxy.address])
+        db.get(prefix)
+        db.get(prefix)
+        return times[3] - times[2] < 0.25
+
+    # A busy machine may need another round.
+    at_once(lambda each: eventually(lambda: is_hedged_early(each), each.language), drivers)
 
 
 def test_Write_WhoseFourAttemptsAreRejectedLate_IsNotInDoubt(drivers, cluster, new_proxy, prefix):
@@ -141,6 +163,63 @@ def test_Refusal_WithTheNodesOwnRequestId_CountsIfTheHeadWasUnread(drivers, clus
 
     refusal = problem(status, code)
     refusal.headers += "X-Request-Id: made-up-by-the-node\r\nConnection: close\r\n"
+    at_once(check, drivers)
+
+
+def test_Retry_WaitsForRetryAfter(drivers, cluster, new_proxy, prefix):
+    def check(driver):
+        def refuse_the_first(request):
+            if request.is_for("kv|txn"):
+                times.append(time.monotonic())
+                return BUSY_FOR_A_SECOND if len(times) == 1 else None
+
+        times = []
+        proxy = new_proxy(cluster.nodes[1], choose=refuse_the_first)
+        driver.open([proxy.address]).put(prefix, b"")
+        assert times[1] - times[0] >= 0.99, driver.language
+
+    at_once(check, drivers)
+
+
+def test_Retry_WithLittleTimeLeft_IsNotSent(drivers, cluster, new_proxy, prefix):
+    """The deadline would cut off its rejection, and leave the write in doubt."""
+
+    def check(driver):
+        proxy = new_proxy(cluster.nodes[1])
+        db = driver.open([proxy.address], timeout=1.095)
+        eventually(lambda: outcome(db.begin("get", prefix)) == "ok", "the client has an address")
+        proxy.plan.requests.clear()
+        proxy.plan.script(then=BUSY_FOR_A_SECOND)
+        outcome(db.begin("put", prefix, b""))
+        writes = [each for each in proxy.plan.requests if each.header("Idempotency-Key")]
+        assert len(writes) <= 1, driver.language
+
+    at_once(check, drivers)
+
+
+def test_LargeValue_ThatAProxyPassesOnSlowly_IsSentOnce(drivers, cluster, new_proxy, prefix):
+    def is_sent_once(driver):
+        def pass_on_slowly(request):
+            if request.is_for("kv"):
+                time.sleep(0.9)
+
+        proxy = new_proxy(cluster.nodes[1], choose=pass_on_slowly, edit_response=as_a_proxy)
+        driver.open([proxy.address]).put(prefix, bytes(1 << 20))
+        return len(proxy.plan.key_requests()) == 1
+
+    # A busy machine may need another round.
+    at_once(lambda each: eventually(lambda: is_sent_once(each), each.language), drivers)
+
+
+def test_Link_ThatIsSlowerThanAProbeMayBe_IsUsable(drivers, cluster, new_proxy, prefix):
+    def delay_probes(request):
+        if b" /livez " in request.head:
+            time.sleep(2)
+
+    def check(driver):
+        proxy = new_proxy(cluster.nodes[1], choose=delay_probes)
+        assert driver.open([proxy.address], timeout=30).get(prefix) is None, driver.language
+
     at_once(check, drivers)
 
 

@@ -171,7 +171,7 @@ def test_Hedges_OfManySilentWrites_AreLimited(cluster, new_proxy, prefix, monkey
             began = time.monotonic()
             # Only now, because a hedge of the get would be counted, or mark the address as lossy.
             with pytest.raises(TimeoutError), monkeypatch.context() as patch:
-                patch.setattr("multiraft._call.NODE_HEDGE_SECONDS", 0.001)
+                patch.setattr("multiraft._policy.NODE_HEDGE_SECONDS", 0.001)
                 await asyncio.wait_for(asyncio.gather(*(db.add(prefix) for _ in range(calls))), 1.5)
             count = len(proxy.plan.key_requests())
             proxy.plan.script()
@@ -185,17 +185,20 @@ def test_Hedges_OfManySilentWrites_AreLimited(cluster, new_proxy, prefix, monkey
 
 def test_QueuedWrite_WithLittleTimeLeft_IsNotSent(cluster, new_proxy, prefix, monkeypatch):
     async def main():
-        async with multiraft.AsyncClient(proxy.address, timeout=90) as db:
+        async with multiraft.AsyncClient(proxy.address, timeout=3) as db:
             await db.get(prefix)
-            proxy.plan.script(then=Fault.DELAY)
-            monkeypatch.setattr("multiraft._call.RETRY_SECONDS_MIN", 89.9)
-            return await asyncio.gather(db.add(prefix), db.add(prefix), return_exceptions=True)
+            proxy.plan.requests.clear()
+            slots = db._keys.caller.scope().slots
+            slots.enter("another call", 1)
+            asyncio.get_running_loop().call_later(1.6, slots.leave, "another call")
+            await db.add(prefix)
 
     monkeypatch.setattr("multiraft._scope.SLOTS", 1)
+    monkeypatch.setattr("multiraft._policy.RETRY_SECONDS_MIN", 1.5)
     proxy = new_proxy(cluster.nodes[1])
-    first, second = asyncio.run(main())
-    assert (first, type(second), second.code) == (1, multiraft.Unavailable, "timeout")
-    assert len(proxy.plan.key_requests()) == 1
+    with pytest.raises(multiraft.Unavailable) as raised:
+        asyncio.run(main())
+    assert raised.value.code == "timeout" and not proxy.plan.key_requests()
 
 
 def test_Lane_WhoseNodeRejectsAtOnce_PacesItsRetries(cluster, new_proxy, prefix):

@@ -56,7 +56,7 @@ class Handler(BaseHTTPRequestHandler):
         else:
             self.respond(200, b"%d" % self.client_address[1])
 
-    do_POST = do_GET
+    do_POST = do_DELETE = do_GET
 
     def respond(self, status, body, is_stream=False):
         length = "" if is_stream else f"Content-Length: {len(body)}\r\n"
@@ -139,13 +139,33 @@ def test_Response_ToAnotherRequest_IsDiscarded(node, db):
 
 
 def test_Call_WhoseThreeOpenAttemptsAreAllLost_HedgesAgain(node, db, monkeypatch):
-    monkeypatch.setattr("multiraft._call.NODE_HEDGE_SECONDS", 0.01)
+    monkeypatch.setattr("multiraft._policy.NODE_HEDGE_SECONDS", 0.01)
     node.losses += [True] * 4
     assert db.get("k")
 
 
+def test_LongWork_WhoseConnectionIsNeverMade_IsHedged(node, monkeypatch):
+    def send_first_to_the_hole(pool, address, method, *arguments, **options):
+        if method != "DELETE" or lost:
+            return send(pool, address, method, *arguments, **options)
+        lost.append(address)
+        pool.discard_idle(address, float("inf"))
+        with monkeypatch.context() as patch:
+            patch.setattr(address, "socket_address", hole.getsockname())
+            return send(pool, address, method, *arguments, **options)
+
+    send, lost = Pool.send, []
+    monkeypatch.setattr(Pool, "send", send_first_to_the_hole)
+    # A listener whose queue is full ignores further connections. The node still answers probes.
+    with socket.create_server(("127.0.0.1", 0), backlog=0) as hole:
+        with socket.create_connection(hole.getsockname()):
+            with multiraft.Client(node.address, timeout=20) as db:
+                db.delete_prefix("a")
+    assert lost and sum(path.startswith("/v1/kv") for path in node.requests) == 1
+
+
 def test_Burst_WithoutResponses_StartsAtMost512Calls(node, monkeypatch):
-    monkeypatch.setattr("multiraft._call.NODE_HEDGE_SECONDS", DEADLINE_S)
+    monkeypatch.setattr("multiraft._policy.NODE_HEDGE_SECONDS", DEADLINE_S)
     node.silent_paths = ("/v1/kv",)
 
     def keys():

@@ -1,15 +1,9 @@
 import type { Endpoint } from "./endpoint";
 import type { Problem } from "./errors";
+import { LOSS_MEMORY_MS } from "./policy";
 import type { Pool } from "./pool";
 import type { Reply } from "./request";
 
-const NODE_HEDGE_MS = 2000;
-const PROXY_HEDGE_MS = 500;
-/** A node that answers probes is working on the request, unless the connection has died. */
-const LIVE_NODE_HEDGE_MS = 10_000;
-const LOSSY_HEDGE_MS_MIN = 10;
-const LOSSY_BODY_BYTES_MAX = 64 << 10;
-const LOSSY_FOR_MS = 30_000;
 export const SURVEY_REQUESTS = 5;
 const ROUND_TRIPS_MAX = 4 * SURVEY_REQUESTS;
 
@@ -29,8 +23,9 @@ export class Address {
   isProxy = false;
   /** Of its last probes. */
   roundTripsMs: number[] = [];
+  /** Its usual response time, or 0 until it has served an attempt. */
+  usualMs = 0;
   #node?: string;
-  #usualMs?: number;
   #losesRequestsUntil = 0;
 
   constructor(readonly endpoint: Endpoint, readonly ip: string, readonly pool: Pool) {}
@@ -54,36 +49,11 @@ export class Address {
     this.isProxy ||= node !== this.#node || "server" in reply.headers || "via" in reply.headers;
   }
 
-  /** An attempt that has been silent for less time is probably just waiting for its turn. */
-  get overdueMs(): number {
-    return 3 * (this.#usualMs ?? 0);
-  }
-
-  noteResponseTime(ms: number) {
-    this.#usualMs = this.#usualMs === undefined ? ms : this.#usualMs + (ms - this.#usualMs) / 8;
-  }
-
   noteLostRequest(now: number) {
-    this.#losesRequestsUntil = now + LOSSY_FOR_MS;
+    this.#losesRequestsUntil = now + LOSS_MEMORY_MS;
   }
 
   losesRequests(now: number): boolean {
     return now < this.#losesRequestsUntil;
-  }
-
-  /** While a node is heard from, a copy of a request would only repeat its work. */
-  trustedUntil(silentSince: number, longestMs: number, now: number, isLongWork = false): number {
-    if (this.isProxy || this.problem || this.losesRequests(now)) return -Infinity;
-    const until = this.heardAt + Math.min(NODE_HEDGE_MS, longestMs);
-    if (isLongWork) return until;
-    return Math.min(until, silentSince + Math.min(LIVE_NODE_HEDGE_MS, longestMs));
-  }
-
-  /** The silence after which a call sends its first hedge. */
-  hedgeMs(bodyBytes: number, now: number): number {
-    if (this.losesRequests(now) && bodyBytes <= LOSSY_BODY_BYTES_MAX) {
-      return Math.max(LOSSY_HEDGE_MS_MIN, Math.min(this.overdueMs, PROXY_HEDGE_MS));
-    }
-    return this.isProxy ? PROXY_HEDGE_MS : NODE_HEDGE_MS;
   }
 }

@@ -1,17 +1,9 @@
 import type { Attempt } from "./attempt";
 import { Budget } from "./budget";
+import { LANE_SLOT_MS, LANE_SLOTS, SLOT_MS, SLOTS, slotTimeMs, SPARE_SLOTS } from "./policy";
 import type { Reply } from "./request";
 import { type Claim, Slots } from "./slots";
 import { UPLOAD_BYTES_MIN, Uploads, WINDOW_BYTES_MIN } from "./uploads";
-
-/** Without these limits, a burst of calls would open more connections than a node accepts. */
-const FIRST_SLOTS = 128;
-const SPARE_SLOTS = 384;
-const LANE_SLOTS = 8;
-/** An overdue attempt that has waited this long trades its slot for a spare one. */
-const SLOT_MS = 500;
-/** A slot of a lane serves one rejection in this time, even if the node rejects at once. */
-const REJECTION_MS = 250;
 
 interface Lane {
   slots: Slots;
@@ -22,7 +14,7 @@ interface Lane {
 export class Admission {
   readonly uploads = new Uploads();
   readonly budget = new Budget();
-  readonly first: Lane = { slots: new Slots(FIRST_SLOTS), window: this.uploads.window };
+  readonly first: Lane = { slots: new Slots(SLOTS), window: this.uploads.window };
   spareSlots = SPARE_SLOTS;
   readonly #lanes = new Map<string, Lane & { calls: number }>();
 
@@ -68,15 +60,6 @@ export class Ticket {
     this.#lane.slots.release(this.#slot);
   }
 
-  /** A call needs a spare slot before it releases its slot while an attempt is open. */
-  takeSpareSlot(): boolean {
-    if (!this.#hasSpareSlot && this.admission.spareSlots > 0) {
-      this.admission.spareSlots--;
-      this.#hasSpareSlot = true;
-    }
-    return this.#hasSpareSlot;
-  }
-
   /** A spare slot stands for an open connection, so it outlasts a hedge that fails. */
   releaseSpareSlot() {
     if (this.#hasSpareSlot) this.admission.spareSlots++;
@@ -88,9 +71,11 @@ export class Ticket {
     if (!this.isHeld || this.#laneName !== undefined) return Infinity;
     const { uploads } = this.admission;
     const transitMs = this.#upload ? uploads.transitMs : 0;
-    const dueAt = sentAt + Math.max(SLOT_MS, address.overdueMs) + transitMs;
+    const dueAt = sentAt + slotTimeMs(address.usualMs) + transitMs;
     if (now < dueAt) return Math.min(dueAt, now + SLOT_MS);
-    if (!this.takeSpareSlot()) return now + SLOT_MS;
+    if (this.admission.spareSlots === 0) return now + SLOT_MS;
+    this.admission.spareSlots--;
+    this.#hasSpareSlot = true;
     if (this.#upload) uploads.noteStall(this.#upload.weight, sentAt);
     this.release();
     return Infinity;
@@ -98,10 +83,10 @@ export class Ticket {
 
   /** Gives the slot back after a 503 or 504, and moves to the lane that the response names. */
   enterLane(reply: Reply, elapsedMs: number) {
-    if (this.isHeld && this.#laneName !== undefined && elapsedMs < REJECTION_MS) {
+    if (this.isHeld && this.#laneName !== undefined && elapsedMs < LANE_SLOT_MS) {
       const [{ slots }, used] = [this.#lane, this.#slot];
       this.#slot = { ...used, isHeld: false };
-      setTimeout(() => slots.release(used), Math.ceil(REJECTION_MS - elapsedMs)).unref();
+      setTimeout(() => slots.release(used), Math.ceil(LANE_SLOT_MS - elapsedMs)).unref();
     }
     this.release();
     // The id of a range is followed by its version.

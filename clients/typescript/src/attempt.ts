@@ -5,6 +5,7 @@ import type { Problem } from "./errors";
 import { Exchange, type ExchangeOwner } from "./exchange";
 import { formatHead, type ResponseHead } from "./http";
 import type { Identity } from "./identity";
+import { type Cause, nodeTimeoutMs } from "./policy";
 import type { Connection } from "./pool";
 import {
   interpret, isFromNode, networkProblem, notANode, wrongCluster, wrongResponse,
@@ -34,12 +35,6 @@ export class Sender {
 export interface Route {
   address: Address;
   needsNewConnection?: boolean;
-}
-
-/** The node gets less time than the call has, so that a rejection arrives before the deadline. */
-function nodeTimeoutMs(leftMs: number): number {
-  const marginMs = Math.max(50, Math.min(leftMs / 10, 500));
-  return Math.max(1, Math.floor(Math.max(leftMs - marginMs, leftMs / 2)));
 }
 
 /**
@@ -110,7 +105,9 @@ export class Attempt implements ExchangeOwner {
     const checksId = !request.isProbe && !address.replacesIds;
     this.#hasOtherId = checksId && (headers["x-request-id"] ?? id) !== id;
     const mayBeUnread = status >= 400 && headers.connection?.toLowerCase() === "close";
-    if (this.#hasOtherId && !mayBeUnread) return this.#fail(wrongResponse(address));
+    if (this.#hasOtherId && !mayBeUnread) {
+      return this.#fail(wrongResponse(address), "other_request");
+    }
     if (!request.isProbe && !this.#verifyCluster(head, now)) return;
     if (request.expects === "stream" && status === 200 && isFromNode(headers)) {
       this.#end({ address, endedAt: now, status, headers, stream: this.#exchange.streamBody() });
@@ -121,7 +118,8 @@ export class Attempt implements ExchangeOwner {
     const { address } = this;
     if (this.#pieces.push(piece) > 1) this.activeAt = address.heardAt = performance.now();
     this.#bodyBytes += piece.length;
-    if (this.#bodyBytes > RESPONSE_BYTES_MAX) this.#fail(notANode(address, this.#head!.status));
+    if (this.#bodyBytes <= RESPONSE_BYTES_MAX) return;
+    this.#fail(notANode(address, this.#head!.status), "not_a_node");
   }
 
   onComplete() {
@@ -129,11 +127,12 @@ export class Attempt implements ExchangeOwner {
     const body = pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces);
     const reply = interpret(this.address, this.request, this.#head!, body);
     if (!this.#hasOtherId || UNREAD_HEAD.includes(reply.problem!.code)) this.#end(reply);
-    else this.#fail(wrongResponse(this.address));
+    else this.#fail(wrongResponse(this.address), "other_request");
   }
 
   onError(error: Error) {
-    this.#fail(networkProblem(this.address, error, this.connection.socket));
+    const problem = networkProblem(this.address, error, this.connection.socket);
+    this.#fail(problem, problem.code === "connection_lost" ? "broken" : "unreachable");
   }
 
   #headers(leftMs: number): Record<string, string> {
@@ -156,17 +155,19 @@ export class Attempt implements ExchangeOwner {
     const { address, sender: { identity } } = this;
     const clusterId = headers["multiraft-cluster"];
     if (clusterId && !identity.admit(clusterId, now)) {
-      const isInDoubt = this.#hasOtherId || status !== 421;
-      this.#fail(wrongCluster(address, clusterId, identity.id!), isInDoubt);
+      const isRefused = status === 421 && !this.#hasOtherId;
+      const cause = isRefused ? "refused_by_other_cluster" : "served_by_other_cluster";
+      this.#fail(wrongCluster(address, clusterId, identity.id!), cause);
     }
     return !this.#hasEnded;
   }
 
-  #fail(problem: Problem, isInDoubt = this.mayHaveArrived) {
+  #fail(problem: Problem, cause: Cause) {
     if (this.#hasEnded) return;
+    const failure = { cause, wasSent: this.mayHaveArrived };
     this.close();
     const endedAt = performance.now();
-    this.onEnd({ address: this.address, endedAt, headers: {}, problem, isInDoubt }, this);
+    this.onEnd({ address: this.address, endedAt, headers: {}, problem, failure }, this);
   }
 
   #end(reply: Reply) {

@@ -1,6 +1,4 @@
-const TOKENS_MAX = 32;
-const MS_PER_TOKEN = 250;
-const REWARD_TOKENS = 3;
+import { MS_PER_TOKEN, TOKENS_MAX, TOKENS_PER_REWARD } from "./policy";
 
 /** The tokens that hedges cost, so that they cannot multiply the load on a slow node. */
 export class Budget {
@@ -28,7 +26,7 @@ export class Budget {
 
   /** A hedge has helped, which pays for further ones. */
   reward() {
-    this.#tokens += REWARD_TOKENS;
+    this.#tokens += TOKENS_PER_REWARD;
     if (this.#waiting.size > 0) queueMicrotask(this.#wakeCalls);
   }
 

@@ -1,26 +1,17 @@
 import type { Address } from "./address";
 import { type Admission, Ticket } from "./admission";
 import { Attempt, makeRoom, type Route } from "./attempt";
-import { type Cluster, SEARCH_MS, SILENCE_MS } from "./cluster";
+import { type Cluster, SEARCH_MS } from "./cluster";
 import { OutcomeUnknown, type Problem, Unavailable, unavailable } from "./errors";
+import * as policy from "./policy";
 import { noResponse } from "./problems";
 import type { Limits, Reply, Request } from "./request";
 import { UPLOAD_BYTES_MIN } from "./uploads";
-import { afterIo, backoffMs } from "./waiting";
+import { afterIo } from "./waiting";
 
-/** With less time left, the response would probably come after the deadline. */
-const ATTEMPT_MS_MIN = 100;
 const TRIED_ADDRESSES_MAX = 8;
-const OPEN_ATTEMPTS_MAX = 6;
 /** Whether a hedge is due depends on what other calls learn, so it is decided again this often. */
 const REVIEW_MS = 500;
-
-/**
- * A group stores these refusals under the idempotency key, so they hold for all attempts. Any other
- * refusal describes only the attempt that gets it.
- */
-const REMEMBERED = ["precondition_failed", "not_a_number", "overflow"];
-const NOT_RETRIED = ["no_space", "idempotency_key_expired", "response_expired"];
 
 const QUEUED = unavailable(
   "queued", "the call timed out behind the other calls of this client; make fewer calls at once");
@@ -46,11 +37,10 @@ export class Call {
   /** The addresses that have failed or been silent. The latest is the last. */
   #tried: Address[] = [];
   #era: number;
-  /** When the next attempt is due, unless it is a hedge. */
-  #sendAt?: number;
+  /** The end of the pause after a failure. */
+  #pausedUntil = -Infinity;
   #failures = 0;
   #hedges = 0;
-  #wasQueued = false;
   /** An attempt of the write has ended, and may have been applied. */
   #isInDoubt: boolean;
   /** The cluster of the attempts that may have been applied. */
@@ -59,7 +49,7 @@ export class Call {
   #reason?: Problem;
   /** The call sends nothing more, and fails with its reason unless an open attempt succeeds. */
   #hasGivenUp = false;
-  #lastFailure?: { attempt: Attempt; reply: Reply };
+  #lastFailure?: { attempt: Attempt; needsNewConnection: boolean };
   #timer?: NodeJS.Timeout;
   #hasEnded = false;
 
@@ -75,7 +65,6 @@ export class Call {
     this.#admission = admission;
     this.#bodyBytes = request.body?.length ?? 0;
     this.#era = limits.era ?? cluster.identity.era;
-    this.#sendAt = began;
     this.#isInDoubt = !!request.stamp && !request.isNew;
     const needsSlot = !limits.isRenewal && !limits.reservation;
     if (needsSlot) this.#ticket = new Ticket(admission, this.#bodyBytes, this.#wake);
@@ -104,9 +93,15 @@ export class Call {
     return this.#isInDoubt || (!!this.request.isWrite && this.#open.some((a) => a.mayHaveArrived));
   }
 
-  /** Without a time, a second attempt would be applied again if the group had forgotten its key. */
-  get #maySend(): boolean {
-    return !this.#hasGivenUp && (!this.#mayBeApplied || "Idempotency-Time" in this.request.headers);
+  #maySend(now: number): boolean {
+    return !this.#hasGivenUp && policy.maySend({
+      isWrite: !!this.request.isWrite,
+      isFirst: this.#failures + this.#open.length === 0,
+      mayBeApplied: this.#mayBeApplied,
+      hasTime: "Idempotency-Time" in this.request.headers,
+      elapsedMs: now - this.began,
+      leftMs: this.deadline - now,
+    });
   }
 
   readonly #wake = () => this.#advance(performance.now());
@@ -117,7 +112,7 @@ export class Call {
       if (this.limits.era !== undefined || this.#mayBeApplied) return this.fail(REPLACED);
       this.#era = this.#cluster.identity.era;
     }
-    if (now >= this.deadline || (this.#open.length === 0 && !this.#maySend)) {
+    if (now >= this.deadline || (this.#open.length === 0 && !this.#maySend(now))) {
       return this.fail(this.#explain());
     }
     const sendAt = this.#sendIfDue(now);
@@ -133,7 +128,8 @@ export class Call {
     if (reason && (this.#hasGivenUp || reason.requestId || reason.code === "tls")) return reason;
     const silent = this.#open.at(-1);
     if (silent) return noResponse(silent.address);
-    if (!this.#cluster.current && this.#maySend) return this.#cluster.problem();
+    const isUnsafe = this.#isInDoubt && !("Idempotency-Time" in this.request.headers);
+    if (!this.#cluster.current && !isUnsafe) return this.#cluster.problem();
     const waitsForTime = this.request.isWrite && this.#cluster.clock.isStale(performance.now());
     return reason ?? (waitsForTime ? this.#cluster.problem() : QUEUED);
   }
@@ -141,16 +137,13 @@ export class Call {
   /** Starts an attempt if one is due and possible. Returns when to call this again. */
   #sendIfDue(now: number): number {
     const cluster = this.#cluster;
-    if (!this.#maySend) return Infinity;
-    const isHedge = this.#sendAt === undefined;
-    const dueAt = this.#sendAt ?? this.#hedgeAt(now);
-    if (now < dueAt) return isHedge ? Math.min(dueAt, now + REVIEW_MS) : dueAt;
-    if (this.deadline - now < this.#neededMs) {
-      this.#ticket?.release();
-      return Infinity;
-    }
-    if (!(isHedge ? this.#takeToken() : this.#takeSlot())) return Infinity;
-    const route = isHedge ? this.#routeHedge(now) : this.#route(now);
+    if (!this.#maySend(now)) return Infinity;
+    const hedge = this.#open.length > 0 ? this.#planHedge(now) : undefined;
+    const dueAt = Math.max(this.#pausedUntil, hedge?.at ?? now);
+    if (now < dueAt) return hedge ? Math.min(dueAt, now + REVIEW_MS) : dueAt;
+    // A hedge uses the ticket of the attempt that it accompanies.
+    if (!hedge && this.#ticket?.take() === false) return Infinity;
+    const route = hedge ? this.#routeHedge(now) : this.#route(now);
     const { stamp } = this.request;
     if (route && stamp && stamp.cluster !== cluster.identity.id) {
       const detail = `the write was sent to the cluster ${stamp.cluster}; use a client for it`;
@@ -158,58 +151,48 @@ export class Call {
       return Infinity;
     }
     if (route) {
-      if (isHedge) this.#hedges++;
+      if (hedge?.needsToken && !this.#admission.budget.take(this.#wake)) return Infinity;
+      if (hedge) this.#hedges++;
       this.#send(route, now);
-      return this.#hedgeAt(now);
+      return this.#planHedge(now).at;
     }
     cluster.search(now);
     if (cluster.hasWrongSettings(this.began)) this.fail(cluster.problem());
     return now + SEARCH_MS;
   }
 
-  /** The time that must be left for an attempt. A call with a very short timeout also gets one. */
-  get #neededMs(): number {
-    const isFirst = this.#tried.length + this.#open.length === 0;
-    if (!isFirst || (this.request.isWrite && this.#wasQueued)) return ATTEMPT_MS_MIN;
-    return Math.min(ATTEMPT_MS_MIN, (this.deadline - this.began) / 2);
-  }
-
-  #takeSlot(): boolean {
-    if (this.#ticket?.take() !== false) return true;
-    this.#wasQueued = true;
-    return false;
-  }
-
-  #takeToken(): boolean {
-    return this.limits.isRenewal || this.#isStranded || this.#admission.budget.take(this.#wake);
-  }
-
-  /** All open attempts are at addresses that are down, and there is another address. */
-  get #isStranded(): boolean {
-    return !!this.#cluster.current && this.#open.every(({ address }) => address.problem);
-  }
-
-  /** A write keeps an attempt whose rejection may still show that it was not applied. */
   #hasRoom(now: number): boolean {
-    if (this.#open.length < OPEN_ATTEMPTS_MAX || !this.request.isWrite) return true;
-    const { address } = this.#open[1]!;
-    const wasDown = !!address.problem || address.failedAt > this.#open[0]!.startedAt;
-    return this.#isInDoubt || wasDown || address.losesRequests(now);
+    const [oldest, second] = this.#open;
+    if (!oldest || !second) return true;
+    const { address } = second;
+    const wasDown = !!address.problem || address.failedAt > oldest.startedAt;
+    return policy.hasRoom({
+      open: this.#open.length,
+      isWrite: !!this.request.isWrite,
+      isInDoubt: this.#isInDoubt,
+      isSecondSuspect: wasDown || address.losesRequests(now),
+    });
   }
 
-  #hedgeAt(now: number): number {
-    if (this.#isStranded) return now;
-    if (!this.#hasRoom(now)) return Infinity;
+  #planHedge(now: number): { at: number; needsToken: boolean } {
     const { address, mayHaveArrived } = this.#open.at(-1)!;
     let activeAt = 0;
     for (const attempt of this.#open) activeAt = Math.max(activeAt, attempt.activeAt);
-    const silenceMs = address.hedgeMs(this.#bodyBytes, now) * 2 ** this.#hedges;
-    const uploadMs = this.#isUpload ? this.#admission.uploads.allowanceMs(address.isProxy) : 0;
-    const overdueMs = this.limits.isRenewal ? 0 : address.overdueMs;
-    const thirdMs = (this.deadline - this.began) / 3;
-    const dueAt = activeAt + Math.min(Math.max(silenceMs, overdueMs), thirdMs) + uploadMs;
-    if (!mayHaveArrived) return dueAt;
-    return Math.max(dueAt, address.trustedUntil(activeAt, thirdMs, now, this.request.isLongWork));
+    const { afterMs, needsToken } = policy.hedge({
+      timeoutMs: this.deadline - this.began,
+      hedges: this.#hedges,
+      usualMs: address.usualMs,
+      heardMs: address.heardAt - activeAt,
+      wasSent: mayHaveArrived,
+      isProxy: address.isProxy,
+      losesRequests: address.losesRequests(now),
+      areAllDown: this.#open.every((attempt) => attempt.address.problem),
+      isLongWork: !!this.request.isLongWork,
+      isRenewal: !!this.limits.isRenewal,
+      bodyBytes: this.#bodyBytes,
+      transitMs: this.#isUpload ? this.#admission.uploads.allowanceMs(address.isProxy) : 0,
+    });
+    return { at: this.#hasRoom(now) ? activeAt + afterMs : Infinity, needsToken };
   }
 
   get #isUpload(): boolean {
@@ -221,19 +204,14 @@ export class Call {
     if (this.request.isWrite && !this.#mayBeApplied && cluster.clock.isStale(now)) return undefined;
     const route = cluster.route(this.#tried, now);
     if (!route?.needsNewConnection || !this.#lastFailure) return route;
-    // More connections would only add to an overload.
-    if (this.#lastFailure.reply.status === 429) return { address: route.address };
+    if (!this.#lastFailure.needsNewConnection) return { address: route.address };
     this.#lastFailure.attempt.connection.closeIfIdle();
     return route;
   }
 
-  /** A hedge may go to an address that is down, because a proxy there may have other nodes. */
-  #routeHedge(now: number): Route {
-    const { address } = this.#open.at(-1)!;
-    this.#noteTried(address);
-    const staysHere = address.isUp && address.losesRequests(now);
-    const route = staysHere ? undefined : this.#cluster.route(this.#tried, now);
-    return route ?? { address, needsNewConnection: true };
+  #routeHedge(now: number): Route | undefined {
+    this.#noteTried(this.#open.at(-1)!.address);
+    return this.#cluster.route(this.#tried, now);
   }
 
   #noteTried(address: Address) {
@@ -244,9 +222,8 @@ export class Call {
   #send(route: Route, now: number) {
     const { request } = this;
     if (request.isWrite) this.#stamp(now);
-    const surplus = makeRoom(this.#open, OPEN_ATTEMPTS_MAX);
+    const surplus = makeRoom(this.#open, policy.OPEN_ATTEMPTS_MAX);
     if (surplus) this.#abandon(surplus);
-    this.#sendAt = undefined;
     const { sender } = this.#cluster;
     this.#open.push(new Attempt(sender, route, request, now, this.deadline, this.#onReply));
     this.#count(1);
@@ -258,8 +235,6 @@ export class Call {
    */
   #stamp(now: number) {
     const { headers } = this.request;
-    // A hedge does not get this header, because it would turn a rejection into an unknown outcome.
-    if (this.#isInDoubt) headers["Idempotency-Retry"] = "true";
     if (this.#mayBeApplied) return;
     // These attempts are still connecting. They must not arrive later with another time, or none.
     for (const attempt of this.#open.splice(0)) this.#abandon(attempt);
@@ -290,8 +265,8 @@ export class Call {
       const isWatched = attempt.suspectedSince > -Infinity && !address.isProxy;
       const since = isWatched ? Math.max(activeAt, address.heardAt) : activeAt;
       if (since <= attempt.suspectedSince) continue;
-      if (now - since < SILENCE_MS) {
-        wakeAt = Math.min(wakeAt, since + SILENCE_MS);
+      if (now - since < policy.PROBE_AFTER_MS) {
+        wakeAt = Math.min(wakeAt, since + policy.PROBE_AFTER_MS);
       } else {
         attempt.suspectedSince = since;
         this.#cluster.noteSilence(address, since);
@@ -303,63 +278,73 @@ export class Call {
   readonly #onReply = (reply: Reply, attempt: Attempt) => {
     const { problem, endedAt: now } = reply;
     const isServed = problem?.kind !== Unavailable;
-    this.#cluster.noteReply(reply);
+    const damage = reply.failure && policy.onFailure(reply.failure, !!this.request.isWrite);
+    this.#cluster.noteReply(reply, damage);
     if (this.#isUpload && reply.status) {
       this.#admission.uploads.noteResponse(this.#bodyBytes, now - attempt.startedAt, isServed, now);
     }
     this.#open.splice(this.#open.indexOf(attempt), 1);
     this.#count(-1);
-    if (!problem || problem.code === "no_such_key" || REMEMBERED.includes(problem.code)) {
+    const reaction = problem && this.#reactTo(reply, problem, attempt, damage);
+    if (!reaction || reaction.action === "end" || problem.code === "no_such_key") {
       this.#noteWinner(attempt, now);
       return this.#end(reply, problem?.code === "no_such_key" ? undefined : problem);
     }
-    if (this.request.isWrite && reply.isInDoubt) this.#isInDoubt = true;
-    if (this.#cluster.sender.credentials.haveChanged(attempt.secrets, problem)) {
-      this.#reason ??= problem;
-      this.#sendAt = now;
-    } else if (isServed || this.#isFinal(problem)) {
-      // Only a write has to wait for its other attempts.
-      if (!this.request.isWrite) return this.#end(undefined, problem);
+    this.#isInDoubt ||= reaction.isInDoubt;
+    if (reaction.action === "retry") {
+      this.#planRetry(attempt, reply, problem, reaction);
+    } else {
       this.#reason = problem;
       this.#hasGivenUp = true;
-    } else {
-      this.#planRetry(attempt, reply, problem);
     }
     this.#advance(now);
   };
 
-  #isFinal({ code }: Problem): boolean {
-    return NOT_RETRIED.includes(code) || (!!this.request.isOptional && code === "upgrade_needed");
-  }
-
-  #noteWinner(winner: Attempt, now: number) {
-    const { address, startedAt } = winner;
-    if (!this.#isUpload) address.noteResponseTime(now - startedAt);
-    this.#cluster.noteRescue(address, this.#tried);
-    const overtaken = this.#open.filter((a) => now - startedAt < (startedAt - a.activeAt) / 2);
-    if (overtaken.length > 0) this.#admission.budget.reward();
-    for (const lost of overtaken) {
-      if (lost.address !== address) continue;
-      address.noteLostRequest(now);
-      // Behind a TCP load balancer, the other old connections may lead to the same node.
-      if (lost.connection.isReused) address.pool.closeIdle(lost.startedAt);
+  #reactTo(
+    { status, outcome }: Reply, problem: Problem, attempt: Attempt, damage?: policy.Damage,
+  ): policy.Reaction {
+    // This also reads the files again after a TLS error.
+    const hasNewCredentials =
+      this.#cluster.sender.credentials.haveChanged(attempt.secrets, problem);
+    if (status === undefined) {
+      const isInDoubt = damage!.isInDoubt;
+      return { action: "retry", isInDoubt, needsLane: false, needsNewConnection: true };
     }
+    const { isWrite = false, isOptional = false } = this.request;
+    const { code } = problem;
+    return policy.onRefusal({ status, code, outcome, isWrite, isOptional, hasNewCredentials });
   }
 
-  #planRetry(attempt: Attempt, reply: Reply, problem: Problem) {
+  #noteWinner({ address, startedAt }: Attempt, now: number) {
+    const tookMs = now - startedAt;
+    if (!this.#isUpload) address.usualMs = policy.usualTimeMs(address.usualMs, tookMs);
+    this.#cluster.noteRescue(address, this.#tried);
+    const [oldest] = this.#open;
+    if (!oldest || oldest.startedAt > startedAt) return;
+    const lesson = policy.onOvertaking({
+      tookMs,
+      silentMs: now - oldest.activeAt,
+      isSameAddress: oldest.address === address,
+      isReused: oldest.connection.isReused,
+    });
+    if (lesson.earnsTokens) this.#admission.budget.reward();
+    if (lesson.losesRequests) address.noteLostRequest(now);
+    if (lesson.closesIdle) oldest.address.pool.closeIdle(oldest.startedAt);
+  }
+
+  #planRetry(attempt: Attempt, reply: Reply, problem: Problem, reaction: policy.Reaction) {
     // What a node or a TLS handshake has said explains more than a missing response does.
     const isExplained = this.#reason?.requestId || this.#reason?.code === "tls";
     if (!this.#hasGivenUp && (reply.status || !isExplained)) this.#reason = problem;
-    this.#lastFailure = { attempt, reply };
+    this.#lastFailure = { attempt, needsNewConnection: reaction.needsNewConnection };
     this.#noteTried(reply.address);
-    const ticket = this.#ticket;
-    if (ticket && (this.#open.length === 0 || ticket.takeSpareSlot())) {
-      const needsLane = reply.status === 503 || reply.status === 504;
-      if (needsLane) ticket.enterLane(reply, reply.endedAt - attempt.startedAt);
-      else ticket.release();
+    // An open attempt still has its connection, so it keeps the slot.
+    if (this.#open.length === 0) {
+      if (reaction.needsLane) this.#ticket?.enterLane(reply, reply.endedAt - attempt.startedAt);
+      else this.#ticket?.release();
     }
-    const retryAfterMs = (Number(reply.headers["retry-after"]) || 0) * 1000;
-    this.#sendAt = reply.endedAt + retryAfterMs + backoffMs(this.#failures++);
+    const retryAfter = (reply.status && reply.headers["retry-after"]) || "";
+    this.#pausedUntil = reply.endedAt + policy.pauseMs(this.#failures++, retryAfter, Math.random());
   }
 
   #end(reply?: Reply, problem?: Problem) {

@@ -5,6 +5,7 @@ import { Clock } from "./clock";
 import { Directory, REFRESH_MS } from "./directory";
 import { type Problem, Unavailable, unavailable } from "./errors";
 import { Identity } from "./identity";
+import { ADDRESSES_AT_ONCE, type Damage, FRESH_MS, PROBE_AFTER_MS } from "./policy";
 import { Probe, type ProbeOwner } from "./probe";
 import { noResponse, wrongCluster } from "./problems";
 import type { Reply } from "./request";
@@ -12,22 +13,18 @@ import type { Settings } from "./settings";
 import { nearest, Survey, type SurveyOwner } from "./survey";
 import { afterIo } from "./waiting";
 
-/** An address is probed when a request and the address have been silent for this long. */
-export const SILENCE_MS = 500;
 /** A call that waits for an address repeats `search` at this interval. */
 export const SEARCH_MS = 100;
-const PROBES_AT_ONCE_MAX = 8;
 /** How long the choice of the cluster, and of the address, waits after the first response. */
 const VOTE_MS = 250;
 const CHOICE_MS = 20;
-/** An address other than the current one is used only if it was heard within this time. */
-const FRESH_MS = 3000;
+/** An address whose stream has died is down if nothing else was heard within this time. */
+const DEAD_STREAM_MS = 3000;
 /** While calls have trouble, the other addresses are probed at these intervals. */
 const SPARE_PROBE_MS = 1000;
 const DOWN_PROBE_MS = 5000;
 const LOOKUP_RETRY_MS = 1000;
 
-const ADDRESS_FAULTS = ["unreachable", "tls", "wrong_cluster"];
 const WRONG_SETTINGS = ["unreachable", "tls", "unknown_host"];
 
 /** The calls of a client, as far as the cluster knows them. */
@@ -138,16 +135,18 @@ export class Cluster implements ProbeOwner, SurveyOwner {
   }
 
   /** Takes note of the end of any attempt of a call. */
-  noteReply(reply: Reply) {
+  noteReply(reply: Reply, damage?: Damage) {
     const { address, problem, status, endedAt } = reply;
     if (status) {
       address.noteResponse(reply);
       this.clock.learn(reply);
       if (!address.isUp) this.#setUp(address);
-    } else if (ADDRESS_FAULTS.includes(problem!.code)) {
+    } else if (damage?.address === "down") {
       this.#setDown(address, problem!);
-    } else {
+    } else if (damage?.address === "probe") {
       this.#probeIfDue(address, endedAt);
+    } else {
+      this.noteSilence(address, endedAt); // The address still owes a response.
     }
     if (problem?.kind === Unavailable) this.#probeSpares(endedAt);
   }
@@ -161,11 +160,11 @@ export class Cluster implements ProbeOwner, SurveyOwner {
   /** A request has been unanswered since `time`. Its call may have ended meanwhile. */
   noteSilence(address: Address, time: number) {
     const now = performance.now();
-    if (now - time >= SILENCE_MS) this.#probeSpares(now);
+    if (now - time >= PROBE_AFTER_MS) this.#probeSpares(now);
     if (this.#suspects.has(address)) return;
     this.#suspects.add(address);
     const { heardAt } = address;
-    afterIo(Math.max(time, heardAt) + SILENCE_MS - now, () => {
+    afterIo(Math.max(time, heardAt) + PROBE_AFTER_MS - now, () => {
       this.#suspects.delete(address);
       if (address.heardAt !== heardAt) return;
       this.#probe(address);
@@ -176,7 +175,7 @@ export class Cluster implements ProbeOwner, SurveyOwner {
   /** A watch has been silent for so long that its address must pass a probe before it is used. */
   noteDeadStream(address: Address) {
     address.pool.closeIdle();
-    const isSilent = performance.now() - address.heardAt > FRESH_MS;
+    const isSilent = performance.now() - address.heardAt > DEAD_STREAM_MS;
     if (isSilent) this.#setDown(address, noResponse(address));
   }
 
@@ -269,7 +268,7 @@ export class Cluster implements ProbeOwner, SurveyOwner {
     const addresses = this.#directory.addresses.filter(isNeeded).sort((a, b) =>
       Number(isGiven(b)) - Number(isGiven(a)) || a.probedAt - b.probedAt || Math.random() - 0.5);
     for (const address of addresses) {
-      if (this.#countAwaitedProbes() < PROBES_AT_ONCE_MAX) this.#probeIfDue(address, now);
+      if (this.#countAwaitedProbes() < ADDRESSES_AT_ONCE) this.#probeIfDue(address, now);
     }
   }
 

@@ -1,6 +1,7 @@
 import type { Address } from "./address";
 import { Attempt, makeRoom, type Sender } from "./attempt";
 import { unavailable } from "./errors";
+import { DOWN_AFTER_MS, PROBE_OPEN_MS, PROBES_PER_ADDRESS } from "./policy";
 import { noResponse, wrongCluster } from "./problems";
 import { getJson, type Reply, type Request } from "./request";
 
@@ -12,9 +13,8 @@ const CONFIRMATION: Request = { ...getJson("/v1/cluster"), isProbe: true };
 // like a silent address.
 const TICK_MS = 250;
 const FIRST_HEDGE_TICKS = 2;
-const OVERDUE_TICKS = 6;
-const TICKS_MAX = 40;
-const OPEN_ATTEMPTS_MAX = 3;
+const OVERDUE_TICKS = DOWN_AFTER_MS / TICK_MS;
+const TICKS_MAX = PROBE_OPEN_MS / TICK_MS;
 
 export interface ProbeOwner {
   /** Whether a call is waiting for an address. */
@@ -76,10 +76,10 @@ export class Probe {
   }
 
   #send(request: Request, onEnd: (reply: Reply, attempt: Attempt) => void) {
-    makeRoom(this.#open, OPEN_ATTEMPTS_MAX)?.close();
+    makeRoom(this.#open, PROBES_PER_ADDRESS)?.close();
     const route = { address: this.address, needsNewConnection: request === LIVEZ };
     const now = performance.now();
-    const deadline = now + TICKS_MAX * TICK_MS;
+    const deadline = now + PROBE_OPEN_MS;
     this.#open.push(new Attempt(this.sender, route, request, now, deadline, onEnd));
   }
 

@@ -2,24 +2,10 @@
 import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { Address } from "./address";
-import {
-  Compacted, ConditionFailed, FeedInUse, FeedTakenOver, Forbidden, InvalidRequest, type Problem,
-  SnapshotExpired, Unauthenticated, Unavailable, unavailable,
-} from "./errors";
+import { type Problem, unavailable } from "./errors";
 import type { ResponseHead, ResponseHeaders } from "./http";
+import { errorKind } from "./policy";
 import type { Reply, Request } from "./request";
-
-const KINDS: Record<number, Problem["kind"]> = {
-  401: Unauthenticated, 403: Forbidden, 408: Unavailable, 410: Compacted, 412: ConditionFailed,
-  421: Unavailable, 429: Unavailable,
-};
-
-function kindOf(status: number, code: string): Problem["kind"] {
-  if (code === "snapshot_expired") return SnapshotExpired;
-  if (code === "feed_in_use") return FeedInUse;
-  if (code === "feed_taken_over") return FeedTakenOver;
-  return KINDS[status] ?? (status >= 400 && status < 500 ? InvalidRequest : Unavailable);
-}
 
 export const isFromNode = (headers: ResponseHeaders) => "multiraft-served-by" in headers;
 
@@ -47,12 +33,11 @@ export function interpret(
   const document = isProblem && isFromNode(headers) ? parseJson(body) : undefined;
   const { code, detail = "", outcome, request_id } = (document ?? {}) as Record<string, string>;
   if (!code) {
-    return { address, endedAt, headers, problem: notANode(address, status), isInDoubt: true };
+    const failure = { cause: "not_a_node", wasSent: true } as const;
+    return { address, endedAt, headers, problem: notANode(address, status), failure };
   }
-  // A request that is refused before it is routed has no outcome.
-  const isInDoubt = outcome ? outcome !== "not_applied" : status >= 500 && status !== 503;
-  const problem = { kind: kindOf(status, code), code, detail, requestId: request_id };
-  return { address, endedAt, status, headers, problem, isInDoubt };
+  const problem = { kind: errorKind(status, code), code, detail, requestId: request_id };
+  return { address, endedAt, status, headers, problem, outcome };
 }
 
 export function notANode({ name }: Address, status: number): Problem {

@@ -2,6 +2,7 @@ import type { Readable } from "node:stream";
 import type { Address } from "./address";
 import type { Problem } from "./errors";
 import type { ResponseHeaders } from "./http";
+import type { Failure } from "./policy";
 
 /** What makes a cluster recognize the attempts of one write. */
 export interface Stamp {
@@ -60,8 +61,10 @@ export interface Reply {
   json?: unknown;
   stream?: Readable;
   problem?: Problem;
-  /** The request may have been applied although it has failed. */
-  isInDoubt?: boolean;
+  /** That of a node's problem document. */
+  outcome?: string;
+  /** Set if an attempt has no `status`. */
+  failure?: Failure;
 }
 
 export const getJson = (path: string): Request =>

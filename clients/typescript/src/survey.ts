@@ -1,16 +1,14 @@
 import { type Address, SURVEY_REQUESTS } from "./address";
 import { Attempt, type Sender } from "./attempt";
+import {
+  ADDRESSES_AT_ONCE, EQUAL_MS, isClearlyNearer, nextSurveyPauseMs, SURVEY_PAUSE_MS_MIN,
+} from "./policy";
 import type { Reply, Request } from "./request";
 
 const READYZ: Request =
   { method: "GET", path: "/readyz", headers: {}, isAnonymous: true, isProbe: true };
-const ADDRESSES_MAX = 8;
 const SURVEY_MS_MAX = 2000;
-const PAUSE_MS_MIN = 1000;
-const PAUSE_MS_MAX = 60_000;
-const EQUAL_MS = 0.5;
 
-const isClearlyLess = (ms: number, otherMs: number) => 1.5 * ms + EQUAL_MS < otherMs;
 const isUsable = (address: Address) => address.isUp && address.endpoint.addresses.includes(address);
 
 /** Returns those of the addresses that are equally near. */
@@ -37,28 +35,20 @@ export class Survey {
   /** Of the complete measurements. */
   readonly #mediansMs = new Map<Address, number>();
   #timer?: NodeJS.Timeout;
-  #dueAt = Infinity;
-  #pauseMs = PAUSE_MS_MIN;
-  #movedAt = -Infinity;
-  /** If the owner has another one, the client has failed over. */
-  #current?: Address;
+  #dueAt?: number;
+  #pauseMs = SURVEY_PAUSE_MS_MIN;
 
   constructor(private readonly owner: SurveyOwner) {}
 
   startIfDue(current: Address, now: number) {
-    // A node that fails soon after each return must be tried ever more rarely.
-    if (current !== this.#current && now - this.#movedAt >= PAUSE_MS_MAX) {
-      this.#pauseMs = PAUSE_MS_MIN;
-      this.#dueAt = Math.min(this.#dueAt, now + PAUSE_MS_MIN);
-    }
-    this.#current = current;
+    this.#dueAt ??= now + this.#pauseMs;
     if (now < this.#dueAt || this.#open.size > 0) return;
     const others = this.owner.destinations().filter((address) => address !== current);
     if (others.length === 0 || !this.owner.sender.identity.id) return this.#conclude();
     this.#timer = setTimeout(() => this.stop(), SURVEY_MS_MAX).unref();
     // The idle connection to the current address is for the call that is about to start.
     this.#measure(current, [], true);
-    while (others.length > 0 && this.#open.size < ADDRESSES_MAX) {
+    while (others.length > 0 && this.#open.size < ADDRESSES_AT_ONCE) {
       this.#measure(others.splice(Math.floor(Math.random() * others.length), 1)[0]!, []);
     }
   }
@@ -109,15 +99,13 @@ export class Survey {
     const { owner } = this;
     const now = performance.now();
     clearTimeout(this.#timer);
-    this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS_MAX);
+    this.#pauseMs = nextSurveyPauseMs(this.#pauseMs);
     this.#dueAt = now + this.#pauseMs;
-    // Jitter only adds time, so it hardly ever makes a median less than another one's minimum.
     const currentMs = owner.current?.distanceMs ?? 0;
     const nearer = nearest([...this.#mediansMs].flatMap(([address, medianMs]) =>
-      isUsable(address) && isClearlyLess(medianMs, currentMs) ? [address] : []));
+      isUsable(address) && isClearlyNearer(medianMs, currentMs) ? [address] : []));
     this.#mediansMs.clear();
     if (nearer.length === 0) return;
-    owner.current = this.#current = nearer[Math.floor(Math.random() * nearer.length)];
-    this.#movedAt = now;
+    owner.current = nearer[Math.floor(Math.random() * nearer.length)];
   }
 }

@@ -1,3 +1,5 @@
+import { pauseMs } from "./policy";
+
 export type Signals = readonly (AbortSignal | undefined)[];
 
 // Each signal gets one listener, because Node.js warns if more than ten calls listen to a signal.
@@ -48,5 +50,5 @@ export function afterIo(ms: number, action: () => void): NodeJS.Timeout {
 }
 
 export function backoffMs(failures: number): number {
-  return Math.random() * Math.min(1000, 20 * 2 ** failures);
+  return pauseMs(failures, "", Math.random());
 }

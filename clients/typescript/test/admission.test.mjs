@@ -114,11 +114,12 @@ test("calls that wait in a lane resume when their group has a leader", async (t)
 test("a queued write is not sent with less than 100 ms left", async (t) => {
   const held = [];
   const node = await startNode(t, { handle: (response) => held.push(response) });
-  const db = connect(t, node, { timeout: 0.1 });
+  const db = connect(t, node, { timeout: 0.15 });
   await eventually(() => db.get("a").catch(() => held.length > 0));
   const reads = Array.from({ length: 128 }, () => new AbortController());
   for (const { signal } of reads) db.get("a", { signal }).catch(() => {});
   const write = db.put("a", "1");
+  blockEventLoop(80);
   for (const read of reads) read.abort();
   await assert.rejects(write, { name: "Unavailable", code: "queued" });
 });

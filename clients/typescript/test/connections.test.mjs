@@ -105,7 +105,11 @@ for (const [name, respond] of Object.entries({
     });
     const db = connect(t, node);
     for (let i = 0; i < 2; i++) await db.put("a", "1");
-    assert.equal(node.requests.at(-1).headers["idempotency-retry"], "true");
+    // Only a write in doubt keeps the time of its first attempt.
+    const stamps = node.requests.slice(1).map(({ headers }) =>
+      [headers["idempotency-key"], headers["idempotency-time"]]);
+    assert.ok(stamps.length > 1 && stamps[0].every(Boolean));
+    assert.deepEqual(stamps.at(-1), stamps[0]);
   });
 }
 

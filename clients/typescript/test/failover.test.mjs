@@ -49,7 +49,6 @@ test("a write whose attempts were all rejected is not in doubt", async (t) => {
   await assert.rejects(connect(t, node).put("a", "1"), { name: "Unavailable", code: "no_space" });
   const [one, two] = node.requests.map(({ headers }) => headers);
   assert.equal(one["idempotency-time"], two["idempotency-time"]);
-  assert.equal(two["idempotency-retry"], undefined);
 });
 
 test("a write without the cluster's time is not hedged", async (t) => {

@@ -57,11 +57,6 @@ class Address:
         return self.host_header if ip == self.endpoint.host else f"{self.host_header} at {ip}"
 
     @property
-    def overdue_seconds(self) -> float:
-        """It rises with the load, so it must be read again before each decision."""
-        return 3 * self.usual_seconds
-
-    @property
     def distance(self) -> float:
         return min(self.round_trips, default=math.inf)
 

@@ -5,29 +5,19 @@ import os
 import ssl
 from collections.abc import Awaitable
 
+from . import _policy as policy
 from ._addresses import NEVER, Address
-from ._cluster import WrongCluster
+from ._cluster import OtherRequest, WrongCluster
 from ._connection import Interrupted
 from ._gate import Gate
-from ._messages import Request, Response, Stamp
+from ._messages import NotANode, Request, Response, Stamp
+from ._policy import PROBE_AFTER_SECONDS
 from ._pool import Exchange
 from ._prober import TICK_SECONDS
 from ._scope import Scope
-from ._system import backoff, log, now
+from ._system import chance, log, now
 from .errors import Error, InvalidRequest, OutcomeUnknown, Unavailable
 
-OPEN_PER_CALL_MAX = 6
-RETRY_SECONDS_MIN = 0.1
-# After this time, an unanswered attempt causes a probe. If overdue, it moves to a spare slot.
-SLOW_SECONDS = 0.5
-NODE_HEDGE_SECONDS = 2.0
-PROXY_HEDGE_SECONDS = 0.5
-# A node that answers probes is working on the request, unless the connection has died unnoticed.
-LIVE_NODE_HEDGE_SECONDS = 10
-HEDGE_SECONDS_MIN = 0.01
-LOSS_MEMORY_SECONDS = 30
-LANE_PAUSE_SECONDS_FIRST = 0.1
-LANE_PAUSE_SECONDS_MAX = 0.5
 # A larger body is an upload. It counts for at most the second size, so that several can run.
 SMALL_BODY_BYTES = 64 << 10
 UPLOAD_WEIGHT_MAX = 512 << 10
@@ -45,10 +35,10 @@ class Call:
     _may_retry = True
     _needs_turn = True
     _is_queued = False
-    _was_queued = False
     _needs_address = False
     _needs_new_connection = False
     _retry_at = NEVER
+    _lane_slot_until = NEVER
     _retries = 0
     _hedges = 0
     _idempotency_key = ""
@@ -145,12 +135,15 @@ class Call:
         return self._is_lost or self._request.writes and is_awaited
 
     def _may_start(self, time: float) -> bool:
-        if not (self._retries or self._open or self._was_queued and self._request.writes):
-            return self._may_retry
-        # Without the time of its first attempt, a late retry could be applied again.
-        if not self._time_ms and self._request.writes and self._is_in_doubt():
-            return False
-        return self._may_retry and max(time, self._retry_at) + RETRY_SECONDS_MIN <= self._deadline
+        start_at = max(time, self._retry_at)
+        return self._may_retry and policy.may_send(
+            is_write=self._request.writes,
+            is_first=not (self._retries or self._open),
+            may_be_applied=self._is_in_doubt(),
+            has_time=bool(self._time_ms),
+            elapsed=start_at - self._started_at,
+            left=self._deadline - start_at,
+        )
 
     def _take_turn(self) -> bool:
         """Returns False while the call is queued at the last of its gates."""
@@ -167,7 +160,7 @@ class Call:
             if gate not in self._gates:
                 self._gates.append(gate)
             if not gate.enter(self, weight):
-                self._is_queued = self._was_queued = True
+                self._is_queued = True
                 return False
         self._needs_turn = self._is_queued = False
         return True
@@ -189,6 +182,10 @@ class Call:
         is_slow = bool(self._open or self._retries or self._needs_address) or current is None
         if self._open:
             self._observe(time)
+        elif self._needs_turn and time < self._lane_slot_until:
+            until = min(until, self._lane_slot_until)
+        elif self._needs_turn:
+            self._leave_all()
         if time >= prober.due_at or not current or time >= current.suspect_at:
             prober.tend()
         elif is_slow and prober.is_busy() or prober.needs_reader():
@@ -196,7 +193,7 @@ class Call:
 
         start_at = self._next_start(time)
         if time >= start_at and (self._open or not self._needs_turn):
-            patience = min(SLOW_SECONDS, (self._deadline - self._started_at) / 4)
+            patience = min(PROBE_AFTER_SECONDS, (self._deadline - self._started_at) / 4)
             address = prober.choose(self._tried, self._started_at, patience, time)
             self._needs_address = address is None
             if address:
@@ -207,7 +204,8 @@ class Call:
             else:
                 is_slow, start_at = True, time + self._tick(time)
 
-        until = min(until, start_at, time + (SLOW_SECONDS if self._open else CLOSE_CHECK_SECONDS))
+        interval = PROBE_AFTER_SECONDS if self._open else CLOSE_CHECK_SECONDS
+        until = min(until, start_at, time + interval)
         if self._open:
             if self._is_upload:
                 until = min(until, time + UPLOAD_CHECK_SECONDS)
@@ -231,17 +229,18 @@ class Call:
             connection, address = attempt.connection, attempt.address
             is_uploading = self._is_upload and connection.is_uploading()
             if (self._is_upload or attempt.response.status) and connection.was_sent:
-                address.suspect_at = max(address.suspect_at, connection.active_at + SLOW_SECONDS)
+                silent_at = connection.active_at + PROBE_AFTER_SECONDS
+                address.suspect_at = max(address.suspect_at, silent_at)
             if connection.was_sent and not is_uploading:
                 self._leave(scope.uploads)
-                patience = max(SLOW_SECONDS - TICK_SECONDS, address.overdue_seconds)
-                if time >= attempt.started_at + patience:
+                slot_until = attempt.started_at + policy.slot_time(address.usual_seconds)
+                if time + TICK_SECONDS >= slot_until:  # The call may wake slightly too early.
                     self._move_to_spare_slot()
 
     def _keep_probing(self, time: float) -> float:
         """Finds out whether the node of a slow attempt still lives. Returns when to do so again."""
         last = self._open[-1]
-        due_at = max(last.connection.active_at, last.address.heard_at) + SLOW_SECONDS
+        due_at = max(last.connection.active_at, last.address.heard_at) + PROBE_AFTER_SECONDS
         if time < due_at:
             return due_at
         if not last.address.is_proxy:
@@ -259,53 +258,44 @@ class Call:
             return self._retry_at
         if not (self._may_start(time) and self._has_room_for_hedge(time)):
             return math.inf
-        last = self._open[-1]
-        silent_since = max(attempt.connection.active_at for attempt in self._open)
-        if self._are_addresses_down():
-            is_transfer = self._is_upload or last.response.status
-            return max(self._retry_at, silent_since + SLOW_SECONDS if is_transfer else NEVER)
-        if self._retry_at > last.started_at:
-            start_at = self._retry_at  # The hedge has failed.
-        else:
-            start_at = silent_since + self._hedge_delay(last.address, time)
-        start_at = max(start_at, self._trusted_until(last, silent_since, time))
-        if self._request.is_urgent:
-            return start_at
-        # After a stall, the usual response time may exceed what this call has.
-        third = (self._deadline - self._started_at) / 3
-        overdue_at = silent_since + min(last.address.overdue_seconds, third)
-        return max(start_at, overdue_at, self.scope.tokens.available_at)
+        hedge_at, needs_token = self._plan_hedge(time)
+        token_at = self.scope.tokens.available_at if needs_token else NEVER
+        return max(hedge_at, token_at, self._retry_at)
 
-    def _trusted_until(self, attempt: Exchange, silent_since: float, time: float) -> float:
-        """While a node is heard from, a copy of the request would only repeat its work."""
-        address = attempt.address
-        is_doubtful = address.is_proxy or address.failure or time < address.loses_requests_until
-        if is_doubtful or not attempt.connection.was_sent:
-            return NEVER
-        third = (self._deadline - self._started_at) / 3
-        until = address.heard_at + min(NODE_HEDGE_SECONDS, third)
-        if self._request.is_long_work:
-            return until
-        return min(until, silent_since + min(LIVE_NODE_HEDGE_SECONDS, third))
+    def _plan_hedge(self, time: float) -> tuple[float, bool]:
+        """Returns when the hedge is due, and whether it needs a token."""
+        request, last = self._request, self._open[-1]
+        address = last.address
+        silent_since = max(attempt.connection.active_at for attempt in self._open)
+        after, needs_token = policy.hedge(
+            timeout=self._deadline - self._started_at,
+            hedges=self._hedges,
+            usual=address.usual_seconds,
+            heard=address.heard_at - silent_since,
+            was_sent=last.connection.was_sent,
+            is_proxy=address.is_proxy,
+            loses_requests=time < address.loses_requests_until,
+            are_all_down=self._are_addresses_down(),
+            is_long_work=request.is_long_work,
+            is_renewal=request.is_renewal,
+            body_bytes=len(request.body or b""),
+        )
+        return silent_since + after, needs_token
 
     def _are_addresses_down(self) -> bool:
         return all(attempt.address.failure for attempt in self._open)
 
     def _has_room_for_hedge(self, time: float) -> bool:
-        """Replacing an attempt of a write loses its rejection, so there must be a reason."""
-        if len(self._open) < OPEN_PER_CALL_MAX or not self._request.writes or self._is_lost:
+        if len(self._open) == 1:
             return True
         address = self._open[1].address
         was_down = address.failure is not None or address.failed_at > self._open[0].started_at
-        return was_down or time < address.loses_requests_until
-
-    def _hedge_delay(self, address: Address, time: float) -> float:
-        if time < address.loses_requests_until and not self._is_upload:
-            delay = min(max(address.overdue_seconds, HEDGE_SECONDS_MIN), PROXY_HEDGE_SECONDS)
-        else:
-            delay = PROXY_HEDGE_SECONDS if address.is_proxy else NODE_HEDGE_SECONDS
-        delay *= 1 << min(self._hedges, 16)
-        return min(delay, (self._deadline - self._started_at) / 3)
+        return policy.has_room(
+            open=len(self._open),
+            is_write=self._request.writes,
+            is_in_doubt=self._is_lost,
+            is_second_suspect=was_down or time < address.loses_requests_until,
+        )
 
     def _start(self, address: Address, time: float) -> None:
         scope, request = self.scope, self._request
@@ -317,7 +307,7 @@ class Call:
             raise OutcomeUnknown(detail, "other_cluster")
         may_reuse = True
         if self._open:
-            if not (request.is_urgent or self._are_addresses_down()):
+            if self._plan_hedge(time)[1]:
                 scope.tokens.take(time)
             self._make_room_for_hedge()
             may_reuse = address not in self._tried
@@ -331,17 +321,14 @@ class Call:
             if (offset := scope.cluster.time_offset(address)) is not None:
                 self._time_ms, self._cluster_id = int((time + offset) * 1000), cluster_id
         scope.credentials.check(time)
-        # The margin lets a rejection arrive while the call still listens.
-        left = self._deadline - time
-        timeout_ms = int(max(left - min(max(left / 10, 0.05), 0.5), left / 2) * 1000) or 1
         lines = f"{self._lines}{scope.credentials.header_line}"
         if self._time_ms:
             lines += f"Idempotency-Time: {self._time_ms}\r\n"
-        lines += f"Multiraft-Timeout: {timeout_ms}\r\n"
+        lines += f"Multiraft-Timeout: {policy.node_timeout_ms(self._deadline - time)}\r\n"
         if cluster_id is not None:
             lines += f"Multiraft-Cluster: {cluster_id}\r\n"
         if address.suspect_at == math.inf:
-            address.suspect_at = time + SLOW_SECONDS
+            address.suspect_at = time + PROBE_AFTER_SECONDS
         attempt = scope.pool.send(
             address, request.method, request.target, lines, request.body, may_reuse,
             request.is_stream,
@@ -354,7 +341,7 @@ class Call:
         self._leave(self.scope.uploads)
         if self._request.writes and not self._time_ms:
             self._close_attempts()  # None has been sent, and only one may be.
-        elif len(self._open) >= OPEN_PER_CALL_MAX:
+        elif len(self._open) >= policy.OPEN_ATTEMPTS_MAX:
             # A proxy may have passed all to a frozen node. The oldest stays, as it may be slow.
             self._is_lost |= self._request.writes and self._open[1].connection.was_sent
             self.scope.pool.discard(self._remove(self._open[1]).connection)
@@ -405,51 +392,78 @@ class Call:
         cluster, address = self.scope.cluster, attempt.address
         duration = time - attempt.started_at
         if not self._request.is_stream:  # That of a watch may have waited for the application.
-            address.usual_seconds += (duration - address.usual_seconds) / 8
+            address.usual_seconds = policy.usual_time(address.usual_seconds, duration)
         if address is not cluster.current and cluster.current in self._tried:
             cluster.use(address)
-        has_helped = False
-        for loser in self._open:
-            if duration < (time - loser.connection.active_at) / 2:
-                has_helped = True
-                if loser.address is address:
-                    address.loses_requests_until = time + LOSS_MEMORY_SECONDS
-            if loser.is_reused and loser.started_at < attempt.started_at:
-                # The other idle connections may lead to the same node.
-                self.scope.pool.discard_idle(loser.address, loser.started_at)
-        if has_helped:
+        if not self._open or (oldest := self._open[0]).started_at > attempt.started_at:
+            return
+        lesson = policy.on_overtaking(
+            took=duration,
+            silent=time - oldest.connection.active_at,
+            is_same_address=oldest.address is address,
+            is_reused=oldest.is_reused,
+        )
+        if lesson.earns_tokens:
             self.scope.tokens.reward()
+        if lesson.loses_requests:
+            address.loses_requests_until = time + policy.LOSS_MEMORY_SECONDS
+        if lesson.closes_idle:
+            self.scope.pool.discard_idle(oldest.address, oldest.started_at)
 
     def _on_failure(self, attempt: Exchange, failure: OSError, time: float) -> None:
         scope, connection, address = self.scope, attempt.connection, attempt.address
         log.debug("a request to %s has failed: %r", address, failure)
         scope.pool.discard(connection)
         self._failures[str(address)] = failure
-        has_new_files = scope.credentials.have_replaced(connection.tls, failure)
-        if connection.was_sent:
-            is_rejected = isinstance(failure, WrongCluster) and attempt.response.status == 421
-            self._is_lost |= self._request.writes and not is_rejected
-        elif not (has_new_files or isinstance(failure, Interrupted)):
+        damage = policy.on_failure(
+            cause=self._cause_of(attempt, failure),
+            is_write=self._request.writes,
+            was_sent=connection.was_sent,
+        )
+        self._is_lost |= damage.is_in_doubt
+        if damage.address == "probe":
+            address.suspect_at = time
+        elif damage.address == "down" and address.failure is not failure:
             scope.cluster.mark_down(address, failure, time)
         self._plan_retry(time, needs_new_connection=True)
 
+    def _cause_of(self, attempt: Exchange, failure: OSError) -> policy.Cause:
+        connection = attempt.connection
+        has_new_files = self.scope.credentials.have_replaced(connection.tls, failure)
+        if isinstance(failure, WrongCluster):
+            is_refused = attempt.response.status == 421
+            return "refused_by_other_cluster" if is_refused else "served_by_other_cluster"
+        if isinstance(failure, OtherRequest):
+            return "other_request"
+        if isinstance(failure, NotANode):
+            return "not_a_node"
+        if connection.was_sent or has_new_files or isinstance(failure, Interrupted):
+            return "broken"
+        return "unreachable"
+
     def _on_refusal(self, attempt: Exchange, response: Response, time: float) -> None:
-        self._is_lost |= self._request.writes and response.leaves_doubt()
-        if response.status == 401 and self._has_new_credentials(attempt):
-            self._plan_retry(time, needs_new_connection=False)
-        elif self._request.is_optional and response.document["code"] == "upgrade_needed":
-            raise response.error()
-        elif response.is_temporary():
-            if response.status in (503, 504):
-                self._lane = self.scope.lane(response.lane)
-            # After a 429, new connections would add to the node's load.
-            self._plan_retry(time + response.retry_after, response.status != 429)
-        elif response.is_verdict() or not self._request.writes:
+        reaction = policy.on_refusal(
+            status=response.status,
+            code=str(response.document["code"]),
+            outcome=response.document.get("outcome", ""),
+            is_write=self._request.writes,
+            is_optional=self._request.is_optional,
+            has_new_credentials=response.status == 401 and self._has_new_credentials(attempt),
+        )
+        self._is_lost |= reaction.is_in_doubt
+        if reaction.action == "end":
             self._note_service(attempt, time)
             raise response.error()
-        else:
-            self._may_retry = False  # An open attempt may still have been applied.
         self._refusal = response.error()
+        if reaction.action == "await_others":
+            self._may_retry = False
+            return
+        if reaction.needs_lane:
+            if self._lane in self._gates:
+                self._lane_slot_until = attempt.started_at + policy.LANE_SLOT_SECONDS
+            self._lane = self.scope.lane(response.lane)
+        asked = response.headers.get("retry-after", "")
+        self._plan_retry(time, reaction.needs_new_connection, asked)
 
     def _has_new_credentials(self, attempt: Exchange) -> bool:
         credentials = self.scope.credentials
@@ -457,13 +471,10 @@ class Call:
         is_new_token = credentials.changed_at > attempt.started_at
         return is_new_token or credentials.tls is not attempt.connection.tls
 
-    def _plan_retry(self, time: float, needs_new_connection: bool) -> None:
-        if self._lane in self._gates:
-            # The slot is kept during the pause. A longer one would be felt after an election.
-            pause = backoff(self._retries, LANE_PAUSE_SECONDS_FIRST, LANE_PAUSE_SECONDS_MAX)
-        else:
-            pause = backoff(self._retries)
-        self._retry_at = time + pause
+    def _plan_retry(self, time: float, needs_new_connection: bool, asked: str = "") -> None:
+        pause = policy.pause(failures=self._retries, retry_after=asked, chance=chance.random())
+        # No timer could give the lane's slot back later, so the call waits for that itself.
+        self._retry_at = max(time + pause, self._lane_slot_until)
         self._retries += 1
         self._needs_turn, self._needs_new_connection = True, needs_new_connection
         if not self._open:

@@ -29,6 +29,10 @@ class WrongCluster(ConnectionError):
     """A node of another cluster has responded."""
 
 
+class OtherRequest(ConnectionError):
+    """The response has the id of another request."""
+
+
 CONFIGURATION_ERRORS = (
     ConnectionRefusedError, socket.gaierror, ssl.SSLCertVerificationError, WrongCluster
 )
@@ -112,8 +116,7 @@ class Cluster:
         elif is_probe:
             address.replaces_ids = is_mismatch
         elif is_mismatch and not address.replaces_ids:
-            address.suspect_at = time  # The probe shows whether a proxy now replaces all ids.
-            return ConnectionError("the response belongs to another request")
+            return OtherRequest("the response belongs to another request")
 
         cluster = fields.get("multiraft-cluster")
         if is_probe or cluster:

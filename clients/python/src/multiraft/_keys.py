@@ -324,6 +324,7 @@ class Keys:
             writes=writes,
             returns_json=True,
             is_urgent=self.is_urgent,
+            is_renewal=self.is_urgent and not self._reservation,
             replacements=self.replacements,
         )
 

@@ -6,20 +6,13 @@ from dataclasses import dataclass, field
 from . import errors
 from ._addresses import Address
 from ._connection import Connection
+from ._policy import error_type
 from ._system import reraise_if_foreign
 from ._values import Json, valid_ttl
 
-ERROR_TYPES: dict[int, type[errors.Error]] = {
-    401: errors.Unauthenticated,
-    403: errors.Forbidden,
-    410: errors.Compacted,
-    412: errors.ConditionFailed,
-}
-ERROR_TYPES_OF_CODES: dict[str, type[errors.Error]] = {
-    "feed_in_use": errors.FeedInUse,
-    "feed_taken_over": errors.FeedTakenOver,
-    "snapshot_expired": errors.SnapshotExpired,
-}
+
+class NotANode(ConnectionError):
+    """A proxy or another server has responded."""
 
 
 @dataclass(slots=True)
@@ -40,7 +33,8 @@ class Request:
     writes: bool = False
     returns_json: bool = False
     is_stream: bool = False
-    is_urgent: bool = False  # It waits for neither a slot nor a token.
+    is_urgent: bool = False  # It waits for no slot.
+    is_renewal: bool = False  # Its hedges need no token.
     is_long_work: bool = False  # A healthy node may need any time for it.
     is_optional: bool = False  # It is not retried if the cluster is too old for it.
     replacements: int | None = None  # If set, it fails once Cluster.replacements differs.
@@ -64,11 +58,6 @@ class Response:
         return int(self.headers["etag"].strip('W/"'))
 
     @property
-    def retry_after(self) -> float:
-        text = self.headers.get("retry-after", "")
-        return float(text) if text.isdecimal() else 0
-
-    @property
     def ttl(self) -> int | None:
         text = self.headers.get("multiraft-expires-in", "")
         return valid_ttl(int(text)) if text.isdecimal() else None
@@ -87,28 +76,9 @@ class Response:
         self.document = document
         return None
 
-    def is_temporary(self) -> bool:
-        """Whether another node, or a later attempt, may succeed."""
-        if self.document["code"] in ("idempotency_key_expired", "response_expired", "no_space"):
-            return False
-        return self.status >= 500 or self.status in (307, 408, 421, 429)
-
-    def leaves_doubt(self) -> bool:
-        """Whether a write may have been applied despite this problem."""
-        if "outcome" in self.document:
-            return bool(self.document["outcome"] != "not_applied")
-        return self.status >= 500 and self.status != 503
-
-    def is_verdict(self) -> bool:
-        """Whether this problem holds for all attempts of a write, and not only for this one."""
-        return self.document["code"] in ("precondition_failed", "not_a_number", "overflow")
-
     def error(self) -> errors.Error:
-        kind = ERROR_TYPES.get(self.status, errors.InvalidRequest)
-        if self.status >= 500 or self.is_temporary():
-            kind = errors.Unavailable
         problem = self.document
-        kind = ERROR_TYPES_OF_CODES.get(str(problem["code"]), kind)
+        kind = error_type(self.status, str(problem["code"]))
         return kind(problem.get("detail", ""), problem["code"], problem.get("request_id", ""))
 
 
@@ -121,5 +91,5 @@ def parse_object(body: bytes) -> Json | None:
     return document if isinstance(document, dict) else None
 
 
-def foreign_response(status: int) -> ConnectionError:
-    return ConnectionError(f"HTTP status {status} from a proxy or another server, not from a node")
+def foreign_response(status: int) -> NotANode:
+    return NotANode(f"HTTP status {status} from a proxy or another server, not from a node")

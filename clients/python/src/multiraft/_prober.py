@@ -12,6 +12,9 @@ from ._cluster import Cluster
 from ._connection import Connection, Interrupted
 from ._credentials import Credentials
 from ._messages import parse_object
+from ._policy import (
+    ADDRESSES_AT_ONCE, DOWN_AFTER_SECONDS, FRESH_SECONDS, PROBE_OPEN_SECONDS, PROBES_PER_ADDRESS,
+)
 from ._pool import Exchange, Pool
 from ._runtime import Runtime
 from ._settings import is_cluster_id
@@ -19,12 +22,6 @@ from ._survey import Survey, pick_nearest
 from ._system import chance, log, now, reraise_if_foreign
 from ._values import Json
 
-PROBES_AT_ONCE = 8
-PROBE_SILENCE_SECONDS = 1.5
-PROBE_OPEN_SECONDS = 10
-PROBES_PER_ADDRESS_MAX = 3
-# An address other than the current one is used only if it was heard from within this time.
-RECENT_SECONDS = 2
 # How long a retry waits for the probe of an address that it has not tried.
 ALTERNATIVE_WAIT_SECONDS = 0.25
 # The interval of discovery, and of the probe that corrects the drift against the cluster's time.
@@ -108,7 +105,7 @@ class Prober:
     def _is_ready(self, address: Address, time: float) -> bool:
         if address is self._cluster.current:
             return True
-        is_recent = time - address.heard_at < RECENT_SECONDS and self._is_fresh(address, time)
+        is_recent = time - address.heard_at < FRESH_SECONDS and self._is_fresh(address, time)
         return is_recent and self._cluster.is_up(address)
 
     def _is_fresh(self, address: Address, time: float) -> bool:
@@ -132,8 +129,8 @@ class Prober:
         chance.shuffle(wanted)
         wanted.sort(key=lambda each: (bool(each.failure), not each.is_given, each.failed_at))
         busy = sum(errand.is_probe and not errand.is_overdue for errand in self._errands)
-        for address in wanted[:max(PROBES_AT_ONCE - busy, 0)]:
-            if len(probes := self._probes_of(address)) >= PROBES_PER_ADDRESS_MAX:
+        for address in wanted[:max(ADDRESSES_AT_ONCE - busy, 0)]:
+            if len(probes := self._probes_of(address)) >= PROBES_PER_ADDRESS:
                 self._drop(probes[1])  # The oldest stays, as the link may be slow.
             self._probe(address)
 
@@ -142,7 +139,7 @@ class Prober:
             return False
         probes = self._probes_of(address)
         if not is_urgent:
-            return not probes and time >= address.failed_at + RECENT_SECONDS
+            return not probes and time >= address.failed_at + FRESH_SECONDS
         if not self._cluster.is_chosen and not address.failure and address.probed_at > NEVER:
             return False  # It has voted.
         # A proxy may have passed the earlier probes to a frozen node.
@@ -265,7 +262,7 @@ class Prober:
             self._on_failure(errand, failure, time)
         elif errand.is_probe and not errand.is_overdue:
             # The silence starts at the last step, which may have waited for a call to drive it.
-            if time >= connection.active_at + PROBE_SILENCE_SECONDS:
+            if time >= connection.active_at + DOWN_AFTER_SECONDS:
                 errand.is_overdue = True
                 if address.heard_at < exchange.started_at:
                     self._cluster.mark_down(address, TimeoutError("no response in time"), time)

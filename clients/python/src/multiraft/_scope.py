@@ -5,15 +5,12 @@ import weakref
 from ._cluster import Cluster
 from ._credentials import Credentials
 from ._gate import Gate
+from ._policy import LANE_SLOTS, SLOTS, SPARE_SLOTS
 from ._pool import Pool
 from ._prober import Prober
 from ._runtime import Runtime
 from ._tokens import Tokens
 
-# Without a limit, gathering thousands of calls would open as many connections.
-SLOTS = 128
-SPARE_SLOTS = 384
-LANE_SLOTS = 8
 UPLOAD_BYTES_MAX = 4 << 20
 
 

@@ -69,7 +69,7 @@ class View:
         if self._is_closed:
             return await self._release()
         renewal = self._keys.json_request("PATCH", f"snapshots/{self._id}", {"ttl": self._ttl})
-        renewal.is_urgent = True
+        renewal.is_urgent = renewal.is_renewal = True
         interval = self._ttl / 4
         timeout = min(interval, self._caller.timeout)
         self._renewals = Repeater(self._keys, renewal, timeout, interval)

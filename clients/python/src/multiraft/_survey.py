@@ -3,27 +3,20 @@
 import math
 from dataclasses import dataclass, field
 
-from ._addresses import NEVER, SURVEY_REQUESTS, Address
+from . import _policy as policy
+from ._addresses import SURVEY_REQUESTS, Address
 from ._cluster import Cluster
 from ._connection import Connection
 from ._pool import Exchange, Pool
 from ._system import chance, log
 
-ADDRESSES_MAX = 8
 SURVEY_SECONDS_MAX = 2
-PAUSE_SECONDS_MIN = 1
-PAUSE_SECONDS_MAX = 60
-EQUAL_SECONDS = 0.0005
-
-
-def is_clearly_less(seconds: float, other: float) -> bool:
-    return 1.5 * seconds + EQUAL_SECONDS < other
 
 
 def pick_nearest(addresses: list[Address]) -> Address:
     """Returns a random one of those that are equally near."""
-    least = min(each.distance for each in addresses)
-    return chance.choice([each for each in addresses if each.distance <= least + EQUAL_SECONDS])
+    farthest = min(each.distance for each in addresses) + policy.EQUAL_SECONDS
+    return chance.choice([each for each in addresses if each.distance <= farthest])
 
 
 @dataclass(eq=False, slots=True)
@@ -41,17 +34,15 @@ class Survey:
         self._cluster = cluster
         self._pool = pool
         self._medians: dict[Address, float] = {}  # Of the complete measurements.
-        self._pause = PAUSE_SECONDS_MIN
-        self._current: Address | None = None
-        self._moved_at = NEVER
+        self._pause: float = policy.SURVEY_PAUSE_SECONDS_MIN
 
     def connections(self) -> list[Connection]:
         return [each.exchange.connection for each in self.open.copy()]
 
     def tend(self, time: float) -> None:
         current = self._cluster.current
-        if current and current is not self._current:
-            self._note_failover(current, time)
+        if current and self.due_at == math.inf:
+            self.due_at = time + self._pause
         if self.open:
             for measurement in self.open.copy():
                 self._check(measurement, time)
@@ -59,14 +50,6 @@ class Survey:
                 self._conclude(time)
         elif current and time >= self.due_at:
             self._start(current, time)
-
-    def _note_failover(self, current: Address, time: float) -> None:
-        self._current = current
-        # A node that fails soon after each return must be tried ever more rarely.
-        if time - self._moved_at >= PAUSE_SECONDS_MAX:
-            self._pause = PAUSE_SECONDS_MIN
-            if not self.open:
-                self.due_at = min(self.due_at, time + PAUSE_SECONDS_MIN)
 
     def _start(self, current: Address, time: float) -> None:
         cluster = self._cluster
@@ -80,7 +63,7 @@ class Survey:
             return
         chance.shuffle(others)
         self.due_at = time + SURVEY_SECONDS_MAX
-        for address in current, *others[:ADDRESSES_MAX - 1]:
+        for address in current, *others[:policy.ADDRESSES_AT_ONCE - 1]:
             # The idle connection to the current address is for the call that is about to start.
             self.open.append(Measurement(self._send(address, may_reuse=address is not current)))
 
@@ -111,14 +94,14 @@ class Survey:
     def _conclude(self, time: float) -> None:
         cluster, current = self._cluster, self._cluster.current
         medians, self._medians = self._medians, {}
-        self._pause = min(2 * self._pause, PAUSE_SECONDS_MAX)
+        self._pause = policy.next_survey_pause(self._pause)
         self.due_at = time + self._pause
-        # Jitter only adds time, so it hardly ever makes a median less than another one's minimum.
+        distance = current.distance if current else 0
         nearer = [
             address for address, median in medians.items()
-            if current and is_clearly_less(median, current.distance) and cluster.is_up(address)
+            if policy.is_clearly_nearer(median, distance) and cluster.is_up(address)
         ]
         if nearer:
-            self._current, self._moved_at = pick_nearest(nearer), time
-            log.debug("%s is nearer than %s", self._current, current)
-            cluster.use(self._current)
+            nearest = pick_nearest(nearer)
+            log.debug("%s is nearer than %s", nearest, current)
+            cluster.use(nearest)

@@ -1,10 +1,7 @@
 """The budget for hedges, which keeps them from adding to an overload."""
 
 from ._addresses import NEVER
-
-TOKENS_MAX = 32
-SECONDS_PER_TOKEN = 0.25
-TOKENS_PER_REWARD = 3
+from ._policy import SECONDS_PER_TOKEN, TOKENS_MAX, TOKENS_PER_REWARD
 
 
 class Tokens:
