@@ -5,7 +5,7 @@
 //   auto answer = (*client)->call({.target = "/v1/groups/1/kv/hello"});
 //
 // A call tries one endpoint after the other. It repeats a request that was certainly not applied:
-// there was no connection, or a node's problem document says so (421, 429, 503). A read, and a
+// there was no connection, or a node's problem document says so (408, 421, 429, 503). A read, and a
 // write of keys below /v1 with an Idempotency-Key, is also repeated if a server breaks or a proxy
 // answers 5xx. Other writes are then kUnknownOutcome; so is every failure of a write after one
 // attempt of it was in doubt. If a server is silent, a request that may be repeated is sent again

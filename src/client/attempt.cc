@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "client/fields.h"
+#include "client/policy.h"
 #include "client/problem.h"
 #include "security/client_network.h"
 
@@ -18,13 +19,6 @@ constexpr const char* kAuthorizationField = "Authorization";
 Access with_cluster_pin(Access access) {
   if (!access.cluster) access.cluster = std::make_shared<ClusterPin>("", access.endpoints);
   return access;
-}
-
-/// Leaves time for the response, so that a rejection arrives while the client still listens.
-std::string node_timeout_ms(int64_t left_ns) {
-  const int64_t left_ms = left_ns / env::kMillisecond;
-  const int64_t margin_ms = std::min(std::clamp<int64_t>(left_ms / 10, 50, 500), left_ms / 2);
-  return std::to_string(std::max<int64_t>(left_ms - margin_ms, 1));
 }
 
 /// A node sends these refusals before it has taken the id from the request.
@@ -123,7 +117,7 @@ void Attempt::exchange(Request request, Handler handler) {
     if (events_.sink) {
       sink = [this](std::string_view bytes) { return take_bytes(bytes); };
     } else {
-      add_missing_field(request, kTimeoutField, node_timeout_ms(left_ns));
+      add_missing_field(request, kTimeoutField, std::to_string(policy::node_timeout_ms(left_ns)));
     }
   }
   link_.connection->exchange(

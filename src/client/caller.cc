@@ -1,7 +1,6 @@
 #include "client/caller.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "base/assert.h"
@@ -49,25 +48,18 @@ bool is_long_work(const Request& request) {
   return request.method == "DELETE" ? !has("key_base64=") : has("count_only=true");
 }
 
-bool asks_for_later(int status) { return status == 429 || status == 503; }
+bool asks_for_later(int status) { return status == 408 || status == 429 || status == 503; }
 
-/// True for the answers that a group remembers under an idempotency key: they hold for every
-/// attempt of the call. Any other refusal only speaks of the attempt that it answers.
-bool is_verdict(const Response& response) {
-  const std::string_view code = problem_code(response);
-  return response.status / 100 == 2 || (response.status == 412 && is_not_applied(response)) ||
-         code == "response_expired" || code == "not_a_number" || code == "overflow";
+policy::Refusal facts_of(const Request& request, const Response& response) {
+  return {.status = response.status,
+          .code = problem_code(response),
+          .outcome = problem_outcome(response),
+          .is_write = !changes_nothing(request),
+          .may_retry = request.retry};
 }
 
 bool is_proxy_failure(const Response& response) {
   return response.status >= 500 && problem_code(response).empty();
-}
-
-int64_t retry_after_ns(const Response& response) {
-  const std::string_view text = response.field("Retry-After");
-  int64_t seconds = 0;
-  std::from_chars(text.data(), text.data() + text.size(), seconds);
-  return std::clamp<int64_t>(seconds, 0, 3600) * env::kSecond;
 }
 
 }  // namespace
@@ -140,7 +132,7 @@ void Caller::begin(Request request, BodySink sink, Done done) {
   deferral_.reset();
   endpoints_given_up_ = 0;
   hedges_ = 0;
-  backoff_.reset();
+  pauses_ = 0;
   begin_round();
 }
 
@@ -148,7 +140,7 @@ int64_t Caller::time_left() const { return deadline_ - context_.env.clock().now(
 
 /// A later attempt could not even be rejected in time, which would leave a write in doubt.
 int64_t Caller::time_to_retry() const {
-  return time_left() - std::min(100 * env::kMillisecond, context_.times.call_ns / 10);
+  return policy::time_to_retry_ns(time_left(), context_.times.call_ns);
 }
 
 void Caller::begin_round() {
@@ -236,7 +228,7 @@ bool Caller::may_start_new_rounds() const { return is_safe_at_any_time() && !sin
 
 /// The silent attempt stays open, because the request may simply take long.
 bool Caller::hedge(bool is_down) {
-  if (open_.size() >= kOpenAttemptsMax || time_to_retry() <= 0) return false;
+  if (!policy::has_room(open_.size()) || time_to_retry() <= 0) return false;
   // A node of 0.3.0 ignores Multiraft-Timeout. If the deadline cut off its rejection of the new
   // attempt, a write that was not applied would have an unknown outcome.
   const bool may_be_cut_off = last_response_ns_ >= time_to_retry();
@@ -279,14 +271,21 @@ void Caller::on_attempt_ended(const Attempt* attempt, Result<Response> result) {
 }
 
 void Caller::note_overtaken(const Attempt& winner) {
+  if (open_.empty()) return;
+  const Attempt& oldest = *open_.front().attempt;
   const env::MonotonicTime now = context_.env.clock().now();
-  for (const OpenAttempt& open : open_) {
-    const auto since = open.attempt->silent_since();
-    if (since && open.attempt->destination() == winner.destination() &&
-        now - winner.started_at() < (winner.started_at() - *since) / 2) {
-      context_.state_of(winner.destination()).note_lost_request(now);
-    }
+  const auto since = oldest.silent_since();
+  if (since && policy::shows_loss(now - winner.started_at(), now - *since,
+                                  oldest.destination() == winner.destination())) {
+    context_.state_of(winner.destination()).note_lost_request(now);
   }
+}
+
+policy::Reaction Caller::react_to(const Attempt& attempt, const Response& response) const {
+  policy::Refusal facts = facts_of(request_, response);
+  facts.may_retry_in_doubt = sets_first_attempt_;
+  facts.has_new_credentials = attempt.should_repeat();
+  return policy::on_refusal(facts);
 }
 
 /// A final response ends the call. After any other result the current attempt continues.
@@ -299,17 +298,15 @@ void Caller::on_slow_result(OpenAttempt& slow, Result<Response> result) {
     }
     return note_failure(address, result.status().message());
   }
-  const int status = result->status;
-  const bool is_refusal =
-      status / 100 == 4 && status != 421 && status != 429 && !slow.attempt->should_repeat();
-  if (is_verdict(*result) || (is_read && is_refusal)) {
+  const policy::Reaction reaction = react_to(*slow.attempt, *result);
+  if (reaction.action == policy::Action::kEnd) {
     preferred_ = slow.position;
     idle_ = slow.attempt->take_link();
     return finish(std::move(result));
   }
-  if (!is_read && status >= 500 && !is_not_applied(*result)) {
+  if (reaction.is_in_doubt) {
     doubt_ = address.to_string() + ": " + describe_refusal(*result);
-  } else if (asks_for_later(status)) {
+  } else if (asks_for_later(result->status)) {
     deferral_ = std::move(*result);
   }
 }
@@ -325,30 +322,27 @@ void Caller::on_failure(const Attempt& attempt, const Status& status) {
 }
 
 void Caller::on_response(const Attempt& attempt, Response response) {
-  const int status = response.status;
-  if (status == 307 || status == 308) return follow_redirect(std::move(response));
-
-  const bool is_read = changes_nothing(request_);
-  const bool can_learn_outcome =
-      sets_first_attempt_ && request_.retry && problem_code(response) == "outcome_unknown";
-  if (!is_read && (is_proxy_failure(response) || can_learn_outcome)) {
+  using policy::Action;
+  const policy::Reaction reaction = react_to(attempt, response);
+  if (reaction.action == Action::kRedirect) return follow_redirect(std::move(response));
+  if (reaction.needs_new_connection) idle_ = {};
+  // The error page of a proxy is no response at all.
+  if (reaction.is_in_doubt && (reaction.action == Action::kRetry || is_proxy_failure(response))) {
     is_worth_another_round_ = true;
     return on_no_response(attempt, describe_refusal(response));
   }
-  if (request_.retry && (is_read || is_not_applied(response))) {
-    if (asks_for_later(status)) return on_deferral(std::move(response));
-    if (status == 421 || (is_read && status >= 500)) {
-      is_worth_another_round_ |= is_proxy_failure(response);
-      refusal_ = std::move(response);
-      return ask_next(attempt.address(), describe_refusal(*refusal_));
-    }
+  if (reaction.action == Action::kRetry) {
+    if (asks_for_later(response.status)) return on_deferral(std::move(response));
+    is_worth_another_round_ |= is_proxy_failure(response);
+    refusal_ = std::move(response);
+    return ask_next(attempt.address(), describe_refusal(*refusal_));
   }
   const auto answered = std::ranges::find(endpoints_, attempt.address());
   if (answered != endpoints_.end() && *answered != endpoints_[preferred_.endpoint]) {
     preferred_ = {static_cast<size_t>(answered - endpoints_.begin())};
   }
-  if (is_read || is_verdict(response)) return finish(std::move(response));
-  if (status >= 500 && !is_not_applied(response) && !open_.empty()) {
+  if (reaction.action == Action::kEnd) return finish(std::move(response));
+  if (reaction.is_in_doubt && !open_.empty()) {
     doubt_ = response.endpoint + ": " + describe_refusal(response);
   }
   std::erase_if(open_, [](const OpenAttempt& open) { return !open.attempt->is_sent(); });
@@ -375,7 +369,7 @@ void Caller::follow_redirect(Response response) {
   if (!location || location->is_https != is_https) return give_up(std::move(response));
   if (++redirects_ > kRedirectsMax) {
     return ask_again_later(
-        0, Status(StatusCode::kUnavailable, "the servers redirected the request in a circle"));
+        Status(StatusCode::kUnavailable, "the servers redirected the request in a circle"));
   }
   redirected_ = true;
   request_.target = std::move(location->target);
@@ -408,7 +402,7 @@ void Caller::ask_next(const env::Address& failed, const std::string& why) {
   // The server that sent the redirect may soon know that its target is down.
   if (redirected_ && !refusal_) {
     stop_following_redirects();  // Or a proxy is our only way to the cluster.
-    return ask_again_later(0, std::move(none));
+    return ask_again_later(std::move(none));
   }
   prefer_next();
   if (time_to_retry() <= 0 || ++asked_in_round_ >= address_count()) {
@@ -430,8 +424,8 @@ void Caller::end_round(Status failure) {
   const bool has_time = time_to_retry() > 0;
   const bool may_do_better = (is_worth_another_round_ || !open_.empty()) && may_start_new_rounds();
   if (has_time && (retries_suspect || may_do_better)) {
-    if (refusal_) return ask_again_later(0, *refusal_);
-    return ask_again_later(0, std::move(failure));
+    if (refusal_) return ask_again_later(*refusal_);
+    return ask_again_later(std::move(failure));
   }
   if (refusal_) return give_up(*refusal_);
   // The deadline has cut off this attempt, and the one before it has named the cause.
@@ -453,18 +447,22 @@ void Caller::prefer_next() {
 /// attempt of a write, "not applied" would become "unknown". Only an endpoint not asked yet is
 /// worth that risk.
 void Caller::on_deferral(Response response) {
-  const int64_t pause = retry_after_ns(response);
-  const bool may_be_cut_off = pause + last_response_ns_ >= time_left();
+  const bool may_be_cut_off = pause_after(response) + last_response_ns_ >= time_left();
   if (may_be_cut_off && !changes_nothing(request_) && endpoints_given_up_ + 1 >= address_count()) {
     return give_up(std::move(response));
   }
   deferral_ = response;
-  ask_again_later(pause, std::move(response));
+  ask_again_later(std::move(response));
+}
+
+int64_t Caller::pause_after(const Result<Response>& result) const {
+  return policy::pause_ns(pauses_, result ? result->field("Retry-After") : std::string_view());
 }
 
 /// Tries again after a pause, when there may be a leader. `otherwise`: the result at a timeout.
-void Caller::ask_again_later(int64_t pause_min_ns, Result<Response> otherwise) {
-  const int64_t pause = std::max(backoff_.next_ns(), pause_min_ns);
+void Caller::ask_again_later(Result<Response> otherwise) {
+  const int64_t pause = pause_after(otherwise);
+  ++pauses_;
   if (pause >= time_to_retry()) return give_up(std::move(otherwise));
   prefer_next();
   timer_ = context_.executor.run_at(context_.env.clock().now() + pause, [this] {
@@ -485,7 +483,8 @@ void Caller::finish(Result<Response> result) {
   current_ = nullptr;
   open_.clear();
   const bool is_settled =
-      result ? is_verdict(*result) : result.status().code() == StatusCode::kUnknownOutcome;
+      result ? policy::on_refusal(facts_of(request_, *result)).action == policy::Action::kEnd
+             : result.status().code() == StatusCode::kUnknownOutcome;
   if (!doubt_.empty() && !is_settled) {
     const std::string last = result ? describe_refusal(*result) : result.status().message();
     const bool names_doubt = last.find(doubt_) != std::string::npos;

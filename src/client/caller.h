@@ -8,11 +8,11 @@
 #include <string>
 #include <vector>
 
-#include "base/backoff.h"
 #include "client/access.h"
 #include "client/attempt.h"
 #include "client/cluster_time.h"
 #include "client/hedge_timer.h"
+#include "client/policy.h"
 #include "env/env.h"
 #include "multiraft/client.h"
 
@@ -35,10 +35,7 @@ class Caller {
 
  private:
   static constexpr uint32_t kRedirectsMax = 5;
-  static constexpr size_t kOpenAttemptsMax = 6;
   static constexpr size_t kHeavyBodyBytes = 64 * 1024;
-  static constexpr int64_t kPauseMinNs = 50 * env::kMillisecond;
-  static constexpr int64_t kPauseMaxNs = 1 * env::kSecond;
 
   /// One address of one endpoint.
   struct Position {
@@ -74,6 +71,7 @@ class Caller {
   void note_overtaken(const Attempt& winner);
   void on_slow_result(OpenAttempt& slow, Result<Response> result);
   void on_failure(const Attempt& attempt, const Status& status);
+  policy::Reaction react_to(const Attempt& attempt, const Response& response) const;
   void on_response(const Attempt& attempt, Response response);
   void on_no_response(const Attempt& attempt, const std::string& why);
   void follow_redirect(Response response);
@@ -83,7 +81,8 @@ class Caller {
   void end_round(Status failure);
   void prefer_next();
   void on_deferral(Response response);
-  void ask_again_later(int64_t pause_min_ns, Result<Response> otherwise);
+  int64_t pause_after(const Result<Response>& result) const;
+  void ask_again_later(Result<Response> otherwise);
   void give_up(Result<Response> result);
   void finish(Result<Response> result);
 
@@ -121,7 +120,7 @@ class Caller {
   bool redirected_ = false;    ///< The server being asked is none of endpoints_.
   size_t asked_in_round_ = 0;  ///< Number of endpoints that have failed or are slow.
   std::string failures_;       ///< Errors of this round, by endpoint.
-  Backoff backoff_{kPauseMinNs, kPauseMaxNs};
+  uint32_t pauses_ = 0;
   env::TimerId timer_ = 0;  ///< Ends a pause.
 };
 

@@ -8,9 +8,9 @@
 namespace multiraft::client {
 namespace {
 
-constexpr int64_t kProbeAfterNs = 500 * env::kMillisecond;
+using policy::kProbeAfterNs;
+
 constexpr int64_t kProbePauseNs = env::kSecond;
-constexpr int64_t kProbeLimitNs = 1'500 * env::kMillisecond;
 
 }  // namespace
 
@@ -41,30 +41,28 @@ void HedgeTimer::reconsider() {
   check_at(std::min(when, trusted_until(*since)));
 }
 
-/// No probe shows that the attempt's own connection has died, so a node is not awaited forever for
-/// a request that should be quick.
-env::MonotonicTime HedgeTimer::trusted_until(env::MonotonicTime silent_since) const {
-  return silent_since + (subject_.is_long ? context_.times.call_ns : context_.times.call_ns / 3);
+policy::Silence HedgeTimer::silence() {
+  const AddressState& address = context_.state_of(subject_.attempt->destination());
+  return {.timeout_ns = context_.times.call_ns,
+          .hedges = subject_.earlier_hedges,
+          .usual_ns = address.usual_ns(),
+          .is_connected = subject_.attempt->is_connected(),
+          .is_proxy = address.is_proxy(),
+          .loses_requests = address.loses_requests(context_.env.clock().now()),
+          .is_down = health_ == Health::kDown,
+          .is_heavy = subject_.is_heavy,
+          .is_long_work = subject_.is_long};
+}
+
+/// When the attempt is hedged even if its node stays ready.
+env::MonotonicTime HedgeTimer::trusted_until(env::MonotonicTime silent_since) {
+  policy::Silence at_ready_node = silence();
+  at_ready_node.is_ready = true;
+  return silent_since + policy::hedge_after_ns(at_ready_node);
 }
 
 /// After this much silence, the attempt is hedged unless its node is ready.
-int64_t HedgeTimer::patience_ns() {
-  if (health_ == Health::kDown) return 0;
-  const int64_t longest_ns = context_.times.call_ns / 3;
-  // The end of an upload waits in the buffers of the kernel, where its progress cannot be seen.
-  if (subject_.is_heavy) return longest_ns;
-  const auto short_ns =
-      context_.state_of(subject_.attempt->destination()).hedge_after_ns(context_.env.clock().now());
-  if (!short_ns || !subject_.attempt->is_connected()) return longest_ns / 2;
-  return std::min(std::min(*short_ns, longest_ns / 2) << std::min(subject_.earlier_hedges, 16U),
-                  longest_ns);
-}
-
-/// Connecting has a limit of its own. Behind a proxy, a probe may reach any node.
-bool HedgeTimer::is_at_node() {
-  return subject_.attempt->is_connected() && !context_.state_of(subject_.attempt->destination())
-                                                  .hedge_after_ns(context_.env.clock().now());
-}
+int64_t HedgeTimer::patience_ns() { return policy::hedge_after_ns(silence()); }
 
 bool HedgeTimer::needs_probe() {
   const bool may_go_down = health_ == Health::kUnknown || health_ == Health::kLive;
@@ -73,9 +71,9 @@ bool HedgeTimer::needs_probe() {
 
 void HedgeTimer::start_probe(const char* target) {
   is_probing_ = true;
-  probe_ =
-      std::make_unique<Attempt>(context_, subject_.attempt->destination(), make_get(target),
-                                Attempt::Kind::kProbe, context_.env.clock().now() + kProbeLimitNs);
+  probe_ = std::make_unique<Attempt>(context_, subject_.attempt->destination(), make_get(target),
+                                     Attempt::Kind::kProbe,
+                                     context_.env.clock().now() + policy::kDownAfterNs);
   probe_->start({}, {[this](const Result<Response>& response) {
                   is_probing_ = false;
                   probed_at_ = context_.env.clock().now();

@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "client/attempt.h"
+#include "client/policy.h"
 
 namespace multiraft::client {
 
@@ -35,10 +36,11 @@ class HedgeTimer {
   void reconsider();
 
  private:
-  env::MonotonicTime trusted_until(env::MonotonicTime silent_since) const;
+  policy::Silence silence();
+  env::MonotonicTime trusted_until(env::MonotonicTime silent_since);
   int64_t patience_ns();
   bool needs_probe();
-  bool is_at_node();
+  bool is_at_node() { return silence().is_at_node(); }
   /// `target` is /livez or /readyz.
   void start_probe(const char* target);
   void check();

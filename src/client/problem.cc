@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <string>
 
+#include "client/policy.h"
+
 namespace multiraft::client {
 namespace {
 
@@ -29,12 +31,12 @@ std::string_view problem_code(const Response& response) {
   return word_in(response.body, "code");
 }
 
+std::string_view problem_outcome(const Response& response) {
+  return problem_code(response).empty() ? std::string_view() : word_in(response.body, "outcome");
+}
+
 bool is_not_applied(const Response& response) {
-  if (problem_code(response).empty()) return false;
-  const std::string_view outcome = word_in(response.body, "outcome");
-  if (!outcome.empty()) return outcome == "not_applied";
-  // A request that is refused before it has a route gets no outcome.
-  return response.status < 500 || response.status == 503;
+  return policy::is_not_applied(response.status, problem_code(response), problem_outcome(response));
 }
 
 std::string describe_refusal(const Response& response) {

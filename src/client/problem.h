@@ -12,6 +12,8 @@ namespace multiraft::client {
 
 /// The `code` of a node's problem document, as a view into the body. Empty for any other answer.
 std::string_view problem_code(const Response& response);
+/// The `outcome` of that document, or empty.
+std::string_view problem_outcome(const Response& response);
 /// True if a node has refused the request and says that it was not applied.
 bool is_not_applied(const Response& response);
 /// Names the status of a response, and its code or that a proxy has sent it.
