@@ -45,7 +45,6 @@ class KeyLock {
  private:
   KeyLock(Keyspace keys, std::string_view key, uint32_t ttl_seconds);
   Status claim();
-  Result<uint64_t> put_if(KeyCondition expected, uint32_t ttl_seconds);
 
   Keyspace keys_;
   std::string key_;

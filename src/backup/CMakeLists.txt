@@ -17,8 +17,8 @@ mr_module(backup COLD
           group_fetcher.cc key_cover.cc load_pipeline.cc low_water_mark.cc node_clients.cc
           range_saver.cc cluster_clock.cc lock_value.cc range_recovery.cc
   DEPS mr_storage mr_auth mr_kv mr_registry mr_env mr_base
-  PRIVATE_DEPS mr_client mr_etcd_snapshot mr_mvcc Boost::headers Boost::json absl::strings
-               absl::time)
+  PRIVATE_DEPS mr_client mr_client_core mr_etcd_snapshot mr_mvcc Boost::headers Boost::json
+               absl::strings absl::time)
 
 mr_test(backup_test
   SOURCES archive_test.cc restore_test.cc stream_format_test.cc

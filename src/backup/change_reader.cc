@@ -8,12 +8,11 @@
 #include "backup/retrying_client.h"
 #include "base/limits.h"
 #include "client/event_stream.h"
+#include "client_core/resume_point.h"
 
 namespace multiraft::backup {
 namespace {
 
-/// A node sends a position at least ten times per second while changes flow.
-constexpr size_t kHeldBytesMax = 256 * limits::kMiB;
 /// Proxies refuse long headers. A GET is preferred, because it passes over a node that hangs.
 constexpr size_t kHeaderPositionBytesMax = 4 * limits::kKiB;
 constexpr int64_t kReconnectNs = 200 * env::kMillisecond;
@@ -66,17 +65,17 @@ client::Request watch_request(const ChangeQuery& query) {
 /// The events of one response. The changes that it still holds at its end come again.
 class ChangeResponse {
  public:
-  /// Advances `position`.
-  ChangeResponse(std::string& position, ChangeConsumer& consumer)
-      : position_(position), consumer_(consumer) {}
+  ChangeResponse(std::string position, ChangeConsumer& consumer)
+      : point_(std::move(position)), consumer_(consumer) {}
 
   bool feed(std::string_view bytes) {
-    if (!events_.feed(bytes) || held_bytes_ > kHeldBytesMax) {
-      if (status_) status_ = Status(StatusCode::kTooLarge, client::kEventIsTooLarge);
+    if (!events_.feed(bytes) && status_) {
+      status_ = Status(StatusCode::kTooLarge, client::kEventIsTooLarge);
     }
     return status_.is_ok();
   }
   const Status& status() const { return status_; }
+  const std::string& position() const { return point_.position(); }
   bool has_position() const { return has_position_; }
 
  private:
@@ -88,14 +87,12 @@ class ChangeResponse {
             StatusCode::kInternal,
             "the stream has a change without a key; check the endpoint and any proxy before it"};
       }
-      held_.push_back(std::move(*change));
-      held_bytes_ += sizeof(KeyChange) + event.data.size();
+      if (!point_.hold(std::move(*change), event.data.size())) {
+        return {StatusCode::kTooLarge, client_core::kTooManyHeldChanges};
+      }
     }
     if (event.id.empty()) return Status::ok();
-    MR_RETURN_IF_ERROR(consumer_.take(held_));
-    held_.clear();
-    held_bytes_ = 0;
-    position_ = event.id;
+    MR_RETURN_IF_ERROR(consumer_.take(point_.advance(event.id)));
     has_position_ = true;
     if (event.name != "checkpoint" && event.name != "idle") return consumer_.pass(event.id);
     const Checkpoint checkpoint{event.id, text_of(parse_document(event.data), "time")};
@@ -103,13 +100,11 @@ class ChangeResponse {
                                 : consumer_.checkpoint(checkpoint);
   }
 
-  std::string& position_;
+  client_core::ResumePoint<KeyChange, std::string> point_;
   ChangeConsumer& consumer_;
   client::EventStream events_{[this](const client::ServerEvent& event) {
     if (status_) status_ = take(event);
   }};
-  std::vector<KeyChange> held_;
-  size_t held_bytes_ = 0;
   bool has_position_ = false;
   Status status_;
 };
@@ -133,6 +128,7 @@ Failure read_changes(client::Client& client, env::Environment& env, ChangeQuery 
     Failure end = client.call(std::move(request),
                               [&events](std::string_view bytes) { return events.feed(bytes); });
     if (!events.status()) return events.status();
+    query.position = events.position();
     waits |= events.has_position();
     is_outage_noted &= !events.has_position();
     if (end && end->status == 200 && end->field("Content-Type").starts_with("text/event-stream")) {

@@ -19,6 +19,7 @@
 #include "cli/snapshot_use.h"
 #include "client/event_stream.h"
 #include "client/problem.h"
+#include "client_core/resume_point.h"
 
 namespace multiraft::cli {
 namespace {
@@ -358,7 +359,6 @@ Exit watch_with_checkpoints(Session& session, const Arguments& arguments) {
 /// Runs until interrupted. If the stream breaks it continues at the same place, on any server.
 Exit run_watch(Session& session, const Arguments& arguments) {
   constexpr std::chrono::milliseconds kPause(200);
-  constexpr size_t kUnconfirmedBytesMax = 128 * limits::kMiB;
   if (arguments.has("checkpoint") || arguments.has("position") || arguments.has("position-file")) {
     return watch_with_checkpoints(session, arguments);
   }
@@ -369,15 +369,16 @@ Exit run_watch(Session& session, const Arguments& arguments) {
     return session.refuse_usage("--from-index must be a number");
   if (from) add_parameter(target, "from_index", std::to_string(*from));
   WatchPosition position(from);
-  std::string merged_id;  // Replaces `position` once the keys are in several ranges.
-  std::string history;    // To which the position belongs. Nodes of 0.3.0 name none.
+  // Replaces `position` once the keys are in several ranges.
+  client_core::ResumePoint<ServerEvent, std::string> merged;
+  std::string history;  // To which the position belongs. Nodes of 0.3.0 name none.
   bool has_begun = false;
   bool is_outage_reported = false;
   session.spread_load();
   for (;;) {
     client::Request request = make_request("GET", target);
-    if (!merged_id.empty()) {
-      request.fields.push_back({"Last-Event-ID", merged_id});
+    if (!merged.position().empty()) {
+      request.fields.push_back({"Last-Event-ID", merged.position()});
     } else if (const auto after = position.resume(); after && has_begun) {
       request.fields.push_back({"Last-Event-ID", std::to_string(*after)});
     }
@@ -388,32 +389,28 @@ Exit run_watch(Session& session, const Arguments& arguments) {
     request.on_stream = [&stream_history](const client::Response& head) {
       stream_history = head.field("Multiraft-History");
     };
-    std::vector<ServerEvent> unconfirmed;  // They come again if the stream breaks.
-    size_t unconfirmed_bytes = 0;
+    merged.rewind();
+    const char* excess = nullptr;
     client::EventStream events([&](const ServerEvent& event) {
+      if (excess != nullptr) return;
       has_begun = true;
       is_outage_reported = false;
       if (!event.id.empty() && !stream_history.empty()) history = stream_history;
       if (event.id.empty() && (event.name == "put" || event.name == "delete")) {
-        unconfirmed.push_back(event);
-        unconfirmed_bytes += sizeof event + event.data.size();
+        if (!merged.hold(event, event.data.size())) excess = client_core::kTooManyHeldChanges;
       } else if (!event.id.empty() && !parse_number(event.id)) {
-        for (const ServerEvent& change : std::exchange(unconfirmed, {}))
-          print_event(session, change);
-        unconfirmed_bytes = 0;
-        merged_id = event.id;
+        for (const ServerEvent& change : merged.advance(event.id)) print_event(session, change);
       } else if (const ServerEvent indexed = with_own_index(event); position.take(indexed)) {
         print_event(session, indexed);
       }
     });
-    bool fits = true;
     auto response = session.client().call(std::move(request), [&](std::string_view bytes) {
-      fits = events.feed(bytes) && unconfirmed_bytes <= kUnconfirmedBytesMax;
-      return fits;
+      if (!events.feed(bytes)) excess = client::kEventIsTooLarge;
+      return excess == nullptr;
     });
-    if (!fits) return session.fail(Exit::kFailure, client::kEventIsTooLarge);
+    if (excess != nullptr) return session.fail(Exit::kFailure, excess);
     if (!is_stream(response)) {
-      const bool can_resume = position.is_known() || !merged_id.empty();
+      const bool can_resume = position.is_known() || !merged.position().empty();
       const bool waits = response
                              ? has_begun && is_outage(response->status)
                              : can_resume && response.status().code() != StatusCode::kWrongNode &&

@@ -6,7 +6,7 @@ mr_module(library
           key_events.cc key_feed.cc key_reads.cc key_snapshot.cc stream_reader.cc
           contention.cc transaction_calls.cc
   DEPS mr_node mr_security mr_keyspace mr_placement mr_nodes mr_cluster mr_service mr_host mr_kv mr_registry mr_state_dir mr_env mr_base
-  PRIVATE_DEPS mr_env_posix)
+  PRIVATE_DEPS mr_client_core mr_env_posix)
 
 mr_test(library_test REBINDS_PORTS
   SOURCES library_test.cc keyspace_test.cc misuse_test.cc optimistic_transaction_test.cc

@@ -4,7 +4,6 @@
 #include <iterator>
 #include <utility>
 
-#include "base/limits.h"
 #include "library/calling_thread.h"
 #include "library/key_calls.h"
 
@@ -14,8 +13,6 @@ namespace {
 
 using EventKind = KeyEvent::Kind;
 
-constexpr size_t kHeldBytesMax = 256 * limits::kMiB;
-
 }  // namespace
 
 ResumingStream::ResumingStream(Gate gate, KeySpan span, int64_t checkpoint_ns)
@@ -23,7 +20,7 @@ ResumingStream::ResumingStream(Gate gate, KeySpan span, int64_t checkpoint_ns)
 
 Status ResumingStream::open_at(const KeyWatchPosition& position) {
   MR_RETURN_IF_ERROR(check_position(span_, position));
-  position_ = position;
+  point_.advance(position);
   MR_RETURN_IF_ERROR(connect());
   report_connection();
   return Status::ok();
@@ -39,17 +36,17 @@ Status ResumingStream::open_feed(FeedSource feed, const KeyWatchPosition& positi
 Status ResumingStream::open_with(std::unique_ptr<KeySnapshot> snapshot) {
   snapshot_ = std::move(snapshot);
   unlisted_ = span_;
-  position_ = snapshot_->position();
+  point_.advance(snapshot_->position());
   return connect();
 }
 
 Status ResumingStream::connect() {
   Result<KeyWatchPosition> opened =
-      reader_.emplace(gate_).open(span_, position_, checkpoint_ns_, feed_);
+      reader_.emplace(gate_).open(span_, point_.position(), checkpoint_ns_, feed_);
   if (!opened) {
     reader_.reset();
-  } else if (position_.empty()) {
-    position_ = std::move(*opened);
+  } else if (point_.position().empty()) {
+    point_.advance(std::move(*opened));
   }
   return opened.status();
 }
@@ -82,7 +79,7 @@ Status ResumingStream::list() {
     return Status::ok();
   }
   ready_.push_back(is_feed() ? KeyEvent{.kind = EventKind::kCheckpoint,
-                                        .position = position_,
+                                        .position = point_.position(),
                                         .time_ms = snapshot_->time_ms()}
                              : KeyEvent{EventKind::kSynced});
   snapshot_.reset();
@@ -94,29 +91,25 @@ Status ResumingStream::read(int64_t timeout_ms) {
   for (KeyEvent& event : delivery.events) {
     if (!event.position.empty()) {
       take_position(std::move(event));
-    } else {
-      held_bytes_ += sizeof event + event.key.size() + event.value.size() + event.end.size();
-      held_.push_back(std::move(event));
+      continue;
     }
-  }
-  if (held_bytes_ > kHeldBytesMax) {
-    delivery.end = {StatusCode::kNotFound,
-                    "more than 256 MiB of changes have come without a position: start again "
-                    "without a position"};
+    const size_t bytes = event.key.size() + event.value.size() + event.end.size();
+    if (!point_.hold(std::move(event), bytes)) {
+      delivery.end = {StatusCode::kNotFound, client_core::kTooManyHeldChanges};
+      break;
+    }
   }
   if (!delivery.end) {
     reader_.reset();
-    held_.clear();
-    held_bytes_ = 0;
+    point_.rewind();
   }
   return delivery.end;
 }
 
 void ResumingStream::take_position(KeyEvent event) {
-  std::ranges::move(held_, std::back_inserter(ready_));
-  held_.clear();
-  held_bytes_ = 0;
-  const bool has_moved = std::exchange(position_, event.position) != event.position;
+  const bool has_moved = point_.position() != event.position;
+  std::vector<KeyEvent> released = point_.advance(event.position);
+  std::ranges::move(released, std::back_inserter(ready_));
   const bool reports_progress = !is_feed() || (feed_ && feed_->reports_progress);
   if (event.kind != EventKind::kProgress || (reports_progress && has_moved)) {
     ready_.push_back(std::move(event));
@@ -127,7 +120,7 @@ void ResumingStream::report_connection() {
   const std::optional<bool> before = std::exchange(reported_connected_, reader_.has_value());
   if (is_feed() || before == reported_connected_) return;
   ready_.push_back({reader_ ? EventKind::kConnected : EventKind::kDisconnected});
-  if (!before) ready_.push_back({.kind = EventKind::kProgress, .position = position_});
+  if (!before) ready_.push_back({.kind = EventKind::kProgress, .position = point_.position()});
 }
 
 }  // namespace library

@@ -1,14 +1,13 @@
 #pragma once
-// The stream of Keyspace::watch_events() and of a feed. It holds each change back until a position
-// covers it. After an outage it opens a new watch at the last position, which then sends exactly
-// the changes that were held back.
+// The stream of Keyspace::watch_events() and of a feed. After an outage it opens a new watch at its
+// resume point.
 
-#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
 #include <vector>
 
+#include "client_core/resume_point.h"
 #include "library/stream_reader.h"
 #include "multiraft/keyspace.h"
 
@@ -43,10 +42,8 @@ class ResumingStream final : public KeyEventStream {
   std::unique_ptr<KeySnapshot> snapshot_;  ///< Until all of its keys are delivered.
   KeySpan unlisted_;
   std::optional<StreamReader> reader_;  ///< Empty during an outage.
-  KeyWatchPosition position_;
+  client_core::ResumePoint<KeyEvent, KeyWatchPosition> point_;
   std::optional<bool> reported_connected_;
-  std::vector<KeyEvent> held_;
-  size_t held_bytes_ = 0;
   std::vector<KeyEvent> ready_;
   Status end_;
 };

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "client_core/lock.h"
 #include "env/posix/process.h"
 #include "library/calling_thread.h"
 #include "library/key_calls.h"
@@ -10,23 +11,35 @@
 namespace multiraft {
 namespace {
 
-constexpr uint32_t kTtlSecondsMin = 3;
-constexpr uint32_t kTtlSecondsMax = 86'400;
-/// A claim that arrives after its caller has given up blocks the lock for at most this long.
-constexpr uint32_t kClaimTtlSecondsMax = 15;
+using client_core::LockReply;
+using client_core::LockStep;
+
 constexpr int64_t kPollMs = 5'000;
 
 std::string new_holder() {
   std::string host = env::host_name();
-  std::erase_if(host, [](char c) { return c < ' ' || c > '~' || c == '"' || c == '\\'; });
-  return R"({"value":"","host":")" + host + R"(","pid":)" + std::to_string(env::process_id()) +
-         R"(,"id":")" + library::random_id() + R"("})";
+  std::erase_if(host, [](char c) { return c < ' ' || c > '~'; });
+  return client_core::lock_holder_text("", host, env::process_id(), library::random_id());
 }
 
 Status lost() { return {StatusCode::kConflict, "the lock has expired or was released"}; }
 
 Status taken() {
   return {StatusCode::kConflict, "another client holds the lock: try again later, or wait longer"};
+}
+
+/// Returns the revision of the write, or lost() if the comparison has failed.
+Result<uint64_t> execute_lock_step(Keyspace& keys, const KeyCondition& is_ours,
+                                   const LockStep& step) {
+  const std::string& key = is_ours.key;
+  const auto result = keys.transact(
+      {.conditions = {step.is_claim ? KeyCondition{KeyCondition::Kind::kAbsent, key} : is_ours},
+       .then = {step.ttl_seconds
+                    ? KeyOperation{KeyOperation::Kind::kPut, key, is_ours.value, *step.ttl_seconds}
+                    : KeyOperation::erase(key)}});
+  if (!result) return result.status();
+  if (!result->succeeded) return lost();
+  return result->results.front().revision;
 }
 
 /// Returns when the key is absent or has changed, or after the timeout. False after an error.
@@ -56,7 +69,8 @@ KeyLock::~KeyLock() {
 
 Result<KeyLock> KeyLock::acquire(const Keyspace& keys, std::string_view key,
                                  const KeyLockOptions& options) {
-  if (options.ttl_seconds < kTtlSecondsMin || options.ttl_seconds > kTtlSecondsMax) {
+  if (options.ttl_seconds < client_core::kLockTtlSecondsMin ||
+      options.ttl_seconds > client_core::kLockTtlSecondsMax) {
     return Status(StatusCode::kInvalidArgument,
                   "the ttl_seconds of a lock must be from 3 to 86,400");
   }
@@ -74,38 +88,37 @@ Result<KeyLock> KeyLock::acquire(const Keyspace& keys, std::string_view key,
 }
 
 Status KeyLock::claim() {
-  const auto found = keys_.get(key_);
-  if (!found) return found.status();
-  const std::optional<KeyValue>& holder = *found;
-  if (holder && holder->value != holder_) return taken();
-  may_hold_ = true;
-  // If the key is ours already, the response to an earlier claim was lost.
-  Result<uint64_t> revision =
-      put_if(holder ? condition() : KeyCondition{KeyCondition::Kind::kAbsent, key_},
-             std::min(ttl_seconds_, kClaimTtlSecondsMax));
-  if (revision && ttl_seconds_ > kClaimTtlSecondsMax) revision = put_if(condition(), ttl_seconds_);
-  if (!revision) return revision.status() == lost() ? taken() : revision.status();
-  token_ = *revision;
-  return Status::ok();
+  Status failure;
+  const auto send = [&](const LockStep& step) -> LockReply {
+    // Reading first keeps a waiter from writing to the log, and from sending a claim in an outage.
+    if (step.is_claim) {
+      const auto found = keys_.get(key_);
+      failure = found.status();
+      if (!found) return {};
+      if (const std::optional<KeyValue>& holder = *found) {
+        return {LockReply::Kind::kNotOurs, holder->value};
+      }
+    }
+    may_hold_ = true;
+    const Result<uint64_t> revision = execute_lock_step(keys_, condition(), step);
+    failure = revision.status();
+    if (!revision)
+      return {failure == lost() ? LockReply::Kind::kNotOurs : LockReply::Kind::kFailed};
+    token_ = *revision;
+    return {LockReply::Kind::kOurs};
+  };
+  const LockReply reply = client_core::acquire_lock(holder_, ttl_seconds_, send);
+  return reply.kind == LockReply::Kind::kNotOurs ? taken() : failure;
 }
 
-Result<uint64_t> KeyLock::put_if(KeyCondition expected, uint32_t ttl_seconds) {
-  const auto result =
-      keys_.transact({.conditions = {std::move(expected)},
-                      .then = {{KeyOperation::Kind::kPut, key_, holder_, ttl_seconds}}});
-  if (!result) return result.status();
-  if (!result->succeeded) return lost();
-  return result->results.front().revision;
+Status KeyLock::renew() {
+  return execute_lock_step(keys_, condition(), LockStep::renewal(ttl_seconds_)).status();
 }
-
-Status KeyLock::renew() { return put_if(condition(), ttl_seconds_).status(); }
 
 Status KeyLock::release() {
-  const auto result =
-      keys_.transact({.conditions = {condition()}, .then = {KeyOperation::erase(key_)}});
-  if (!result) return result.status();
-  may_hold_ = false;
-  return result->succeeded ? Status::ok() : lost();
+  Status released = execute_lock_step(keys_, condition(), LockStep::release()).status();
+  if (released || released == lost()) may_hold_ = false;
+  return released;
 }
 
 KeyCondition KeyLock::condition() const {

@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <boost/json/serialize.hpp>
 #include <cerrno>
 #include <chrono>
 #include <csignal>
@@ -28,9 +27,7 @@ namespace {
 
 using AttemptKind = LockKey::Attempt::Kind;
 
-constexpr uint64_t kLockTtlDefault = 15;
-constexpr uint64_t kLockTtlMin = 3;
-constexpr uint64_t kLockTtlMax = 86'400;
+constexpr uint32_t kLockTtlDefault = 15;
 constexpr int64_t kAttemptPauseMs = 100;
 constexpr int64_t kOutagePauseMs = 500;
 
@@ -49,8 +46,7 @@ std::string holder_text(const std::string& value) {
   gethostname(host, sizeof host - 1);
   std::random_device random;
   const std::string id = std::to_string(uint64_t{random()} << 32 | random());
-  return json::serialize(
-      json::object{{"value", value}, {"host", printable(host)}, {"pid", getpid()}, {"id", id}});
+  return client_core::lock_holder_text(value, printable(host), getpid(), id);
 }
 
 /// Retries the requests of a waiter or a listener until the cluster responds.
@@ -281,12 +277,12 @@ void report_open_claim(Session& session, const LockKey& key) {
   session.complain(
       "a request for the lock got no response and may still be applied; the lock is then blocked "
       "for up to " +
-      std::to_string(LockKey::kClaimTtlMax) + " seconds");
+      std::to_string(client_core::kClaimTtlSecondsMax) + " seconds");
 }
 
 Exit run_lock(Session& session, const Arguments& arguments) {
   const auto ttl = parse_number(arguments.text("ttl", std::to_string(kLockTtlDefault)));
-  if (!ttl || *ttl < kLockTtlMin || *ttl > kLockTtlMax) {
+  if (!ttl || *ttl < client_core::kLockTtlSecondsMin || *ttl > client_core::kLockTtlSecondsMax) {
     return session.refuse_usage("--ttl must be 3 to 86400 seconds");
   }
   const auto wait = parse_number(arguments.text("wait", std::to_string(UINT32_MAX)));
@@ -294,7 +290,8 @@ Exit run_lock(Session& session, const Arguments& arguments) {
     return session.refuse_usage("--wait must be a number of seconds");
   const int64_t end_ms = boot_time_ms() + static_cast<int64_t>(*wait) * 1'000;
   const LockTimes times{static_cast<int64_t>(*ttl) * 1'000 / 5};
-  LockKey key(session, arguments.text("NAME"), holder_text(arguments.text("VALUE")), *ttl);
+  LockKey key(session, arguments.text("NAME"), holder_text(arguments.text("VALUE")),
+              static_cast<uint32_t>(*ttl));
 
   OutageRetrier retrier(session, key, end_ms);
   LockKey::Attempt taken;

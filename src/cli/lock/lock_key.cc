@@ -13,7 +13,7 @@
 
 namespace multiraft::cli {
 
-LockKey::LockKey(const Session& session, std::string key, std::string value, uint64_t ttl_seconds)
+LockKey::LockKey(const Session& session, std::string key, std::string value, uint32_t ttl_seconds)
     : session_(session),
       key_(std::move(key)),
       value_(std::move(value)),
@@ -94,19 +94,23 @@ LockKey::Attempt LockKey::transact(const std::string& compare, const std::string
   return attempt;
 }
 
-LockKey::Attempt LockKey::put_if(const std::string& compare, uint64_t ttl_seconds,
-                                 std::vector<client::Field> fields) {
-  Attempt attempt = transact("{" + key_field_ + "," + compare + "}",
+LockKey::Attempt LockKey::execute(const client_core::LockStep& step,
+                                  std::vector<client::Field> fields) {
+  const std::string compare =
+      "{" + key_field_ + "," + (step.is_claim ? R"("exists":false)" : value_field_) + "}";
+  if (!step.ttl_seconds) return transact(compare, R"({"delete":{)" + key_field_ + "}}");
+  const int64_t ttl_seconds = *step.ttl_seconds;
+  Attempt attempt = transact(compare,
                              R"({"put":{)" + key_field_ + "," + value_field_ +
                                  ",\"ttl\":" + std::to_string(ttl_seconds) + "}}",
                              std::move(fields));
   if (attempt.kind == Attempt::Kind::kOurs || attempt.is_in_doubt) {
-    expiry_ms_ = std::max(expiry_ms_, boot_time_ms() + static_cast<int64_t>(ttl_seconds) * 1'000);
+    expiry_ms_ = std::max(expiry_ms_, boot_time_ms() + ttl_seconds * 1'000);
   }
   return attempt;
 }
 
-LockKey::Attempt LockKey::claim() {
+LockKey::Attempt LockKey::claim(const client_core::LockStep& step) {
   std::vector<client::Field> fields = claim_fields_;
   if (fields.empty()) {
     // This read also keeps the claim away from a node that is already frozen.
@@ -122,7 +126,7 @@ LockKey::Attempt LockKey::claim() {
       fields = {{"Idempotency-Key", id}, {"Idempotency-Time", time}};
     }
   }
-  Attempt attempt = put_if(R"("exists":false)", std::min(ttl_seconds_, kClaimTtlMax), fields);
+  Attempt attempt = execute(step, fields);
   const std::string_view code = attempt.response ? client::problem_code(*attempt.response) : "";
   // After these two errors the group would not apply a late copy either.
   if (attempt.kind == Attempt::Kind::kOurs || attempt.kind == Attempt::Kind::kNotOurs ||
@@ -136,22 +140,22 @@ LockKey::Attempt LockKey::claim() {
 }
 
 LockKey::Attempt LockKey::acquire() {
-  const bool is_retry = !claim_fields_.empty();
-  Attempt attempt = claim();
-  // A retry may get the response to the first attempt, which does not describe the present.
-  if (is_retry && attempt.kind == Attempt::Kind::kNotOurs) attempt = claim();
-  const bool needs_renewal =
-      attempt.kind == Attempt::Kind::kOurs && (is_retry || ttl_seconds_ > kClaimTtlMax);
-  // If the key has our value, an earlier attempt that got no response has taken it.
-  return needs_renewal || attempt.holder == value_ ? renew() : attempt;
+  using client_core::LockReply;
+  Attempt last;
+  client_core::acquire_lock(value_, ttl_seconds_, [&](const client_core::LockStep& step) {
+    const bool is_retry = !claim_fields_.empty();
+    last = step.is_claim ? claim(step) : execute(step);
+    const LockReply::Kind kind = last.kind == Attempt::Kind::kOurs      ? LockReply::Kind::kOurs
+                                 : last.kind == Attempt::Kind::kNotOurs ? LockReply::Kind::kNotOurs
+                                                                        : LockReply::Kind::kFailed;
+    return LockReply{kind, last.holder, is_retry};
+  });
+  return last;
 }
 
-LockKey::Attempt LockKey::renew() { return put_if(value_field_, ttl_seconds_); }
+LockKey::Attempt LockKey::renew() { return execute(client_core::LockStep::renewal(ttl_seconds_)); }
 
-LockKey::Attempt LockKey::release() {
-  return transact("{" + key_field_ + "," + value_field_ + "}",
-                  R"({"delete":{)" + key_field_ + "}}");
-}
+LockKey::Attempt LockKey::release() { return execute(client_core::LockStep::release()); }
 
 LockKey::Attempt LockKey::look() { return transact("", R"({"get":{)" + key_field_ + "}}"); }
 

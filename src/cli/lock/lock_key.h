@@ -1,10 +1,7 @@
 #pragma once
-// A lock as a key with a time to live, whose value names its holder (docs/use/locks.md).
-//
-// A renewal and a release compare that value, so they may be retried or arrive late. A late claim
-// would take the lock for a process that has exited, so a claim has an idempotency key, and is
-// retried with it until its outcome is known. Where that fails, its short time to live limits the
-// harm.
+// Sends the steps of a lock (client_core/lock.h) over HTTP. A late claim would take the lock for a
+// process that has exited, so a claim has an idempotency key, and is retried with it until its
+// outcome is known.
 
 #include <cstdint>
 #include <memory>
@@ -13,15 +10,13 @@
 #include <vector>
 
 #include "cli/session.h"
+#include "client_core/lock.h"
 
 namespace multiraft::cli {
 
 /// One thread at a time.
 class LockKey {
  public:
-  /// The longest time to live of a claim. The first renewal sets the full one.
-  static constexpr uint64_t kClaimTtlMax = 15;
-
   struct Attempt {
     enum class Kind { kOurs, kNotOurs, kNoAnswer, kRefused };
     Kind kind = Kind::kNoAnswer;
@@ -35,7 +30,7 @@ class LockKey {
   };
 
   /// `value` must be unique to this process.
-  LockKey(const Session& session, std::string key, std::string value, uint64_t ttl_seconds);
+  LockKey(const Session& session, std::string key, std::string value, uint32_t ttl_seconds);
 
   Attempt acquire();
   Attempt renew();
@@ -54,9 +49,8 @@ class LockKey {
   const std::string& value() const { return value_; }
 
  private:
-  Attempt claim();
-  Attempt put_if(const std::string& compare, uint64_t ttl_seconds,
-                 std::vector<client::Field> fields = {});
+  Attempt claim(const client_core::LockStep& step);
+  Attempt execute(const client_core::LockStep& step, std::vector<client::Field> fields = {});
   Attempt transact(const std::string& compare, const std::string& then,
                    std::vector<client::Field> fields = {});
   Attempt send(client::Request request);
@@ -70,7 +64,7 @@ class LockKey {
   const std::string value_;
   const std::string key_field_;    ///< As JSON.
   const std::string value_field_;  ///< Likewise.
-  const uint64_t ttl_seconds_;
+  const uint32_t ttl_seconds_;
   size_t endpoint_ = 0;  ///< Moves on after each failure, since a node may hang.
   size_t failures_ = 0;  ///< Since the last transaction that got a response.
   std::unique_ptr<client::Client> client_;
