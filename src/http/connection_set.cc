@@ -90,6 +90,11 @@ void ConnectionSet::stop(int64_t grace_ns, Task stopped) {
   report_if_stopped();
 }
 
+void ConnectionSet::abandon() {
+  while (!connections_.empty()) connections_.back()->abort();
+  closing_.clear();
+}
+
 void ConnectionSet::arm_sweep() {
   sweep_timer_ = executor_.run_at(now() + sweep_interval(config_.limits), [this] { sweep(); });
 }

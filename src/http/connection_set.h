@@ -103,6 +103,8 @@ class ConnectionSet {
   /// Closes idle connections and finishes requests in progress, for at most `grace_ns`. Then calls
   /// `stopped`, after which nothing uses this object. Call it once, and no adopt() after it.
   void stop(int64_t grace_ns, Task stopped);
+  /// See Server::abandon().
+  void abandon();
 
   // -- For connections and handlers.
   const Limits& limits() const { return config_.limits; }

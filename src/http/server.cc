@@ -71,6 +71,15 @@ void Server::stop(int64_t grace_ns) {
   while (workers_running_ > 0) changed_.wait(mutex_);
 }
 
+void Server::abandon() {
+  if (std::exchange(stopped_, true)) return;
+  listener_->close();
+  for (size_t i = 0; i < sets_.size(); ++i) {
+    executors_[i]->run_and_wait([] {});  // Connections that were passed on arrive first.
+    sets_[i]->abandon();
+  }
+}
+
 void Server::worker_stopped() {
   MutexLock lock(mutex_);
   --workers_running_;

@@ -35,6 +35,9 @@ class Server {
   /// Stops accepting, finishes requests in progress (for at most `grace_ns`), closes connections
   /// and waits. Not on a worker's thread, and only while the executors run. Idempotent.
   void stop(int64_t grace_ns);
+  /// Instead of stop(), for a simulation, whose only thread cannot wait: closes the listener and
+  /// all connections at once. The executors must end before this object is destroyed.
+  void abandon();
 
  private:
   Server(env::Environment& env, std::vector<WorkerParts> parts);

@@ -99,6 +99,12 @@ class RestServerImpl final : public RestServer {
     }
   }
 
+  void abandon() override {
+    server_->abandon();
+    for (keyspace::Router* router : routers_) router->watches().stop();
+    for (const auto& forwarder : forwarders_) forwarder->stop();
+  }
+
  private:
   std::string render_metrics() const {
     uint64_t insecure = options_.insecure_store_calls ? options_.insecure_store_calls() : 0;

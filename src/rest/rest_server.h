@@ -56,6 +56,8 @@ class RestServer {
   /// waits. Not on a worker's thread, and only while the executors run. Idempotent; also called by
   /// the destructor. Later replies of the service are ignored.
   virtual void stop() = 0;
+  /// Instead of stop(), for a simulation: see http::Server::abandon().
+  virtual void abandon() = 0;
 };
 
 }  // namespace multiraft::rest

@@ -6,13 +6,9 @@
 #include <optional>
 
 #include "base/assert.h"
-#include "base/limits.h"
 
 namespace multiraft::env {
 namespace {
-
-/// How many bytes one direction of a stream holds before the writer has to wait.
-constexpr uint64_t kBufferBytes = 256 * limits::kKiB;
 
 SimExecutor& simulated(Executor& executor) {
   auto* sim = dynamic_cast<SimExecutor*>(&executor);
@@ -367,7 +363,7 @@ void SimNetwork::serve_reader(const std::shared_ptr<Connection>& connection, siz
 void SimNetwork::serve_writer(const std::shared_ptr<Connection>& connection, size_t side) {
   End& end = connection->ends[side];
   if (!end.write_done) return;
-  if (end.unread_bytes > kBufferBytes && !end.reset) return;
+  if (end.unread_bytes > buffer_bytes_ && !end.reset) return;
   end.executor->post([connection, side, era = connection->era[side]] {
     End& self = connection->ends[side];
     if (era != connection->era[side] || !self.write_done) return;

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/limits.h"
 #include "base/prng.h"
 #include "env/sim/sim_environment.h"
 
@@ -56,6 +57,8 @@ class SimNetwork {
   }
   /// For one direction between two machines, from now on.
   void set_delay(const std::string& from, const std::string& to, SimDelay delay);
+  /// How many bytes one direction of a stream holds before the writer has to wait.
+  void set_buffer_bytes(uint64_t bytes) { buffer_bytes_ = bytes; }
   /// Cuts or restores one direction.
   void set_cut(const std::string& from, const std::string& to, bool cut);
   void mend_all();
@@ -100,6 +103,7 @@ class SimNetwork {
   Prng random_;
   Prng loss_random_;  ///< Separate, so that datagrams do not change the behaviour of streams.
   double loss_ = 0;
+  uint64_t buffer_bytes_ = 256 * limits::kKiB;
   SimExecutor world_;  ///< Its timers are the arrivals.
   Tap tap_;
   SimDelay default_delay_;
