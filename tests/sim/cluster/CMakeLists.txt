@@ -1,7 +1,8 @@
 mr_testing(mr_sim_nodes
   SOURCES agreement.cc group_model.cc key_space.cc sim_journal.cc sim_machine.cc sim_node.cc
           split_rows.cc pin_ledger.cc phantom_judge.cc precedence.cc serial_judge.cc
-  DEPS mr_service mr_upkeep mr_node mr_cluster mr_host mr_kv mr_state_dir mr_env_sim)
+          front_door.cc sim_security.cc
+  DEPS mr_rest mr_service mr_upkeep mr_node mr_cluster mr_host mr_kv mr_state_dir mr_env_sim)
 target_include_directories(mr_sim_nodes PUBLIC ${CMAKE_CURRENT_SOURCE_DIR})
 # A library, because the sources of tests are not optimized.
 mr_testing(mr_crash_scenarios SOURCES ledger.cc scenarios.cc sim_cluster.cc DEPS mr_sim_nodes)
@@ -10,6 +11,12 @@ mr_test(node_crash_test SOURCES node_crash_test.cc DEPS mr_crash_scenarios)
 mr_test(lost_majority_test SOURCES lost_majority_test.cc DEPS mr_sim_nodes)
 mr_test(unused_group_test SOURCES unused_group_test.cc DEPS mr_crash_scenarios)
 mr_test(serial_judge_test SOURCES serial_judge_test.cc DEPS mr_sim_nodes)
+
+# The HTTP clients of multiraft_sim, which has the machines and the operators that they use.
+mr_testing(mr_sim_http
+  SOURCES access_drill.cc credentials.cc http_clients.cc http_connection.cc http_router.cc
+          user_admin.cc
+  DEPS mr_sim_nodes mr_api mr_client Boost::json)
 
 mr_binary(multiraft_sim
   SOURCES chaos.cc clients.cc coverage_points.cc histories.cc key_watchers.cc machines.cc main.cc
@@ -25,7 +32,8 @@ mr_binary(multiraft_sim
           cut_drill.cc cut_schedules.cc snapshot_readers.cc
           merge_drill.cc progress_drill.cc pin_judge.cc saved_bytes.cc
           moment_judge.cc sharing_clients.cc sharing_drill.cc
-  DEPS mr_sim_nodes mr_etcd_store mr_etcd_api mr_wire mr_linearizability absl::flat_hash_map)
+  DEPS mr_sim_http mr_sim_nodes mr_etcd_store mr_etcd_api mr_wire mr_linearizability
+       absl::flat_hash_map)
 # A run allocates often, so it uses the allocator of the server.
 target_link_libraries(multiraft_sim PRIVATE ${MR_ALLOCATOR})
 # 60 seeds run each schedule once. The label `ci` keeps a test out of the default scripts/check, and

@@ -31,6 +31,7 @@ void KeyWatchers::connect_later(Client& client) {
 }
 
 void KeyWatchers::connect(Client& client) {
+  if (has_ended_) return;
   const std::vector<uint64_t> serving = machines_.serving();
   if (serving.empty()) return connect_later(client);
   client.node = serving[random_.below(serving.size())];
@@ -57,6 +58,11 @@ void KeyWatchers::leave_later(Client& client) {
       if (attempt == client.attempt) connect_later(client);
     });
   });
+}
+
+void KeyWatchers::end() {
+  has_ended_ = true;
+  for (Client& client : clients_) connect_later(client);
 }
 
 void KeyWatchers::process_ended(uint64_t node) {

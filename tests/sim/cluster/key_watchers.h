@@ -22,6 +22,8 @@ class KeyWatchers {
   void begin();
   /// From now on they keep their streams.
   void calm_down() { is_calm_ = true; }
+  /// They close their streams. Call it from outside of the scheduler's tasks.
+  void end();
   /// The process is gone, and with it its streams.
   void process_ended(uint64_t node);
   /// True if every client has every change so far; otherwise `missing` says which it lacks.
@@ -51,6 +53,7 @@ class KeyWatchers {
   Prng random_;
   std::deque<Client> clients_;
   bool is_calm_ = false;
+  bool has_ended_ = false;
 };
 
 }  // namespace multiraft::sim

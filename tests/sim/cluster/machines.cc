@@ -20,7 +20,9 @@ Machines::Machines(const Settings& settings, Trace trace)
       trace_(std::move(trace)),
       scheduler_(settings.seed),
       network_(scheduler_, settings.seed),
+      api_network_(scheduler_, settings.seed ^ 0xa91),
       random_(settings.seed ^ 0x3ac41e5) {
+  api_network_.set_buffer_bytes(settings.socket_buffer_bytes);
   watch_.applied = [this](NodeId, GroupId group, const Command& command) {
     violate(agreement_.applied(group, command));
   };
@@ -51,7 +53,7 @@ Machines::Machines(const Settings& settings, Trace trace)
 
 Machines::~Machines() = default;
 
-NodeSettings Machines::node_settings(uint64_t id) const {
+NodeSettings Machines::node_settings(uint64_t id) {
   NodeSettings node;
   node.id = NodeId(id);
   if (id > 1) node.join = {NodeId(1)};
@@ -76,6 +78,7 @@ NodeSettings Machines::node_settings(uint64_t id) const {
   node.labels = labels_of(settings_, id);
   node.repairs_groups = settings_.repairs_groups;
   node.serves_stores = settings_.store;
+  if (settings_.http) node.front_door = front_door_settings();
   node.leases = settings_.leases;
   node.heartbeat_ns = settings_.heartbeat_ns;
   node.election_ns = settings_.election_ns();
@@ -84,6 +87,16 @@ NodeSettings Machines::node_settings(uint64_t id) const {
   node.operation_timeout_ns = 20 * settings_.election_ns();
   node.registry_voter_patience_ns = 30 * settings_.election_ns();
   return node;
+}
+
+FrontDoorSettings Machines::front_door_settings() {
+  http::Limits limits;
+  limits.head_timeout_ns = limits.probe_head_timeout_ns = limits.body_window_ns =
+      limits.write_grace_ns = limits.linger_ns = settings_.http_timeout_ns();
+  limits.idle_timeout_ns = settings_.http_idle_ns();
+  limits.pipeline_max = settings_.pipeline_max;
+  limits.unsent_bytes_max = settings_.unsent_bytes_max;
+  return {&api_network_, settings_.users, limits};
 }
 
 void Machines::say(uint64_t node, std::string_view text) const {
@@ -321,6 +334,7 @@ void Machines::set_clock_rate(uint64_t id, int64_t permille) {
   say(id, "has a clock that goes at " + std::to_string(permille) + "/1000");
   node(id).environment().set_clock_rate(permille);
   fastest_clock_ = std::max(fastest_clock_, permille);
+  slowest_clock_ = std::min(slowest_clock_, permille);
 }
 
 void Machines::cut(uint64_t from, uint64_t to, int64_t ns) {

@@ -34,6 +34,8 @@ class Machines {
   const Settings& settings() const { return settings_; }
   env::SimScheduler& scheduler() { return scheduler_; }
   env::SimNetwork& network() { return network_; }
+  /// Connects the HTTP servers with their clients and with each other.
+  env::SimNetwork& api_network() { return api_network_; }
   env::MonotonicTime now() const { return scheduler_.clock().now(); }
   Agreement& agreement() { return agreement_; }
 
@@ -76,6 +78,7 @@ class Machines {
   void set_clock_rate(uint64_t id, int64_t permille);
   /// The highest rate that any clock has had, in thousandths.
   int64_t fastest_clock() const { return fastest_clock_; }
+  int64_t slowest_clock() const { return slowest_clock_; }
   /// Cuts one direction of a connection for a while.
   void cut(uint64_t from, uint64_t to, int64_t ns);
   /// Cuts the node off from all others.
@@ -139,7 +142,8 @@ class Machines {
     bool left = false;
   };
 
-  NodeSettings node_settings(uint64_t id) const;
+  NodeSettings node_settings(uint64_t id);
+  FrontDoorSettings front_door_settings();
   /// Ends processes that must end, and starts those that are due.
   void tend();
   void tend(uint64_t id, Machine& machine);
@@ -154,6 +158,7 @@ class Machines {
   std::function<void(uint64_t)> store_ends_;  ///< Outlives the nodes, which call it.
   mutable env::SimScheduler scheduler_;
   env::SimNetwork network_;
+  env::SimNetwork api_network_;
   NodeWatch watch_;
   Prng random_;
   Agreement agreement_;
@@ -164,6 +169,7 @@ class Machines {
   std::function<void(uint64_t)> started_;
   std::function<void(uint64_t)> ended_;
   int64_t fastest_clock_ = 1000;
+  int64_t slowest_clock_ = 1000;
   uint64_t favourite_ = 0;
   uint64_t damaged_ = 0;
   uint64_t moved_ = 0;

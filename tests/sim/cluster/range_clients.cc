@@ -22,6 +22,7 @@ using linearizability::Outcome;
 
 constexpr int kRetriesMax = 10;
 constexpr double kBookings = 0.15;
+constexpr double kCompanions = 0.15;
 
 /// The key of an operation without what its history is named after.
 std::string_view key_of(const Operation& operation) {
@@ -30,8 +31,9 @@ std::string_view key_of(const Operation& operation) {
 
 }  // namespace
 
-RangeClients::RangeClients(Machines& machines, const Settings& settings)
+RangeClients::RangeClients(Machines& machines, HttpClients& http, const Settings& settings)
     : machines_(machines),
+      http_(http),
       settings_(settings),
       random_(settings.seed ^ 0x4a26e5),
       requests_(settings, settings.range_keys, random_),
@@ -68,6 +70,11 @@ void RangeClients::ask(uint64_t client) {
   send(add_walk(client, read_back ? requests_.read_of(read_back.mapped())
                                   : requests_.draw_for_keyspace(next_number_)),
        node);
+  // Requests share a pipeline only if they go to one node at the same time.
+  while (settings_.http && random_.chance(kCompanions)) {
+    Request request = requests_.draw_for_keyspace(next_number_);
+    send(add_walk(extra_client(), std::move(request)), node);
+  }
 }
 
 void RangeClients::write_once() {
@@ -98,6 +105,7 @@ RangeClients::Walk& RangeClients::add_walk(uint64_t client, Request request) {
   walk.called = machines_.now();
   walk.request = std::move(request);
   walk.request.client = client;
+  walk.http.credential = http_.draw_credential(/*must_be_rightful=*/!probes_.empty());
   if (walk.request.mode != host::ReadMode::kLocal) walk.before = acknowledged_;
   for (Operation& operation : walk.request.operations) {
     operation.process = client;
@@ -147,6 +155,10 @@ void RangeClients::send(Walk& walk, uint64_t node) {
   walk.node = node;
   walk.sent = machines_.now();
   note_way(walk);
+  if (walk.http.credential != nullptr) {
+    HttpRouter router(machines_, http_, node, walk.http, walk.maybe_applied);
+    return call(walk, router);
+  }
   SimNode& asked = machines_.node(node);
   const auto worker = static_cast<uint32_t>(random_.below(asked.settings().workers));
   asked.host().executor(worker).post(
@@ -182,7 +194,8 @@ keyspace::Router::Done<T> RangeClients::then(Walk& walk,
   };
 }
 
-Caller RangeClients::caller_for(Walk& walk, const keyspace::Router& router) {
+template <class Router>
+auto RangeClients::caller_for(Walk& walk, const Router& router) {
   constexpr double kWithoutTime = 0.25;
   constexpr double kWrongClocks = 0.1;
   constexpr uint64_t kClockErrorMsMax = 4'000;
@@ -194,12 +207,13 @@ Caller RangeClients::caller_for(Walk& walk, const keyspace::Router& router) {
       walk.first_attempt_ms += random_.below(2 * kClockErrorMsMax) - kClockErrorMsMax;
     }
   }
-  Caller caller = router.local_caller();
+  auto caller = router.local_caller();
   caller.first_attempt_ms = walk.first_attempt_ms;
   return caller;
 }
 
-void RangeClients::call(Walk& walk, keyspace::Router& router) {
+template <class Router>
+void RangeClients::call(Walk& walk, Router& router) {
   const Request& request = walk.request;
   switch (request.kind) {
     case Request::Kind::kRead:
@@ -232,7 +246,8 @@ void RangeClients::call(Walk& walk, keyspace::Router& router) {
   }
 }
 
-void RangeClients::call_batch(Walk& walk, keyspace::Router& router) {
+template <class Router>
+void RangeClients::call_batch(Walk& walk, Router& router) {
   using Kind = kv::Operation::Kind;
   std::vector<kv::Operation> operations;
   for (const Operation& operation : walk.request.operations) {
@@ -267,6 +282,8 @@ void RangeClients::written(Walk& walk, const Routed<service::WriteAnswer>& reply
   if (walk.request.kind == Request::Kind::kBooking) return booked(walk, outcome);
   requests_.settle(walk.request, outcome);
   if (walk.request.kind == Request::Kind::kDelete) {
+    // Over HTTP, a replayed response does not say when the key was deleted.
+    if (walk.http.credential != nullptr && outcome.replayed) return finish(walk, Outcome::kOk);
     SerialJudge::Event event{walk.called.ns, machines_.now().ns};
     event.add_delete(walk.request.key, outcome.code == kv::ResultCode::kApplied, outcome.revision);
     serial_.add(std::move(event));
@@ -518,7 +535,7 @@ void RangeClients::finish(Walk& walk) {
 void RangeClients::process_ended(uint64_t node) {
   std::vector<Walk*> owed;
   for (auto& [number, walk] : walks_) {
-    if (walk.node == node) owed.push_back(&walk);
+    if (walk.node == node && walk.http.credential == nullptr) owed.push_back(&walk);
   }
   for (Walk* const walk : owed) lost(*walk);
 }
@@ -528,7 +545,7 @@ void RangeClients::check_deadlines() {
   // request. Twice that, for the slowest clock that a machine may have.
   const int64_t limit_ns = 2 * (keyspace::Retry::kPatienceNs + keyspace::kRemoteTimeoutNs);
   for (const auto& [number, walk] : walks_) {
-    if (walk.node == 0 || machines_.frozen(walk.node)) continue;
+    if (walk.node == 0 || walk.http.credential != nullptr || machines_.frozen(walk.node)) continue;
     const env::MonotonicTime since = std::max(walk.sent, machines_.disturbed_at(walk.node));
     if (machines_.now() - since <= limit_ns) continue;
     return machines_.violate("UNANSWERED: node " + std::to_string(walk.node) + " was asked " +

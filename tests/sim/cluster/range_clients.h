@@ -1,6 +1,6 @@
 #pragma once
-// Clients of the sharded keyspace. They call the router of any worker of any node, as the HTTP
-// handlers and the library do. Their answers are judged against the replayed ranges
+// Clients of the sharded keyspace. They call the router of any worker of any node, as the library
+// does, or send HTTP requests. Their answers are judged against the replayed ranges
 // (answer_judge.h), and at the end by the linearizability checker, which knows nothing of ranges.
 
 #include <cstdint>
@@ -13,6 +13,7 @@
 
 #include "answer_judge.h"
 #include "histories.h"
+#include "http_router.h"
 #include "keyspace/router.h"
 #include "machines.h"
 #include "peaks.h"
@@ -23,7 +24,7 @@ namespace multiraft::sim {
 
 class RangeClients {
  public:
-  RangeClients(Machines& machines, const Settings& settings);
+  RangeClients(Machines& machines, HttpClients& http, const Settings& settings);
   ~RangeClients();
 
   /// They begin to ask, in turns of `think_ns` on average. Again only when they are idle.
@@ -72,6 +73,8 @@ class RangeClients {
     bool maybe_applied = false;
     uint64_t first_attempt_ms = 0;  ///< 0: the client sends none, and so does not retry.
     std::optional<Probe> probe;
+    /// With a credential, it uses HTTP. Its connection then notices failures and judges its time.
+    HttpSession http;
     Acknowledged before;
     env::MonotonicTime called;
     std::map<std::string, std::string> scanned;
@@ -85,13 +88,16 @@ class RangeClients {
   uint64_t extra_client() const { return settings_.range_clients + next_number_; }
   Walk& add_walk(uint64_t client, Request request);
   void send(Walk& walk, uint64_t node);
-  Caller caller_for(Walk& walk, const keyspace::Router& router);
+  template <class Router>
+  auto caller_for(Walk& walk, const Router& router);
   void note_way(const Walk& walk);
   uint64_t any_node();
 
-  // On the thread of the router.
-  void call(Walk& walk, keyspace::Router& router);
-  void call_batch(Walk& walk, keyspace::Router& router);
+  // With a keyspace::Router, on its thread, or with an HttpRouter.
+  template <class Router>
+  void call(Walk& walk, Router& router);
+  template <class Router>
+  void call_batch(Walk& walk, Router& router);
   /// A callback for the router that passes a success to `take`.
   template <class T>
   keyspace::Router::Done<T> then(Walk& walk,
@@ -120,6 +126,7 @@ class RangeClients {
   void violate(const Walk& walk, const std::string& wrong);
 
   Machines& machines_;
+  HttpClients& http_;
   const Settings& settings_;
   Prng random_;
   Requests requests_;

@@ -377,13 +377,23 @@ void draw_saved_limits(Prng& prng, Settings& s) {
   }
 }
 
+/// Small limits make the server stop and resume reading, which a short run would never need.
+void draw_front_door(Prng& prng, Settings& s) {
+  s.http = prng.chance(0.4) && s.schedule < Schedule::kBrokenClocks;
+  if (!s.http) return;
+  s.users = prng.chance(0.5);
+  if (prng.chance(0.7)) s.pipeline_max = prng.between(1, 4);
+  if (prng.chance(0.3)) s.unsent_bytes_max = log_uniform(prng, 64, 16 * limits::kKiB);
+  if (prng.chance(0.5)) s.socket_buffer_bytes = log_uniform(prng, 64, 4 * limits::kKiB);
+}
+
 /// The explicit groups get few requests, because they would only cost time.
 Settings with_history(uint64_t seed, bool merges) {
   Prng prng(seed ^ 0x415701);
   merges = prng.chance(0.5) || merges;
   Settings s = Settings::of(seed, schedule_of_seed(prng.below(1'000), merges), merges);
   s.history = true;
-  s.store = false;
+  s.store = s.http = s.users = false;
   s.groups = 2;
   s.operations = std::min<uint64_t>(s.operations, 20);
   s.deletes = 0.2;
@@ -446,6 +456,7 @@ Settings Settings::of(uint64_t seed, Schedule schedule, bool merges) {
   draw_large_values(prng, s);
   s.sharing = prng.chance(0.5) && schedule < Schedule::kBrokenClocks;
   s.upgrades = s.sharing && prng.chance(0.25);
+  draw_front_door(prng, s);
   return s;
 }
 

@@ -175,6 +175,13 @@ struct Settings {
   bool sharing = false;          ///< SharingClients take part.
   bool upgrades = false;         ///< The cluster is founded with the version before shared locks.
 
+  // -- The front door.
+  bool http = false;   ///< Nodes have HTTP servers, which most clients of the keyspace use.
+  bool users = false;  ///< The nodes are secure, and those clients have credentials.
+  uint64_t pipeline_max = 64;
+  uint64_t unsent_bytes_max = limits::kMiB;
+  uint64_t socket_buffer_bytes = 256 * limits::kKiB;
+
   bool store = false;  ///< There is a store, with clients of the etcd API.
 
   bool history = false;  ///< Clients take snapshots and consume feeds.
@@ -187,6 +194,9 @@ struct Settings {
 
   int64_t election_ns() const { return heartbeats_per_election * heartbeat_ns; }
   int64_t request_timeout_ns() const { return 5 * election_ns(); }
+  /// How long an HTTP server waits for a client that does not send or read.
+  int64_t http_timeout_ns() const { return 5 * election_ns(); }
+  int64_t http_idle_ns() const { return 10 * election_ns(); }
   uint32_t workers_of(uint64_t node) const {
     return 1 + (workers + static_cast<uint32_t>(node)) % workers_max;
   }

@@ -40,6 +40,9 @@ Status SimNode::start(bool forces_new_cluster) {
 }
 
 Status SimNode::compose(bool forces_new_cluster) {
+  if (settings_.front_door) {
+    front_door_.emplace(env_, host_name(settings_.id), *settings_.front_door);
+  }
   node_ = std::make_unique<node::KvNode>(env_, *this, kv_node_options());
   MR_RETURN_IF_ERROR(node_->node().open(settings_.id, kStateDir, settings_.join.empty()));
   if (forces_new_cluster) MR_RETURN_IF_ERROR(node_->node().separate());
@@ -62,11 +65,13 @@ Status SimNode::compose(bool forces_new_cluster) {
   options.id = settings_.id;
   options.state_dir = kStateDir;
   options.cluster = controller_options();
+  if (front_door_) options.cluster.security = front_door_->security_hooks();
   options.host = host_options();
   options.gossip.facts = [labels = settings_.labels](nodes::NodeFacts& facts) {
     facts.labels = labels;
   };
-  return node_->start(std::move(options), std::move(engine));
+  MR_RETURN_IF_ERROR(node_->start(std::move(options), std::move(engine)));
+  return front_door_ ? front_door_->open(*node_) : Status::ok();
 }
 
 void SimNode::post(Callback<void(service::Service&)> task) {
@@ -93,7 +98,7 @@ cluster::ControllerOptions SimNode::controller_options() const {
   cluster::ControllerOptions options;
   const std::string name = host_name(settings_.id);
   options.raft_address = env::Address{name, settings_.port}.to_string();
-  options.api_address = env::Address{name, 8080}.to_string();
+  options.api_address = env::Address{name, kApiPort}.to_string();
   if (settings_.serves_stores) options.etcd_host = name;
   for (const NodeId other : settings_.join) {
     options.join.push_back({host_name(other), kRaftPort});
@@ -173,6 +178,7 @@ host::HostOptions SimNode::host_options() {
 }
 
 void SimNode::stop() {
+  if (front_door_) front_door_->stop(*node_);
   node_->close();
   destroy();
 }
@@ -208,7 +214,9 @@ Status SimNode::give_up_replicas() {
 void SimNode::destroy() {
   running_ = false;
   if (node_ && watch_.store_ends) watch_.store_ends(settings_.id);
+  if (front_door_) front_door_->crash();
   node_.reset();
+  front_door_.reset();
   engine_ = nullptr;
 }
 

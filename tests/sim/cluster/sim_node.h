@@ -1,6 +1,6 @@
 #pragma once
 // A whole node on a simulated machine: the same node::KvNode as in the server, with a key-value
-// machine on a simulated disk, but without HTTP and RocksDB.
+// machine on a simulated disk instead of RocksDB.
 
 #include <functional>
 #include <memory>
@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "env/sim/sim_network.h"
+#include "front_door.h"
 #include "node/kv_node.h"
 #include "sim_machine.h"
 
@@ -34,6 +35,7 @@ struct NodeSettings {
   std::string labels;
   bool repairs_groups = false;
   bool serves_stores = false;  ///< The node announces a host for stores, although it has no ports.
+  std::optional<FrontDoorSettings> front_door;  ///< nullopt: the node has no HTTP server.
   bool leases = false;
   int64_t heartbeat_ns = 20 * env::kMillisecond;
   int64_t election_ns = 200 * env::kMillisecond;
@@ -111,6 +113,8 @@ class SimNode final : public node::NodeListener {
   env::SimEnvironment& environment() { return env_; }
   env::SimFileSystem& disk() { return env_.disk(); }
   node::KvNodeStats stats() const { return node_->stats(); }
+  node::WorkMemory work_memory() { return node_->work_memory(); }
+  const FrontDoor& front_door() const { return *front_door_; }
   SimEngine& engine() { return *engine_; }
   /// Runs the task on the first worker, with its service; never if the process ends first. Only if
   /// serves().
@@ -153,6 +157,7 @@ class SimNode final : public node::NodeListener {
   NodeSettings settings_;
   const NodeWatch& watch_;
   env::SimEnvironment env_;
+  std::optional<FrontDoor> front_door_;
   std::unique_ptr<node::KvNode> node_;
   SimEngine* engine_ = nullptr;  ///< Belongs to the node.
   bool running_ = false;

@@ -3,6 +3,7 @@
 #include <optional>
 #include <utility>
 
+#include "access_drill.h"
 #include "backups.h"
 #include "chaos.h"
 #include "clients.h"
@@ -35,6 +36,8 @@ namespace {
 /// retries, whose intervals grow.
 constexpr int64_t kRecoveryElections = 300;
 constexpr uint64_t kBackupsUnderFaults = 2;
+/// A request whose client has left may still wait for another node.
+constexpr int64_t kReleaseNs = keyspace::Retry::kPatienceNs + keyspace::kRemoteTimeoutNs;
 
 class World {
  public:
@@ -58,7 +61,7 @@ class World {
         voter_judge_(machines_, operators_),
         probe_(machines_, operators_),
         clients_(machines_, settings),
-        range_clients_(machines_, settings),
+        range_clients_(machines_, http_clients_, settings),
         backups_(machines_, settings.seed),
         range_judge_(machines_),
         watchers_(machines_, settings.seed),
@@ -73,6 +76,7 @@ class World {
     machines_.on_process_end([this](uint64_t id) {
       node_judge_.process_ended(id);
       clients_.process_ended(id);
+      http_clients_.process_ended(id);
       range_clients_.process_ended(id);
       watchers_.process_ended(id);
       key_watchers_.process_ended(id);
@@ -87,6 +91,7 @@ class World {
       machines_.violate("STUCK: the cluster is not founded");
     } else {
       upgrade_with_locks(machines_, operators_, sharing_clients_);
+      user_admin_.begin();
       disturb();
       recover();
       if (settings_.history) {
@@ -95,6 +100,8 @@ class World {
         run_progress_drill(history_clients_.scene(), operators_, recovery_ns());
       } else {
         drill();
+        run_access_drill(machines_, operators_, http_clients_, user_admin_, recovery_ns());
+        await_release();
         run_sharing_drill(machines_, operators_, sharing_clients_, range_clients_, recovery_ns());
         log_space_judge_.run_drill(recovery_ns());
         last_drill();
@@ -149,6 +156,7 @@ class World {
   void watch_deadlines() {
     clients_.check_deadlines();
     range_clients_.check_deadlines();
+    http_clients_.check_deadlines();
     range_judge_.look();
     node_judge_.look();
     log_space_judge_.look();
@@ -160,6 +168,7 @@ class World {
     if (!machines_.violation().empty()) return;
     machines_.say(0, "the disturbances end");
     machines_.heal();
+    user_admin_.healed();
     operators_.end_drains();
     await_good_end();
   }
@@ -172,6 +181,17 @@ class World {
     std::string missing;
     if (drill_.run(recovery_ns(), missing)) return await_good_end();
     machines_.violate("STUCK: the drill fails: " + missing);
+  }
+
+  /// The clients leave. Those that have vanished must run into the timeouts of the servers.
+  void await_release() {
+    if (!settings_.http || !machines_.violation().empty()) return;
+    http_clients_.end();
+    key_watchers_.end();  // Their watches are charged to the same budgets.
+    std::string missing;
+    const int64_t limit_ns = 2 * settings_.http_idle_ns() + kReleaseNs;
+    if (machines_.wait([&] { return http_clients_.are_released(missing); }, limit_ns)) return;
+    machines_.violate("LEAK: without any client, " + missing);
   }
 
   /// Both drills leave nodes down.
@@ -189,6 +209,7 @@ class World {
       machines_.violate("STUCK: " + what + ": " + missing);
     };
     if (!operators_.await_settled(limit_ns, missing)) return stuck("the cluster does not settle");
+    user_admin_.await_service();
     missing = "--trace says why";
     if (backups_.saved().empty() && !backups_.save_one(limit_ns))
       return stuck("no backup succeeds");
@@ -213,7 +234,8 @@ class World {
     store_clients_.end();
     missing = "a request is not answered";
     const auto are_idle = [&] {
-      return clients_.idle() && range_clients_.idle() && sharing_clients_.idle();
+      return clients_.idle() && range_clients_.idle() && sharing_clients_.idle() &&
+             user_admin_.idle();
     };
     if (!machines_.wait(are_idle, limit_ns)) return stuck("clients wait");
     if (!machines_.wait([&] { return range_clients_.transactions_have_ended(missing); },
@@ -268,6 +290,8 @@ class World {
   VoterJudge voter_judge_;
   WriteProbe probe_;
   Clients clients_;
+  HttpClients http_clients_{machines_};
+  UserAdmin user_admin_{machines_, operators_, http_clients_};
   RangeClients range_clients_;
   SharingClients sharing_clients_{machines_, range_clients_.serial()};
   Backups backups_;
