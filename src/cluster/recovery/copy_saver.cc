@@ -3,6 +3,7 @@
 #include <string>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/limits.h"
 #include "base/range_groups.h"
 #include "cluster/recovery/unused_group.h"
@@ -22,6 +23,7 @@ struct CopySaver::Job {
 
   /// Returns true when the file is complete.
   Result<bool> write_chunk() {
+    MR_ASSERT(state != nullptr);
     // The logs of the other groups need the remaining space.
     if (node.disk().low()) return node.disk().no_space_status();
     if (!file) {
@@ -59,10 +61,12 @@ void CopySaver::save_remnant(GroupId range, ReplicaId replica, Callback<void(Sta
 
 void CopySaver::enqueue(Request request) {
   queue_.push_back(std::move(request));
-  if (queue_.size() == 1) start_next();
+  if (step_.is(Step::kIdle)) start_next();
 }
 
 void CopySaver::start_next() {
+  step_.advance({Step::kIdle}, Step::kSavingFirst);
+  MR_ASSERT(!queue_.empty());
   const Request& request = queue_.front();
   CopyLabel label{request.is_remnant, context_.unix_ms()};
   if (const auto* store = context_.followed->store(request.group)) label.store = *store;
@@ -120,6 +124,7 @@ void CopySaver::write_later(std::unique_ptr<Job> job) {
 }
 
 void CopySaver::end_first(const Result<bool>& is_saved) {
+  step_.advance({Step::kSavingFirst}, Step::kIdle);
   Request request = std::move(queue_.front());
   queue_.pop_front();
   if (!queue_.empty()) start_next();

@@ -1,9 +1,11 @@
 #pragma once
 // Writes the state of a replica to the SetAsideStore before a recovery discards it.
 
+#include <cstdint>
 #include <deque>
 #include <memory>
 
+#include "base/checked_state.h"
 #include "cluster/common/node_context.h"
 #include "cluster/recovery/set_aside_store.h"
 
@@ -23,6 +25,7 @@ class CopySaver {
   void save_remnant(GroupId range, ReplicaId replica, Callback<void(Status)> done);
 
  private:
+  enum class Step : uint8_t { kIdle, kSavingFirst };
   struct Request {
     GroupId group;
     ReplicaId replica;
@@ -41,7 +44,8 @@ class CopySaver {
   NodeContext& context_;
   SetAsideStore& store_;
   const bool has_keyspace_;
-  std::deque<Request> queue_;  ///< At most two per replica. The first one is in progress.
+  std::deque<Request> queue_;  ///< At most two per replica.
+  CheckedState<Step> step_{Step::kIdle};
 };
 
 }  // namespace multiraft::cluster

@@ -16,6 +16,8 @@
 #include <string>
 #include <utility>
 
+#include "base/assert.h"
+#include "base/checked_state.h"
 #include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "base/range_groups.h"
@@ -23,6 +25,7 @@
 #include "cluster/common/roll_call.h"
 #include "cluster/recovery/command_queue.h"
 #include "cluster/recovery/missed_merges.h"
+#include "cluster/recovery/node_places.h"
 #include "cluster/recovery/registry_recovery.h"
 #include "cluster/recovery/remnants.h"
 #include "cluster/recovery/serving_check.h"
@@ -42,21 +45,6 @@ bool recovers_ranges(const RecoveryPlan& plan) {
                              [](const auto& each) { return is_range_group(each.group); });
 }
 
-bool has_member_on(const registry::RegistryView& view, NodeId node) {
-  const std::vector<registry::MemberRecord>& all = view.group(registry::kRegistryGroup)->members;
-  return view.group_count_of(node) + view.range_count_of(node) > 0 ||
-         std::any_of(all.begin(), all.end(),
-                     [&](const registry::MemberRecord& m) { return m.replica.node() == node; });
-}
-
-/// True if GiveUpNodes has something left to do about the node.
-bool has_place(const registry::RegistryView& view, NodeId node) {
-  const std::vector<GroupId> groups = view.groups_of(node);
-  return view.node(node) || std::any_of(groups.begin(), groups.end(), [&](GroupId id) {
-           return view.group(id)->member_on(node) != nullptr;
-         });
-}
-
 /// One request of an operator.
 class RecoveryRun : public std::enable_shared_from_this<RecoveryRun> {
  public:
@@ -73,6 +61,29 @@ class RecoveryRun : public std::enable_shared_from_this<RecoveryRun> {
 
  private:
   using View = std::shared_ptr<const registry::RegistryView>;
+
+  /// A run waits for one callback at a time, so the step says which one comes next.
+  enum class Step : uint8_t {
+    kCallingRoll,
+    kRecoveringRegistry,
+    // -- A round.
+    kSurveying,
+    kConfirmingSurvey,  ///< A linearizable read shows whether the survey is still valid.
+    kPlanning,
+    kLearningGroups,  ///< It registers the groups that only the replicas know.
+    kCatchingUp,      ///< A replica seems to have missed a merge, but may only be lagging.
+    kUndoingMerge,
+    kProposing,
+    kProbing,  ///< It finds out which groups serve.
+    kPausing,
+    kDone,
+  };
+  /// What has happened to the registry since the last plan.
+  enum class Progress : uint8_t {
+    kNone,
+    kCommandAccepted,
+    kGroupsLearned,  ///< This is tried once per plan, because the registry may reject it.
+  };
 
   void check_nodes(const std::vector<NodeId>& live);
   void spare_replacements(const registry::RegistryView& view);
@@ -100,6 +111,7 @@ class RecoveryRun : public std::enable_shared_from_this<RecoveryRun> {
   }
   bool removes() const { return request_.remove_lost && can_give_up(); }
   void finish() {
+    step_.finish(Step::kDone);
     for (const auto& each : recovered_) result_.plan.groups.push_back(each.second);
     result_.led.assign(serving_.begin(), serving_.end());
     done_(std::move(result_));
@@ -118,6 +130,7 @@ class RecoveryRun : public std::enable_shared_from_this<RecoveryRun> {
   const env::MonotonicTime deadline_;
   Callback<void(RecoveryResult)> done_;
   RecoveryResult result_;
+  CheckedState<Step> step_{Step::kCallingRoll};
   std::vector<NodeId> live_;
   bool is_needed_ = false;                ///< Something has lost its majority.
   std::optional<MissedMerge> suspected_;  ///< A replica of it has caught up before this round.
@@ -127,9 +140,8 @@ class RecoveryRun : public std::enable_shared_from_this<RecoveryRun> {
   // -- The current round.
   Survey survey_;
   RecoveryPlan plan_;
-  bool has_learned_ = false;
-  bool is_keyspace_whole_ = false;
-  bool has_progressed_ = false;  ///< The registry has accepted a command.
+  Progress progress_ = Progress::kNone;
+  bool is_keyspace_whole_ = false;  ///< The plan has found no gap.
 };
 
 void RecoveryRun::start() {
@@ -144,6 +156,7 @@ void RecoveryRun::start() {
 }
 
 void RecoveryRun::check_nodes(const std::vector<NodeId>& live) {
+  step_.advance({Step::kCallingRoll}, Step::kRecoveringRegistry);
   live_ = live;
   std::vector<NodeId> lost_and_live;
   std::set_intersection(live.begin(), live.end(), request_.lost.begin(), request_.lost.end(),
@@ -185,6 +198,9 @@ void RecoveryRun::spare_replacements(const registry::RegistryView& view) {
 }
 
 void RecoveryRun::begin_round() {
+  step_.advance({Step::kRecoveringRegistry, Step::kConfirmingSurvey, Step::kLearningGroups,
+                 Step::kCatchingUp, Step::kUndoingMerge, Step::kPausing},
+                Step::kSurveying);
   const View view = context_.view();
   spare_replacements(*view);
   // This node's copy of the registry may have lacked some nodes at the roll call.
@@ -200,8 +216,11 @@ void RecoveryRun::begin_round() {
 }
 
 void RecoveryRun::confirm_survey(Survey survey) {
+  step_.advance({Step::kSurveying}, Step::kConfirmingSurvey);
   survey_ = std::move(survey);
   live_ = survey_.answered;
+  const auto is_live = [this](NodeId node) { return contains(live_, node); };
+  MR_ASSERT_MSG(std::ranges::none_of(request_.lost, is_live), "a lost node was surveyed");
   if (request_.dry_run) return on_survey();
   context_.read_barrier([self = shared_from_this()](const Status& fresh) {
     if (!fresh) return self->refuse(fresh, {});
@@ -211,10 +230,13 @@ void RecoveryRun::confirm_survey(Survey survey) {
 }
 
 void RecoveryRun::on_survey() {
+  step_.advance({Step::kConfirmingSurvey}, Step::kPlanning);
   const View view = survey_.view;
   // A registry that was created again may lack the last groups and splits.
-  if (!request_.dry_run && view->restorations() > 0 && !std::exchange(has_learned_, true)) {
+  if (!request_.dry_run && view->restorations() > 0 && progress_ != Progress::kGroupsLearned) {
     if (RebuildPlan missing = plan_rebuild(*view, survey_.reports); !missing.groups.empty()) {
+      step_.advance({Step::kPlanning}, Step::kLearningGroups);
+      progress_ = Progress::kGroupsLearned;
       // A leader may have reported the same meanwhile. The next reports show what is left.
       return propose_all(context_, request_.requester,
                          {registry::LearnGroups{std::move(missing.groups)}},
@@ -224,7 +246,7 @@ void RecoveryRun::on_survey() {
   // A dry run cannot register those groups, which may need a recovery.
   if (request_.dry_run && view->restorations() > 0)
     is_needed_ |= !plan_rebuild(*view, survey_.reports).groups.empty();
-  has_learned_ = has_progressed_ = false;
+  progress_ = Progress::kNone;
   plan_ = plan_recovery(*view, request_.lost, live_, survey_.reports, survey_.remnants);
   // The log of a survivor may still contain the merge, so takeovers come first.
   if (!recovers_ranges(plan_) && plan_.silent.empty()) {
@@ -239,16 +261,19 @@ void RecoveryRun::on_survey() {
 }
 
 void RecoveryRun::take_back(MissedMerge missed) {
+  MR_ASSERT(!request_.dry_run);
   if (context_.now() >= deadline_) return time_out();
   const auto self = shared_from_this();
   const std::optional<MissedMerge> before = std::exchange(suspected_, std::nullopt);
   if (!before || !before->is_same(missed)) {
+    step_.advance({Step::kPlanning}, Step::kCatchingUp);
     return catch_up_replica(context_, missed, [self, missed](bool has_caught_up) {
       if (has_caught_up) self->suspected_ = missed;
       self->context_.after(has_caught_up ? 0 : self->context_.timing.heartbeat_ns,
                            [self] { self->begin_round(); });
     });
   }
+  step_.advance({Step::kPlanning}, Step::kUndoingMerge);
   context_.log(raft::LogLevel::kWarn,
                "range " + to_string(missed.range) + " has missed a merge, which is being undone");
   is_needed_ = true;
@@ -283,10 +308,14 @@ void RecoveryRun::follow_plan(const registry::RegistryView& view) {
   }
   CommandQueue commands = commands_for(view);
   if (commands.empty()) return check_serving(view);
+  step_.advance({Step::kPlanning}, Step::kProposing);
   propose_each(std::move(commands));
 }
 
 CommandQueue RecoveryRun::commands_for(const registry::RegistryView& view) {
+  MR_ASSERT(!request_.dry_run);
+  MR_ASSERT_MSG(is_needed_, "a cluster with all its majorities is changed");
+  MR_ASSERT_MSG(plan_.silent.empty(), "a silent node may have a newer copy");
   CommandQueue commands;
   const std::vector<NodeId>& lost = request_.lost;
   // First, so that the recovered groups get no new members on these nodes.
@@ -327,6 +356,7 @@ void RecoveryRun::add_takeovers(const registry::RegistryView& view, CommandQueue
 }
 
 void RecoveryRun::add_replacements(CommandQueue& commands) {
+  MR_ASSERT_MSG(!recovers_ranges(plan_), "the log of a survivor may still have these keys");
   for (const GroupId group : plan_.gone) {
     if (!contains(result_.plan.gone, group)) {
       context_.log(raft::LogLevel::kWarn, "no replica is left of group " + to_string(group));
@@ -343,11 +373,12 @@ void RecoveryRun::add_replacements(CommandQueue& commands) {
 /// If the registry rejects a command, the others are still proposed, and the next round plans
 /// again.
 void RecoveryRun::propose_each(CommandQueue commands) {
+  step_.expect({Step::kProposing});
   const auto self = shared_from_this();
   if (commands.empty()) {
     return context_.read_barrier([self](const Status& fresh) {
       if (!fresh) return self->refuse(fresh, {});
-      if (self->has_progressed_) return self->end_round();
+      if (self->progress_ == Progress::kCommandAccepted) return self->end_round();
       self->check_serving(*self->context_.view());
     });
   }
@@ -369,14 +400,18 @@ void RecoveryRun::propose_each(CommandQueue commands) {
 }
 
 void RecoveryRun::on_accepted(const registry::RegistryCommand& command) {
-  has_progressed_ = true;
+  progress_ = Progress::kCommandAccepted;
   if (const auto* gap = std::get_if<registry::FillGap>(&command)) {
     result_.plan.gaps.push_back(*gap);
     if (plan_.refilled.contains(gap->start)) result_.plan.refilled.insert(gap->start);
   } else if (const auto* batch = std::get_if<registry::RecoverGroups>(&command)) {
     for (const registry::RemainingReplica& survivor : batch->survivors) {
-      const RecoveryPlan::Group& group =
-          *std::ranges::lower_bound(plan_.groups, survivor.group, {}, &RecoveryPlan::Group::group);
+      const auto planned =
+          std::ranges::lower_bound(plan_.groups, survivor.group, {}, &RecoveryPlan::Group::group);
+      MR_ASSERT(planned != plan_.groups.end());
+      const RecoveryPlan::Group& group = *planned;
+      MR_ASSERT_MSG(group.survivor == survivor.replica, "the plan has changed within a round");
+      MR_ASSERT(!group.is_provisional);
       context_.log(raft::LogLevel::kWarn,
                    "group " + to_string(group.group) + " is recovered from node " +
                        to_string(group.survivor.node()) + ", whose log ends at index " +
@@ -418,6 +453,7 @@ GroupHolders RecoveryRun::groups_to_probe(const registry::RegistryView& view) co
 }
 
 void RecoveryRun::check_serving(const registry::RegistryView& view) {
+  step_.advance({Step::kPlanning, Step::kProposing}, Step::kProbing);
   const int64_t election_ns = context_.timing.election_ns;
   const int64_t timeout_ns =
       std::clamp(deadline_ - context_.now(), election_ns / 2, kRoundElections * election_ns);
@@ -434,6 +470,7 @@ void RecoveryRun::check_serving(const registry::RegistryView& view) {
 }
 
 void RecoveryRun::end_round(env::MonotonicTime patience_ends) {
+  step_.advance({Step::kProposing, Step::kProbing, Step::kPausing}, Step::kPausing);
   if (context_.now() >= deadline_) return time_out();
   context_.after(context_.timing.heartbeat_ns, [self = shared_from_this(), patience_ends] {
     const View view = self->context_.view();
@@ -454,6 +491,7 @@ std::vector<GroupId> RecoveryRun::unavailable_groups(const registry::RegistryVie
 }
 
 void RecoveryRun::time_out() {
+  step_.expect({Step::kPlanning, Step::kPausing});
   result_.plan.is_complete = false;
   result_.plan.unavailable = unavailable_groups(*context_.view());
   finish();

@@ -6,9 +6,11 @@
 // includes a sealed replica, nothing more can be committed, and the newest sealed log has every
 // committed entry. A seal cannot be undone, so each node that has one completes the recovery.
 
-#include <optional>
+#include <cstdint>
+#include <memory>
 #include <vector>
 
+#include "base/checked_state.h"
 #include "base/task.h"
 #include "cluster/common/node_context.h"
 #include "cluster/common/node_files.h"
@@ -33,18 +35,28 @@ class GroupSealer {
   bool has_sealed(ReplicaId replica) const { return replica == sealed_; }
 
  private:
+  enum class Seal : uint8_t {
+    kNone,
+    kDurable,  ///< The marker of `sealed_` is on the disk.
+    kStopped,  ///< The replica has stopped, and `promise_ends_` is set.
+  };
+  /// One attempt to complete the recovery. That for a former replica may outlast the next seal.
+  struct Round;
+  using RoundPtr = std::shared_ptr<Round>;
+
   void stop_replica(ReplicaId replica, Sealed done);
   void keep_recovering(ReplicaId own);
   void begin_round(ReplicaId own);
-  void seal_members(ReplicaId own, const std::vector<NodeId>& live);
-  void propose_takeover(ReplicaId own, const std::vector<ReplicaReport>& sealed);
-  void end_round(ReplicaId own);
+  void seal_members(const RoundPtr& round, const std::vector<NodeId>& live);
+  void propose_takeover(const RoundPtr& round);
+  void end_round(Round& round);
 
   NodeContext& context_;
   NodeFiles& files_;
   const ReplicaReconciler& replicas_;
   ReplicaId sealed_;  ///< The last replica whose seal has become durable here.
-  std::optional<env::MonotonicTime> promise_ends_;
+  CheckedState<Seal> seal_{Seal::kNone};
+  env::MonotonicTime promise_ends_;
 };
 
 }  // namespace multiraft::cluster

@@ -4,6 +4,7 @@
 #include <map>
 #include <tuple>
 
+#include "base/assert.h"
 #include "base/cluster_version.h"
 #include "base/sorted_ids.h"
 
@@ -248,6 +249,8 @@ RecoveryPlan plan_recovery(const registry::RegistryView& view, const std::vector
                            const std::vector<NodeId>& answered,
                            const std::vector<ReplicaReport>& reports,
                            const std::vector<ReplicaReport>& remnants) {
+  MR_ASSERT(is_id_set(lost));
+  MR_ASSERT(is_id_set(answered));
   std::map<GroupId, std::vector<const ReplicaReport*>> by_group;
   for (const ReplicaReport& report : reports) by_group[report.group].push_back(&report);
   RecoveryPlanner planner(view, lost, answered, reports);
@@ -258,7 +261,13 @@ RecoveryPlan plan_recovery(const registry::RegistryView& view, const std::vector
   }
   planner.hold_parents();
   planner.plan_gaps(remnants);
-  return planner.take();
+  RecoveryPlan plan = planner.take();
+  MR_ASSERT(std::ranges::is_sorted(plan.groups, {}, &RecoveryPlan::Group::group));
+  MR_ASSERT(is_id_set(plan.gone));
+  for (const RecoveryPlan::Group& each : plan.groups) {
+    MR_ASSERT_MSG(!contains(plan.gone, each.group), "a group with a copy counts as gone");
+  }
+  return plan;
 }
 
 ReplicaId lossless_survivor(const registry::GroupRecord& group,

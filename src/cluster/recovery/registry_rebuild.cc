@@ -4,6 +4,7 @@
 #include <iterator>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/cluster_version.h"
 #include "cluster/common/roll_call.h"
 #include "cluster/recovery/command_queue.h"
@@ -30,6 +31,7 @@ Result<CommandQueue> commands_for_holes(const Survey& survey,
                   "the groups are registered, but some keys have no range yet, because a recovery "
                   "is still working on their copies: repeat the request in a moment");
   }
+  MR_ASSERT_MSG(plan.silent.empty(), "a silent node may have these keys");
   return CommandQueue(plan.gaps.begin(), plan.gaps.end());
 }
 

@@ -6,6 +6,8 @@
 #include <tuple>
 #include <utility>
 
+#include "base/assert.h"
+#include "base/checked_state.h"
 #include "base/cluster_version.h"
 #include "base/sorted_ids.h"
 #include "cluster/common/ask.h"
@@ -40,6 +42,15 @@ class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
   }
 
  private:
+  enum class Step : uint8_t {
+    kReadingOwnLog,
+    kAwaitingLeader,
+    kSurveying,  ///< It asks for the positions of the other copies.
+    kOrdering,   ///< The survivor creates group 0 again.
+    kFollowing,  ///< This node joins the new group 0.
+    kDone,
+  };
+
   bool keeps_majority(const std::vector<ReplicaId>& voters) const {
     const auto view = context_.view();
     const auto left = std::count_if(voters.begin(), voters.end(), [&](ReplicaId voter) {
@@ -54,9 +65,11 @@ class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
     own_.last_term = own.last_term;
     own_.last_index = own.last_index;
     if (is_lost && own.raft.soft_state.leader == raft::kNoReplica) return survey();
+    step_.advance({Step::kReadingOwnLog}, Step::kAwaitingLeader);
     const auto decide = [self = shared_from_this(), is_lost](const Status& fresh) {
-      if (std::exchange(self->is_decided_, true)) return;
-      if (fresh) return self->done_({});
+      // Both the read and the timer get here, and the first one decides.
+      if (!self->step_.is(Step::kAwaitingLeader)) return;
+      if (fresh) return self->finish({});
       if (is_lost) return self->survey();
       self->fail(
           "the nodes named as lost are not a majority of its voters. Start the others, or name "
@@ -70,6 +83,7 @@ class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
 
   /// Every node has a copy of group 0, so all have to answer.
   void survey() {
+    step_.advance({Step::kReadingOwnLog, Step::kAwaitingLeader}, Step::kSurveying);
     std::vector<NodeId> others = registered_nodes(*context_.view());
     std::erase_if(others,
                   [&](NodeId id) { return id == context_.self || contains(request_.lost, id); });
@@ -99,12 +113,14 @@ class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
         best = *position;
       }
     }
-    if (!silent.empty()) return done_({silence_of(silent), "node_is_silent"});
-    if (request_.dry_run) return done_({{}, {}, survivor});
+    if (!silent.empty()) return finish({silence_of(silent), "node_is_silent"});
+    if (request_.dry_run) return finish({{}, {}, survivor});
     order(survivor);
   }
 
   void order(NodeId survivor) {
+    step_.advance({Step::kSurveying}, Step::kOrdering);
+    MR_ASSERT(!request_.dry_run);
     const auto restored = [self = shared_from_this(), survivor](const Status& status) {
       if (status) return self->follow(survivor);
       self->fail("node " + to_string(survivor) + " has not created it again: " + status.message() +
@@ -122,11 +138,13 @@ class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
   }
 
   void follow(NodeId survivor) {
+    step_.advance({Step::kSurveying, Step::kOrdering}, Step::kFollowing);
     await_view(survivor, context_.now() + kRestorationElections * context_.timing.election_ns);
   }
 
   /// A node without a leader of group 0 finds the new one by itself.
   void await_view(NodeId survivor, env::MonotonicTime deadline) {
+    step_.expect({Step::kFollowing});
     if (context_.now() >= deadline) {
       return fail("node " + to_string(survivor) +
                   " has created it again, but this node has not joined it yet. Retry in a moment");
@@ -137,13 +155,18 @@ class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
     };
     if (context_.followed->restorations() <= restorations_) return later();
     context_.read_barrier([self = shared_from_this(), survivor, later](const Status& fresh) {
-      fresh ? self->done_({{}, {}, survivor}) : later();
+      fresh ? self->finish({{}, {}, survivor}) : later();
     });
   }
 
   void fail(const std::string& why) {
-    done_({Status(StatusCode::kUnavailable, "group 0, the registry, has no leader: " + why),
-           "registry_lost"});
+    finish({Status(StatusCode::kUnavailable, "group 0, the registry, has no leader: " + why),
+            "registry_lost"});
+  }
+
+  void finish(RegistryRecoveryResult result) {
+    step_.finish(Step::kDone);
+    done_(std::move(result));
   }
 
   NodeContext& context_;
@@ -153,7 +176,7 @@ class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
   const size_t restorations_;  ///< Before this recovery.
   Callback<void(RegistryRecoveryResult)> done_;
   RegistryPosition own_;
-  bool is_decided_ = false;
+  CheckedState<Step> step_{Step::kReadingOwnLog};
 };
 
 }  // namespace
@@ -161,6 +184,8 @@ class RegistryRecovery : public std::enable_shared_from_this<RegistryRecovery> {
 void recover_registry(NodeContext& context, const RestoreNow& restore_here,
                       const RecoveryRequest& request, std::vector<NodeId> live,
                       Callback<void(RegistryRecoveryResult)> done) {
+  MR_ASSERT(is_id_set(request.lost));
+  MR_ASSERT(is_id_set(live));
   std::make_shared<RegistryRecovery>(context, restore_here, request, std::move(live),
                                      std::move(done))
       ->start();

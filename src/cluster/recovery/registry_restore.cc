@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "base/assert.h"
 #include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "base/crc32c.h"
@@ -142,9 +143,9 @@ RegistryRestore::~RegistryRestore() { close(); }
 void RegistryRestore::close() { thread_->stop(); }
 
 void RegistryRestore::start() {
-  is_active_ = true;
-  is_forced_ = !new_cluster_;
-  if (is_forced_) {
+  step_.advance({Step::kIdle}, Step::kChecking);
+  if (!new_cluster_) {
+    origin_ = Forced();
     context_.log(raft::LogLevel::kWarn,
                  "-force_new_registry: asking the other nodes whether group 0 is really lost");
   }
@@ -153,11 +154,9 @@ void RegistryRestore::start() {
 }
 
 void RegistryRestore::start_now(const std::vector<NodeId>& lost, Callback<void(Status)> done) {
-  if (std::exchange(is_active_, true)) {
-    return done({StatusCode::kUnavailable, "it is being created again already"});
-  }
-  lost_ = lost;
-  ordered_ = std::move(done);
+  if (is_active()) return done({StatusCode::kUnavailable, "it is being created again already"});
+  step_.advance({Step::kIdle}, Step::kChecking);
+  origin_ = Ordered{lost, std::move(done)};
   look();
 }
 
@@ -175,22 +174,28 @@ void RegistryRestore::refuse(const std::string& why) {
 }
 
 void RegistryRestore::refuse(const Status& status) {
-  if (!ordered_) return context_.listener.on_force_refused(status);
-  is_active_ = false;
+  MR_ASSERT_MSG(!plan_, "a restoration is refused after it has begun");
+  if (!std::holds_alternative<Ordered>(origin_)) {
+    step_.advance({Step::kChecking}, Step::kRefused);
+    return context_.listener.on_force_refused(status);
+  }
+  step_.advance({Step::kChecking}, Step::kIdle);
+  Ordered ordered = std::get<Ordered>(std::exchange(origin_, {}));
   // What stands around the cause is advice about the flag.
   std::string_view cause = status.message();
   cause.remove_prefix(cause.find(": ") + 2);
   cause = cause.substr(0, std::min(cause.find(": start without"), cause.find(": use the flag")));
-  std::exchange(ordered_, nullptr)({StatusCode::kUnavailable, std::string(cause)});
+  ordered.done({StatusCode::kUnavailable, std::string(cause)});
 }
 
 void RegistryRestore::end() {
+  step_.advance({Step::kChecking, Step::kCreated, Step::kProposing}, Step::kIdle);
   plan_.reset();
   new_cluster_ = {};
   survivors_.clear();
-  is_active_ = is_forced_ = created_ = false;
+  Origin origin = std::exchange(origin_, {});
   restored_();
-  if (ordered_) std::exchange(ordered_, nullptr)(Status::ok());
+  if (auto* ordered = std::get_if<Ordered>(&origin)) ordered->done(Status::ok());
 }
 
 /// Every group continues with what this node has of it. Those without a replica here are left out.
@@ -226,7 +231,9 @@ void RegistryRestore::ask(const host::ReplicaStatus& status) {
     return refuse("this node has no copy of the registry: use the flag on another node");
   }
   std::vector<NodeId> others = addresses_.other_ids();
-  for (const NodeId node : lost_) std::erase(others, node);
+  if (const auto* ordered = std::get_if<Ordered>(&origin_)) {
+    for (const NodeId node : ordered->lost) std::erase(others, node);
+  }
   const RegistryPosition own{static_cast<uint32_t>(context_.view()->restorations()), false,
                              status.last_term, status.last_index};
   auto judge = [this, own,
@@ -280,6 +287,7 @@ void RegistryRestore::read_tail() {
       return refuse("the registry has more than " + std::to_string(limits::kValueBytesMax) +
                     " bytes");
     }
+    step_.advance({Step::kChecking}, Step::kWritingPlan);
     plan_ = std::move(plan);
     write_plan();
   };
@@ -288,10 +296,12 @@ void RegistryRestore::read_tail() {
 }
 
 void RegistryRestore::write_plan() {
+  step_.expect({Step::kWritingPlan});
   thread_->post([&fs = context_.env.file_system(), path = plan_path(state_dir_),
                  bytes = encode_plan(*plan_),
                  done = context_.guard_posted<Status>([this](const Status& status) {
                    if (!status) return failed(status, &RegistryRestore::write_plan);
+                   step_.advance({Step::kWritingPlan}, Step::kReplacingReplica);
                    replace_replica();
                  })]() mutable { done(fs.write_file_atomically(path, bytes)); });
 }
@@ -310,26 +320,28 @@ void RegistryRestore::failed(const Status& status, void (RegistryRestore::*step)
 }
 
 void RegistryRestore::resume(RestorePlan plan, bool is_forced) {
-  is_active_ = true;
-  is_forced_ = is_forced;
+  if (is_forced) origin_ = Forced();
   MR_COVERAGE("meta: a new registry is completed after a restart");
   plan_ = std::move(plan);
-  created_ = context_.registry_replica == plan_->replica;
-  if (created_) {
+  if (context_.registry_replica == plan_->replica) {
+    step_.advance({Step::kIdle}, Step::kCreated);
     if (context_.leads_registry()) propose();
   } else {
+    step_.advance({Step::kIdle}, Step::kReplacingReplica);
     replace_replica();
   }
 }
 
 void RegistryRestore::replace_replica() {
+  // The old replica may be destroyed only once the plan, which has its state, is durable.
+  step_.expect({Step::kReplacingReplica});
   context_.log(raft::LogLevel::kWarn, "creating group 0 again, on this node alone");
   const auto create = [this] {
     context_.registry_replica = plan_->replica;
     context_.create_replica(registry::kRegistryGroup, plan_->replica, {plan_->replica},
                             [this](const Status& status) {
                               if (!status) return failed(status, &RegistryRestore::replace_replica);
-                              created_ = true;
+                              step_.advance({Step::kReplacingReplica}, Step::kCreated);
                               if (context_.leads_registry()) propose();
                             });
   };
@@ -343,28 +355,32 @@ void RegistryRestore::replace_replica() {
 }
 
 void RegistryRestore::on_leadership() {
-  if (plan_ && created_) propose();
+  if (has_new_replica()) propose();
 }
 
 void RegistryRestore::propose() {
   if (!context_.view()->empty()) return finish();
-  if (std::exchange(proposing_, true)) return;
+  if (step_.is(Step::kProposing)) return;
+  step_.advance({Step::kCreated}, Step::kProposing);
   const registry::RestoreRegistry command{context_.self, context_.uuid,      plan_->replica,
                                           plan_->state,  plan_->new_cluster, plan_->survivors};
   context_.propose(command, [this](const Outcome& outcome) {
-    proposing_ = false;
+    // The view may have shown the result first, which has ended the restoration.
+    if (!step_.is(Step::kProposing)) return;
+    step_.advance({Step::kProposing}, Step::kCreated);
     if (outcome && outcome->code != registry::RegistryCode::kOk && context_.view()->empty()) {
       return context_.listener.on_fatal(outcome->status());
     }
     if (!context_.view()->empty()) return finish();
     context_.after(context_.timing.heartbeat_ns, [this] {
-      if (plan_) propose();
+      if (has_new_replica()) propose();
     });
   });
 }
 
 void RegistryRestore::finish() {
-  if (!plan_) return;
+  step_.expect({Step::kCreated, Step::kProposing});
+  MR_ASSERT(plan_.has_value());
   context_.log(raft::LogLevel::kWarn,
                new_cluster_
                    ? "the new cluster works, with this node as its only member; others can join it"
@@ -373,7 +389,8 @@ void RegistryRestore::finish() {
   context_.log(raft::LogLevel::kWarn,
                returned_rights_warning("after this node last heard from the former group 0"));
   // In this order: a start in between finds the plan, and does not begin another one.
-  thread_->post([&fs = context_.env.file_system(), directory = state_dir_, is_forced = is_forced_] {
+  thread_->post([&fs = context_.env.file_system(), directory = state_dir_,
+                 is_forced = std::holds_alternative<Forced>(origin_)] {
     if (is_forced) (void)fs.write_file_atomically(spent_flag_path(directory), "");
     (void)fs.remove(plan_path(directory));
   });

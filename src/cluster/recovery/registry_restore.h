@@ -6,8 +6,10 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
+#include "base/checked_state.h"
 #include "cluster/common/address_publisher.h"
 #include "cluster/common/messages.h"
 #include "cluster/common/node_context.h"
@@ -64,11 +66,31 @@ class RegistryRestore {
   /// This node leads group 0: either the old one or the new one.
   void on_leadership();
   /// True while the new group 0 is being created: nothing else may propose to it yet.
-  bool under_way() const { return plan_.has_value() || (new_cluster_ && is_active_); }
+  bool under_way() const { return plan_.has_value() || (new_cluster_ && is_active()); }
   /// True from the first question to the end. The restoration may still be refused.
-  bool is_active() const { return is_active_; }
+  bool is_active() const { return !step_.is(Step::kIdle); }
 
  private:
+  /// A restoration goes through these in order. `plan_` exists from kWritingPlan on.
+  enum class Step : uint8_t {
+    kIdle,
+    kChecking,  ///< It asks the other nodes, and reads the end of its log.
+    kRefused,   ///< Final. An operator's request that is refused leads to kIdle instead.
+    kWritingPlan,
+    kReplacingReplica,
+    kCreated,  ///< The new replica is empty. It waits to lead, or for the next attempt to propose.
+    kProposing,
+  };
+  /// The flag -force_new_registry is given.
+  struct Forced {};
+  /// An operator has called start_now().
+  struct Ordered {
+    std::vector<NodeId> lost;  ///< They are not asked.
+    Callback<void(Status)> done;
+  };
+  using Origin = std::variant<std::monostate, Forced, Ordered>;
+
+  bool has_new_replica() const { return step_.is({Step::kCreated, Step::kProposing}); }
   void look();
   void ask(const host::ReplicaStatus& status);
   void begin_new_cluster(const host::ReplicaStatus& status);
@@ -90,12 +112,8 @@ class RegistryRestore {
   std::unique_ptr<env::Executor> thread_;  ///< Writes the file.
   std::optional<RestorePlan> plan_;
   std::vector<registry::RemainingReplica> survivors_;
-  bool created_ = false;
-  bool proposing_ = false;
-  bool is_active_ = false;
-  bool is_forced_ = false;          ///< By -force_new_registry.
-  std::vector<NodeId> lost_;        ///< They are not asked.
-  Callback<void(Status)> ordered_;  ///< Of start_now().
+  CheckedState<Step> step_{Step::kIdle};
+  Origin origin_;
 };
 
 }  // namespace multiraft::cluster

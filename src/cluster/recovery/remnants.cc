@@ -5,6 +5,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/cluster_version.h"
 #include "base/limits.h"
 #include "cluster/common/ask.h"
@@ -38,6 +39,9 @@ bool is_outdated_but_needed(const registry::RangeMap& ranges, const ReplicaRepor
 
 /// Belongs to the pool during read(), and otherwise to the controller's executor.
 struct Remnants::Refill {
+  enum class Step : uint8_t { kNew, kReading, kWriting, kDone };
+
+  CheckedState<Step> step{Step::kNew};
   GroupId range;
   std::string start;
   std::string end;
@@ -63,6 +67,7 @@ struct Remnants::Refill {
   Result<bool> read(const SetAsideStore& store) {
     if (!source) MR_RETURN_IF_ERROR(choose_source(store));
     if (!source) return false;
+    MR_ASSERT(decoder.has_value());
     std::string chunk;
     MR_RETURN_IF_ERROR(source->state->next(limits::kSnapshotChunkBytes, chunk));
     if (chunk.empty()) return false;
@@ -96,7 +101,8 @@ void Remnants::save_and_report(Reported done) {
 }
 
 void Remnants::save_needed(std::vector<ReplicaReport> replicas, Reported done) {
-  if (is_saving_) return done(Status(StatusCode::kUnavailable, "a remnant is being saved"));
+  if (saving_.is(Saving::kBusy))
+    return done(Status(StatusCode::kUnavailable, "a remnant is being saved"));
   const auto view = context_.view();
   std::erase_if(replicas, [&](const ReplicaReport& each) {
     SetAsideCopy copy{each.group, each.replica, {}, {}, {/*is_remnant=*/true}};
@@ -107,10 +113,10 @@ void Remnants::save_needed(std::vector<ReplicaReport> replicas, Reported done) {
   if (replicas.empty()) return report(std::move(done));
   const ReplicaReport next = std::move(replicas.back());
   replicas.pop_back();
-  is_saving_ = true;
+  saving_.advance({Saving::kIdle}, Saving::kBusy);
   auto saved = [this, rest = std::move(replicas),
                 done = std::move(done)](const Status& status) mutable {
-    is_saving_ = false;
+    saving_.advance({Saving::kBusy}, Saving::kIdle);
     if (!status) return done(status);
     save_needed(std::move(rest), std::move(done));
   };
@@ -177,9 +183,12 @@ void Remnants::refill(GroupId range, Callback<void(Status)> done) {
 }
 
 void Remnants::read_chunk(const std::shared_ptr<Refill>& job) {
+  job->step.advance({Refill::Step::kNew, Refill::Step::kWriting}, Refill::Step::kReading);
+  MR_ASSERT_MSG(job->pieces.empty(), "more than one chunk is in memory");
   auto done = context_.guard_posted<Result<bool>>([this, job](const Result<bool>& has_more) {
-    if (has_more && *has_more) return write_piece(job);
-    end(*job, has_more.status());
+    if (!has_more || !*has_more) return end(*job, has_more.status());
+    job->step.advance({Refill::Step::kReading}, Refill::Step::kWriting);
+    write_piece(job);
   });
   context_.host.pool().post(
       env::BlockingPool::Lane::kBulk,
@@ -187,6 +196,7 @@ void Remnants::read_chunk(const std::shared_ptr<Refill>& job) {
 }
 
 void Remnants::write_piece(const std::shared_ptr<Refill>& job) {
+  job->step.expect({Refill::Step::kWriting});
   if (job->pieces.empty()) return read_chunk(job);
   auto written = [this, job](const host::WriteResult& write) {
     if (write.status && write.result.code == static_cast<uint64_t>(kv::ResultCode::kApplied)) {
@@ -209,7 +219,9 @@ void Remnants::write_piece(const std::shared_ptr<Refill>& job) {
 }
 
 void Remnants::end(Refill& job, const Status& status) {
-  refilling_.erase(job.range);
+  job.step.finish(Refill::Step::kDone);
+  const size_t ended = refilling_.erase(job.range);
+  MR_ASSERT(ended == 1);
   const std::string range = "range " + to_string(job.range);
   const std::string copy =
       job.source ? "the set-aside copy " + job.source->copy.id() : "a set-aside copy";

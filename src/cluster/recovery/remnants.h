@@ -3,11 +3,13 @@
 // state as a remnant first. If one of those ranges has lost all replicas, its successor is created
 // on the node with the remnant, and is filled from it.
 
+#include <cstdint>
 #include <memory>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "base/checked_state.h"
 #include "cluster/common/node_context.h"
 #include "cluster/recovery/copy_saver.h"
 #include "cluster/recovery/replica_reports.h"
@@ -36,6 +38,7 @@ class Remnants {
   void refill(GroupId range, Callback<void(Status)> done);
 
  private:
+  enum class Saving : uint8_t { kIdle, kBusy };
   struct Refill;
   void save_needed(std::vector<ReplicaReport> replicas, Reported done);
   void read_chunk(const std::shared_ptr<Refill>& job);
@@ -45,7 +48,7 @@ class Remnants {
   NodeContext& context_;
   SetAsideStore& store_;
   CopySaver& saver_;
-  bool is_saving_ = false;
+  CheckedState<Saving> saving_{Saving::kIdle};
   std::set<GroupId> refilling_;
 };
 

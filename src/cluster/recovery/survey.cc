@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
+#include "base/sorted_ids.h"
+
 namespace multiraft::cluster {
 
 void take_survey(NodeContext& context, Remnants& remnants,
@@ -11,6 +14,7 @@ void take_survey(NodeContext& context, Remnants& remnants,
   auto on_reports = [&remnants, is_dry_run, view = std::move(view), done = std::move(done)](
                         const std::vector<NodeId>& answered,
                         std::vector<ReplicaReport> reports) mutable {
+    MR_ASSERT(is_id_set(answered));
     auto finish = [survey = Survey{view, answered, std::move(reports)},
                    done = std::move(done)](Result<ReplicaReports> found) mutable {
       survey.knows_remnants = found.is_ok();

@@ -4,6 +4,8 @@
 #include <memory>
 #include <utility>
 
+#include "base/assert.h"
+#include "base/checked_state.h"
 #include "base/cluster_version.h"
 #include "base/sorted_ids.h"
 #include "cluster/common/roll_call.h"
@@ -41,7 +43,7 @@ class UnusedGroupRecovery : public std::enable_shared_from_this<UnusedGroupRecov
     const auto view = context_.view();
     const registry::GroupRecord* group = view->group(kDefaultGroup);
     const registry::MemberRecord* member = group ? group->member_on(context_.self) : nullptr;
-    if (!member) return done_(false);
+    if (!member) return finish(false);
     own_ = member->replica;
     std::vector<NodeId> others = answered;
     std::erase(others, context_.self);
@@ -52,7 +54,18 @@ class UnusedGroupRecovery : public std::enable_shared_from_this<UnusedGroupRecov
   }
 
  private:
+  enum class Step : uint8_t {
+    kLookingForLeader,
+    kComparingLogs,
+    kCheckingLog,
+    kCheckingState,
+    kDeclined,  ///< One of these checks has failed.
+    kAwaitingTakeover,
+    kDone,
+  };
+
   void compare_logs(const std::vector<NodeId>& answered) {
+    step_.advance({Step::kLookingForLeader}, Step::kComparingLogs);
     collect_reports(context_, answered,
                     [self = shared_from_this()](const auto&, const auto& reports) {
                       const auto view = self->context_.view();
@@ -64,6 +77,7 @@ class UnusedGroupRecovery : public std::enable_shared_from_this<UnusedGroupRecov
 
   /// The log is read before the state, so that an entry that is applied in between is not missed.
   void check_log() {
+    step_.advance({Step::kComparingLogs}, Step::kCheckingLog);
     using Entries = Result<std::vector<raft::Entry>>;
     const auto check = [self = shared_from_this()](const Entries& entries) {
       const auto is_blank = [](const raft::Entry& entry) {
@@ -77,6 +91,7 @@ class UnusedGroupRecovery : public std::enable_shared_from_this<UnusedGroupRecov
   }
 
   void check_state() {
+    step_.advance({Step::kCheckingLog}, Step::kCheckingState);
     auto decide = context_.guard_posted<bool>([self = shared_from_this()](bool is_unused) {
       if (!is_unused) return self->decline();
       self->recover();
@@ -89,11 +104,17 @@ class UnusedGroupRecovery : public std::enable_shared_from_this<UnusedGroupRecov
 
   /// The checks also fail if a concurrent removal has begun the recovery.
   void decline() {
+    step_.advance(
+        {Step::kLookingForLeader, Step::kComparingLogs, Step::kCheckingLog, Step::kCheckingState},
+        Step::kDeclined);
     if (sealer_.has_sealed(own_)) return recover();
-    done_(false);
+    finish(false);
   }
 
   void recover() {
+    // A seal cannot be undone, so a new one needs all checks.
+    MR_ASSERT(step_.is(Step::kCheckingState) || sealer_.has_sealed(own_));
+    step_.advance({Step::kCheckingState, Step::kDeclined}, Step::kAwaitingTakeover);
     deadline_ = context_.now() + kTakeoverElections * context_.timing.election_ns;
     sealer_.seal(own_, [&context = context_](const Result<ReplicaReports>& sealed) {
       if (sealed) return;
@@ -105,17 +126,24 @@ class UnusedGroupRecovery : public std::enable_shared_from_this<UnusedGroupRecov
   }
 
   void await_takeover() {
+    step_.expect({Step::kAwaitingTakeover});
     const auto view = context_.view();
     const registry::GroupRecord* group = view->group(kDefaultGroup);
-    if (!group || (!group->member(own_) && !group->takeover)) return done_(true);
-    if (context_.now() >= deadline_) return done_(false);
+    if (!group || (!group->member(own_) && !group->takeover)) return finish(true);
+    if (context_.now() >= deadline_) return finish(false);
     context_.after(context_.timing.heartbeat_ns,
                    [self = shared_from_this()] { self->await_takeover(); });
+  }
+
+  void finish(bool has_leader) {
+    step_.finish(Step::kDone);
+    done_(has_leader);
   }
 
   NodeContext& context_;
   GroupSealer& sealer_;
   Callback<void(bool)> done_;
+  CheckedState<Step> step_{Step::kLookingForLeader};
   ReplicaId own_;
   env::MonotonicTime deadline_;
 };
