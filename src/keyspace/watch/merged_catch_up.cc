@@ -26,6 +26,7 @@ constexpr size_t kEmptyPagesMax = 64;
 }  // namespace
 
 void MergedWatch::want_page(PartAt at) {
+  at->second.step.advance({Step::kIdle}, Step::kWantsPage);
   catch_ups_.push_back(at);
   wake_soon();
 }
@@ -40,7 +41,7 @@ void MergedWatch::ask_for_pages(bool with_changes) {
     if (with_changes ? must_scan_wait(at) : part.was_open) {
       catch_ups_.push_back(at);
     } else if (target && part.position >= target->highest && !part.progress) {
-      checkpoints_->closed.push_back(at);
+      close_at_target(at);
     } else {
       ask_for_page(at, with_changes ? kCatchUpPageBytes : 0);
     }
@@ -50,12 +51,14 @@ void MergedWatch::ask_for_pages(bool with_changes) {
 /// A page of no bytes only shows that the changes are there, which a watch must know before it
 /// opens.
 void MergedWatch::ask_for_page(PartAt at, size_t bytes_max) {
+  at->second.step.advance({Step::kWantsPage}, Step::kAwaitsPage);
   const Part& part = at->second;
   RangeRequest request{.kind = RangeRequest::Kind::kChanges, .span = {at->first, part.end}};
   request.changes = {.after = part.position.value_or(kv::Revision()), .bytes_max = bytes_max};
   if (scans(part)) {
+    MR_ASSERT(!part.progress);
     request.changes.mode =
-        part.is_uncopied ? kv::ChangesMode::kAllKeys : kv::ChangesMode::kChangedKeys;
+        part.is_uncopied() ? kv::ChangesMode::kAllKeys : kv::ChangesMode::kChangedKeys;
   } else if (part.progress) {
     request.span.start = part.progress->key;
     request.changes.first_key_after = part.progress->key_through;
@@ -82,6 +85,7 @@ void MergedWatch::ask_for_page(PartAt at, size_t bytes_max) {
 }
 
 void MergedWatch::keep_page(PartAt at, RangeReply reply) {
+  at->second.step.expect({Step::kAwaitsPage});
   pages_.emplace_back(at, std::move(reply));
   if (!hub_->is_stopped) wake_soon();
 }
@@ -103,6 +107,8 @@ size_t MergedWatch::take_page(ChangeBatch& batch) {
   const PartAt at = pages_.front().first;
   RangeReply reply = std::move(pages_.front().second);
   pages_.pop_front();
+  at->second.step.advance({Step::kAwaitsPage}, Step::kIdle);
+  MR_ASSERT(open_pages_ > pages_.size());
   --open_pages_;
   if (!reply.is_ok()) {
     page_failed(at, reply.error());
@@ -131,7 +137,8 @@ size_t MergedWatch::take_page(ChangeBatch& batch) {
     end_target();
   }
   MR_COVERAGE("watch: reads saved rows");
-  MR_ASSERT_MSG(!done_ || page.changes.empty(), "changes are read before the watch is open");
+  MR_ASSERT_MSG(!stage_.is(Stage::kOpening) || page.changes.empty(),
+                "changes are read before the watch is open");
   mark_open(part);
   for (const kv::SavedChange& each : page.changes) {
     const kv::Revision written = each.etag == each.revision ? kv::Revision() : each.etag;
@@ -140,7 +147,7 @@ size_t MergedWatch::take_page(ChangeBatch& batch) {
   }
   if (!page.changes.empty()) batch.owners.push_back(answer);
   has_unreported_updates_ = true;
-  checkpoints_->advanced_at = hub_->clock.now();
+  if (is_in<Delivering>()) delivering().advanced_at = hub_->clock.now();
   batch.deleted_spans = spans_deleted_by(at, page);
   note_backlog(at, service::bytes_of(page));
   if (scans(part)) {
@@ -162,7 +169,7 @@ size_t MergedWatch::take_page(ChangeBatch& batch) {
 void MergedWatch::page_failed(PartAt at, const service::Error& error) {
   Part& part = at->second;
   const bool is_gone = error.reason == service::kSnapshotExpired;
-  if (!part.progress && !part.is_scanning) {
+  if (!part.progress && !part.is_scanning()) {
     // Other members may still have the changes in memory. If it is not known whether a feed has
     // them, the history must not count as gone.
     if (!is_gone) part.without_history = 0;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/coverage.h"
 #include "keyspace/watch/merged_watch.h"
 #include "keyspace/watch/position_span.h"
@@ -31,15 +32,23 @@ void MergedWatch::make_checkpoints(const WatchSpec& spec) {
   checkpoints_->plan = std::make_shared<CutPlan>(CutPlan{spec.start, spec.end, true});
   checkpoints_->plan->is_backup = spec.is_backup;
   // The position of the cut covers what was read until now, but perhaps not what is read later.
-  checkpoints_->plan->on_last_round =
-      if_alive(lifetime_, [this] { checkpoints_->is_frozen = true; });
+  checkpoints_->plan->on_last_round = if_alive(lifetime_, [this] {
+    MR_ASSERT(is_in<Cutting>());
+    checkpoints_->phase = LastRound();
+  });
   // Clients resume a stream at the same node, and go to another one only after a refusal.
   hub_->cuts->check_reach(*checkpoints_->plan,
                           if_alive(lifetime_, [this](std::optional<service::Error> error) {
-                            checkpoints_->is_checking_reach = false;
+                            MR_ASSERT(is_in<CheckingReach>());
+                            checkpoints_->phase = Waiting();
                             if (hub_->is_stopped) return;
                             error ? fail(std::move(*error)) : wake_soon();
                           }));
+}
+
+MergedWatch::Delivering& MergedWatch::delivering() {
+  MR_ASSERT(is_in<Delivering>());
+  return std::get<Delivering>(checkpoints_->phase);
 }
 
 void MergedWatch::wake_at(env::MonotonicTime time) {
@@ -57,19 +66,22 @@ void MergedWatch::advance_checkpoint(ChangeBatch& batch) {
   const env::MonotonicTime now = hub_->clock.now();
   const bool has_changes = !batch.changes.empty() || !batch.deleted_spans.empty();
   state.is_wanted |= has_changes;
-  if (std::exchange(state.had_changes, has_changes) || has_changes) state.advanced_at = now;
-  if (state.target && has_reached_target()) {
-    batch.checkpoint = state.target->time;
-    batch.is_idle = !std::exchange(state.is_wanted, false);
-    end_target();
-  } else if (state.target && now - state.advanced_at > kTargetPatienceNs) {
-    MR_COVERAGE("checkpoint: a part does not reach its target");
-    end_target();
+  const bool is_reading = std::exchange(state.had_changes, has_changes) || has_changes;
+  if (is_in<Delivering>()) {
+    if (is_reading) delivering().advanced_at = now;
+    if (has_reached_target()) {
+      batch.checkpoint = delivering().target.time;
+      batch.is_idle = !std::exchange(state.is_wanted, false);
+      end_target();
+    } else if (now - delivering().advanced_at > kTargetPatienceNs) {
+      MR_COVERAGE("checkpoint: a part does not reach its target");
+      end_target();
+    }
   }
-  if (state.target) {
-    if (now >= state.nudge_at) nudge_parts(now);
-    wake_at(state.nudge_at);
-  } else if (!state.is_cutting && (state.is_wanted || state.reports_idle)) {
+  if (is_in<Delivering>()) {
+    if (now >= delivering().nudge_at) nudge_parts(now);
+    wake_at(delivering().nudge_at);
+  } else if (is_in<Waiting>() && (state.is_wanted || state.reports_idle)) {
     begin_cut_if_due(now);
   }
 }
@@ -80,32 +92,38 @@ void MergedWatch::begin_cut_if_due(env::MonotonicTime now) {
       state.is_wanted ? state.cut_at : std::max(state.cut_at, state.cut_began_at + kIdleCutNsMin);
   if (now < due) return wake_at(due);
   // A scan reads the present, so its next page would lie beyond the cut.
-  const auto is_scanning = [](const auto& part) { return part.second.is_scanning; };
+  const auto is_scanning = [](const auto& part) { return part.second.is_scanning(); };
   if (std::ranges::none_of(parts_, is_scanning)) begin_cut();
 }
 
 void MergedWatch::begin_cut() {
-  checkpoints_->is_cutting = true;
+  MR_ASSERT(is_in<Waiting>());
+  checkpoints_->phase = Cutting();
   const env::MonotonicTime began = hub_->clock.now();
   hub_->cuts->attempt(caller_, checkpoints_->plan,
                       if_alive(lifetime_, [this, began](Routed<Cut> reply) {
-                        if (hub_->is_stopped) return;
-                        Checkpoints& state = *checkpoints_;
-                        const env::MonotonicTime now = hub_->clock.now();
-                        state.is_cutting = state.is_frozen = false;
-                        if (!state.plan->needs_other_node) state.out_of_reach_since.reset();
-                        if (reply.is_ok()) {
-                          state.target = std::get<Cut>(std::move(reply.result));
-                          state.reached_until = state.plan->start;
-                          state.cut_at = began + state.interval_ns;
-                          state.cut_began_at = began;
-                          state.advanced_at = state.nudge_at = now;
-                          state.nudge_ns = kFirstNudgeNs;
-                        } else {
-                          cut_failed(reply.error());
-                        }
-                        wake_soon();
+                        if (!hub_->is_stopped) end_cut(began, std::move(reply));
                       }));
+}
+
+void MergedWatch::end_cut(env::MonotonicTime began, Routed<Cut> reply) {
+  MR_ASSERT(is_in<Cutting>() || is_in<LastRound>());
+  Checkpoints& state = *checkpoints_;
+  const env::MonotonicTime now = hub_->clock.now();
+  if (!state.plan->needs_other_node) state.out_of_reach_since.reset();
+  if (reply.is_ok()) {
+    state.phase = Delivering{.target = std::get<Cut>(std::move(reply.result)),
+                             .reached_until = state.plan->start,
+                             .advanced_at = now,
+                             .nudge_at = now,
+                             .nudge_ns = kFirstNudgeNs};
+    state.cut_at = began + state.interval_ns;
+    state.cut_began_at = began;
+  } else {
+    state.phase = Waiting();
+    cut_failed(reply.error());
+  }
+  wake_soon();
 }
 
 void MergedWatch::cut_failed(const service::Error& error) {
@@ -120,13 +138,14 @@ void MergedWatch::cut_failed(const service::Error& error) {
 }
 
 std::optional<RevisionRange> MergedWatch::target_of(PartAt at) const {
-  if (!checkpoints_ || !checkpoints_->target) return std::nullopt;
-  return revisions_within(checkpoints_->target->position, at->first, at->second.end);
+  if (!is_in<Delivering>()) return std::nullopt;
+  const Cut& target = std::get<Delivering>(checkpoints_->phase).target;
+  return revisions_within(target.position, at->first, at->second.end);
 }
 
 /// Positions only grow, so each part is passed once.
 bool MergedWatch::has_reached_target() {
-  std::string& until = checkpoints_->reached_until;
+  std::string& until = delivering().reached_until;
   for (auto at = std::prev(parts_.upper_bound(until)); at != parts_.end(); ++at) {
     if (at->second.position >= target_of(at)->highest) continue;
     until = at->first;
@@ -137,10 +156,10 @@ bool MergedWatch::has_reached_target() {
 
 /// A part reports entries that change none of its keys only every few seconds, unless it is asked.
 void MergedWatch::nudge_parts(env::MonotonicTime now) {
-  Checkpoints& state = *checkpoints_;
+  Delivering& state = delivering();
   for (auto at = std::prev(parts_.upper_bound(state.reached_until)); at != parts_.end(); ++at) {
     const Part& part = at->second;
-    if (!part.is_open || part.position >= target_of(at)->highest) continue;
+    if (!part.is_open() || part.position >= target_of(at)->highest) continue;
     sources_.at(part.node).parts->report_position(part.attempt);
     wake_soon();
   }
@@ -160,8 +179,7 @@ bool MergedWatch::stop_at_target(PartAt at, PartUpdate& update) {
       return true;
     }
     const std::string key(change->key);
-    if (change->revision >
-        revisions_within(checkpoints_->target->position, key, key + '\0').lowest) {
+    if (change->revision > revisions_within(delivering().target.position, key, key + '\0').lowest) {
       // The ranges of the cut have merged since, and one position cannot stop at both revisions.
       MR_COVERAGE("checkpoint: a part has two targets");
       end_target();
@@ -171,10 +189,18 @@ bool MergedWatch::stop_at_target(PartAt at, PartUpdate& update) {
   return false;
 }
 
+void MergedWatch::close_at_target(PartAt at) {
+  at->second.step.advance({Step::kIdle, Step::kWantsPage}, Step::kAtTarget);
+  delivering().closed.push_back(at);
+}
+
 void MergedWatch::end_target() {
-  checkpoints_->target.reset();
-  for (const PartAt at : std::exchange(checkpoints_->closed, {}))
+  const std::vector<PartAt> closed = std::move(delivering().closed);
+  checkpoints_->phase = Waiting();
+  for (const PartAt at : closed) {
+    at->second.step.advance({Step::kAtTarget}, Step::kIdle);
     later(0, &MergedWatch::look_up, at);
+  }
 }
 
 }  // namespace multiraft::keyspace

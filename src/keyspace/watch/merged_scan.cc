@@ -25,7 +25,7 @@ constexpr int64_t kScanNudgeNs = 20 * env::kMillisecond;
 }  // namespace
 
 bool MergedWatch::must_scan_wait(PartAt at) {
-  if (!at->second.is_scanning) return false;
+  if (!at->second.is_scanning()) return false;
   PartAt first = at;
   for (size_t left = limit_of("parts behind a scan", kUnjoinedPartsMax, 2); left > 0; --left) {
     if (first == parts_.begin() || (--first)->second.range != at->second.range) return false;
@@ -36,7 +36,7 @@ bool MergedWatch::must_scan_wait(PartAt at) {
     scan_nudge_at_ = now + kScanNudgeNs;
     for (; first != at; ++first) {
       const Part& part = first->second;
-      if (part.is_open) sources_.at(part.node).parts->report_position(part.attempt);
+      if (part.is_open()) sources_.at(part.node).parts->report_position(part.attempt);
     }
   }
   wake_at(scan_nudge_at_);
@@ -45,7 +45,7 @@ bool MergedWatch::must_scan_wait(PartAt at) {
 
 std::vector<DeletedSpan> MergedWatch::spans_deleted_by(PartAt at,
                                                        const kv::ChangesPage& page) const {
-  const bool may_have_keys = at->second.is_uncopied && is_resumed_ && feed_ && feed_->is_compact;
+  const bool may_have_keys = at->second.is_uncopied() && is_resumed_ && feed_ && feed_->is_compact;
   if (!may_have_keys || page.next == at->first) return page.deleted_spans;
   // The consumer may have applied keys after it stored its position, and a first copy does not
   // mention those that have been deleted since.
@@ -56,9 +56,9 @@ void MergedWatch::move_past_scanned_keys(PartAt at, const kv::ChangesPage& page)
   Part& part = at->second;
   if (page.next || page.through > part.position) part.retry.progress();
   // Later pages are linearizable reads too, so they cannot be older than this one.
-  if (part.is_uncopied) part.position = page.through;
+  if (part.is_uncopied()) part.position = page.through;
   if (page.next == at->first) {
-    part.is_scanning = true;
+    part.continue_scan();
     return want_page(at);
   }
   if (page.next) {
@@ -66,13 +66,13 @@ void MergedWatch::move_past_scanned_keys(PartAt at, const kv::ChangesPage& page)
     const auto rest = add_part(*page.next, part.end, part.marked_position(), /*was_open=*/true);
     if (error_) return;
     rest->second.range = part.range;
-    rest->second.is_scanning = true;
+    rest->second.continue_scan();
     want_page(rest);
     part.end = *page.next;
   }
-  if (!part.is_uncopied) MR_COVERAGE("watch: a compact feed catches up");
+  if (!part.is_uncopied()) MR_COVERAGE("watch: a compact feed catches up");
   part.position = page.through;
-  part.is_scanning = part.is_uncopied = false;
+  part.scan = Scan::kNone;
   part.without_history = 0;
   pause(at);
 }

@@ -128,7 +128,7 @@ void MergedWatch::wake_soon() {
   if (std::exchange(will_wake_, true)) return;
   hub_->executor.post(if_alive(lifetime_, [this] {
     will_wake_ = false;
-    done_ ? answer_if_open() : wake_();
+    stage_.is(Stage::kOpening) ? answer_if_open() : wake_();
   }));
 }
 
@@ -138,7 +138,8 @@ void MergedWatch::answer_if_open() {
   // The caller gets the stream only when every part has a position. A write that it makes
   // afterwards has a later revision, and so cannot be missed.
   if (!error_ && never_open_ > 0) return;
-  if (!error_ && checkpoints_ && checkpoints_->is_checking_reach) return;
+  if (!error_ && is_in<CheckingReach>()) return;
+  stage_.advance({Stage::kOpening}, Stage::kOpen);
   auto opening = hub_->opening.extract(number_);
   MR_ASSERT(!opening.empty());
   std::unique_ptr<ChangeStream> self = std::move(opening.mapped());
@@ -163,7 +164,7 @@ MergedWatch::PartAt MergedWatch::add_part(const std::string& start, std::string 
   MR_ASSERT_MSG(is_new, "two parts begin at the same key");
   at->second.end = std::move(end);
   at->second.position = position ? std::optional(without_mark(*position)) : std::nullopt;
-  at->second.is_scanning = at->second.is_uncopied = position && is_uncopied(*position);
+  if (position && is_uncopied(*position)) at->second.scan = Scan::kAllKeys;
   at->second.was_open = was_open;
   at->second.charge = std::move(charge);
   if (!was_open) ++never_open_;
@@ -173,8 +174,9 @@ MergedWatch::PartAt MergedWatch::add_part(const std::string& start, std::string 
 /// `at` stays valid until the timer fires: only parts with an attempt are ever removed, and a part
 /// that waits for a timer has none.
 void MergedWatch::later(int64_t pause_ns, void (MergedWatch::*step)(PartAt), PartAt at) {
-  MR_ASSERT(at->second.attempt == 0);
+  at->second.step.advance({Step::kIdle}, Step::kPaused);
   hub_->after(pause_ns, if_alive(lifetime_, [this, step, at] {
+                at->second.step.advance({Step::kPaused}, Step::kIdle);
                 if (!error_) (this->*step)(at);
               }));
 }
@@ -209,7 +211,7 @@ void MergedWatch::look_up(PartAt at) {
 
 void MergedWatch::begin_round(PartAt at) {
   Part& part = at->second;
-  if (part.is_uncopied) return want_page(at);
+  if (part.is_uncopied()) return want_page(at);
   std::vector<service::MemberAddress> members = hub_->service.members_of(part.range);
   part.members = members.size();
   part.without_history = 0;
@@ -242,7 +244,8 @@ void MergedWatch::ask_next(PartAt at) {
 
 void MergedWatch::ask(PartAt at, const service::MemberAddress& member) {
   Part& part = at->second;
-  MR_ASSERT_MSG(part.attempt == 0, "a part is watched twice");
+  part.step.advance({Step::kIdle}, Step::kAsked);
+  MR_ASSERT_MSG(!part.progress, "changes that pages have delivered would be repeated");
   if (!sources_.contains(member.node)) {
     sources_[member.node].parts = hub_->connect(*this, member);
   }
@@ -269,7 +272,7 @@ void MergedWatch::check_leader(const std::string& key) {
       caller_, std::move(read), RangeCaller::repeat_for(caller_),
       if_alive(lifetime_, [this](RangeReply reply) {
         is_checking_leader_ = false;
-        if (!done_ || error_ || reply.is_ok()) return;
+        if (!stage_.is(Stage::kOpening) || error_ || reply.is_ok()) return;
         const service::Error& error = reply.error();
         if (error.code != StatusCode::kUnavailable || error.reason == service::kRangeMoved) {
           return;
@@ -282,14 +285,15 @@ void MergedWatch::check_leader(const std::string& key) {
 void MergedWatch::pause(PartAt at) {
   Part& part = at->second;
   const bool may_go_without = checkpoints_ && part.position && parts_.size() > 1;
-  if (done_ && !may_go_without && part.without_history == 0 && caller_.account.leader_wait_ns()) {
+  if (stage_.is(Stage::kOpening) && !may_go_without && part.without_history == 0 &&
+      caller_.account.leader_wait_ns()) {
     check_leader(at->first);
   }
   if (const std::optional<int64_t> pause_ns = part.retry.next_pause_ns(hub_->clock.now())) {
     return later(*pause_ns, &MergedWatch::look_up, at);
   }
   if (part.members > 0 && part.without_history > 0) return fail(history_is_gone());
-  const auto is_served = [](const auto& attempt) { return attempt.second->second.is_open; };
+  const auto is_served = [](const auto& attempt) { return attempt.second->second.is_open(); };
   if (may_go_without && ++part.outages < kOutagesMax && std::ranges::any_of(attempts_, is_served)) {
     MR_COVERAGE("watch: continues without a range");
     mark_open(part);
@@ -303,17 +307,17 @@ void MergedWatch::pause(PartAt at) {
 }
 
 void MergedWatch::end_attempt(Part& part) {
+  part.step.advance({Step::kAsked, Step::kOpen, Step::kCaughtUp}, Step::kIdle);
   const size_t ended = attempts_.erase(std::exchange(part.attempt, 0));
   MR_ASSERT(ended == 1);
   Source& source = sources_.at(part.node);
   MR_ASSERT(source.attempts > 0);
   --source.attempts;
-  part.is_open = part.is_caught_up = false;
 }
 
 void MergedWatch::interrupted(PartAt at) {
   Part& part = at->second;
-  const bool was_served = part.is_open;
+  const bool was_served = part.is_open();
   end_attempt(part);
   if (part.is_mid_entry) {
     // Another member would send the entry from its beginning, and a stream must not repeat a
@@ -329,8 +333,10 @@ void MergedWatch::interrupted(PartAt at) {
 // -- Reading.
 
 std::optional<service::Error> MergedWatch::next(size_t bytes_max, ChangeBatch& batch) {
+  stage_.expect({Stage::kOpen, Stage::kDrained});
+  MR_ASSERT_MSG(never_open_ == 0, "a part of an open watch has no position");
   if (!error_ && feed_) follow_feed();
-  if (!error_ && checkpoints_ && checkpoints_->is_frozen) return std::nullopt;
+  if (!error_ && is_in<LastRound>()) return std::nullopt;
   read_sources(std::max<size_t>(bytes_max, 1), batch);
   if (error_) take_last_positions();
   if (checkpoints_ && !error_) advance_checkpoint(batch);
@@ -342,7 +348,8 @@ std::optional<service::Error> MergedWatch::next(size_t bytes_max, ChangeBatch& b
 /// asked without waiting.
 void MergedWatch::take_last_positions() {
   const auto here = sources_.find(hub_->service.node());
-  if (here == sources_.end() || std::exchange(has_last_positions_, true)) return;
+  if (here == sources_.end() || stage_.is(Stage::kDrained)) return;
+  stage_.advance({Stage::kOpen}, Stage::kDrained);
   WatchUpdates updates;
   here->second.parts->report_positions();
   here->second.parts->next(SIZE_MAX, updates);
@@ -352,7 +359,7 @@ void MergedWatch::take_last_positions() {
     const auto found = attempts_.find(update.id);
     if (found == attempts_.end() || behind.contains(update.id)) continue;
     Part& part = found->second->second;
-    if (!part.is_open || part.is_mid_entry || update.through <= part.position) continue;
+    if (!part.is_open() || part.is_mid_entry || update.through <= part.position) continue;
     part.position = update.through;
     has_unreported_updates_ = true;
   }
@@ -370,6 +377,7 @@ void MergedWatch::report_position() {
 }
 
 void MergedWatch::read_sources(size_t bytes_max, ChangeBatch& batch) {
+  MR_ASSERT_MSG(error_ || !is_in<LastRound>(), "a part could pass the position of the cut");
   const bool is_compact = feed_ && feed_->is_compact;
   size_t bytes = 0;
   const auto is_full = [&] { return error_ || (bytes_max > 0 && bytes >= bytes_max); };
@@ -416,9 +424,11 @@ size_t MergedWatch::take(PartUpdate& update, ChangeBatch& batch) {
   if (found == attempts_.end()) return 0;
   const PartAt at = found->second;
   Part& part = at->second;
+  MR_ASSERT(part.attempt == update.id);
+  // The update may come from another node, so nothing is asserted about the order of the kinds.
   switch (update.kind) {
     case PartUpdate::Kind::kOpened:
-      part.is_open = true;
+      if (!part.is_open()) part.step.advance({Step::kAsked}, Step::kOpen);
       part.outages = 0;
       if (!part.position) part.position = update.through;
       mark_open(part);
@@ -442,8 +452,7 @@ size_t MergedWatch::take(PartUpdate& update, ChangeBatch& batch) {
   size_t bytes = 0;
   for (const kv::Change& change : update.changes) bytes += change.key.size() + change.value.size();
   batch.changes.insert(batch.changes.end(), update.changes.begin(), update.changes.end());
-  if (checkpoints_ && checkpoints_->target &&
-      hub_->clock.now() - checkpoints_->cut_began_at > kBacklogNs) {
+  if (is_in<Delivering>() && hub_->clock.now() - checkpoints_->cut_began_at > kBacklogNs) {
     note_backlog(at, bytes);
   }
   // A member that lags may report an older revision, and the position must not move back.
@@ -456,14 +465,18 @@ size_t MergedWatch::take(PartUpdate& update, ChangeBatch& batch) {
   mid_entry_ += part.is_mid_entry ? 1 : 0;
   has_unreported_updates_ = true;
   if (advances || update.kind != PartUpdate::Kind::kEnded) part.retry.progress();
-  part.is_caught_up = update.kind == PartUpdate::Kind::kCaughtUp && update.through == part.position;
+  if (part.is_open()) {
+    const bool is_level =
+        update.kind == PartUpdate::Kind::kCaughtUp && update.through == part.position;
+    part.step.advance({Step::kOpen, Step::kCaughtUp}, is_level ? Step::kCaughtUp : Step::kOpen);
+  }
   if (has_stopped) {
     sources_.at(part.node).parts->remove(part.attempt);
     end_attempt(part);
-    checkpoints_->closed.push_back(at);
+    close_at_target(at);
   } else if (update.kind == PartUpdate::Kind::kEnded) {
     interrupted(at);
-  } else if (part.is_caught_up) {
+  } else if (part.is_caught_up()) {
     join_with_next(at);
     if (at != parts_.begin()) join_with_next(std::prev(at));
   }
@@ -487,7 +500,7 @@ void MergedWatch::join_with_next(PartAt left) {
   const PartAt right = std::next(left);
   if (right == parts_.end()) return;
   MR_ASSERT_MSG(left->second.end == right->first, "the parts have a gap or overlap");
-  const bool are_level = left->second.is_caught_up && right->second.is_caught_up &&
+  const bool are_level = left->second.is_caught_up() && right->second.is_caught_up() &&
                          left->second.position == right->second.position;
   if (!are_level || left->second.range != right->second.range) return;
   MR_COVERAGE("watch: neighbours are joined");

@@ -18,8 +18,10 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <variant>
 #include <vector>
 
+#include "base/checked_state.h"
 #include "base/lifetime.h"
 #include "keyspace/history/cuts.h"
 #include "keyspace/member_choice.h"
@@ -49,6 +51,30 @@ class MergedWatch final : public ChangeStream {
   void stop();
 
  private:
+  enum class Stage : uint8_t {
+    kOpening,  ///< `done_` waits until every part has a position.
+    kOpen,
+    kDrained,  ///< It has failed, and has taken the last positions from this node.
+  };
+  /// What a part waits for. Each wait begins and ends in kIdle.
+  enum class Step : uint8_t {
+    kIdle,    ///< Only while the next step is being chosen, or after the watch has failed.
+    kPaused,  ///< A timer refers to it.
+    // -- It has an attempt.
+    kAsked,
+    kOpen,
+    kCaughtUp,  ///< Open, and its position is all that the member has applied.
+    // -- It reads saved or current rows.
+    kWantsPage,   ///< It is in `catch_ups_`.
+    kAwaitsPage,  ///< The page was requested, or is in `pages_`.
+    kAtTarget,    ///< It is in Delivering::closed.
+  };
+  /// Whether the changes of a part come from pages of current rows.
+  enum class Scan : uint8_t {
+    kNone,
+    kChangedKeys,  ///< A compact feed catches up.
+    kAllKeys,      ///< The consumer has none of its keys; see kUncopied.
+  };
   /// A part is reading saved rows. Its keys before `key` have been delivered up to `through`.
   struct Progress {
     std::string key;
@@ -60,10 +86,9 @@ class MergedWatch final : public ChangeStream {
     std::optional<kv::Revision> position;  ///< nullopt: from now on, and it was never open.
     bool was_open = false;
     bool is_mid_entry = false;  ///< Some changes of the entry after `position` were delivered.
-    std::optional<Progress> progress;
-    bool is_scanning =
-        false;  ///< Its changes come from pages of current rows, and not from memory.
-    bool is_uncopied = false;  ///< The consumer has none of its keys; see kUncopied.
+    CheckedState<Step> step{Step::kIdle};
+    Scan scan = Scan::kNone;
+    std::optional<Progress> progress;  ///< Never during a scan.
     std::shared_ptr<const MemoryCharge> charge;
     // -- The current round over the members of its range.
     GroupId range;
@@ -73,14 +98,19 @@ class MergedWatch final : public ChangeStream {
     Retry retry;
     int outages = 0;  ///< How often `retry` has run out since the part was last open.
     // -- The current attempt.
-    PartId attempt = 0;  ///< 0: there is none; it waits for a timer, a page or a checkpoint.
+    PartId attempt = 0;  ///< 0: there is none.
     NodeId node;
-    bool is_open = false;
-    bool is_caught_up = false;
 
+    bool is_open() const { return step.is({Step::kOpen, Step::kCaughtUp}); }
+    bool is_caught_up() const { return step.is(Step::kCaughtUp); }
+    bool is_scanning() const { return scan != Scan::kNone; }
+    bool is_uncopied() const { return scan == Scan::kAllKeys; }
+    void continue_scan() {
+      if (scan == Scan::kNone) scan = Scan::kChangedKeys;
+    }
     /// As it appears in a WatchPosition.
     std::optional<kv::Revision> marked_position() const {
-      return is_uncopied ? kv::Revision(position->value | kUncopied) : position;
+      return is_uncopied() ? kv::Revision(position->value | kUncopied) : position;
     }
   };
   using Parts = std::map<std::string, Part>;  ///< By their first keys.
@@ -90,27 +120,36 @@ class MergedWatch final : public ChangeStream {
     size_t attempts = 0;
   };
 
-  struct Checkpoints {
-    int64_t interval_ns = 0;
-    std::shared_ptr<CutPlan> plan;
-    bool is_checking_reach = true;  ///< The watch does not open meanwhile.
-    /// Since when every cut has failed with CutPlan::needs_other_node.
-    std::optional<env::MonotonicTime> out_of_reach_since;
-    bool is_wanted = true;  ///< There was none yet, or changes have followed the last one.
-    env::MonotonicTime cut_at{INT64_MIN};
-    env::MonotonicTime cut_began_at{INT64_MIN};  ///< Of the last one that has succeeded.
-    bool reports_idle = false;
-    std::optional<env::MonotonicTime> alarm;
-    bool is_cutting = false;
-    bool is_frozen = false;  ///< Nothing is read until the attempt at a cut ends.
-    // -- While the parts are delivered up to a cut.
-    std::optional<Cut> target;
-    std::string reached_until;   ///< The parts before the one with this key have reached it.
-    std::vector<PartAt> closed;  ///< Their next changes are beyond it.
+  // The phases of a watch with checkpoints:
+  //
+  //   CheckingReach --> Waiting --> Cutting --> LastRound --> Delivering
+  //                        ^           |            |             |
+  //                        +-- failed -+------------+-------------+ reached, or given up
+  struct CheckingReach {};  ///< The watch does not open meanwhile.
+  struct Waiting {};
+  struct Cutting {};
+  struct LastRound {};  ///< Nothing is read until the attempt at a cut ends.
+  /// The parts are delivered up to a cut.
+  struct Delivering {
+    Cut target;
+    std::string reached_until;  ///< The parts before the one with this key have reached it.
     env::MonotonicTime advanced_at;
-    bool had_changes = false;  ///< In the previous batch, which the client may have read slowly.
     env::MonotonicTime nudge_at;
     int64_t nudge_ns = 0;
+    std::vector<PartAt> closed = {};  ///< Their next changes are beyond it.
+  };
+  struct Checkpoints {
+    std::variant<CheckingReach, Waiting, Cutting, LastRound, Delivering> phase;
+    int64_t interval_ns = 0;
+    bool reports_idle = false;
+    std::shared_ptr<CutPlan> plan;
+    /// Since when every cut has failed with CutPlan::needs_other_node.
+    std::optional<env::MonotonicTime> out_of_reach_since;
+    bool is_wanted = true;     ///< There was none yet, or changes have followed the last one.
+    bool had_changes = false;  ///< In the previous batch, which the client may have read slowly.
+    env::MonotonicTime cut_at{INT64_MIN};
+    env::MonotonicTime cut_began_at{INT64_MIN};  ///< Of the last one that has succeeded.
+    std::optional<env::MonotonicTime> alarm;
   };
 
   /// What has been delivered from the backlog of one range.
@@ -149,10 +188,18 @@ class MergedWatch final : public ChangeStream {
   void answer_if_open();
 
   // -- Checkpoints.
+  /// False for a watch without checkpoints.
+  template <class Phase>
+  bool is_in() const {
+    return checkpoints_ && std::holds_alternative<Phase>(checkpoints_->phase);
+  }
+  /// Only in that phase.
+  Delivering& delivering();
   void make_checkpoints(const WatchSpec& spec);
   void advance_checkpoint(ChangeBatch& batch);
   void begin_cut_if_due(env::MonotonicTime now);
   void begin_cut();
+  void end_cut(env::MonotonicTime began, Routed<Cut> reply);
   void cut_failed(const service::Error& error);
   void wake_at(env::MonotonicTime time);
   /// nullopt unless the parts are being delivered up to a cut.
@@ -161,6 +208,7 @@ class MergedWatch final : public ChangeStream {
   void nudge_parts(env::MonotonicTime now);
   /// Removes the changes beyond the target from the update. Returns true if there were any.
   bool stop_at_target(PartAt at, PartUpdate& update);
+  void close_at_target(PartAt at);
   void end_target();
 
   // -- Reading saved rows.
@@ -175,7 +223,7 @@ class MergedWatch final : public ChangeStream {
   static void add_position(const std::string& start, const Part& part, WatchPosition& position);
 
   // -- Scanning current rows.
-  bool scans(const Part& part) const { return part.is_uncopied || (feed_ && feed_->is_compact); }
+  bool scans(const Part& part) const { return part.is_uncopied() || (feed_ && feed_->is_compact); }
   /// True while the parts that earlier pages have left behind are too many.
   bool must_scan_wait(PartAt at);
   /// The spans that the consumer must delete before it applies the page.
@@ -193,7 +241,8 @@ class MergedWatch final : public ChangeStream {
   const Caller user_;  ///< As it has asked.
   const Caller caller_;
   Task wake_;
-  Watches::Done done_;  ///< Null once it was called.
+  Watches::Done done_;
+  CheckedState<Stage> stage_{Stage::kOpening};
   GroupId group_;
   std::string history_;  ///< Of that explicit group, once it is known.
   size_t ranges_max_ = 0;
@@ -204,7 +253,6 @@ class MergedWatch final : public ChangeStream {
   NodeId last_read_;       ///< Sources take turns, so that a busy one cannot starve the others.
   size_t never_open_ = 0;  ///< Number of parts.
   size_t mid_entry_ = 0;   ///< Likewise.
-  bool has_last_positions_ = false;
   bool has_unreported_updates_ = true;
   env::MonotonicTime next_report_{INT64_MIN};
   bool will_report_ = false;
