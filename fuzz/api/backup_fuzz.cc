@@ -13,6 +13,7 @@
 #include "api/json_document.h"
 #include "base/assert.h"
 #include "base/utf8.h"
+#include "responses/writer.h"
 #include "service/health/backup_health.h"
 
 using namespace multiraft;
@@ -46,7 +47,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::vector<service::BackupHealth> assessed = service::assess_backups(backups, kNowMs);
   for (const service::BackupHealth& backup : assessed) {
     boost::json::value shown;
-    MR_ASSERT(api::parse_document(api::backup_text(backup), shown).empty());
+    MR_ASSERT(
+        api::parse_document(responses::json_text(api::backup_response(backup)), shown).empty());
     MR_ASSERT(std::string_view(shown.at("location").as_string()) == backup.record.location);
   }
   std::vector<service::Problem> problems;

@@ -12,6 +12,7 @@
 #include "base/limits.h"
 #include "base/utf8.h"
 #include "keyspace/history/snapshots.h"
+#include "responses/writer.h"
 #include "rest/history/requests.h"
 
 using namespace multiraft;
@@ -29,10 +30,9 @@ void check_span(const api::SpanFields& fields) {
   rest::KeyBounds span;
   if (!rest::take_span(fields, span).empty()) return;
   check_snapshot_id({1, 0, span.start, span.end});
-  std::string text = "{\"ttl\":1";
-  rest::append_span(text, span.start, span.end);
+  const std::string text = responses::json_text(rest::span_response(span.start, span.end));
   api::SnapshotBody again;
-  MR_ASSERT(api::parse_snapshot_body(text + "}", again).empty());
+  MR_ASSERT(api::parse_snapshot_body(text, again).empty());
   MR_ASSERT(again.span.start.value_or("") == span.start);
   MR_ASSERT(again.span.end.value_or("") == span.end);
   MR_ASSERT(!fields.prefix || again.span.prefix == fields.prefix);

@@ -1,6 +1,5 @@
 #include "api/backup_json.h"
 
-#include <boost/json/serialize.hpp>
 #include <boost/json/value.hpp>
 #include <concepts>
 #include <limits>
@@ -134,39 +133,36 @@ std::optional<NoteBackupEvent::Type> backup_event_type(std::string_view name) {
   return std::nullopt;
 }
 
-void put_backup_time(json::object& out, std::string_view name, uint64_t unix_ms) {
-  if (unix_ms != 0) out[name] = time_text(unix_ms);
+std::optional<std::string> time_unless_zero(uint64_t unix_ms) {
+  return unix_ms != 0 ? std::optional(time_text(unix_ms)) : std::nullopt;
 }
 
-void put_backup_contents(json::object& out, const registry::BackupContents& contents) {
-  put_backup_time(out, "oldest_point", contents.oldest_point_ms);
-  out["keep"] = contents.keep_seconds;
-  put_backup_time(out, "base_at", contents.base_ms);
-  out["base_max_age"] = contents.base_max_age_seconds;
-  if (contents.users) put_backup_time(out, "users_at", contents.users->saved_ms);
-  json::array groups;
+void put_backup_contents(responses::BackupRecord& out, const registry::BackupContents& contents) {
+  out.oldest_point = time_unless_zero(contents.oldest_point_ms);
+  out.keep = contents.keep_seconds;
+  out.base_at = time_unless_zero(contents.base_ms);
+  out.base_max_age = contents.base_max_age_seconds;
+  if (contents.users) out.users_at = time_unless_zero(contents.users->saved_ms);
+  out.groups.emplace();
   for (const registry::BackupPart& part : contents.groups) {
-    json::object group{{"id", to_string(part.group)}};
-    put_backup_time(group, "saved_at", part.saved_ms);
-    groups.push_back(std::move(group));
+    out.groups->push_back({part.group.value, time_unless_zero(part.saved_ms)});
   }
-  out["groups"] = std::move(groups);
-  out["group_count"] = contents.group_count;
-  out["groups_max_age"] = contents.groups_max_age_seconds;
-  out["failing"] = contents.failing_since_ms != 0;
+  out.group_count = contents.group_count;
+  out.groups_max_age = contents.groups_max_age_seconds;
+  out.failing = contents.failing_since_ms != 0;
 }
 
-void put_backup_details(json::object& out, const registry::BackupDetails& details) {
-  out["location_id"] = details.location_id;
+void put_backup_details(responses::BackupRecord& out, const registry::BackupDetails& details) {
+  out.location_id = details.location_id;
   put_backup_contents(out, details.contents);
-  if (!details.last_error.empty()) out["last_error"] = details.last_error;
-  put_backup_time(out, "last_error_at", details.last_error_ms);
-  out["base_requests"] = details.base_requests;
-  out["base_requests_served"] = details.base_requests_served;
-  out["damaged"] = details.damage_request > details.base_requests_served;
-  put_backup_time(out, "verified_at", details.verified_ms);
-  if (!details.verify_error.empty()) out["verify_error"] = details.verify_error;
-  put_backup_time(out, "history_lost_at", details.history_lost_ms);
+  out.last_error = responses::unless_empty(details.last_error);
+  out.last_error_at = time_unless_zero(details.last_error_ms);
+  out.base_requests = details.base_requests;
+  out.base_requests_served = details.base_requests_served;
+  out.damaged = details.damage_request > details.base_requests_served;
+  out.verified_at = time_unless_zero(details.verified_ms);
+  out.verify_error = responses::unless_empty(details.verify_error);
+  out.history_lost_at = time_unless_zero(details.history_lost_ms);
 }
 
 }  // namespace
@@ -198,26 +194,25 @@ std::string parse_backup_event(std::string_view body, NoteBackupEvent& event) {
   return {};
 }
 
-std::string backup_text(const service::BackupHealth& backup) {
+responses::BackupRecord backup_response(const service::BackupHealth& backup) {
   const registry::BackupRecord& record = backup.record;
-  json::object out{{"name", record.name},
-                   {"location", record.location},
-                   {"follower", record.follower},
-                   {"reports", record.reports},
-                   {"reported_at", time_text(record.reported_ms)}};
-  put_backup_time(out, "restore_point", record.restore_point_ms);
-  if (backup.age_seconds) out["age_seconds"] = *backup.age_seconds;
-  out["max_age"] = record.max_age_seconds;
-  out["stale"] = backup.has(service::BackupFault::kStale);
-  json::array problems;
+  responses::BackupRecord out{.name = record.name,
+                              .location = record.location,
+                              .follower = record.follower,
+                              .reports = record.reports,
+                              .reported_at = time_text(record.reported_ms),
+                              .restore_point = time_unless_zero(record.restore_point_ms),
+                              .age_seconds = backup.age_seconds,
+                              .max_age = record.max_age_seconds,
+                              .stale = backup.has(service::BackupFault::kStale),
+                              .now = time_text(backup.now_ms),
+                              .detailed = backup.is_detailed};
+  out.problems.emplace();
   for (const service::BackupFault fault : backup.faults) {
-    problems.emplace_back(service::code_of(fault).name());
+    out.problems->emplace_back(service::code_of(fault).name());
   }
-  out["problems"] = std::move(problems);
-  out["now"] = time_text(backup.now_ms);
-  out["detailed"] = backup.is_detailed;
   if (backup.is_detailed) put_backup_details(out, record.details);
-  return json::serialize(out);
+  return out;
 }
 
 }  // namespace multiraft::api

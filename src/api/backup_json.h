@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "responses/backups.h"
 #include "service/administration.h"
 
 namespace multiraft::api {
@@ -12,7 +13,6 @@ namespace multiraft::api {
 std::string parse_backup_report(std::string_view body, registry::ReportBackup& report);
 std::string parse_backup_event(std::string_view body, registry::NoteBackupEvent& event);
 
-/// One JSON object, without a line feed.
-std::string backup_text(const service::BackupHealth& backup);
+responses::BackupRecord backup_response(const service::BackupHealth& backup);
 
 }  // namespace multiraft::api

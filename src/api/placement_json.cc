@@ -218,10 +218,4 @@ std::string placement_text(const service::PlacementStatus& status) {
                                       {"nodes", std::move(nodes)}});
 }
 
-std::string range_placement_text(const service::PlacementStatus& status) {
-  return json::serialize(json::object{{"rule", status.rule},
-                                      {"faults", to_array(status.faults)},
-                                      {"reasons", to_array(status.reasons)}});
-}
-
 }  // namespace multiraft::api

@@ -24,7 +24,5 @@ std::string parse_move_body(std::string_view text, service::MoveReplica& move);
 /// In the form that parse_rule_body() reads.
 std::string rule_text(const placement::Rule& rule);
 std::string placement_text(const service::PlacementStatus& status);
-/// {"rule":"default","faults":[],"reasons":[]} about the range of the status.
-std::string range_placement_text(const service::PlacementStatus& status);
 
 }  // namespace multiraft::api

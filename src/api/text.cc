@@ -4,18 +4,18 @@
 #include <chrono>
 #include <cstdio>
 
-#include "api/bytes_text.h"
 #include "base/typed_duration.h"
+#include "responses/bytes_text.h"
 
 namespace multiraft::api {
 
 void append_quoted(std::string& out, std::string_view text) {
-  BytesText::escaped(text).append_to(out += '"');
+  responses::BytesText::escaped(text).append_to(out += '"');
   out += '"';
 }
 
 void append_bytes(std::string& out, std::string_view name, std::string_view bytes) {
-  const BytesText text(bytes);
+  const responses::BytesText text(bytes);
   text.open_field(out, name);
   text.append_to(out);
   out += '"';

@@ -1,7 +1,7 @@
 # Backups of groups and clusters: formats, and the programs that save and restore over HTTP.
 mr_module(backup COLD
   PUBLIC balance_wait.h cut_renewer.h restore_obstacles.h
-         change_reader.h failure.h feed_reader.h json_fields.h key_span.h snapshot_holder.h
+         change_reader.h failure.h feed_reader.h key_span.h snapshot_holder.h
          answers.h archive.h placer.h restore.h retrying_client.h save.h state_reader.h
          set_aside.h stream_format.h restore_journal.h restore_json.h store_snapshot.h
          archive_writer.h clients.h progress.h source.h source_check.h workers.h
@@ -12,13 +12,13 @@ mr_module(backup COLD
           retrying_client.cc restore_users.cc restore_stores.cc placer.cc
           set_aside.cc store_snapshot.cc restore_placement.cc
           balance_wait.cc cut_renewer.cc restore_obstacles.cc
-          change_reader.cc failure.cc feed_reader.cc json_fields.cc key_span.cc snapshot_holder.cc
+          change_reader.cc failure.cc feed_reader.cc key_span.cc snapshot_holder.cc
           archive_writer.cc clients.cc progress.cc source.cc source_check.cc workers.cc
           group_fetcher.cc key_cover.cc load_pipeline.cc low_water_mark.cc node_clients.cc
           range_saver.cc cluster_clock.cc lock_value.cc range_recovery.cc
   DEPS mr_storage mr_auth mr_kv mr_registry mr_env mr_base
-  PRIVATE_DEPS mr_client mr_client_core mr_etcd_snapshot mr_mvcc Boost::headers Boost::json
-               absl::strings absl::time)
+  PRIVATE_DEPS mr_responses mr_client mr_client_core mr_etcd_snapshot mr_mvcc Boost::headers
+               Boost::json absl::strings absl::time)
 
 mr_test(backup_test
   SOURCES archive_test.cc restore_test.cc stream_format_test.cc

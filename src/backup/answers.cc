@@ -4,20 +4,30 @@
 #include <optional>
 #include <utility>
 
-#include "backup/json_fields.h"
 #include "backup/key_span.h"
 #include "base/cluster_version.h"
 #include "client/problem.h"
 #include "kv/txn/step.h"
+#include "responses/cluster.h"
+#include "responses/groups.h"
+#include "responses/reader.h"
 
 namespace multiraft::backup {
 namespace {
+
+namespace json = boost::json;
+using responses::bytes_in;
+using responses::find_field;
+using responses::list_in;
+using responses::number_in;
+using responses::parse_json;
+using responses::text_in;
 
 Result<json::value> get(client::Client& client, std::string target) {
   auto answer = client.call({"GET", std::move(target), {}, {}, {}});
   if (!answer) return answer.status();
   if (answer->status != 200) return problem_of(*answer);
-  return parse_document(answer->body);
+  return parse_json(answer->body);
 }
 
 Status no_answer(const std::string& what) {
@@ -31,27 +41,26 @@ Status for_each_listed(client::Client& client, const std::string& name,
   do {
     const auto answer = get(client, "/v1/" + name + "?limit=1000" + page);
     if (!answer) return answer.status();
-    if (field_of(*answer, name) == nullptr) return no_answer("a list of " + name);
-    for (const json::value& item : items_of(*answer, name)) visit(item);
-    const std::string next = text_of(*answer, "next_page_token");
+    if (find_field(*answer, name) == nullptr) return no_answer("a list of " + name);
+    for (const json::value& item : list_in(*answer, name)) visit(item);
+    const std::string next = text_in(*answer, "next_page_token");
     page = next.empty() ? "" : "&page_token=" + client::percent_encode(next);
   } while (!page.empty());
   return Status::ok();
 }
 
-std::vector<NodeId> listed_voters_of(const json::value& group) {
+std::vector<NodeId> listed_voters_of(const std::vector<responses::Member>& members) {
   std::vector<NodeId> voters;
-  for (const json::value& member : items_of(group, "members")) {
-    if (text_of(member, "type") == "voter")
-      voters.emplace_back(number_of(member, "id").value_or(0));
+  for (const responses::Member& member : members) {
+    if (member.type == "voter") voters.emplace_back(member.id);
   }
   return voters;
 }
 
-RangeAnswer listed_range(const json::value& range) {
-  return {GroupId(number_of(range, "id").value_or(0)), bytes_of(range, "start"),
-          bytes_of(range, "end"), listed_voters_of(range),
-          NodeId(number_of(range, "leader").value_or(0))};
+RangeAnswer listed_range(const json::value& item) {
+  auto range = responses::from_json<responses::Range>(item);
+  return {GroupId(range.id), std::move(range.start), std::move(range.end),
+          listed_voters_of(range.members), NodeId(range.leader.value.value_or(0))};
 }
 
 Status status_for(uint64_t http_status, std::string message) {
@@ -65,7 +74,7 @@ Status status_for(uint64_t http_status, std::string message) {
 
 /// A node that reports no usable labels has none.
 placement::Labels labels_of(const json::value& node) {
-  const json::value* labels = field_of(node, "labels");
+  const json::value* labels = find_field(node, "labels");
   if (labels == nullptr || !labels->is_object()) return {};
   std::string list;
   for (const auto& label : labels->get_object()) {
@@ -80,7 +89,7 @@ placement::Labels labels_of(const json::value& node) {
 
 Status problem_of(const client::Response& response) {
   const std::string code(client::problem_code(response));
-  const std::string detail = text_of(parse_document(response.body), "detail");
+  const std::string detail = text_in(parse_json(response.body), "detail");
   Status problem = status_for(static_cast<uint64_t>(response.status),
                               detail + " (" + code + ", " + response.endpoint + ")");
   if (!code.empty()) return problem;
@@ -91,17 +100,17 @@ Status problem_of(const client::Response& response) {
 
 Result<std::vector<GroupRefusal>> refused_groups(const client::Response& response) {
   if (response.status / 100 != 2) return problem_of(response);
-  const json::value results = parse_document(response.body);
+  const json::value results = parse_json(response.body);
   if (!results.is_array()) return no_answer("a list of new groups");
   std::vector<GroupRefusal> refusals;
   for (const json::value& result : results.get_array()) {
-    const auto id = number_of(result, "id");
-    const auto status = number_of(result, "status");
+    const auto id = number_in(result, "id");
+    const auto status = number_in(result, "status");
     if (!id || !status) return no_answer("a list of new groups");
     if (*status / 100 == 2) continue;
     refusals.push_back(
         {GroupId(*id), status_for(*status, "cannot create group " + std::to_string(*id) + ": " +
-                                               text_of(result, "detail"))});
+                                               text_in(result, "detail"))});
   }
   return refusals;
 }
@@ -110,32 +119,32 @@ Result<ClusterSurvey> survey_cluster(client::Client& client) {
   ClusterSurvey survey;
   // This list comes first, because a node brings its registry up to date for it.
   MR_RETURN_IF_ERROR(for_each_listed(client, "operations", [&](const json::value& operation) {
-    if (text_of(operation, "kind") != "delete_group" || text_of(operation, "state") != "running")
+    if (text_in(operation, "kind") != "delete_group" || text_in(operation, "state") != "running")
       return;
     std::vector<NodeId>& nodes =
-        survey.deletions[GroupId(number_of(operation, "group").value_or(0))];
-    for (const json::value& node : items_of(operation, "pending_nodes")) {
+        survey.deletions[GroupId(number_in(operation, "group").value_or(0))];
+    for (const json::value& node : list_in(operation, "pending_nodes")) {
       if (node.is_int64()) nodes.emplace_back(static_cast<uint64_t>(node.get_int64()));
     }
   }));
   bool is_any_down = false;
   MR_RETURN_IF_ERROR(for_each_listed(client, "nodes", [&](const json::value& node) {
-    const std::string state = text_of(node, "state");
+    const std::string state = text_in(node, "state");
     const bool is_down = state == "suspect" || state == "dead";
     is_any_down |= is_down;
-    survey.nodes[NodeId(number_of(node, "id").value_or(0))] = {
-        state == "live", is_down, {text_of(node, "raft_address"), text_of(node, "api_address")}};
+    survey.nodes[NodeId(number_in(node, "id").value_or(0))] = {
+        state == "live", is_down, {text_in(node, "raft_address"), text_in(node, "api_address")}};
   }));
-  MR_RETURN_IF_ERROR(for_each_listed(client, "groups", [&](const json::value& group) {
-    const json::value* store = field_of(group, "etcd");
-    survey.groups[GroupId(number_of(group, "id").value_or(0))] = {
-        listed_voters_of(group), store == nullptr ? 0 : number_of(*store, "port").value_or(0)};
+  MR_RETURN_IF_ERROR(for_each_listed(client, "groups", [&](const json::value& item) {
+    const auto group = responses::from_json<responses::Group>(item);
+    survey.groups[GroupId(group.id)] = {listed_voters_of(group.members),
+                                        group.etcd ? group.etcd->port : 0};
   }));
   if (!is_any_down) return survey;
-  MR_RETURN_IF_ERROR(for_each_listed(client, "ranges", [&](const json::value& range) {
-    const GroupId id(number_of(range, "id").value_or(0));
+  MR_RETURN_IF_ERROR(for_each_listed(client, "ranges", [&](const json::value& item) {
+    const auto range = responses::from_json<responses::Range>(item);
     survey.ranges.push_back(
-        {{id, bytes_of(range, "start"), bytes_of(range, "end")}, listed_voters_of(range)});
+        {{GroupId(range.id), range.start, range.end}, listed_voters_of(range.members)});
   }));
   return survey;
 }
@@ -144,12 +153,12 @@ Result<RangeAnswer> ask_ranges(client::Client& client, std::string_view wanted) 
   const auto answer =
       get(client, "/v1/ranges?" + (wanted.empty() ? "limit=1" : key_parameter("key", wanted)));
   if (!answer) return answer.status();
-  const json::value* ranges = field_of(*answer, "ranges");
+  const json::value* ranges = find_field(*answer, "ranges");
   if (ranges == nullptr || !ranges->is_array() || ranges->as_array().empty()) {
     return no_answer("a range");
   }
   const json::value& range = ranges->as_array().front();
-  if (!number_of(range, "id")) return no_answer("a range");
+  if (!number_in(range, "id")) return no_answer("a range");
   return listed_range(range);
 }
 
@@ -167,9 +176,9 @@ Result<std::vector<RangeAnswer>> list_ranges(client::Client& client) {
 Result<std::map<NodeId, std::string>> ask_live_addresses(client::Client& client) {
   std::map<NodeId, std::string> addresses;
   MR_RETURN_IF_ERROR(for_each_listed(client, "nodes", [&](const json::value& node) {
-    const auto id = number_of(node, "id");
-    if (id && text_of(node, "state") == "live")
-      addresses[NodeId(*id)] = text_of(node, "api_address");
+    const auto id = number_in(node, "id");
+    if (id && text_in(node, "state") == "live")
+      addresses[NodeId(*id)] = text_in(node, "api_address");
   }));
   return addresses;
 }
@@ -178,28 +187,23 @@ Result<LockedKeys> ask_for_locks(client::Client& client, GroupId range) {
   const auto answer = get(client, "/v1/ranges/" + to_string(range));
   if (!answer) return answer.status();
   LockedKeys locked{range, 0, {}};
-  const json::value* locks = field_of(*answer, "locks");
-  if (locks == nullptr) return locked;
-  locked.count = number_of(*locks, "count").value_or(0);
-  if (const json::value* oldest = field_of(*locks, "oldest");
-      oldest != nullptr && oldest->is_array()) {
-    for (const json::value& lock : oldest->as_array())
-      locked.oldest.push_back(bytes_of(lock, "key"));
-  }
+  const auto locks = responses::from_json<responses::Range>(*answer).locks;
+  if (!locks) return locked;
+  locked.count = locks->count;
+  for (const responses::Lock& lock : locks->oldest) locked.oldest.push_back(lock.key.value_or(""));
   return locked;
 }
 
 Result<uint64_t> ask_cluster_version(client::Client& client) {
   const auto cluster = get(client, "/v1/cluster");
   if (!cluster) return cluster.status();
-  return number_of(*cluster, "cluster_version").value_or(0);
+  return number_in(*cluster, "cluster_version").value_or(0);
 }
 
 bool is_default_group_dispensable(client::Client& client) {
   const auto response = client.call({"GET", "/v1/health", {}, {}, {}});
-  const json::value health = response ? parse_document(response->body) : json::value();
-  const json::value* groups = field_of(health, "unused_without_quorum");
-  return groups != nullptr && groups->is_array() && !groups->as_array().empty();
+  return response &&
+         !responses::from_text<responses::Health>(response->body).unused_without_quorum.empty();
 }
 
 Result<std::vector<KeptRange>> ask_for_cut(client::Client& client) {
@@ -211,13 +215,13 @@ Result<std::vector<KeptRange>> ask_for_cut(client::Client& client) {
   // A cut changes no keys, so it does not matter whether it was made.
   if (!answer) return Status(StatusCode::kUnavailable, answer.status().message());
   if (answer->status != 200) return problem_of(*answer);
-  const json::value cut = parse_document(answer->body);
-  const json::value* ranges = field_of(cut, "ranges");
+  const json::value cut = parse_json(answer->body);
+  const json::value* ranges = find_field(cut, "ranges");
   if (ranges == nullptr || !ranges->is_array()) return no_answer("a cut");
   for (const json::value& range : ranges->as_array()) {
-    const auto id = number_of(range, "id");
-    const auto view = number_of(range, "view");
-    const auto keeper = number_of(range, "keeper");
+    const auto id = number_in(range, "id");
+    const auto view = number_in(range, "view");
+    const auto keeper = number_in(range, "keeper");
     if (!id || !view || !keeper) return no_answer("a cut");
     kept.push_back({GroupId(*id), NodeId(*keeper),
                     "view=" + std::to_string(*view) + "&keeper=" + std::to_string(*keeper)});
@@ -232,13 +236,13 @@ Result<std::map<NodeId, placement::Labels>> ask_live_nodes(client::Client& clien
   do {
     const auto answer = get(client, "/v1/nodes?limit=1000" + page);
     if (!answer) return answer.status();
-    const json::value* nodes = field_of(*answer, "nodes");
+    const json::value* nodes = find_field(*answer, "nodes");
     if (nodes == nullptr || !nodes->is_array()) return no_answer("a list of nodes");
     for (const json::value& node : nodes->as_array()) {
-      const auto id = number_of(node, "id");
-      if (id && text_of(node, "state") == "live") live[NodeId(*id)] = labels_of(node);
+      const auto id = number_in(node, "id");
+      if (id && text_in(node, "state") == "live") live[NodeId(*id)] = labels_of(node);
     }
-    const std::string next = text_of(*answer, "next_page_token");
+    const std::string next = text_in(*answer, "next_page_token");
     page = next.empty() ? "" : "&page_token=" + next;
   } while (!page.empty());
   return live;
@@ -248,30 +252,29 @@ Result<GroupKind> ask_group_kind(client::Client& client, GroupId group) {
   const auto answer = get(client, "/v1/groups/" + to_string(group));
   if (answer.status().code() == StatusCode::kNotFound) return GroupKind::kMissing;
   if (!answer) return answer.status();
-  const json::value* store = field_of(*answer, "etcd");
-  if (store == nullptr) return GroupKind::kNative;
-  return field_of(*store, "restoring") != nullptr ? GroupKind::kRestoringStore
-                                                  : GroupKind::kOpenStore;
+  const auto store = responses::from_json<responses::Group>(*answer).etcd;
+  if (!store) return GroupKind::kNative;
+  return store->restoring.value_or(false) ? GroupKind::kRestoringStore : GroupKind::kOpenStore;
 }
 
 Result<uint64_t> ask_restore_epoch(client::Client& client, GroupId group) {
   const auto answer = get(client, "/v1/groups/" + to_string(group));
   if (!answer) return answer.status();
-  const json::value* store = field_of(*answer, "etcd");
-  return store == nullptr ? uint64_t{0} : number_of(*store, "restore_epoch").value_or(0);
+  const json::value* store = find_field(*answer, "etcd");
+  return store == nullptr ? uint64_t{0} : number_in(*store, "restore_epoch").value_or(0);
 }
 
 Result<PlacementAnswer> ask_placement(client::Client& client) {
   const auto answer = get(client, "/v1/placement");
   if (!answer) return answer.status();
-  const json::value* paused = field_of(*answer, "paused");
+  const json::value* paused = find_field(*answer, "paused");
   if (paused == nullptr || !paused->is_bool()) return no_answer("the state of placement");
-  const json::value* enabled = field_of(*answer, "enabled");
-  PlacementAnswer placement{paused->get_bool(), number_of(*answer, "moves").value_or(0),
-                            number_of(*answer, "unmet_ranges").value_or(0),
-                            enabled == nullptr || *enabled != false, text_of(*answer, "waiting")};
-  for (const json::value& node : items_of(*answer, "nodes")) {
-    placement.replicas.push_back(number_of(node, "replicas").value_or(0));
+  const json::value* enabled = find_field(*answer, "enabled");
+  PlacementAnswer placement{paused->get_bool(), number_in(*answer, "moves").value_or(0),
+                            number_in(*answer, "unmet_ranges").value_or(0),
+                            enabled == nullptr || *enabled != false, text_in(*answer, "waiting")};
+  for (const json::value& node : list_in(*answer, "nodes")) {
+    placement.replicas.push_back(number_in(node, "replicas").value_or(0));
   }
   return placement;
 }
@@ -283,7 +286,7 @@ Result<uint64_t> ask_key_count(client::Client& client, const std::string& keyspa
   if (!end.empty()) target += "&" + key_parameter("end", end);
   const auto answer = get(client, std::move(target));
   if (!answer) return answer.status();
-  const auto count = number_of(*answer, "count");
+  const auto count = number_in(*answer, "count");
   if (!count) return no_answer("a count");
   return *count;
 }
@@ -297,12 +300,12 @@ Status ask_keys(client::Client& client, const std::string& keyspace, std::string
   for (std::string from = key_parameter("start", start);;) {
     const auto answer = get(client, target + from);
     if (!answer) return answer.status();
-    const json::value* items = field_of(*answer, "items");
+    const json::value* items = find_field(*answer, "items");
     if (items == nullptr || !items->is_array()) return no_answer("a list of keys");
     std::vector<std::string> page;
-    for (const json::value& item : items->as_array()) page.push_back(bytes_of(item, "key"));
+    for (const json::value& item : items->as_array()) page.push_back(bytes_in(item, "key"));
     on_page(page);
-    const std::string next = text_of(*answer, "next_page_token");
+    const std::string next = text_in(*answer, "next_page_token");
     if (next.empty()) return Status::ok();
     from = "page_token=" + next;
   }
@@ -311,7 +314,7 @@ Status ask_keys(client::Client& client, const std::string& keyspace, std::string
 Result<ClusterId> ask_cluster(client::Client& client) {
   const auto answer = get(client, "/v1/cluster");
   if (!answer) return answer.status();
-  const auto id = number_of(*answer, "id");
+  const auto id = number_in(*answer, "id");
   if (!id) return no_answer("a cluster");
   return ClusterId(*id);
 }

@@ -4,14 +4,17 @@
 #include <utility>
 #include <vector>
 
-#include "backup/json_fields.h"
 #include "backup/retrying_client.h"
 #include "base/limits.h"
 #include "client/event_stream.h"
 #include "client_core/resume_point.h"
+#include "responses/history.h"
+#include "responses/reader.h"
 
 namespace multiraft::backup {
 namespace {
+
+namespace json = boost::json;
 
 /// Proxies refuse long headers. A GET is preferred, because it passes over a node that hangs.
 constexpr size_t kHeaderPositionBytesMax = 4 * limits::kKiB;
@@ -32,20 +35,17 @@ client::Request feed_request(const ChangeQuery& query, const FeedRoute& feed) {
 /// A span with a missing boundary would delete more keys than it should.
 std::optional<KeyChange> change_in(const client::ServerEvent& event) {
   using Kind = KeyChange::Kind;
-  const json::value data = parse_document(event.data);
+  const json::value data = responses::parse_json(event.data);
   if (event.name != "delete_span") {
     KeyChange change = KeyChange::from(data, event.name == "put" ? Kind::kPut : Kind::kDelete);
     return change.key.empty() ? std::nullopt : std::optional(std::move(change));
   }
-  const auto has_boundary = [&](const std::string& name) {
-    const json::value* text = field_of(data, name);
-    return (text != nullptr && text->is_string()) || !bytes_of(data, name).empty();
-  };
-  if (!has_boundary("start") || !has_boundary("end")) return std::nullopt;
+  auto span = responses::from_json<responses::DeletedSpan<responses::Owned>>(data);
+  if (!span.start || !span.end) return std::nullopt;
   return KeyChange{.kind = Kind::kDeleteSpan,
-                   .key = bytes_of(data, "start"),
-                   .end = bytes_of(data, "end"),
-                   .etag = text_of(data, "etag")};
+                   .key = std::move(*span.start),
+                   .end = std::move(*span.end),
+                   .etag = span.etag != 0 ? std::to_string(span.etag) : ""};
 }
 
 client::Request watch_request(const ChangeQuery& query) {
@@ -95,7 +95,8 @@ class ChangeResponse {
     MR_RETURN_IF_ERROR(consumer_.take(point_.advance(event.id)));
     has_position_ = true;
     if (event.name != "checkpoint" && event.name != "idle") return consumer_.pass(event.id);
-    const Checkpoint checkpoint{event.id, text_of(parse_document(event.data), "time")};
+    const Checkpoint checkpoint{event.id,
+                                responses::from_text<responses::Checkpoint>(event.data).time};
     return event.name == "idle" ? consumer_.note_idle(checkpoint)
                                 : consumer_.checkpoint(checkpoint);
   }
@@ -113,10 +114,10 @@ class ChangeResponse {
 
 KeyChange KeyChange::from(const json::value& item, Kind kind) {
   return {.kind = kind,
-          .key = bytes_of(item, "key"),
-          .value = bytes_of(item, "value"),
-          .etag = text_of(item, "etag"),
-          .expires_at = text_of(item, "expires_at")};
+          .key = responses::bytes_in(item, "key"),
+          .value = responses::bytes_in(item, "value"),
+          .etag = responses::text_in(item, "etag"),
+          .expires_at = responses::text_in(item, "expires_at")};
 }
 
 Failure read_changes(client::Client& client, env::Environment& env, ChangeQuery query,

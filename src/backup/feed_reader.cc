@@ -4,12 +4,16 @@
 #include <utility>
 #include <vector>
 
-#include "backup/json_fields.h"
 #include "backup/retrying_client.h"
 #include "base/backoff.h"
+#include "base/base64.h"
+#include "responses/history.h"
+#include "responses/reader.h"
 
 namespace multiraft::backup {
 namespace {
+
+namespace json = boost::json;
 
 /// Each acknowledgement writes to the ranges.
 constexpr int64_t kProgressIntervalNs = env::kSecond;
@@ -24,8 +28,8 @@ MaybeFailure get_object(client::Client& client, const client::Request& request,
                         std::string_view required, json::value& document) {
   Result<client::Response> response = client.call(request);
   if (!response || response->status != 200) return response;
-  document = parse_document(response->body);
-  if (field_of(document, required) != nullptr) return std::nullopt;
+  document = responses::parse_json(response->body);
+  if (responses::find_field(document, required) != nullptr) return std::nullopt;
   return Status(StatusCode::kInternal, "the response from " + response->endpoint + " lacks \"" +
                                            std::string(required) +
                                            "\"; check the endpoint and any proxy before it");
@@ -36,9 +40,13 @@ MaybeFailure post_to_feed(client::Client& client, std::string target, const json
   return response && response->status == 204 ? MaybeFailure() : std::move(response);
 }
 
-bool is_set(const json::value& document, std::string_view name) {
-  const json::value* field = field_of(document, name);
-  return field != nullptr && field->is_bool() && field->get_bool();
+template <class Response>
+MaybeFailure get_response(client::Client& client, const client::Request& request,
+                          std::string_view required, Response& response) {
+  json::value document;
+  MaybeFailure failure = get_object(client, request, required, document);
+  if (!failure) response = responses::from_json<Response>(document);
+  return failure;
 }
 
 }  // namespace
@@ -70,11 +78,11 @@ Failure FeedReader::run(std::string position) {
   refused_ack_.reset();
   offered_.clear();
   offer_at_ = env_.clock().now();
-  json::value feed;
-  MaybeFailure failure = get_object(client_, request_with("GET", path_), "state", feed);
+  responses::Feed feed;
+  MaybeFailure failure = get_response(client_, request_with("GET", path_), "state", feed);
   if (failure) return *failure;
-  has_own_stream_ |= field_of(feed, "compact") != nullptr;
-  ChangeQuery query{{bytes_of(feed, "start"), bytes_of(feed, "end")},
+  has_own_stream_ |= feed.compact.has_value();
+  ChangeQuery query{{feed.span.start.value_or(""), feed.span.end.value_or("")},
                     std::move(position),
                     options_.checkpoint_ns,
                     /*waits_at_start=*/true,
@@ -83,7 +91,7 @@ Failure FeedReader::run(std::string position) {
     failure = prepare_stream(feed, query.position);
     if (failure) return *failure;
     query.feed = FeedRoute{path_, session_, options_.reports_idle};
-    if (is_set(feed, "compact")) consumer_.note_compact();
+    if (feed.compact.value_or(false)) consumer_.note_compact();
   } else if (options_.needs_options) {
     return Status(StatusCode::kUnsupported,
                   "these options of a feed need cluster version 6: upgrade all nodes first");
@@ -100,12 +108,13 @@ Failure FeedReader::run(std::string position) {
   return refused_ack_ ? *refused_ack_ : *failure;
 }
 
-MaybeFailure FeedReader::prepare_stream(const json::value& feed, const std::string& position) {
+MaybeFailure FeedReader::prepare_stream(const responses::Feed& feed, const std::string& position) {
   if (!options_.is_exclusive) {
     // A script that was written for 0.4.0 reads like this, acknowledges with requests of its own,
     // and relies on the restart. Its feed is never compact, and has no recorded consumer.
-    const bool may_be_consumer = !is_set(feed, "compact") && !is_set(feed, "has_consumer");
-    const bool is_lost = text_of(feed, "state") == "lost";
+    const bool may_be_consumer =
+        !feed.compact.value_or(false) && !feed.has_consumer.value_or(false);
+    const bool is_lost = feed.state == "lost";
     return position.empty() && is_lost && may_be_consumer ? restart() : std::nullopt;
   }
   if (!position.empty() && !session_.empty()) return std::nullopt;
@@ -123,11 +132,11 @@ MaybeFailure FeedReader::prepare_stream(const json::value& feed, const std::stri
 }
 
 /// A feed can be listed as compact although its conversion was interrupted, so this does not look.
-MaybeFailure FeedReader::make_compact(const json::value& feed) {
+MaybeFailure FeedReader::make_compact(const responses::Feed& feed) {
   json::object definition{{"compact", true}};
-  for (const char* name : {"start", "start_base64", "end", "end_base64", "user"}) {
-    if (const std::string text = text_of(feed, name); !text.empty()) definition[name] = text;
-  }
+  if (feed.span.start) definition["start_base64"] = encode_base64(*feed.span.start);
+  if (feed.span.end) definition["end_base64"] = encode_base64(*feed.span.end);
+  if (!feed.user.empty()) definition["user"] = feed.user;
   const client::Request request = request_with("PUT", path_, definition);
   json::value converted;
   return patiently([&] { return get_object(client_, request, "state", converted); });
@@ -141,9 +150,10 @@ MaybeFailure FeedReader::open_session(const std::string& position) {
   // A late copy of this request then returns the same session, instead of ending it.
   body["instance"] = std::to_string(env_.random_u64());
   const client::Request request = request_with("POST", path_ + "/open", body);
-  json::value opened;
-  MaybeFailure failure = patiently([&] { return get_object(client_, request, "session", opened); });
-  if (!failure) session_ = text_of(opened, "session");
+  responses::FeedSession opened;
+  MaybeFailure failure =
+      patiently([&] { return get_response(client_, request, "session", opened); });
+  if (!failure) session_ = opened.session;
   return failure;
 }
 
@@ -175,11 +185,11 @@ MaybeFailure FeedReader::deliver_keys(const Snapshot& snapshot) {
         patiently([&] { return get_object(client_, request_with("GET", target), "items", page); });
     if (failure) return failure;
     std::vector<KeyChange> puts;
-    for (const json::value& item : items_of(page, "items")) {
+    for (const json::value& item : responses::list_in(page, "items")) {
       puts.push_back(KeyChange::from(item));
     }
     if (Status taken = consumer_.take(puts); !taken) return taken;
-    token = text_of(page, "next_page_token");
+    token = responses::text_in(page, "next_page_token");
   } while (!token.empty());
   return std::nullopt;
 }

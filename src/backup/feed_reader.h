@@ -8,6 +8,10 @@
 #include "backup/change_reader.h"
 #include "backup/snapshot_holder.h"
 
+namespace multiraft::responses {
+struct Feed;
+}
+
 namespace multiraft::backup {
 
 /// When checkpoint() returns, the consumer must have stored the position durably, because the
@@ -62,8 +66,8 @@ class FeedReader final : private ChangeConsumer {
   bool has_own_stream() const { return has_own_stream_; }
 
  private:
-  MaybeFailure prepare_stream(const boost::json::value& feed, const std::string& position);
-  MaybeFailure make_compact(const boost::json::value& feed);
+  MaybeFailure prepare_stream(const responses::Feed& feed, const std::string& position);
+  MaybeFailure make_compact(const responses::Feed& feed);
   MaybeFailure open_session(const std::string& position);
   MaybeFailure restart();
   MaybeFailure deliver_snapshot(const KeySpan& span, std::string& position);

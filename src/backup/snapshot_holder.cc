@@ -4,13 +4,16 @@
 #include <boost/json/serialize.hpp>
 #include <utility>
 
-#include "backup/json_fields.h"
 #include "backup/retrying_client.h"
 #include "base/backoff.h"
 #include "base/base64.h"
+#include "responses/history.h"
+#include "responses/reader.h"
 
 namespace multiraft::backup {
 namespace {
+
+namespace json = boost::json;
 
 /// Sends a request that does no harm when it is applied twice. A second snapshot just expires.
 Result<client::Response> ask_about_snapshot(client::Client& client, env::Environment& env,
@@ -53,8 +56,8 @@ MaybeFailure take_snapshot(client::Client& client, env::Environment& env, const 
       ask_about_snapshot(client, env, std::move(request), 201, options.patience_ns);
   if (response && response->status / 100 != 2) return response;
   if (!response) return status_of(response);
-  const json::value document = parse_document(response->body);
-  taken = {text_of(document, "id"), text_of(document, "position"), text_of(document, "time")};
+  auto snapshot = responses::from_text<responses::KeyspaceSnapshot>(response->body);
+  taken = {std::move(snapshot.id), std::move(snapshot.position), std::move(snapshot.time)};
   if (!taken.id.empty() && !taken.position.empty()) return std::nullopt;
   return Status(StatusCode::kInternal,
                 "the response from " + response->endpoint +

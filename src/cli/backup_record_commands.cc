@@ -9,10 +9,11 @@
 #include <vector>
 
 #include "backup/answers.h"
-#include "backup/json_fields.h"
 #include "backup/retrying_client.h"
 #include "base/cluster_version.h"
 #include "continuous/record.h"
+#include "responses/backups.h"
+#include "responses/reader.h"
 
 namespace multiraft::cli {
 namespace {
@@ -124,9 +125,9 @@ Exit run_accept_loss(Session& session, const Arguments& arguments) {
 }
 
 /// A follower that makes no progress is noticed only by its errors.
-bool has_reported_between(const json::value& earlier, const json::value& later) {
-  return backup::number_of(later, "reports") != backup::number_of(earlier, "reports") ||
-         text_in(later, "last_error_at") != text_in(earlier, "last_error_at");
+bool has_reported_between(const responses::BackupRecord& earlier,
+                          const responses::BackupRecord& later) {
+  return later.reports != earlier.reports || later.last_error_at != earlier.last_error_at;
 }
 
 Exit run_backup_forget(Session& session, const Arguments& arguments) {
@@ -135,12 +136,14 @@ Exit run_backup_forget(Session& session, const Arguments& arguments) {
   const std::string encoded = client::percent_encode(name);
   const Answer record = session.get("/v1/backups/" + encoded);
   if (!record) return record.exit;
-  if (!text_in(record.json(), "follower").empty()) {
+  const auto earlier = responses::from_json<responses::BackupRecord>(record.json());
+  if (!earlier.follower.empty()) {
     // A follower reports at least every five seconds, and would create record and feed again.
     backup::wait_for(session.environment(), 6 * env::kSecond);
     const Answer later = session.get("/v1/backups/" + encoded);
     if (!later) return later.exit;
-    if (has_reported_between(record.json(), later.json())) {
+    if (has_reported_between(earlier,
+                             responses::from_json<responses::BackupRecord>(later.json()))) {
       return session.fail(Exit::kPrecondition,
                           "a follower of " + name + " is running: stop it first");
     }

@@ -8,6 +8,8 @@
 #include <vector>
 
 #include "cli/session.h"
+#include "responses/cluster.h"
+#include "responses/reader.h"
 
 namespace multiraft::cli {
 namespace {
@@ -117,14 +119,15 @@ void show_health(Session& session, const json::value& health) {
         to_table({{"ZONE", "name"}, {"NODE IDS", "nodes"}, {"CRITICAL GROUPS", "critical_groups"}},
                  *zones));
   }
-  for (const json::value& reason : list_in(health, "reasons")) {
-    session.write("- " + printable_message(std::string_view(reason.as_string())) + "\n");
+  const auto report = responses::from_json<responses::Health>(health);
+  for (const std::string& reason : report.reasons) {
+    session.write("- " + printable_message(reason) + "\n");
   }
-  for (const json::value& problem : list_in(health, "problems")) {
-    if (text_in(problem, "severity") != "notice") continue;
-    const auto part = [&](const char* name) { return printable_message(text_in(problem, name)); };
-    session.write("Note: " + part("summary") + ". " + part("advice") + ": " + part("command") +
-                  "\n");
+  for (const responses::HealthProblem& problem : report.problems) {
+    if (problem.severity != "notice") continue;
+    session.write(
+        "Note: " +
+        printable_message(problem.summary + ". " + problem.advice + ": " + problem.command) + "\n");
   }
 }
 
@@ -135,16 +138,13 @@ std::string without_backup(json::value health) {
 }
 
 /// Maintenance does not have to wait for a backup, whose storage may be down for a long time.
-bool has_only_backup_problems(const json::value& health) {
-  const auto is_harmless = [](const json::value& problem) {
-    const std::string code = text_in(problem, "code");
+bool has_only_backup_problems(const responses::Health& health) {
+  const auto is_harmless = [](const responses::HealthProblem& problem) {
     const bool is_feed_of_backup =
-        code.starts_with("feed_") && text_in(problem, "command").starts_with("multiraftctl backup");
-    return text_in(problem, "severity") == "notice" || code.starts_with("backup_") ||
-           is_feed_of_backup;
+        problem.code.starts_with("feed_") && problem.command.starts_with("multiraftctl backup");
+    return problem.severity == "notice" || problem.code.starts_with("backup_") || is_feed_of_backup;
   };
-  const json::array& problems = list_in(health, "problems");
-  return !problems.empty() && std::ranges::all_of(problems, is_harmless);
+  return !health.problems.empty() && std::ranges::all_of(health.problems, is_harmless);
 }
 
 Exit run_health(Session& session, const Arguments& arguments) {
@@ -154,13 +154,14 @@ Exit run_health(Session& session, const Arguments& arguments) {
     const bool goes_on = arguments.has("watch") || arguments.has("exit-when-healthy");
     if (answer.is_other_cluster || (!answer && !goes_on)) return answer.exit;
     const json::value health = answer ? answer.json() : json::value(nullptr);
-    const bool well = text_in(health, "status") == "ok";
+    const auto report = responses::from_json<responses::Health>(health);
+    const bool well = report.status == "ok";
     if (const std::string text = without_backup(health); answer && text != shown) {
       show_health(session, health);
       session.flush();
       shown = text;
     }
-    if (!well && arguments.has("exit-when-healthy") && has_only_backup_problems(health)) {
+    if (!well && arguments.has("exit-when-healthy") && has_only_backup_problems(report)) {
       return session.fail(Exit::kOk, "the nodes are healthy, but a backup needs attention");
     }
     if (!goes_on || (well && arguments.has("exit-when-healthy"))) {

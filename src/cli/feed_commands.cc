@@ -7,6 +7,8 @@
 #include "base/base64.h"
 #include "cli/change_printer.h"
 #include "cli/snapshot_use.h"
+#include "responses/history.h"
+#include "responses/reader.h"
 
 namespace multiraft::cli {
 namespace {
@@ -39,8 +41,8 @@ Exit show_feed(Session& session, const Answer& answer) {
                      {"compact", "compact"},
                      {"has consumer", "has_consumer"}},
                     with_keys_text(answer.json()));
-  if (const std::string why = text_in(answer.json(), "lost_detail"); !why.empty()) {
-    session.complain("the feed is lost: " + why);
+  if (const auto why = responses::from_json<responses::Feed>(answer.json()).lost_detail) {
+    session.complain("the feed is lost: " + *why);
   }
   return Exit::kOk;
 }

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "cli/snapshot_use.h"
+#include "responses/history.h"
+#include "responses/reader.h"
 
 namespace multiraft::cli {
 namespace {
@@ -41,20 +43,21 @@ Exit run_snapshot_create(Session& session, const Arguments& arguments) {
   return Exit::kOk;
 }
 
-/// Reads all pages.
+/// Reads all pages. The items stay JSON, so that the output includes the fields of newer nodes.
 Exit read_snapshot_list(Session& session, json::array& snapshots, bool& is_complete) {
   is_complete = true;
   for (std::string token;;) {
     const Answer answer = session.get("/v1/snapshots?page_token=" + client::percent_encode(token));
     if (!answer) return answer.exit;
     json::value page = answer.json();
+    const auto listed = responses::from_json<responses::KeyspaceSnapshots>(page);
     json::array* const items = find_list(page, "snapshots");
     if (items == nullptr) {
       return session.fail(Exit::kFailure, "the response is not a list of snapshots");
     }
     for (json::value& item : *items) snapshots.push_back(std::move(item));
-    is_complete = is_complete && page.as_object()["complete"] == true;
-    const std::string before = std::exchange(token, bytes_in(page, "next_page_token"));
+    is_complete = is_complete && listed.complete;
+    const std::string before = std::exchange(token, listed.next_page_token.value_or(""));
     if (token.empty() || token == before) return Exit::kOk;
   }
 }
@@ -96,8 +99,9 @@ Exit find_snapshot_id(Session& session, const Arguments& arguments, std::string&
   json::array snapshots;
   bool is_complete = false;
   const Exit exit = read_snapshot_list(session, snapshots, is_complete);
-  for (const json::value& snapshot : snapshots) {
-    if (bytes_in(snapshot, "number") == given) id = bytes_in(snapshot, "id");
+  for (const json::value& item : snapshots) {
+    const auto snapshot = responses::from_json<responses::ListedSnapshot>(item);
+    if (snapshot.number == given) id = snapshot.id;
   }
   if (exit != Exit::kOk || !id.empty()) return exit;
   return session.fail(is_complete ? Exit::kNotFound : Exit::kFailure,

@@ -13,7 +13,7 @@ mr_module(continuous COLD
           archiver_checks.cc chain_writer.cc group_saver.cc group_set.cc identification.cc
           damage.cc last_point.cc restorable.cc workplace.cc
   DEPS mr_backup mr_storage mr_client mr_kv mr_env mr_base absl::time
-  PRIVATE_DEPS Boost::headers Boost::json absl::strings absl::str_format)
+  PRIVATE_DEPS mr_responses Boost::headers Boost::json absl::strings absl::str_format)
 
 mr_test(continuous_test
   SOURCES catalog_test.cc deleted_spans_test.cc formats_test.cc history_test.cc

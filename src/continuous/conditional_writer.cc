@@ -4,15 +4,17 @@
 #include <utility>
 
 #include "backup/answers.h"
-#include "backup/json_fields.h"
 #include "base/base64.h"
 #include "base/limits.h"
 #include "client/problem.h"
+#include "responses/keys.h"
+#include "responses/reader.h"
 
 namespace multiraft::continuous {
 namespace {
 
 namespace json = boost::json;
+using TransactionResult = responses::TransactionResult<responses::Owned>;
 
 /// Each write also has a comparison.
 constexpr size_t kWritesAtOnce = limits::kTransactionItemsMax / 2;
@@ -54,12 +56,11 @@ Result<bool> has_effect(client::Client& client, const ConditionalWrite& write) {
                    "application/json"});
   if (!response) return response.status();
   if (response->status != 200) return backup::problem_of(*response);
-  const json::value document = backup::parse_document(response->body);
-  const json::array& results = backup::items_of(document, "results");
-  const json::value* item = results.empty() ? nullptr : backup::field_of(results.front(), "get");
-  if (item == nullptr) return false;
-  if (backup::text_of(*item, "etag").empty()) return !write.value;
-  return write.value == backup::bytes_of(*item, "value");
+  const auto results = responses::from_text<TransactionResult>(response->body).results;
+  if (results.empty() || !results.front().get) return false;
+  const responses::GetResult<responses::Owned>& item = *results.front().get;
+  if (!item.etag) return !write.value;
+  return write.value == item.value.value_or("");
 }
 
 }  // namespace
@@ -88,9 +89,7 @@ Status ConditionalWriter::send(std::span<const ConditionalWrite> writes) {
   if (response->status != 200 && code != "response_expired" && !is_divisible) {
     return backup::problem_of(*response);
   }
-  const json::value document = backup::parse_document(response->body);
-  const json::value* succeeded = backup::field_of(document, "succeeded");
-  if (succeeded != nullptr && *succeeded == true) return Status::ok();
+  if (responses::from_text<TransactionResult>(response->body).succeeded) return Status::ok();
   if (writes.size() > 1) {
     MR_RETURN_IF_ERROR(send(writes.first(writes.size() / 2)));
     return send(writes.subspan(writes.size() / 2));

@@ -5,11 +5,12 @@
 #include <utility>
 
 #include "backup/answers.h"
-#include "backup/json_fields.h"
 #include "base/cluster_version.h"
 #include "base/utf8.h"
 #include "client/problem.h"
 #include "continuous/times.h"
+#include "responses/backups.h"
+#include "responses/reader.h"
 
 namespace multiraft::continuous {
 namespace {
@@ -37,54 +38,47 @@ boost::json::value time_or_null(uint64_t time_ms) {
   return time_ms == 0 ? boost::json::value() : boost::json::value(time_text(time_ms));
 }
 
-uint64_t time_in(const boost::json::value& document, std::string_view name) {
-  const Result<uint64_t> time_ms = typed_time(backup::text_of(document, name));
+uint64_t reported_time(const std::optional<std::string>& text) {
+  if (!text) return 0;
+  const Result<uint64_t> time_ms = typed_time(*text);
   return time_ms ? *time_ms : 0;
 }
 
-bool flag_in(const boost::json::value& document, std::string_view name) {
-  const boost::json::value* flag = backup::field_of(document, name);
-  return flag != nullptr && flag->is_bool() && flag->get_bool();
-}
-
-Record record_in(const boost::json::value& document) {
-  const auto number = [&](std::string_view name) {
-    return backup::number_of(document, name).value_or(0);
-  };
+Record record_from(const responses::BackupRecord& shown) {
   Record record{
-      .name = backup::text_of(document, "name"),
-      .location = backup::text_of(document, "location"),
-      .location_id = backup::text_of(document, "location_id"),
-      .follower = backup::text_of(document, "follower"),
-      .reports = number("reports"),
-      .reported_ms = time_in(document, "reported_at"),
-      .max_age_seconds = number("max_age"),
-      .period = {time_in(document, "oldest_point"), time_in(document, "restore_point")},
-      .is_stale = flag_in(document, "stale"),
-      .now_ms = time_in(document, "now"),
-      .has_details = flag_in(document, "detailed"),
-      .keep_seconds = number("keep"),
-      .base_ms = time_in(document, "base_at"),
-      .users_ms = time_in(document, "users_at"),
-      .base_requests = number("base_requests"),
-      .base_requests_served = number("base_requests_served"),
-      .last_error = backup::text_of(document, "last_error"),
-      .last_error_ms = time_in(document, "last_error_at"),
-      .is_failing = flag_in(document, "failing"),
-      .verified_ms = time_in(document, "verified_at"),
-      .verify_error = backup::text_of(document, "verify_error"),
-      .awaits_repair = flag_in(document, "damaged"),
+      .name = shown.name,
+      .location = shown.location,
+      .location_id = shown.location_id.value_or(""),
+      .follower = shown.follower,
+      .reports = shown.reports,
+      .reported_ms = reported_time(shown.reported_at),
+      .max_age_seconds = shown.max_age,
+      .period = {reported_time(shown.oldest_point), reported_time(shown.restore_point)},
+      .is_stale = shown.stale,
+      .now_ms = reported_time(shown.now),
+      .has_details = shown.detailed.value_or(false),
+      .keep_seconds = shown.keep.value_or(0),
+      .base_ms = reported_time(shown.base_at),
+      .users_ms = reported_time(shown.users_at),
+      .base_requests = shown.base_requests.value_or(0),
+      .base_requests_served = shown.base_requests_served.value_or(0),
+      .last_error = shown.last_error.value_or(""),
+      .last_error_ms = reported_time(shown.last_error_at),
+      .is_failing = shown.failing.value_or(false),
+      .verified_ms = reported_time(shown.verified_at),
+      .verify_error = shown.verify_error.value_or(""),
+      .awaits_repair = shown.damaged.value_or(false),
   };
-  for (const boost::json::value& group : backup::items_of(document, "groups")) {
-    record.groups.push_back(
-        {GroupId(backup::number_of(group, "id").value_or(0)), time_in(group, "saved_at")});
+  if (!shown.groups) return record;
+  for (const responses::SavedGroup& group : *shown.groups) {
+    record.groups.push_back({GroupId(group.id), reported_time(group.saved_at)});
   }
   return record;
 }
 
 backup::MaybeFailure take_record(Result<client::Response> response, Record& record) {
   if (!response || response->status != 200) return response;
-  Record read = record_in(backup::parse_document(response->body));
+  Record read = record_from(responses::from_text<responses::BackupRecord>(response->body));
   if (read.name.empty()) {
     return Status(StatusCode::kInternal, response->endpoint +
                                              " has not sent the record of a backup; check the "
@@ -185,11 +179,9 @@ backup::MaybeFailure read_record(client::Client& client, const std::string& name
 backup::MaybeFailure list_records(client::Client& client, std::vector<Record>& records) {
   Result<client::Response> response = client.call({"GET", "/v1/backups", {}, {}, {}});
   if (!response || response->status != 200) return response;
-  const boost::json::value document = backup::parse_document(response->body);
+  const auto list = responses::from_text<responses::BackupRecords>(response->body);
   records.clear();
-  for (const boost::json::value& each : backup::items_of(document, "backups")) {
-    records.push_back(record_in(each));
-  }
+  for (const responses::BackupRecord& each : list.backups) records.push_back(record_from(each));
   return std::nullopt;
 }
 

@@ -6,11 +6,11 @@
 #include "backup/answers.h"
 #include "backup/change_reader.h"
 #include "backup/cluster_clock.h"
-#include "backup/json_fields.h"
 #include "base/limits.h"
 #include "continuous/conditional_writer.h"
 #include "continuous/times.h"
 #include "kv/stored_value.h"
+#include "responses/json_fields.h"
 
 namespace multiraft::continuous {
 namespace {
@@ -34,15 +34,15 @@ class LiveKeys {
     const Result<client::Response> response = client_.call({"GET", target_ + token_, {}, {}, {}});
     if (!response) return response.status();
     if (response->status != 200) return backup::problem_of(*response);
-    const boost::json::value page = backup::parse_document(response->body);
-    if (backup::field_of(page, "items") == nullptr) {
+    const boost::json::value page = responses::parse_json(response->body);
+    if (responses::find_field(page, "items") == nullptr) {
       return {StatusCode::kInternal, "the response from " + response->endpoint +
                                          " is no list of keys; check the endpoint and any proxy"};
     }
-    for (const boost::json::value& item : backup::items_of(page, "items")) {
+    for (const boost::json::value& item : responses::list_in(page, "items")) {
       page_.push_back(backup::KeyChange::from(item));
     }
-    const std::string token = backup::text_of(page, "next_page_token");
+    const std::string token = responses::text_in(page, "next_page_token");
     is_last_page_ = token.empty();
     token_ = "&page_token=" + client::percent_encode(token);
     return Status::ok();

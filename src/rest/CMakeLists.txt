@@ -7,7 +7,7 @@ mr_module(rest
           request_state.cc rest_handler.cc rest_server.cc v1_key_handlers.cc v1_range_handlers.cc
           stream_relay.cc remote_stream.cc watch/position_text.cc watch/event_streams.cc
           placement_handlers.cc routes/match.cc routes/openapi.cc routes/table.cc
-          watch/watch_handler.cc routes/schema.cc
+          watch/watch_handler.cc routes/schema.cc routes/response_schemas.cc
           console_handler.cc traffic_history.cc traffic_handler.cc restore_handlers.cc
           answers.cc charged_text.cc safeguards.cc time_limits.cc
           access/audit_log.cc access/authenticator.cc access/gate.cc access/audited_body.cc
@@ -16,7 +16,7 @@ mr_module(rest
           history/feed_handlers.cc history/requests.cc history/snapshot_handlers.cc
           backup_record_handlers.cc
   DEPS mr_keyspace mr_service mr_http mr_security mr_env mr_base
-  PRIVATE_DEPS mr_api mr_backup mr_client mr_kv Boost::headers Boost::json absl::strings)
+  PRIVATE_DEPS mr_responses mr_api mr_backup mr_client mr_kv Boost::headers Boost::json absl::strings)
 foreach(name answers fields operations requests)
   mr_embed(mr_rest openapi_${name} ../api/openapi/${name}.json)
 endforeach()
@@ -34,3 +34,4 @@ mr_test(rest_test REBINDS_PORTS
           routes/document_test.cc routes/match_test.cc retries_test.cc history/requests_test.cc
   DEPS mr_rest_testing mr_env_sim Boost::json
   DEFINES MULTIRAFT_API_DOCUMENT="${PROJECT_SOURCE_DIR}/docs/reference/http.md")
+mr_test(response_schemas_test SOURCES routes/response_schemas_test.cc DEPS mr_rest mr_responses)

@@ -7,8 +7,8 @@
 
 #include "api/backup_json.h"
 #include "http/uri.h"
+#include "responses/writer.h"
 #include "rest/handlers.h"
-#include "rest/listing.h"
 
 namespace multiraft::rest {
 namespace {
@@ -29,7 +29,7 @@ bool send_backup_record(http::Exchange& exchange, const Backups& backups, const 
   const auto found = std::ranges::find_if(
       backups, [&name](const service::BackupHealth& each) { return each.record.name == name; });
   if (found == backups.end()) return false;
-  send_json(exchange, api::backup_text(*found) + "\n");
+  send_json(exchange, responses::body_text(api::backup_response(*found)));
   return true;
 }
 
@@ -54,9 +54,9 @@ void change_backup_record(Call& call, Command command) {
 
 void list_backup_records(Call& call) {
   call.context.admin.list_backups(json_if_ok(std::move(call.exchange), [](const Backups& backups) {
-    std::string text = "{\"backups\":[";
-    for (const auto& backup : backups) append_to_list(text, api::backup_text(backup));
-    return std::move(text) + "]}\n";
+    responses::BackupRecords list;
+    for (const auto& backup : backups) list.backups.push_back(api::backup_response(backup));
+    return responses::body_text(list);
   }));
 }
 

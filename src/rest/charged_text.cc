@@ -46,7 +46,9 @@ void TextWriter::expect_items(size_t count) {
   insertions_.reserve(count);
 }
 
-void TextWriter::append_text(std::string_view text) { insert(api::BytesText::verbatim(text)); }
+void TextWriter::append_text(std::string_view text) {
+  insert(responses::BytesText::verbatim(text));
+}
 
 void TextWriter::append_bytes(std::string_view name, std::string_view bytes) {
   // Measuring reads every byte. Hundreds of watches that wait for memory would stall the worker.
@@ -54,13 +56,13 @@ void TextWriter::append_bytes(std::string_view name, std::string_view bytes) {
     is_refused_ = !has_space(*budget_, size() + bytes.size());
   }
   if (is_refused_) return;
-  const api::BytesText text(bytes);
+  const responses::BytesText text(bytes);
   text.open_field(framing_, name);
   insert(text);
   framing_ += '"';
 }
 
-void TextWriter::insert(const api::BytesText& text) {
+void TextWriter::insert(const responses::BytesText& text) {
   if (text.size() <= kCopiedTextBytesMax) return text.append_to(framing_);
   insertions_.push_back({framing_.size(), text});
   inserted_bytes_ += text.size();

@@ -11,9 +11,9 @@
 #include <string_view>
 #include <vector>
 
-#include "api/bytes_text.h"
 #include "base/memory_budget.h"
 #include "http/body_stream.h"
+#include "responses/bytes_text.h"
 
 namespace multiraft::rest {
 
@@ -44,12 +44,12 @@ class TextWriter {
 
   struct Insertion {
     size_t at;  ///< Its position in `framing_`.
-    api::BytesText text;
+    responses::BytesText text;
   };
 
   explicit TextWriter(MemoryBudget* budget) : budget_(budget) {}
   size_t size() const { return framing_.size() + inserted_bytes_; }
-  void insert(const api::BytesText& text);
+  void insert(const responses::BytesText& text);
   void write(char* out) const;
 
   MemoryBudget* budget_;

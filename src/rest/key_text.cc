@@ -2,37 +2,47 @@
 
 #include "api/problem.h"
 #include "api/text.h"
+#include "responses/keys.h"
+#include "responses/writer.h"
+
+#include <optional>
 
 namespace multiraft::rest {
 namespace {
 
-void append_result(TextWriter& writer, const kv::OperationResult& result) {
-  std::string& out = writer.text();
+using responses::Borrowed;
+
+std::optional<std::string> expiry_text(kv::WallTime expires_at) {
+  return expires_at ? std::optional(api::time_text(expires_at.value)) : std::nullopt;
+}
+
+responses::OperationResult<Borrowed> result_response(const kv::OperationResult& result) {
+  responses::OperationResult<Borrowed> out;
   switch (result.kind) {
     case kv::Operation::Kind::kPut:
-      out += "{\"put\":{";
-      api::append_number(out, "etag", result.revision.value);
+      out.put = responses::PutResult{result.revision.value};
       break;
     case kv::Operation::Kind::kDelete:
-      out += "{\"delete\":{\"deleted\":";
-      out += result.found ? "true" : "false";
+      out.deletion = responses::DeleteResult{result.found};
       break;
-    case kv::Operation::Kind::kGet:
-      out += "{\"get\":{\"found\":";
-      out += result.found ? "true" : "false";
+    case kv::Operation::Kind::kGet: {
+      responses::GetResult<Borrowed>& get = out.get.emplace();
+      get.found = result.found;
       if (!result.found) break;
-      out += ',';
-      writer.append_bytes("value", result.value);
-      append_version(out, result.revision, result.expires_at);
+      get.value.emplace(result.value);
+      get.etag = result.revision.value;
+      get.expires_at = expiry_text(result.expires_at);
       break;
-    case kv::Operation::Kind::kAdd:
-      out += "{\"add\":{";
+    }
+    case kv::Operation::Kind::kAdd: {
+      responses::AddResult<Borrowed>& add = out.add.emplace();
       if (kv::is_hidden_sum(result)) break;
-      writer.append_bytes("value", result.value);
-      append_version(out, result.revision, {});
+      add.value.emplace(result.value);
+      add.etag = result.revision.value;
       break;
+    }
   }
-  out += "}}";
+  return out;
 }
 
 /// {"status":204,"etag":"7"}
@@ -111,38 +121,39 @@ void write_page(TextWriter& writer, const kv::ScanPage& page, bool keys_only,
 }
 
 void write_outcome(TextWriter& writer, const kv::Outcome& outcome) {
-  std::string& out = writer.text();
-  out += "{\"succeeded\":";
-  out += outcome.succeeded ? "true," : "false,";
-  api::append_number(out, "index", outcome.revision.value);
-  out += ",\"results\":[";
-  for (const kv::OperationResult& result : outcome.results) {
-    if (&result != outcome.results.data()) out += ',';
-    append_result(writer, result);
-  }
-  out += "]}\n";
+  const auto result_at = [&outcome](size_t i) { return result_response(outcome.results[i]); };
+  responses::write_json(writer, responses::TransactionResult<Borrowed>{
+                                    .succeeded = outcome.succeeded,
+                                    .index = outcome.revision.value,
+                                    .results = {outcome.results.size(), result_at}});
+  writer.text() += '\n';
 }
 
 void write_refresh(TextWriter& writer, const keyspace::RefreshAnswer& answer) {
-  std::string& out = writer.text();
-  out += '{';
-  for (size_t i = 0; i < answer.rows.size(); ++i) {
-    const kv::Selector& selector = answer.selectors[i];
-    out += i == 0 ? "\"results\":[{\"items\":[" : ",{\"items\":[";
-    for (const kv::SelectedRow& row : answer.rows[i]) {
-      out += &row == answer.rows[i].data() ? "{" : ",{";
-      writer.append_bytes("key", selector.is_span() ? row.key : selector.start);
-      if (selector.value_bytes_max != 0) {
-        out += ',';
-        writer.append_bytes("value", row.value);
-      }
-      append_version(out, row.revision, row.expires_at);
-      out += '}';
-    }
-    out += i + 1 < answer.rows.size() ? "]}" : "]}],";
+  size_t current = 0;  // The selector whose items are being written.
+  const auto item_at = [&](size_t i) {
+    const kv::Selector& selector = answer.selectors[current];
+    const kv::SelectedRow& row = answer.rows[current][i];
+    const std::string_view key = selector.is_span() ? std::string_view(row.key) : selector.start;
+    const bool has_value = selector.value_bytes_max != 0;
+    return responses::Item<Borrowed>{
+        .key = key,
+        .value = has_value ? std::optional<std::string_view>(row.value) : std::nullopt,
+        .etag = row.revision.value,
+        .expires_at = expiry_text(row.expires_at)};
+  };
+  const auto items_at = [&](size_t i) {
+    current = i;
+    return responses::SelectedItems<Borrowed>{{answer.rows[i].size(), item_at}};
+  };
+  responses::RefreshResult<Borrowed> out{.consistent = answer.is_consistent,
+                                         .reserved = answer.is_reserved};
+  if (!answer.rows.empty()) {
+    out.results.emplace(
+        Borrowed::List<responses::SelectedItems<Borrowed>>{answer.rows.size(), items_at});
   }
-  out.append("\"consistent\":").append(answer.is_consistent ? "true" : "false");
-  out.append(",\"reserved\":").append(answer.is_reserved ? "true" : "false") += "}\n";
+  responses::write_json(writer, out);
+  writer.text() += '\n';
 }
 
 void write_batch(TextWriter& out, const keyspace::BatchAnswer& answer) {

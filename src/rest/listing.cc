@@ -8,6 +8,7 @@
 #include "api/group_id.h"
 #include "api/text.h"
 #include "base/range_groups.h"
+#include "responses/writer.h"
 
 namespace multiraft::rest {
 namespace {
@@ -56,79 +57,77 @@ void add_progress(const service::MemberInfo& member, json::object& out) {
   if (!member.progress.empty()) out["progress"] = member.progress;
 }
 
-json::object member_json(const service::MemberInfo& member) {
-  json::object out;
-  out["id"] = member.id.value;
-  // A string, because JavaScript would lose digits of a 64-bit number.
-  out["replica"] = std::to_string(member.replica);
-  out["raft_address"] = member.raft_address;
-  out["api_address"] = member.api_address;
-  out["type"] = type_of(member);
-  out["leader"] = member.leader;
-  if (member.leaving) out["leaving"] = true;
-  if (member.match) out["match"] = std::to_string(*member.match);
-  if (member.next) out["next"] = std::to_string(*member.next);
-  if (member.lag) out["lag"] = *member.lag;
-  if (member.active) out["active"] = *member.active;
-  if (!member.progress.empty()) {
-    out["state"] = member.progress;
-    out["progress"] = member.progress;
-  }
-  return out;
+responses::Nullable<uint64_t> nullable_node(NodeId node) {
+  return {node ? std::optional<uint64_t>(node.value) : std::nullopt};
 }
 
-json::array members_json(const std::vector<service::MemberInfo>& members) {
-  json::array list;
-  for (const service::MemberInfo& member : members) list.push_back(member_json(member));
+std::vector<responses::Member> members_response(const std::vector<service::MemberInfo>& members) {
+  std::vector<responses::Member> list;
+  list.reserve(members.size());
+  for (const service::MemberInfo& member : members) {
+    list.push_back({.id = member.id.value,
+                    .replica = member.replica,
+                    .raft_address = member.raft_address,
+                    .api_address = member.api_address,
+                    .type = type_of(member),
+                    .leader = member.leader,
+                    .leaving = member.leaving ? std::optional(true) : std::nullopt,
+                    .match = member.match,
+                    .next = member.next,
+                    .lag = member.lag,
+                    .active = member.active,
+                    .state = responses::unless_empty(member.progress),
+                    .progress = responses::unless_empty(member.progress)});
+  }
   return list;
 }
 
-json::object store_json(const service::GroupInfo& group) {
+responses::Store store_response(const service::GroupInfo& group) {
   const registry::StoreRecord& store = *group.store;
   const registry::StoreSettings& settings = store.settings;
-  json::object out{{"port", settings.port},
-                   {"quota_bytes", settings.quota_bytes},
-                   {"compact_after_s", settings.compact_after_s},
-                   {"progress_s", settings.progress_s},
-                   {"first_revision", settings.first_revision},
-                   {"requests_per_s", settings.requests_per_s},
-                   {"snapshot_format", format_name(store.snapshot_format)}};
-  if (!settings.client_ca.empty()) out["client_ca"] = settings.client_ca;
+  responses::Store out{.port = settings.port,
+                       .quota_bytes = settings.quota_bytes,
+                       .compact_after_s = settings.compact_after_s,
+                       .progress_s = settings.progress_s,
+                       .first_revision = settings.first_revision,
+                       .requests_per_s = settings.requests_per_s,
+                       .snapshot_format = format_name(store.snapshot_format),
+                       .client_ca = responses::unless_empty(settings.client_ca),
+                       .endpoints = group.endpoints,
+                       .revision = group.store_revision,
+                       .used_bytes = group.store_bytes,
+                       .calls = group.store_calls,
+                       .refusals = group.store_refusals};
   if (store.restoring) {
-    out["restoring"] = true;
-    out["restore_epoch"] = std::to_string(store.epoch);
+    out.restoring = true;
+    out.restore_epoch = std::to_string(store.epoch);
   }
-  out["endpoints"] = json::array(group.endpoints.begin(), group.endpoints.end());
-  if (group.store_revision) out["revision"] = std::to_string(*group.store_revision);
-  if (group.store_bytes) out["used_bytes"] = *group.store_bytes;
-  if (group.store_calls) out["calls"] = *group.store_calls;
-  if (group.store_refusals) out["refusals"] = *group.store_refusals;
   return out;
 }
 
-json::object group_json(const service::GroupInfo& group) {
-  json::object out;
-  out["id"] = api::group_id_json(group.id);
-  out["kind"] = is_range_group(group.id) ? "range" : group.store ? "etcd" : "explicit";
-  if (group.store) out["etcd"] = store_json(group);
-  if (group.target_voters != 0) out["target_voters"] = group.target_voters;
-  out["hosted"] = group.hosted;
-  out["state"] = group.state;
+responses::Group group_response(const service::GroupInfo& group) {
+  responses::Group out{.id = group.id.value,
+                       .kind = is_range_group(group.id) ? "range"
+                               : group.store            ? "etcd"
+                                                        : "explicit",
+                       .hosted = group.hosted,
+                       .state = std::string(group.state),
+                       .leader = nullable_node(group.leader),
+                       .members = members_response(group.members)};
+  if (group.store) out.etcd = store_response(group);
+  if (group.target_voters != 0) out.target_voters = group.target_voters;
   if (group.hosted) {
-    out["role"] = group.role;
-    out["leader"] = node_or_null(group.leader);
-    out["term"] = group.term.value;
-    out["commit"] = to_string(group.commit);
-    out["applied"] = to_string(group.applied);
-    out["first_index"] = to_string(group.first);
-    out["last_index"] = to_string(group.last);
-    if (group.size_bytes) out["size_bytes"] = std::to_string(*group.size_bytes);
-    if (!group.stopped.empty()) out["stopped"] = group.stopped;
+    out.role = group.role;
+    out.term = group.term.value;
+    out.commit = group.commit.value;
+    out.applied = group.applied.value;
+    out.first_index = group.first.value;
+    out.last_index = group.last.value;
+    out.size_bytes = group.size_bytes;
+    out.stopped = responses::unless_empty(group.stopped);
   } else {
-    out["leader"] = node_or_null(group.leader);
-    out["age_ms"] = group.age_ms;
+    out.age_ms = group.age_ms;
   }
-  out["members"] = members_json(group.members);
   return out;
 }
 
@@ -162,7 +161,7 @@ std::string members_text(const std::vector<service::MemberInfo>& members) {
 }
 
 std::string v1_members_text(const std::vector<service::MemberInfo>& members) {
-  return text_of(json::object{{"members", members_json(members)}});
+  return responses::body_text(responses::Members{members_response(members)});
 }
 
 std::string new_group_text(GroupId group, const std::vector<NodeId>& nodes) {
@@ -188,7 +187,9 @@ std::string cluster_text(const service::ClusterInfo& cluster, std::string_view s
   return text_of(out);
 }
 
-std::string group_text(const service::GroupInfo& group) { return text_of(group_json(group)); }
+std::string group_text(const service::GroupInfo& group) {
+  return responses::body_text(group_response(group));
+}
 
 std::string node_text(const service::NodeInfo& node) {
   json::object out{{"id", node.id.value},
@@ -210,29 +211,27 @@ std::string node_text(const service::NodeInfo& node) {
   return text_of(out);
 }
 
-std::string range_text(const service::KeyRange& range, const service::GroupInfo& group,
-                       const service::RangeStats* stats) {
-  std::string out = "{\"id\":\"" + to_string(range.id) + "\",";
-  api::append_bytes(out, "start", range.start);
-  out += ',';
-  api::append_bytes(out, "end", range.end);
-  out += ",\"version\":" + std::to_string(range.version);
-  out += ",\"leader\":" + (group.leader ? to_string(group.leader) : std::string("null"));
-  if (stats != nullptr) {
-    out += ",\"size_bytes\":" + std::to_string(stats->size_bytes);
-    if (const auto& footprint = stats->footprint) {
-      out += ",\"history_bytes\":" + std::to_string(footprint->history_bytes);
-      out += ",\"idempotency_bytes\":" + std::to_string(footprint->request_bytes);
-      out += ",\"footprint_bytes\":" + std::to_string(footprint->total_bytes());
-    }
-    out += ",\"writes_per_s\":" + std::to_string(stats->writes_per_s);
-    out += ",\"reads_per_s\":" + std::to_string(stats->reads_per_s);
-    out += ",\"bytes_per_s\":" + std::to_string(stats->bytes_per_s);
-    out += stats->is_full ? ",\"full\":true" : ",\"full\":false";
-    const json::array reasons(stats->not_split.begin(), stats->not_split.end());
-    out += ",\"not_split\":" + json::serialize(reasons);
+responses::Range range_response(const service::KeyRange& range, const service::GroupInfo& group,
+                                const service::RangeStats* stats) {
+  responses::Range out{.id = range.id.value,
+                       .start = range.start,
+                       .end = range.end,
+                       .version = range.version,
+                       .leader = nullable_node(group.leader),
+                       .members = members_response(group.members)};
+  if (stats == nullptr) return out;
+  out.size_bytes = stats->size_bytes;
+  if (const auto& footprint = stats->footprint) {
+    out.history_bytes = footprint->history_bytes;
+    out.idempotency_bytes = footprint->request_bytes;
+    out.footprint_bytes = footprint->total_bytes();
   }
-  return out + ",\"members\":" + json::serialize(members_json(group.members)) + "}";
+  out.writes_per_s = stats->writes_per_s;
+  out.reads_per_s = stats->reads_per_s;
+  out.bytes_per_s = stats->bytes_per_s;
+  out.full = stats->is_full;
+  out.not_split = stats->not_split;
+  return out;
 }
 
 }  // namespace multiraft::rest

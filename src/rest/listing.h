@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "responses/groups.h"
 #include "service/service.h"
 
 namespace multiraft::rest {
@@ -25,10 +26,8 @@ std::string removed_member_text(GroupId group, NodeId node);
 std::string cluster_text(const service::ClusterInfo& cluster, std::string_view security);
 std::string group_text(const service::GroupInfo& group);
 std::string node_text(const service::NodeInfo& node);
-/// {"id":"4611686018427387904","start":"a","end":"m","version":2,"leader":1,"members":[...]},
-/// without a line feed. The id is a string, because JSON numbers may lose digits. `stats` may be
-/// null.
-std::string range_text(const service::KeyRange& range, const service::GroupInfo& group,
-                       const service::RangeStats* stats);
+/// `stats` may be null.
+responses::Range range_response(const service::KeyRange& range, const service::GroupInfo& group,
+                                const service::RangeStats* stats);
 
 }  // namespace multiraft::rest

@@ -4,6 +4,7 @@
 
 #include "api/placement_json.h"
 #include "api/transaction_body.h"
+#include "responses/writer.h"
 #include "rest/handlers.h"
 #include "rest/listing.h"
 
@@ -94,7 +95,8 @@ void merge_ranges(Call& call) {
       // It may be a part of its left neighbour already.
       const std::optional<service::KeyRange> range = service.ranges().get(id);
       const service::GroupInfo group = reply.is_ok() ? reply.value() : service::GroupInfo();
-      send_json(*exchange, range ? range_text(*range, group, nullptr) + "\n" : "{}\n");
+      send_json(*exchange,
+                range ? responses::body_text(range_response(*range, group, nullptr)) : "{}\n");
     });
   };
   start_change(call, service::MergeRanges{call.path.group}, std::move(merged));

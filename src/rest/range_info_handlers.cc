@@ -4,12 +4,12 @@
 #include <set>
 #include <utility>
 
-#include "api/placement_json.h"
 #include "api/text.h"
 #include "api/transaction_body.h"
 #include "base/limits.h"
 #include "keyspace/txn/transactions.h"
 #include "kv/txn/step.h"
+#include "responses/writer.h"
 #include "rest/handlers.h"
 #include "rest/key_bounds.h"
 #include "rest/listing.h"
@@ -102,7 +102,8 @@ class RangeList : public std::enable_shared_from_this<RangeList> {
         });
   }
   void add(const service::GroupInfo& group, const service::RangeStats* stats) {
-    append_to_list(text_, range_text(ranges_[described_++], group, stats));
+    append_to_list(text_,
+                   responses::json_text(range_response(ranges_[described_++], group, stats)));
     next();
   }
 
@@ -182,37 +183,32 @@ void cut_at_snapshot(Context& context, const Caller& caller, http::ExchangePtr r
                                     /*claims_backup=*/true);
 }
 
-/// Adds the field "locks" to the object of a range.
-std::string with_locks(std::string text, const keyspace::LockReport& locks) {
-  text.back() = ',';
-  text += "\"locks\":{\"count\":" + std::to_string(locks.count) + ",\"oldest\":[";
+responses::RangeLocks locks_response(const keyspace::LockReport& locks) {
+  responses::RangeLocks out{.count = locks.count};
   for (const keyspace::LockReport::Held& held : locks.oldest) {
-    if (text.back() != '[') text += ',';
-    text += "{\"coordinator\":" + to_string(held.coordinator) +
-            ",\"age_ms\":" + std::to_string(held.age_ms);
-    if (!held.key.empty()) api::append_bytes(text += ',', "key", held.key);
-    if (!held.home.empty()) api::append_bytes(text += ',', "home", held.home);
-    text += '}';
+    out.oldest.push_back({.coordinator = held.coordinator.value,
+                          .age_ms = held.age_ms,
+                          .key = responses::unless_empty(held.key),
+                          .home = responses::unless_empty(held.home)});
   }
-  return text + "]}}";
+  return out;
 }
 
-/// Answers with `object`, the JSON of a range, and adds what placement says about the range.
-void explain_range(Context& context, http::ExchangePtr exchange, GroupId range,
-                   std::string object) {
-  auto done = [exchange = std::move(exchange), text = std::move(object)](
+/// Responds with the range, and adds what placement says about it.
+void explain_range(Context& context, http::ExchangePtr exchange, responses::Range range) {
+  const GroupId id(range.id);
+  auto done = [exchange = std::move(exchange), range = std::move(range)](
                   const service::Reply<service::PlacementStatus>& reply) mutable {
     if (exchange->is_abandoned()) return;
     // The range can be shown even if group 0 has no leader.
-    if (!reply.is_ok() || reply.value().rule.empty()) return send_json(*exchange, text + "\n");
-    text.back() = ',';
-    if (const uint64_t id = reply.value().operation) {
-      text += "\"operation\":\"" + std::to_string(id) + "\",";
+    if (reply.is_ok() && !reply.value().rule.empty()) {
+      const service::PlacementStatus& status = reply.value();
+      if (status.operation != 0) range.operation = status.operation;
+      range.placement = responses::RangePlacement{status.rule, status.faults, status.reasons};
     }
-    send_json(*exchange,
-              text + "\"placement\":" + api::range_placement_text(reply.value()) + "}\n");
+    send_json(*exchange, responses::body_text(range));
   };
-  context.admin.explain_placement(range, std::move(done));
+  context.admin.explain_placement(id, std::move(done));
 }
 
 }  // namespace
@@ -301,16 +297,15 @@ void show_range(Call& call) {
                      exchange =
                          std::move(exchange)](const Result<service::RangeStats>& stats) mutable {
           if (exchange->is_abandoned()) return;
-          std::string text = range_text(*range, group, stats ? &*stats : nullptr);
-          if (!group.leader)
-            return explain_range(context, std::move(exchange), range->id, std::move(text));
-          context.router.locks(
-              caller, range->id, group.leader,
-              [&context, id = range->id, text = std::move(text),
-               exchange = std::move(exchange)](const Result<keyspace::LockReport>& locks) mutable {
-                if (locks && locks->count > 0) text = with_locks(std::move(text), *locks);
-                explain_range(context, std::move(exchange), id, std::move(text));
-              });
+          responses::Range shown = range_response(*range, group, stats ? &*stats : nullptr);
+          if (!group.leader) return explain_range(context, std::move(exchange), std::move(shown));
+          context.router.locks(caller, range->id, group.leader,
+                               [&context, shown = std::move(shown), exchange = std::move(exchange)](
+                                   const Result<keyspace::LockReport>& locks) mutable {
+                                 if (locks && locks->count > 0)
+                                   shown.locks = locks_response(*locks);
+                                 explain_range(context, std::move(exchange), std::move(shown));
+                               });
         };
         if (!reply.value().leader) return show(Status(StatusCode::kNotFound, "no leader"));
         context.service.range_stats(range->id, reply.value().leader, std::move(show));

@@ -10,6 +10,8 @@
 #include "base/typed_text.h"
 #include "http/body_stream.h"
 #include "http/uri.h"
+#include "responses/cluster.h"
+#include "responses/writer.h"
 #include "rest/handlers.h"
 #include "rest/watch/event_streams.h"
 
@@ -67,63 +69,52 @@ class EventStream final : public http::BodyStream {
 };
 
 /// Null if no backup has a restore point whose age is known.
-json::value newest_backup_json(const std::vector<service::BackupHealth>& backups) {
+responses::Nullable<responses::NewestBackup> newest_backup(
+    const std::vector<service::BackupHealth>& backups) {
   const auto newest = std::ranges::max_element(backups, {}, [](const service::BackupHealth& each) {
     return each.age_seconds ? each.record.restore_point_ms : 0;
   });
-  if (newest == backups.end() || !newest->age_seconds) return nullptr;
-  return json::object{{"name", newest->record.name},
-                      {"restore_point", api::time_text(newest->record.restore_point_ms)},
-                      {"age_seconds", *newest->age_seconds}};
+  if (newest == backups.end() || !newest->age_seconds) return {};
+  return {responses::NewestBackup{.name = newest->record.name,
+                                  .restore_point = api::time_text(newest->record.restore_point_ms),
+                                  .age_seconds = *newest->age_seconds}};
 }
 
-std::string health_text(const service::Health& health) {
-  json::array reasons;
-  json::array problems;
+responses::Health health_response(const service::Health& health) {
+  responses::Health out{
+      .status = std::string(health.status()),
+      .failure_tolerance = health.failure_tolerance,
+      .zone_failure_tolerance = health.zone_failure_tolerance,
+      .backup = newest_backup(health.backups),
+      .groups = {.total = health.groups.total,
+                 .leaderless = health.groups.leaderless,
+                 .under_replicated = health.groups.under_replicated,
+                 .differing = health.differing,
+                 .not_compared = health.not_compared},
+      .ranges = {.total = health.ranges.total,
+                 .leaderless = health.ranges.leaderless,
+                 .under_replicated = health.ranges.under_replicated},
+      .nodes = {.live = health.live, .suspect = health.suspect, .dead = health.dead}};
   for (const service::Problem& problem : health.problems) {
-    if (!problem.is_notice) reasons.emplace_back(problem.text());
-    problems.push_back(json::object{{"code", problem.code.name()},
-                                    {"severity", problem.severity()},
-                                    {"summary", problem.summary},
-                                    {"advice", problem.advice},
-                                    {"command", problem.command}});
+    if (!problem.is_notice) out.reasons.push_back(problem.text());
+    out.problems.push_back({.code = std::string(problem.code.name()),
+                            .severity = std::string(problem.severity()),
+                            .summary = problem.summary,
+                            .advice = problem.advice,
+                            .command = problem.command});
   }
-  json::array zones;
   for (const service::ZoneHealth& zone : health.zones) {
-    json::array nodes;
-    for (const NodeId node : zone.nodes) nodes.emplace_back(node.value);
-    zones.push_back(json::object{{"name", zone.name},
-                                 {"nodes", std::move(nodes)},
-                                 {"critical_groups", zone.critical_groups}});
+    out.zones.push_back({.name = zone.name, .critical_groups = zone.critical_groups});
+    for (const NodeId node : zone.nodes) out.zones.back().nodes.push_back(node.value);
   }
-  json::array unused;
-  for (const GroupId group : health.unused_without_quorum) unused.emplace_back(group.value);
-  json::array lagging;
+  for (const GroupId group : health.unused_without_quorum) {
+    out.unused_without_quorum.push_back(group.value);
+  }
+  out.lagging_feeds.emplace();
   for (const service::FeedHealth& feed : health.feeds) {
-    if (feed.is_lagging && !feed.is_lost) lagging.emplace_back(feed.name);
+    if (feed.is_lagging && !feed.is_lost) out.lagging_feeds->push_back(feed.name);
   }
-  const json::object out{
-      {"status", health.status()},
-      {"failure_tolerance", health.failure_tolerance},
-      {"zone_failure_tolerance", health.zone_failure_tolerance},
-      {"zones", std::move(zones)},
-      {"unused_without_quorum", std::move(unused)},
-      {"lagging_feeds", std::move(lagging)},
-      {"backup", newest_backup_json(health.backups)},
-      {"reasons", std::move(reasons)},
-      {"problems", std::move(problems)},
-      {"groups",
-       {{"total", health.groups.total},
-        {"leaderless", health.groups.leaderless},
-        {"under_replicated", health.groups.under_replicated},
-        {"differing", health.differing},
-        {"not_compared", health.not_compared}}},
-      {"ranges",
-       {{"total", health.ranges.total},
-        {"leaderless", health.ranges.leaderless},
-        {"under_replicated", health.ranges.under_replicated}}},
-      {"nodes", {{"live", health.live}, {"suspect", health.suspect}, {"dead", health.dead}}}};
-  return json::serialize(out) + "\n";
+  return out;
 }
 
 void check_stop(Call& call, service::StopRequest request) {
@@ -151,7 +142,7 @@ void check_stop(Call& call, service::StopRequest request) {
 void show_health(Call& call) {
   call.context.admin.health([exchange = std::move(call.exchange)](const service::Health& health) {
     if (exchange->is_abandoned()) return;
-    send_json(*exchange, health_text(health));
+    send_json(*exchange, responses::body_text(health_response(health)));
   });
 }
 

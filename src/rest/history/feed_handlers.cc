@@ -10,9 +10,10 @@
 #include "http/uri.h"
 #include "keyspace/history/feeds.h"
 #include "kv/snapshot_format.h"
+#include "responses/history.h"
+#include "responses/writer.h"
 #include "rest/handlers.h"
 #include "rest/history/requests.h"
-#include "rest/listing.h"
 #include "rest/request_state.h"
 #include "rest/watch/event_streams.h"
 #include "rest/watch/position_text.h"
@@ -20,33 +21,29 @@
 namespace multiraft::rest {
 namespace {
 
-std::string_view flag_text(bool flag) { return flag ? "true" : "false"; }
-
-std::string feed_text(const keyspace::FeedStatus& feed) {
-  std::string out;
-  api::append_quoted(out += "{\"name\":", feed.definition.name);
-  append_span(out, feed.definition.start, feed.definition.end);
-  api::append_quoted(out += ",\"user\":", feed.definition.user);
-  api::append_quoted(out += ",\"state\":", feed.is_lost ? "lost" : "active");
-  out += ",\"history_bytes\":" + std::to_string(feed.history_bytes);
-  out += ",\"lag_seconds\":" + std::to_string(feed.lag_seconds);
-  if (feed.definition.compact) {
-    out.append(",\"compact\":").append(flag_text(*feed.definition.compact));
-    out.append(",\"has_consumer\":").append(flag_text(feed.has_consumer));
-  }
+responses::Feed feed_response(const keyspace::FeedStatus& feed) {
+  const keyspace::FeedDefinition& definition = feed.definition;
+  responses::Feed out{.name = definition.name,
+                      .span = span_response(definition.start, definition.end),
+                      .user = definition.user,
+                      .state = feed.is_lost ? "lost" : "active",
+                      .history_bytes = feed.history_bytes,
+                      .lag_seconds = feed.lag_seconds,
+                      .compact = definition.compact};
+  if (definition.compact) out.has_consumer = feed.has_consumer;
   if (feed.is_lost) {
     constexpr std::string_view kReasons[] = {"unknown", "history_limit", "disk_space",
                                              "large_write"};
-    api::append_quoted(out += ",\"lost_reason\":", kReasons[static_cast<size_t>(feed.loss)]);
-    api::append_quoted(out += ",\"lost_detail\":", keyspace::explain_loss(feed.loss));
+    out.lost_reason = kReasons[static_cast<size_t>(feed.loss)];
+    out.lost_detail = keyspace::explain_loss(feed.loss);
   }
-  return out + "}\n";
+  return out;
 }
 
-std::string feed_list_text(const std::vector<keyspace::FeedStatus>& feeds) {
-  std::string text = "{\"feeds\":[";
-  for (const keyspace::FeedStatus& feed : feeds) append_to_list(text, feed_text(feed));
-  return end_page(std::move(text));
+responses::Feeds feeds_response(const std::vector<keyspace::FeedStatus>& feeds) {
+  responses::Feeds out;
+  for (const keyspace::FeedStatus& feed : feeds) out.feeds.push_back(feed_response(feed));
+  return out;
 }
 
 /// Makes a callback that answers with the error, or calls `then(exchange, value)` in turn.
@@ -60,12 +57,12 @@ auto if_feeds_reply_ok(http::ExchangePtr exchange, Then then) {
   };
 }
 
-template <class TextOf>
-auto feeds_json_if_ok(http::ExchangePtr exchange, TextOf text_of) {
-  const auto send = [text_of](http::ExchangePtr waiting, const auto& value) {
+template <class ResponseOf>
+auto feeds_json_if_ok(http::ExchangePtr exchange, ResponseOf response_of) {
+  const auto send = [response_of](http::ExchangePtr waiting, const auto& value) {
     // The response differs by user, so caches must not keep it.
     waiting->response.add_header("Cache-Control", "no-store");
-    send_json(*waiting, text_of(value));
+    send_json(*waiting, responses::body_text(response_of(value)));
   };
   return if_feeds_reply_ok(std::move(exchange), send);
 }
@@ -150,17 +147,16 @@ void take_consumer_request(Call& call, api::ConsumerCall kind,
 }
 
 void begin_feed_session(http::ExchangePtr exchange, ConsumerRequest request) {
-  const auto text_of =
+  const auto response_of =
       [is_compact = request.feed.compact.value_or(false)](const keyspace::FeedSession& session) {
-        return "{\"session\":\"" + std::to_string(session.number) +
-               "\",\"compact\":" + std::string(flag_text(is_compact)) + "}\n";
+        return responses::FeedSession{std::to_string(session.number), is_compact};
       };
   keyspace::Feeds& feeds = context_of(*exchange).router.feeds();
   const std::string& instance = request.body.instance;
   feeds.open(request.caller, request.feed.name,
              {!request.position.empty(), request.session.consumer, request.body.takes_over,
               instance.empty() ? 0 : kv::crc64(instance) | 1},
-             feeds_json_if_ok(std::move(exchange), text_of));
+             feeds_json_if_ok(std::move(exchange), response_of));
 }
 
 void stream_feed(http::ExchangePtr exchange, ConsumerRequest request) {
@@ -206,12 +202,12 @@ void acknowledge_position(http::ExchangePtr exchange, ConsumerRequest request) {
 
 void list_feeds(Call& call) {
   call.context.router.feeds().list(call.caller,
-                                   feeds_json_if_ok(std::move(call.exchange), feed_list_text));
+                                   feeds_json_if_ok(std::move(call.exchange), feeds_response));
 }
 
 void show_feed(Call& call) {
   call.context.router.feeds().status(call.caller, feed_name_of(call),
-                                     feeds_json_if_ok(std::move(call.exchange), feed_text));
+                                     feeds_json_if_ok(std::move(call.exchange), feed_response));
 }
 
 void put_feed(Call& call) {
@@ -223,7 +219,7 @@ void put_feed(Call& call) {
   call.context.router.feeds().create(call.caller,
                                      {feed_name_of(call), std::move(span.start),
                                       std::move(span.end), std::move(body.user), body.compact},
-                                     feeds_json_if_ok(std::move(call.exchange), feed_text));
+                                     feeds_json_if_ok(std::move(call.exchange), feed_response));
 }
 
 void delete_feed(Call& call) {

@@ -19,10 +19,10 @@ std::string take_span(api::SpanFields fields, KeyBounds& span) {
          std::to_string(kSnapshotIdBytesMax) + " bytes: choose a wider span with shorter bounds";
 }
 
-void append_span(std::string& out, const std::string& start, const std::string& end) {
-  if (end == kv::prefix_end(start)) api::append_bytes(out += ',', "prefix", start);
-  if (!start.empty()) api::append_bytes(out += ',', "start", start);
-  if (!end.empty()) api::append_bytes(out += ',', "end", end);
+responses::SpanFields span_response(const std::string& start, const std::string& end) {
+  return {.prefix = end == kv::prefix_end(start) ? std::optional(start) : std::nullopt,
+          .start = responses::unless_empty(start),
+          .end = responses::unless_empty(end)};
 }
 
 std::string take_checkpoint_interval(std::string_view text, int64_t& interval_ns) {

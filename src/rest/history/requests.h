@@ -11,6 +11,7 @@
 #include "base/limits.h"
 #include "http/exchange.h"
 #include "keyspace/history/snapshots.h"
+#include "responses/history.h"
 #include "rest/key_bounds.h"
 
 namespace multiraft::rest {
@@ -21,8 +22,8 @@ inline constexpr size_t kSnapshotIdBytesMax = limits::kHttpHeaderBytesMax / 2;
 
 /// The span of a new snapshot or feed.
 std::string take_span(api::SpanFields fields, KeyBounds& span);
-/// Appends ,"prefix":"a/","start":"a/","end":"a0", without the fields that do not apply.
-void append_span(std::string& out, const std::string& start, const std::string& end);
+/// The span also appears as a prefix if it is one.
+responses::SpanFields span_response(const std::string& start, const std::string& end);
 
 std::string take_checkpoint_interval(std::string_view text, int64_t& interval_ns);
 

@@ -9,6 +9,8 @@
 #include "base/coverage.h"
 #include "http/uri.h"
 #include "keyspace/history/snapshots.h"
+#include "responses/history.h"
+#include "responses/writer.h"
 #include "rest/handlers.h"
 #include "rest/history/requests.h"
 #include "rest/watch/position_text.h"
@@ -35,48 +37,51 @@ std::string take_snapshot_in_path(const Call& call, keyspace::SnapshotId& id) {
   return take_snapshot_id(text, id);
 }
 
+template <class Response>
+void fill_snapshot_json(http::Exchange& exchange, const Response& response) {
+  const auto write = [&response](TextWriter& out) {
+    responses::write_json(out, response);
+    out.text() += '\n';
+  };
+  fill_charged_json(exchange, write, /*only_read=*/true);
+}
+
 /// Returns false if the client has got an error instead.
 bool send_snapshot(http::Exchange& exchange, const keyspace::Snapshot& snapshot,
                    std::string_view history, uint16_t status) {
   IdFormat format = IdFormat::of_span(snapshot.id.start, snapshot.id.end);
   format.prefix = history_prefix(history);
-  const std::optional<std::string> position = format.id_of(snapshot.position);
+  std::optional<std::string> position = format.id_of(snapshot.position);
   if (!position) {
     send_problem(exchange, format.too_long());
     return false;
   }
-  const auto write = [&](TextWriter& writer) {
-    std::string& out = writer.text();
-    api::append_quoted(out += "{\"id\":", keyspace::snapshot_id_text(snapshot.id));
-    out += ',';
-    writer.append_bytes("position", *position);
-    api::append_quoted(out += ",\"time\":", api::time_text(snapshot.time.value));
-    append_span(out, snapshot.id.start, snapshot.id.end);
-    out += ",\"ttl\":" + std::to_string(snapshot.ttl_seconds) + "}\n";
-  };
-  fill_charged_json(exchange, write, /*only_read=*/true);
+  fill_snapshot_json(exchange, responses::KeyspaceSnapshot{
+                                   .id = keyspace::snapshot_id_text(snapshot.id),
+                                   .position = std::move(*position),
+                                   .time = api::time_text(snapshot.time.value),
+                                   .span = span_response(snapshot.id.start, snapshot.id.end),
+                                   .ttl = snapshot.ttl_seconds});
   const bool is_filled = exchange.response.status == 200;
   if (is_filled) exchange.response.status = status;
   exchange.finish();
   return is_filled;
 }
 
-void append_snapshot_page(std::string& out, const keyspace::SnapshotPage& page) {
-  out += std::string("{\"complete\":") + (page.is_complete ? "true" : "false") + ",\"snapshots\":[";
+responses::KeyspaceSnapshots snapshots_response(const keyspace::SnapshotPage& page) {
+  responses::KeyspaceSnapshots out{.complete = page.is_complete};
   for (const keyspace::SnapshotStatus& each : page.snapshots) {
-    if (out.back() != '[') out += ',';
-    api::append_quoted(out += "{\"number\":", std::to_string(each.id.number));
-    api::append_quoted(out += ",\"id\":", keyspace::snapshot_id_text(each.id));
-    append_span(out, each.id.start, each.id.end);
-    api::append_quoted(out += ",\"user\":", each.user);
-    out += each.is_backup ? ",\"backup\":true" : ",\"backup\":false";
-    if (each.age_seconds) out += ",\"age_seconds\":" + std::to_string(*each.age_seconds);
-    api::append_quoted(out += ",\"expires_at\":", api::time_text(each.expires_at.value));
-    out += ",\"history_bytes\":" + std::to_string(each.history_bytes) + "}";
+    out.snapshots.push_back({.number = std::to_string(each.id.number),
+                             .id = keyspace::snapshot_id_text(each.id),
+                             .span = span_response(each.id.start, each.id.end),
+                             .user = each.user,
+                             .backup = each.is_backup,
+                             .age_seconds = each.age_seconds,
+                             .expires_at = api::time_text(each.expires_at.value),
+                             .history_bytes = each.history_bytes});
   }
-  out += ']';
-  if (page.next != 0) api::append_quoted(out += ",\"next_page_token\":", std::to_string(page.next));
-  out += "}\n";
+  if (page.next != 0) out.next_page_token = std::to_string(page.next);
+  return out;
 }
 
 }  // namespace
@@ -129,14 +134,13 @@ void list_snapshots(Call& call) {
     return send_problem(*call.exchange,
                         "\"page_token\" must be the next_page_token of a list of snapshots");
   }
-  auto done = [exchange = std::move(call.exchange)](
-                  const keyspace::Routed<keyspace::SnapshotPage>& reply) {
-    if (exchange->is_abandoned()) return;
-    if (!reply.is_ok()) return send_history_error(*exchange, reply.error());
-    const auto write = [&](TextWriter& out) { append_snapshot_page(out.text(), reply.value()); };
-    fill_charged_json(*exchange, write, /*only_read=*/true);
-    exchange->finish();
-  };
+  auto done =
+      [exchange = std::move(call.exchange)](const keyspace::Routed<keyspace::SnapshotPage>& reply) {
+        if (exchange->is_abandoned()) return;
+        if (!reply.is_ok()) return send_history_error(*exchange, reply.error());
+        fill_snapshot_json(*exchange, snapshots_response(reply.value()));
+        exchange->finish();
+      };
   call.context.router.snapshots().list(call.caller, from, limit, std::move(done));
 }
 

@@ -1,4 +1,5 @@
-// Describes the routes as an OpenAPI document, with the bodies and fields of src/api/openapi.
+// Describes the routes as an OpenAPI document, with the structs of src/responses and the files of
+// src/api/openapi.
 
 #include "rest/openapi.h"
 
@@ -10,6 +11,7 @@
 #include "api/problem.h"
 #include "api/text.h"
 #include "base/assert.h"
+#include "rest/routes/response_schemas.h"
 #include "rest/routes/route.h"
 #include "rest/routes/schema.h"
 
@@ -93,7 +95,7 @@ class OpenApiWriter {
 
   json::object components() const {
     json::object out;
-    json::object schemas;
+    json::object schemas = response_schemas(section("types"));
     for (const bool closed : {true, false}) {
       const json::value file =
           json::parse(closed ? embedded::openapi_requests() : embedded::openapi_answers());

@@ -2,6 +2,7 @@
 
 #include <boost/json/array.hpp>
 #include <string>
+#include <utility>
 
 namespace multiraft::rest {
 namespace {
@@ -16,7 +17,7 @@ json::object named_schema(std::string_view name, const json::object& types) {
     return schema;
   }
   if (name.starts_with('[')) {
-    return {{"type", "array"}, {"items", named_schema(name.substr(1, name.size() - 2), types)}};
+    return list_schema(named_schema(name.substr(1, name.size() - 2), types));
   }
   if (name.starts_with('\'')) {
     json::array words;
@@ -34,6 +35,28 @@ json::object described_schema(std::string_view text, const json::object& types) 
   const size_t colon = text.find(": ");
   json::object schema = named_schema(text.substr(0, colon), types);
   if (colon == std::string_view::npos) return schema;
+  return with_description(std::move(schema), text.substr(colon + 2));
+}
+
+json::object object_schema(const json::object& fields, const json::object& types, bool closed) {
+  ObjectSchema object(types);
+  for (const auto& field : fields) {
+    std::string_view name = field.key();
+    const Presence presence = name.ends_with('*')   ? Presence::kTextOrBase64
+                              : name.ends_with('?') ? Presence::kOptional
+                                                    : Presence::kRequired;
+    if (presence != Presence::kRequired) name.remove_suffix(1);
+    object.add(name, expand_schema(field.value(), types, closed), presence);
+  }
+  json::object schema = object.take();
+  if (closed) schema["additionalProperties"] = false;
+  return schema;
+}
+
+}  // namespace
+
+json::object with_description(json::object schema, std::string_view text) {
+  if (text.empty()) return schema;
   json::object described;
   if (schema.contains("$ref")) {
     // Readers ignore whatever stands beside a reference.
@@ -41,33 +64,28 @@ json::object described_schema(std::string_view text, const json::object& types) 
   } else {
     described = std::move(schema);
   }
-  described["description"] = text.substr(colon + 2);
+  described["description"] = text;
   return described;
 }
 
-json::object object_schema(const json::object& fields, const json::object& types, bool closed) {
-  json::object properties;
-  json::array required;
-  for (const auto& field : fields) {
-    std::string name(field.key());
-    const char mark = name.back();
-    if (mark == '?' || mark == '*') {
-      name.pop_back();
-    } else {
-      required.emplace_back(name);
-    }
-    properties[name] = expand_schema(field.value(), types, closed);
-    if (mark != '*') continue;
-    properties[name + "_base64"] =
-        described_schema("base64: In place of " + name + ", for bytes that are not UTF-8", types);
-  }
-  json::object schema{{"type", "object"}, {"properties", std::move(properties)}};
-  if (!required.empty()) schema["required"] = std::move(required);
-  if (closed) schema["additionalProperties"] = false;
-  return schema;
+json::object list_schema(json::object item) {
+  return {{"type", "array"}, {"items", std::move(item)}};
 }
 
-}  // namespace
+void ObjectSchema::add(std::string_view name, json::object schema, Presence presence) {
+  properties_[name] = std::move(schema);
+  if (presence == Presence::kRequired) required_.emplace_back(name);
+  if (presence != Presence::kTextOrBase64) return;
+  const std::string plain(name);
+  properties_[plain + "_base64"] =
+      described_schema("base64: In place of " + plain + ", for bytes that are not UTF-8", types_);
+}
+
+json::object ObjectSchema::take() {
+  json::object schema{{"type", "object"}, {"properties", std::move(properties_)}};
+  if (!required_.empty()) schema["required"] = std::move(required_);
+  return schema;
+}
 
 json::object expand_schema(const json::value& brief, const json::object& types, bool closed) {
   if (brief.is_string()) return described_schema(brief.get_string(), types);

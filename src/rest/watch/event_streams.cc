@@ -7,6 +7,8 @@
 #include "api/text.h"
 #include "base/coverage.h"
 #include "base/limits.h"
+#include "responses/history.h"
+#include "responses/writer.h"
 #include "rest/charged_text.h"
 #include "rest/handlers.h"
 #include "rest/in_turn.h"
@@ -43,13 +45,10 @@ void append_event(TextWriter& writer, const kv::Change& change, bool with_expiry
 }
 
 void append_event(TextWriter& writer, const keyspace::DeletedSpan& span) {
-  std::string& out = writer.text();
-  out += "event: delete_span\ndata: {";
-  writer.append_bytes("start", span.start);
-  out += ',';
-  writer.append_bytes("end", span.end);
-  append_version(out, span.revision, kv::WallTime());
-  out += "}\n\n";
+  writer.text() += "event: delete_span\ndata: ";
+  responses::write_json(writer, responses::DeletedSpan<responses::Borrowed>{span.start, span.end,
+                                                                            span.revision.value});
+  writer.text() += "\n\n";
 }
 
 void append_id(std::string& out, std::string_view prefix, std::string_view id) {
@@ -221,8 +220,9 @@ void MergedStream::write_batch(TextWriter& out) {
   append_id(out.text(), {}, *id);
   if (batch_->checkpoint) {
     out.text().append(batch_->is_idle ? "event: idle" : "event: checkpoint");
-    out.text().append("\ndata: {\"time\":\"");
-    out.text().append(api::time_text(batch_->checkpoint->value)).append("\"}\n\n");
+    out.text() += "\ndata: ";
+    responses::write_json(out, responses::Checkpoint{api::time_text(batch_->checkpoint->value)});
+    out.text() += "\n\n";
   } else {
     out.text() += kProgressEvent;
   }

@@ -9,7 +9,6 @@
 #include <utility>
 
 #include "api/backup_json.h"
-#include "backup/json_fields.h"
 #include "backup/restore_json.h"
 #include "base/assert.h"
 #include "base/base64.h"
@@ -17,15 +16,17 @@
 #include "continuous/times.h"
 #include "http/uri.h"
 #include "kv/command.h"
+#include "responses/json_fields.h"
+#include "responses/writer.h"
 #include "service/health/backup_health.h"
 
 namespace multiraft::backup_sim {
 namespace {
 
 namespace json = boost::json;
-using backup::number_of;
-using backup::text_of;
 using client::Response;
+using responses::number_in;
+using responses::text_in;
 
 constexpr int64_t kHeartbeatNs = 10 * kSecond;
 
@@ -65,7 +66,7 @@ class Handler {
     path_ = absl::StrSplit(request.target.substr(0, mark), '/');
     path_.resize(std::max<size_t>(path_.size(), 5));
     if (mark != std::string::npos) query_ = "&" + request.target.substr(mark + 1);
-    if (collection() != "backups") body_ = backup::parse_document(request.body);
+    if (collection() != "backups") body_ = responses::parse_json(request.body);
   }
 
   std::optional<Response> run() {
@@ -143,13 +144,14 @@ class Handler {
       if (std::optional<Response> refusal = change_backup()) return refusal;
     }
     if (is("DELETE")) return respond(204);
-    std::string list;
+    responses::BackupRecords list;
     for (const service::BackupHealth& backup :
          service::assess_backups(*cluster_.view().backups(), cluster_.clock.now_ms())) {
-      if (backup.record.name == name()) return respond(200, api::backup_text(backup));
-      if (name().empty()) list += (list.empty() ? "" : ",") + api::backup_text(backup);
+      list.backups.push_back(api::backup_response(backup));
+      if (backup.record.name == name())
+        return respond(200, responses::json_text(list.backups.back()));
     }
-    return name().empty() ? respond(200, R"({"backups":[)" + list + "]}")
+    return name().empty() ? respond(200, responses::json_text(list))
                           : problem(404, "no_such_backup");
   }
 
@@ -159,7 +161,7 @@ class Handler {
     if (is("PUT")) {
       Cluster::Feed& feed =
           cluster_.feeds.try_emplace(name(), Cluster::Feed{.kept_after = revision}).first->second;
-      feed.is_compact |= backup::field_of(body_, "compact") != nullptr;
+      feed.is_compact |= responses::find_field(body_, "compact") != nullptr;
     }
     const auto found = cluster_.feeds.find(name());
     if (found == cluster_.feeds.end()) return problem(404, "no_such_feed");
@@ -172,10 +174,10 @@ class Handler {
       if (std::exchange(feed.is_lost, false)) feed.kept_after = revision;
       return respond(204);
     }
-    if (!is("POST", "open") && number_of(body_, "session") != feed.session) {
+    if (!is("POST", "open") && number_in(body_, "session") != feed.session) {
       return problem(409, "feed_taken_over");
     }
-    const uint64_t position = number_of(body_, "position").value_or(0);
+    const uint64_t position = number_in(body_, "position").value_or(0);
     if (feed.is_lost || (position < feed.kept_after && !is("POST", "ack"))) {
       return problem(410, "history_gone");
     }
@@ -197,7 +199,7 @@ class Handler {
     std::erase_if(cluster_.snapshots,
                   [this](const auto& snapshot) { return snapshot.second.expires_ns < now_ns_; });
     const int64_t expires_ns =
-        now_ns_ + static_cast<int64_t>(number_of(body_, "ttl").value_or(0)) * kSecond;
+        now_ns_ + static_cast<int64_t>(number_in(body_, "ttl").value_or(0)) * kSecond;
     if (is("DELETE")) {
       cluster_.snapshots.erase(name());
       return respond(204);
@@ -229,11 +231,11 @@ class Handler {
 
   registry::RegistryOutcome create_group(const json::value& group) {
     std::optional<registry::StoreRecord> store;
-    if (const json::value* etcd = backup::field_of(group, "etcd")) {
-      store.emplace().settings.port = static_cast<uint32_t>(number_of(*etcd, "port").value_or(0));
+    if (const json::value* etcd = responses::find_field(group, "etcd")) {
+      store.emplace().settings.port = static_cast<uint32_t>(number_in(*etcd, "port").value_or(0));
       store->restoring = true;
     }
-    return cluster_.create_group(GroupId(number_of(group, "id").value_or(0)), store);
+    return cluster_.create_group(GroupId(number_in(group, "id").value_or(0)), store);
   }
 
   std::optional<Response> serve_group_list() {
@@ -246,7 +248,7 @@ class Handler {
     }
     if (!body_.is_array()) return respond_to(create_group(body_), 201);
     for (const json::value& group : body_.get_array()) {
-      groups.push_back(json::object{{"id", number_of(group, "id").value_or(0)},
+      groups.push_back(json::object{{"id", number_in(group, "id").value_or(0)},
                                     {"status", respond_to(create_group(group), 201).status}});
     }
     return respond_with(groups);
@@ -287,8 +289,8 @@ class Handler {
 
   std::optional<Response> serve_ranges() {
     if (name() == "split") {
-      for (const json::value& key : backup::items_of(body_, "keys_base64")) {
-        cluster_.split(backup::bytes_of(json::object{{"key_base64", key}}, "key"));
+      for (const json::value& key : responses::list_in(body_, "keys_base64")) {
+        cluster_.split(responses::bytes_in(json::object{{"key_base64", key}}, "key"));
       }
       return respond(204);
     }
@@ -332,13 +334,13 @@ Response handle_request(Cluster& cluster, int64_t now_ns, const client::Request&
 
 FeedStream::FeedStream(Cluster& cluster, const client::Request& request) : cluster_(cluster) {
   const std::vector<std::string> path = absl::StrSplit(request.target, '/');
-  const json::value body = backup::parse_document(request.body);
+  const json::value body = responses::parse_json(request.body);
   feed_ = path.at(3);
-  session_ = number_of(body, "session").value_or(0);
-  position_ = number_of(body, "position").value_or(0);
-  reports_idle_ = backup::field_of(body, "idle") != nullptr;
+  session_ = number_in(body, "session").value_or(0);
+  position_ = number_in(body, "position").value_or(0);
+  reports_idle_ = responses::find_field(body, "idle") != nullptr;
   interval_ns_ =
-      static_cast<int64_t>(leading_number(text_of(body, "checkpoint"))) * env::kMillisecond;
+      static_cast<int64_t>(leading_number(text_in(body, "checkpoint"))) * env::kMillisecond;
 }
 
 bool FeedStream::is_requested_by(const client::Request& request) {

@@ -1,12 +1,12 @@
-#include "api/bytes_text.h"
+#include "responses/bytes_text.h"
 
 #include <gtest/gtest.h>
 
-#include "api/text.h"
 #include "base/base64.h"
 #include "base/testing/random_text.h"
+#include "responses/writer.h"
 
-namespace multiraft::api {
+namespace multiraft::responses {
 namespace {
 
 std::string escaped_bytewise(std::string_view text) {
@@ -35,15 +35,15 @@ TEST(BytesText, RandomBytes_MatchTheReference_AndFillExactlyTheirSize) {
     ASSERT_EQ(text.write(written.data()), &written[text.size()]) << "seed " << seed;
     ASSERT_EQ(written, expected + guard) << "seed " << seed;
 
-    std::string field = "{";
-    append_bytes(field, "v", bytes);
-    ASSERT_EQ(field, (is_text ? R"({"v":")" : R"({"v_base64":")") + expected + '"')
+    StringOutput field{"{"};
+    field.append_bytes("v", bytes);
+    ASSERT_EQ(field.json, (is_text ? R"({"v":")" : R"({"v_base64":")") + expected + '"')
         << "seed " << seed;
     std::string message;
-    append_quoted(message, bytes);
-    ASSERT_EQ(message, '"' + escaped_bytewise(bytes) + '"') << "seed " << seed;
+    BytesText::escaped(bytes).append_to(message);
+    ASSERT_EQ(message, escaped_bytewise(bytes)) << "seed " << seed;
   }
 }
 
 }  // namespace
-}  // namespace multiraft::api
+}  // namespace multiraft::responses

@@ -1,4 +1,4 @@
-#include "api/bytes_text.h"
+#include "responses/bytes_text.h"
 
 #include <algorithm>
 #include <array>
@@ -8,7 +8,7 @@
 #include "base/base64.h"
 #include "base/utf8.h"
 
-namespace multiraft::api {
+namespace multiraft::responses {
 namespace {
 
 /// The compiler maps this to the vector instructions that every x86-64 and ARM64 CPU has. A
@@ -154,4 +154,4 @@ void BytesText::open_field(std::string& out, std::string_view name) const {
   (out += '"').append(name).append(is_base64_ ? "_base64\":\""sv : "\":\""sv);
 }
 
-}  // namespace multiraft::api
+}  // namespace multiraft::responses

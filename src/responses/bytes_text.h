@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-namespace multiraft::api {
+namespace multiraft::responses {
 
 /// The text between the quotes, whose size is known before it is written. It refers to the bytes,
 /// which must outlive it.
@@ -35,4 +35,4 @@ class BytesText {
   bool is_base64_ = false;
 };
 
-}  // namespace multiraft::api
+}  // namespace multiraft::responses

@@ -1,0 +1,10 @@
+# The JSON responses of the HTTP interface, as structs that the server and the tools share.
+mr_module(responses
+  PUBLIC all.h backups.h bytes_text.h cluster.h fields.h groups.h history.h json_fields.h keys.h
+         reader.h writer.h
+  SOURCES bytes_text.cc json_fields.cc
+  DEPS mr_base Boost::headers Boost::json)
+
+mr_test(responses_test
+  SOURCES bytes_text_test.cc responses_test.cc
+  DEPS mr_responses)

@@ -1,0 +1,25 @@
+#pragma once
+// Lists every struct with a kSchema, for the OpenAPI document, the tests and the fuzzer.
+
+#include "responses/backups.h"
+#include "responses/cluster.h"
+#include "responses/groups.h"
+#include "responses/history.h"
+#include "responses/keys.h"
+
+namespace multiraft::responses {
+
+template <class... Response>
+struct ResponseList {
+  /// Calls `visit` with an empty response of each type.
+  static void for_each(const auto& visit) { (visit(Response{}), ...); }
+};
+
+using AllResponses =
+    ResponseList<Item<Owned>, SelectedItems<Owned>, RefreshResult<Owned>, OperationResult<Owned>,
+                 TransactionResult<Owned>, KeyspaceSnapshot, ListedSnapshot, KeyspaceSnapshots,
+                 Feed, Feeds, FeedSession, DeletedSpan<Owned>, Checkpoint, SavedGroup, BackupRecord,
+                 BackupRecords, Member, Members, Store, Group, Lock, Range, ZoneHealth,
+                 HealthProblem, Health>;
+
+}  // namespace multiraft::responses
