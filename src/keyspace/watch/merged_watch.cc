@@ -211,7 +211,8 @@ void MergedWatch::look_up(PartAt at) {
 
 void MergedWatch::begin_round(PartAt at) {
   Part& part = at->second;
-  if (part.is_uncopied()) return want_page(at);
+  // Only its last page ends a scan, and no cut begins until then.
+  if (part.is_scanning()) return want_page(at);
   std::vector<service::MemberAddress> members = hub_->service.members_of(part.range);
   part.members = members.size();
   part.without_history = 0;
@@ -246,6 +247,7 @@ void MergedWatch::ask(PartAt at, const service::MemberAddress& member) {
   Part& part = at->second;
   part.step.advance({Step::kIdle}, Step::kAsked);
   MR_ASSERT_MSG(!part.progress, "changes that pages have delivered would be repeated");
+  MR_ASSERT_MSG(!part.is_scanning(), "the scan would never end");
   if (!sources_.contains(member.node)) {
     sources_[member.node].parts = hub_->connect(*this, member);
   }
