@@ -113,6 +113,7 @@ env::MonotonicTime Archiver::save_base_if_due() {
   using Outcome = BasePacing::Outcome;
   const env::MonotonicTime began = clock_.now();
   const Record record = place_.reporter.record();
+  if (record.has_details) place_.note_final_upgrade();
   std::optional<Reason> reason;
   {
     const MutexLock lock(mutex_);
@@ -156,7 +157,7 @@ env::MonotonicTime Archiver::save_base_if_due() {
     requests_served_ = requests_attempted_;
   }
   // This also removes the files of an attempt that has failed.
-  if (request.base.sequence != 0) request_check();
+  if (request.base != RunId()) request_check();
   return clock_.now();
 }
 

@@ -57,7 +57,9 @@ Result<uint64_t> ChainWriter::label_of(const std::string& cluster_time) {
                   "a checkpoint has no valid time; check the endpoint and any proxy before it");
   }
   const uint64_t latest_ms = place_.latest_ms;
-  if (*time_ms + kClockSpreadMsMax >= latest_ms) return std::max(*time_ms, latest_ms + 1);
+  if (*time_ms + kClockSpreadMsMax >= latest_ms || place_.keeps_first_format()) {
+    return std::max(*time_ms, latest_ms + 1);
+  }
   ++place_.clock_falls;
   place_.options.log("the cluster's clock has gone back from " + time_text(latest_ms) + " to " +
                      time_text(*time_ms) + ": check the clocks of the nodes");
@@ -69,7 +71,7 @@ Status ChainWriter::begin_segment(SegmentStart start, uint64_t time_ms) {
   start.every_ms = static_cast<uint64_t>(place_.options.every_ns / env::kMillisecond);
   start.keep_ms = place_.keep_ms;
   MR_RETURN_IF_ERROR(place_.persist([&]() -> Status {
-    if (start.id.sequence == 0) {
+    if (start.id == RunId()) {
       const Result<RunId> id = place_.next_id(time_ms);
       if (!id) return id.status();
       start.id = *id;

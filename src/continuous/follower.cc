@@ -10,6 +10,7 @@
 #include "backup/answers.h"
 #include "base/backoff.h"
 #include "client/problem.h"
+#include "continuous/catalog.h"
 #include "continuous/identification.h"
 #include "continuous/recorder.h"
 #include "continuous/workplace.h"
@@ -160,7 +161,8 @@ backup::MaybeFailure Follower::examine(bool has_turn, Identification& found) {
 }
 
 /// Only the active follower writes the identity, so that two with different keys cannot both begin.
-/// With an id in it, 0.4.0 refuses the location, whose new directories it would not see.
+/// With an id in it, 0.4.0 refuses the location, whose new directories it would not see. The id
+/// therefore waits until the cluster can no longer be downgraded.
 backup::MaybeFailure Follower::claim(Identity& identity) {
   Identification found;
   if (backup::MaybeFailure failure = examine(/*has_turn=*/true, found)) return failure;
@@ -169,8 +171,17 @@ backup::MaybeFailure Follower::claim(Identity& identity) {
   }
   identity = found.identity;
   if (found.is_stored) return std::nullopt;
+  const Result<uint64_t> last_sequence = read_last_sequence(storage_);
+  if (!last_sequence)
+    return has_begun_ ? as_outage(last_sequence.status()) : last_sequence.status();
+  const bool keeps_first_format =
+      identity.id.empty() && *last_sequence == 0 && !reporter_.record().has_details;
+  if (keeps_first_format) {
+    const auto stored = read_identity(storage_);
+    if (stored && *stored == identity) return std::nullopt;
+  }
   env::Environment& env = clients_->environment();
-  while (identity.id.size() < 32) {
+  while (!keeps_first_format && identity.id.size() < 32) {
     absl::StrAppend(&identity.id, absl::Hex(env.random_u64(), absl::kZeroPad16));
   }
   const Status written = storage::write_small(storage_, kIdentityFile, encode(identity));

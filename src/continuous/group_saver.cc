@@ -176,6 +176,7 @@ Status GroupSaver::run_round(Round round) {
     for (const auto& [group, copy] : copies_) {
       if (round == Round::kNewGroups && !copy.directory.empty()) small.erase(group);
       if (copy.file.bytes < kLargeGroupBytes || round == Round::kLast) continue;
+      if (place_.keeps_first_format()) continue;
       if (small.erase(group) > 0) large_.insert(group);
     }
     if (large_.empty()) place_.reporter.note_result(Duty::kLargeGroups, Status::ok());

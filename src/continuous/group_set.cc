@@ -189,9 +189,10 @@ Result<backup::Archive> GroupSet::write_files(storage::Storage& directory,
     const GroupId id = group->id;
     if (dispensable_.contains(id)) continue;
     const bool has_copy = copies_.contains(id) && !copies_.at(id).directory.empty();
-    if (unchanged_.contains(id)) {
+    const bool may_skip = !place_.keeps_first_format();
+    if (may_skip && unchanged_.contains(id)) {
       archive.unchanged.push_back({id, unchanged_.at(id)});
-    } else if (failures_.contains(id) || (has_copy && !chosen.contains(id))) {
+    } else if (failures_.contains(id) || (may_skip && has_copy && !chosen.contains(id))) {
       archive.missing.push_back(id);
     } else {
       orders.push_back({id, "group-" + to_string(id)});

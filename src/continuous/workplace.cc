@@ -19,6 +19,12 @@ Workplace::Workplace(backup::Clients& own_clients, storage::Storage& location,
       identity(std::move(own_identity)),
       pacing(own_pacing) {}
 
+void Workplace::note_final_upgrade() {
+  if (!keeps_first_format() || !clients.check_running()) return;
+  options.log("the cluster's upgrade is final, so the location gets the format of this release");
+  clients.stop();
+}
+
 Status Workplace::check_identity() {
   MR_RETURN_IF_ERROR(clients.check_running());
   const auto stored = read_identity(storage);
@@ -32,9 +38,10 @@ Status Workplace::check_identity() {
 
 Result<RunId> Workplace::next_id(uint64_t time_ms) {
   MR_RETURN_IF_ERROR(check_identity());
+  const auto nonce = static_cast<uint32_t>(env.random_u64());
+  if (keeps_first_format()) return RunId{time_ms, nonce};
   const Result<uint64_t> last = read_last_sequence(storage);
   if (!last) return last.status();
-  const auto nonce = static_cast<uint32_t>(env.random_u64());
   const MutexLock lock(mutex_);
   sequence_ = std::max(sequence_, *last) + 1;
   return RunId{time_ms, nonce, sequence_};

@@ -102,6 +102,7 @@ def test_Record_HasItsDetailsOnlyAfterTheLastNodeIsUpgraded(
         assert "newest restore point" in ctl(asked, "backup", "status")
         location.run(asked, "verify")
     upgrade(node)
-    eventually(lambda: "oldest_point" in record(), "the follower reports the details", 90)
+    eventually(lambda: "oldest_point" in record() and record().get("location_id"),
+               "the follower converts its location, and reports the details", 90)
     ctl(new, "backup", "now", "--wait")
     assert record()["problems"] == []
