@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/assert.h"
+#include "base/cluster_version.h"
 #include "base/limits.h"
 #include "env/sim/sim_file_system.h"
 #include "fuzz/input.h"
@@ -32,7 +33,7 @@ void forget_flags() {
 void check(const server::ServerOptions& o) {
   MR_ASSERT(!o.state_dir.empty());
   MR_ASSERT(o.id.value >= 1 && o.id.value <= limits::kNodeIdMax);
-  MR_ASSERT(o.initial_group.value >= 1);
+  MR_ASSERT(o.hold_cluster_version <= kNewestClusterVersion);
   MR_ASSERT(o.workers <= 64);
   MR_ASSERT(o.memory_bytes == 0 || o.cache_bytes < 2 * o.memory_bytes);
   MR_ASSERT(o.heartbeat_ns > 0 && o.election_ns >= 2 * o.heartbeat_ns);

@@ -61,7 +61,8 @@ struct Options {
   /// has no list, it creates a second cluster. Give all nodes the same list from their second start
   /// on.
   std::vector<std::string> join{};
-  /// The group that a new cluster starts with and that a new node joins; 1 or higher.
+  /// The group that a new cluster starts with and that a new node joins. With 0, a new cluster
+  /// has none, and a new node joins group 1 only if the cluster has it.
   GroupId initial_group{1};
   /// The address for connections from other nodes, TCP and UDP: HOST:PORT, or :PORT for all
   /// interfaces. Port 0 picks a free port at each start; it is announced to the
@@ -150,6 +151,12 @@ struct Options {
   /// With certificates of your own authority: only those with a name that matches one of these
   /// patterns count as nodes. `*` matches within one label. Empty: all do.
   std::vector<std::string> peer_names{};
+
+  // -- Upgrades (docs/operate/upgrade.md).
+
+  /// The cluster version does not rise above this number while any node has it, so all nodes can
+  /// return to the release of that version. 0: it rises once all nodes run a newer release.
+  uint32_t hold_cluster_version = 0;
 };
 
 }  // namespace multiraft

@@ -6,7 +6,7 @@ mr_module(cluster COLD
          placer/placement_board.h placer/placement_commands.h placer/placement_messages.h
          placer/placement_options.h placer/removal_check.h recovery/group_recovery.h
          recovery/rebuild_plan.h recovery/recovery_plan.h recovery/replica_reports.h
-         recovery/set_aside_store.h
+         recovery/set_aside_store.h lifecycle/version_hold.h
   SOURCES cluster_agent.cc controller.cc cluster_agent_requests.cc common/address_publisher.cc
           common/local_range.cc common/merge_meter.cc common/merge_rules.cc common/messages.cc
           common/node_context.cc common/node_files.cc common/range_stats_query.cc

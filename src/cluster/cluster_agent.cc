@@ -5,6 +5,7 @@
 
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "cluster/lifecycle/version_hold.h"
 
 namespace multiraft::cluster {
 namespace {
@@ -216,11 +217,13 @@ void Controller::ClusterAgent::join() {
   request.uuid = context_.uuid;
   request.raft_address = options_.raft_address;
   request.api_address = options_.api_address;
-  request.initial_group = options_.initial_group;
+  // Every release lets a node join without group 1 if the cluster lacks it.
+  request.initial_group = options_.initial_group ? options_.initial_group : registry::kDefaultGroup;
   request.replaces_lost_disk = options_.replaces_lost_disk;
-  request.versions = versions_for_join(options_.versions);
+  request.versions =
+      versions_for_join(versions_under_hold(options_.versions, options_.hold_cluster_version, 0));
   joiner_.emplace(context_, join_targets(), std::move(request), options_.replaced_disk,
-                  [this](const JoinAnswer& answer) { accepted(answer); });
+                  options_.versions.max, [this](const JoinAnswer& answer) { accepted(answer); });
   joiner_->attempt();
 }
 

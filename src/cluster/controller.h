@@ -62,13 +62,16 @@ struct ControllerOptions {
   /// this time and believes this one is a member, this node has lost its disk and must not found
   /// one. Negative: ignore such nodes, also later.
   int64_t founding_wait_ns = 0;
-  GroupId initial_group{1};  ///< The group to create or to join.
+  /// The group to create or to join. With 0, a new cluster has none, and a node joins group 1 only
+  /// if the cluster has it.
+  GroupId initial_group{1};
   /// Whether the cluster has the sharded keyspace beside its groups. Only if all state machines are
   /// those of src/kv; the same on all nodes.
   bool has_keyspace = true;
   PlacementOptions placement;
   uint64_t history_bytes_max = UINT64_MAX;  ///< For the saved rows of a range; merges heed it.
   VersionRange versions = kSupportedVersions;
+  uint32_t hold_cluster_version = 0;  ///< See lifecycle/version_hold.h. 0: none.
   int64_t heartbeat_ns = 100 * env::kMillisecond;
   int64_t election_ns = 1'000 * env::kMillisecond;
   /// Time limit for create_group and remove_member.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/limits.h"
+#include "cluster/lifecycle/version_hold.h"
 #include "env/posix/process.h"
 #include "kv/command.h"
 #include "kv/kv_engine.h"
@@ -33,6 +34,7 @@ cluster::ControllerOptions controller_options(const Options& options,
   controller.api_address = advertised;  // An embedded node has no HTTP port.
   controller.founding_wait_ns = kFoundingWaitNs;
   controller.initial_group = options.initial_group;
+  controller.hold_cluster_version = options.hold_cluster_version;
   controller.has_keyspace = options.keyspace.has_value();
   controller.replaces_lost_disk = options.replace_lost_disk;
   controller.force_new_registry = options.force_new_registry;
@@ -107,7 +109,11 @@ Status check(const Options& options) {
     return wrong("keyspace cannot be combined with state_machines: the node makes its own engine");
   }
   if (options.keyspace) MR_RETURN_IF_ERROR(check_keyspace(*options.keyspace));
-  if (!options.initial_group) return wrong("initial_group must be at least 1");
+  if (!cluster::is_valid_hold(options.hold_cluster_version)) {
+    return wrong("hold_cluster_version must be 0, or from " +
+                 std::to_string(cluster::kLowestHeldVersion) + " to " +
+                 std::to_string(kNewestClusterVersion));
+  }
   if (options.workers == 0) return wrong("workers must be at least 1");
   if (options.election_ms > kYearMs) return wrong("election_ms must be at most a year");
   if (options.heartbeat_ms <= 0 || options.election_ms / 5 < options.heartbeat_ms ||

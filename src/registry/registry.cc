@@ -1,6 +1,7 @@
 #include "registry/registry.h"
 
 #include <algorithm>
+#include <type_traits>
 #include <utility>
 
 #include "base/assert.h"
@@ -9,6 +10,7 @@
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
 #include "registry/codec.h"
+#include "registry/initial_group.h"
 #include "registry/lost_disks.h"
 #include "registry/rules.h"
 #include "registry/skipped_serials.h"
@@ -30,7 +32,11 @@ std::string fault_of(const Registration& command) {
     return "an address is empty or longer than " + std::to_string(limits::kAddressBytesMax) +
            " bytes";
   }
-  if (command.initial_group == kRegistryGroup) return "group 0 is the registry: name another group";
+  const bool may_lack_group =
+      std::is_same_v<Registration, Bootstrap> && command.versions.max >= kNoInitialGroupVersion;
+  if (!command.initial_group && !may_lack_group) {
+    return "group 0 is the registry: name another group";
+  }
   if (is_range_group(command.initial_group)) return is_a_range(command.initial_group);
   return {};
 }
@@ -126,7 +132,7 @@ RegistryOutcome Registry::run(const Bootstrap& c) {
   view.cluster_version_ = c.versions.max;
   view.put_node({c.node, c.uuid, NodeState::kMember, 0, c.raft_address, c.api_address, c.versions});
   view.put_group(founded(kRegistryGroup, {take_serial(c.node)}));
-  view.put_group(founded(c.initial_group, {take_serial(c.node)}));
+  if (c.initial_group) view.put_group(founded(c.initial_group, {take_serial(c.node)}));
   if (has_feature(view.cluster_version_, Feature::kZones)) adopt_default_group();
   return done();
 }

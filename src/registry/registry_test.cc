@@ -42,10 +42,12 @@ TEST(Registry_Bootstrap, Twice_IsRefusedAndChangesNothing) {
   EXPECT_EQ(hash_of(apply.registry.share()), before);
 }
 
-TEST(Registry_Bootstrap, GroupZeroAsFirstGroup_IsInvalid) {
+TEST(Registry_Bootstrap, NoInitialGroup_IsInvalidBelowVersion6) {
   Applied apply;
-  EXPECT_EQ(apply(bootstrap(1, 0)).code, RegistryCode::kInvalid);
+  EXPECT_EQ(apply(bootstrap(1, 0, {1, 5})).code, RegistryCode::kInvalid);
   EXPECT_TRUE(apply.view().empty());
+  EXPECT_EQ(apply(bootstrap(1, 0)).code, RegistryCode::kOk);
+  EXPECT_EQ(apply.view().group_count(), 1u);
 }
 
 TEST(Registry_Register, NewNode_GetsLearnerIdsThatAreToVote) {

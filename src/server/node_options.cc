@@ -60,6 +60,7 @@ cluster::ControllerOptions controller_options(const ServerOptions& flags) {
   options.force_new_registry = flags.force_new_registry;
   options.founding_wait_ns = flags.bootstrap ? -1 : kFoundingWaitNs;
   options.initial_group = flags.initial_group;
+  options.hold_cluster_version = flags.hold_cluster_version;
   options.placement.enabled = flags.placement;
   options.placement.repairs_groups = flags.repair_groups;
   options.placement.dead_after_ns = flags.dead_after_ns;

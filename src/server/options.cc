@@ -12,6 +12,7 @@
 #include "base/commit.h"
 #include "base/limits.h"
 #include "base/typed_text.h"
+#include "cluster/lifecycle/version_hold.h"
 #include "env/posix/process.h"
 #include "env/whole_file.h"
 #include "http/uri.h"
@@ -59,7 +60,11 @@ ABSL_FLAG(bool, bootstrap, false,
           "create a new cluster on an empty state directory, even if nodes of another cluster "
           "believe that this node is one of theirs");
 ABSL_FLAG(uint64_t, initial_group_id, 1,
-          "group to create in a new cluster, or to become a member of when joining");
+          "group to create in a new cluster, or to become a member of when joining; 0: create "
+          "none, and join group 1 only if the cluster has it");
+ABSL_FLAG(uint32_t, hold_cluster_version, 0,
+          "keep the cluster version from rising above this number, so that an upgrade can be "
+          "undone (docs/operate/upgrade.md); 0: it rises once all nodes are upgraded");
 ABSL_FLAG(std::string, gossip, "",
           "UDP address for gossip between nodes, HOST:PORT or :PORT; default: that of -raft; off: "
           "no gossip");
@@ -424,8 +429,12 @@ Status check(ServerOptions& o) {
   o.id = NodeId(id);
   MR_RETURN_IF_ERROR(read_known_nodes(o));
   o.initial_group = GroupId(absl::GetFlag(FLAGS_initial_group_id));
-  if (!o.initial_group) {
-    return usage("-initial_group_id: group 0 is the cluster's own; user groups start at 1");
+  o.hold_cluster_version = absl::GetFlag(FLAGS_hold_cluster_version);
+  if (!cluster::is_valid_hold(o.hold_cluster_version)) {
+    return usage("-hold_cluster_version must be 0, or from " +
+                 std::to_string(cluster::kLowestHeldVersion) + " to " +
+                 std::to_string(kNewestClusterVersion) +
+                 ": use the cluster version that multiraftctl cluster status prints");
   }
   const uint32_t heartbeat_ms = absl::GetFlag(FLAGS_heartbeat_ms);
   const uint32_t election_ms = absl::GetFlag(FLAGS_election_ms);

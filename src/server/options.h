@@ -35,6 +35,7 @@ struct ServerOptions {
   uint64_t restored_at_s = 0;  ///< When the state directory was replaced by a copy; 0: it was not.
   bool bootstrap = false;
   GroupId initial_group{1};
+  uint32_t hold_cluster_version = 0;
   bool gossip_enabled = true;
   std::optional<env::Address> gossip;  ///< For datagrams; default: that of -raft.
   std::vector<nodes::gossip::Key> gossip_keys;

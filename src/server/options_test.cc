@@ -101,7 +101,8 @@ TEST_F(Options, ValueOfTheWrongType_IsRefusedWithTheExpectedForm) {
 TEST_F(Options, ValuesBeyondTheirLimits_AreRefused) {
   const std::vector<const char*> bad[] = {{"-id=0"},
                                           {"-id=4294967295"},
-                                          {"-initial_group_id=0"},
+                                          {"-hold_cluster_version=2"},
+                                          {"-hold_cluster_version=99"},
                                           {"-workers=65"},
                                           {"-heartbeat_ms=0"},
                                           {"-election_ms=150"},

@@ -160,8 +160,13 @@ void GroupFinder::find(GroupId group, Callback<void(Error)> done) {
   auto answer = [this, group, done = std::move(done)](bool confirmed) mutable {
     if (answer_if_known(group, done)) return;
     if (confirmed) {
-      return done({StatusCode::kNoSuchGroup,
-                   "there is no group " + to_string(group) + ": create it with POST /v1/groups"});
+      // Newcomers try the paths of group 1, which a cluster need not have.
+      const char* const advice =
+          group == registry::kDefaultGroup
+              ? ": use the sharded keyspace at /v1/kv/KEY, or create the "
+                "group with POST /v1/groups or multiraftctl group create 1 --voters 3"
+              : ": create it with POST /v1/groups";
+      return done({StatusCode::kNoSuchGroup, "there is no group " + to_string(group) + advice});
     }
     MR_COVERAGE("service: registry silent about an unknown group");
     done({StatusCode::kUnavailable,

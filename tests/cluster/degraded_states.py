@@ -215,6 +215,11 @@ def nodes_drained(site: Site) -> None:
 
 
 @state()
+def version_held(site: Site) -> None:
+    site.start("-hold_cluster_version=5")
+
+
+@state()
 def no_ready_node(site: Site) -> None:
     site.start()
     for node in site.cluster:

@@ -17,6 +17,8 @@ constexpr int kHopsMax = 3;
 constexpr size_t kInProgressMax = 64;
 /// With this phrase, the releases from 0.1.0 on refuse a node that is too new for their cluster.
 constexpr std::string_view kTooNewPhrase = "upgrade the cluster in smaller steps";
+/// The releases from 0.3.0 on have this phrase in each refusal of a node that is too old.
+constexpr std::string_view kTooOldPhrase = "the cluster is at version";
 
 JoinAnswer try_again_later(std::string why) {
   return {JoinAnswer::Kind::kTryAgain, std::move(why)};
@@ -97,6 +99,13 @@ void Joiner::answered(Result<wire::Response> response) {
     case JoinAnswer::Kind::kRefused:
       if (answer->text.find(kTooNewPhrase) != std::string::npos) {
         return refused(StatusCode::kConflict, answer->text + ". " + upgrade_path());
+      }
+      // The cluster has passed the version that this node holds. The hold is relaxed one version at
+      // a time, so that it stays in force if this node replaces the only one that had it.
+      if (request_.versions.max < version_max_ &&
+          answer->text.find(kTooOldPhrase) != std::string::npos) {
+        ++request_.versions.max;
+        return attempt();
       }
       return replace_if_named(*answer);
   }

@@ -19,14 +19,16 @@ VersionRange versions_for_join(const VersionRange& supported);
 class Joiner {
  public:
   /// Needs at least one target. Ends with one call of `accepted`, or of the listener's
-  /// on_refused(). For `replaced_disk`, see ControllerOptions.
+  /// on_refused(). For `replaced_disk`, see ControllerOptions. If a hold has lowered the
+  /// versions of the request, they may grow up to `version_max`.
   Joiner(NodeContext& context, std::vector<env::Address> targets, JoinRequest request,
-         std::string replaced_disk, Callback<void(JoinAnswer)> accepted)
+         std::string replaced_disk, uint32_t version_max, Callback<void(JoinAnswer)> accepted)
       : context_(context),
         targets_(std::move(targets)),
         next_(targets_.front()),
         request_(std::move(request)),
         replaced_disk_(std::move(replaced_disk)),
+        version_max_(version_max),
         accepted_(std::move(accepted)),
         backoff_(100 * env::kMillisecond, env::kSecond) {}
 
@@ -44,8 +46,9 @@ class Joiner {
   NodeContext& context_;
   const std::vector<env::Address> targets_;
   env::Address next_;
-  const JoinRequest request_;
+  JoinRequest request_;
   const std::string replaced_disk_;
+  const uint32_t version_max_;
   Callback<void(JoinAnswer)> accepted_;
   Backoff backoff_;
   uint64_t attempts_ = 0;

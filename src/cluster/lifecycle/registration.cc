@@ -1,10 +1,13 @@
 #include "cluster/lifecycle/registration.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/cluster_version.h"
 #include "base/coverage.h"
+#include "cluster/lifecycle/version_hold.h"
 #include "nodes/node_table.h"
+#include "registry/initial_group.h"
 
 namespace multiraft::cluster {
 
@@ -20,6 +23,13 @@ bool Registration::check_version(const registry::RegistryView& view) {
     return false;
   }
   context_.host.transport().nodes().versions().on_cluster_version(version);
+  const uint32_t hold = options_.hold_cluster_version;
+  if (hold != 0 && hold < version && !std::exchange(is_late_hold_noted_, true)) {
+    context_.log(raft::LogLevel::kWarn,
+                 "-hold_cluster_version=" + std::to_string(hold) +
+                     " cannot lower the cluster version, which is " + std::to_string(version) +
+                     ". Do not downgrade to a release that lacks this version");
+  }
   // An older program must refuse the state directory before it opens anything.
   if (files_.facts().cluster_version < version) {
     context_.log(raft::LogLevel::kInfo,
@@ -62,7 +72,13 @@ void Registration::bootstrap() {
   command.raft_address = options_.raft_address;
   command.api_address = options_.api_address;
   command.initial_group = options_.initial_group;
-  command.versions = options_.versions;
+  command.versions = versions_under_hold(options_.versions, options_.hold_cluster_version, 0);
+  if (!command.initial_group && command.versions.max < registry::kNoInitialGroupVersion) {
+    context_.log(raft::LogLevel::kWarn, "the cluster starts with group 1, because version " +
+                                            std::to_string(command.versions.max) +
+                                            " needs an initial group. You can delete that group");
+    command.initial_group = registry::kDefaultGroup;
+  }
   context_.propose(command, [this](const Outcome& outcome) {
     bootstrapping_ = false;
     if (outcome && outcome->code == registry::RegistryCode::kInvalid) {
@@ -87,11 +103,13 @@ void Registration::publish() {
   const std::shared_ptr<const registry::RegistryView> view = context_.view();
   const registry::NodeRecord* self = view->node(context_.self);
   if (publishing_ || !self || self->uuid != context_.uuid) return;
+  const VersionRange versions = versions_under_hold(
+      options_.versions, options_.hold_cluster_version, view->cluster_version());
   registry::RegistryCommand command;
   if (self->raft_address != options_.raft_address || self->api_address != options_.api_address ||
-      self->versions != options_.versions) {
+      self->versions != versions) {
     command = registry::UpdateNode{context_.self, context_.uuid, options_.raft_address,
-                                   options_.api_address, options_.versions};
+                                   options_.api_address, versions};
   } else if (self->etcd_host != options_.etcd_host &&
              has_feature(view->cluster_version(), Feature::kStores)) {
     command = registry::SetEtcdHost{context_.self, context_.uuid, options_.etcd_host};

@@ -58,6 +58,7 @@ inline constexpr std::string_view kProblemCodes[] = {
     "store_connections_refused",
     "security",
     "nodes_drained",
+    "version_held",
 };
 
 /// One of kProblemCodes. Any other text does not compile.

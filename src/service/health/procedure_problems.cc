@@ -1,5 +1,6 @@
 #include "service/health/procedure_problems.h"
 
+#include "cluster/lifecycle/version_hold.h"
 #include "service/name_list.h"
 
 namespace multiraft::service {
@@ -74,6 +75,25 @@ void add_drained_nodes(const registry::RegistryView& view, std::vector<Problem>&
                       /*is_notice=*/true});
 }
 
+/// A notice, because each step of the upgrade waits for the status "ok".
+void add_held_version(const registry::RegistryView& view, std::vector<Problem>& problems) {
+  const uint32_t version = view.cluster_version();
+  NameList holders;
+  for (const registry::NodeRecord& node : view.nodes()) {
+    if (cluster::holds_version(node.versions, version)) holders.add(node.id);
+  }
+  if (holders.count() == 0 || version >= kNewestClusterVersion) return;
+  problems.push_back(
+      {"version_held",
+       "nodes that hold the cluster version at " + std::to_string(version) + ": " + holders.text(),
+       "Until the upgrade is finalized, newer features are unavailable, and nodes can be "
+       "downgraded to " +
+           std::string(release_of(version)) +
+           ". To finalize it, restart each of these nodes without -hold_cluster_version, after",
+       "multiraftctl node ok-to-stop " + holders.first() + " --wait", /*is_outage=*/false,
+       /*is_notice=*/true});
+}
+
 }  // namespace
 
 void add_procedure_problems(const registry::RegistryView& view, const nodes::ReportTable& reports,
@@ -82,6 +102,7 @@ void add_procedure_problems(const registry::RegistryView& view, const nodes::Rep
   add_set_aside_copies(view, reports, problems);
   add_restoring_stores(view, problems);
   add_drained_nodes(view, problems);
+  add_held_version(view, problems);
   add_security_problems(view, reports, problems);
 }
 

@@ -1,0 +1,100 @@
+"""-hold_cluster_version among nodes of this release. tests/compat has the real downgrade."""
+
+import shutil
+from typing import Any
+
+import pytest
+from contents import get_json
+from harness import Node, eventually, run_to_exit
+
+HOLD = "MULTIRAFT_HOLD_CLUSTER_VERSION"
+
+
+def version_of(node: Node) -> int:
+    return int(get_json(node, "/v1/cluster")["cluster_version"])
+
+
+def wait_newest(node: Node) -> None:
+    newest = get_json(node, "/v1/cluster")["supported_versions"]["max"]
+    eventually(lambda: version_of(node) == newest, "the newest cluster version")
+
+
+def wait_held(node: Node, version: int, holders: str) -> None:
+    summary = f"nodes that hold the cluster version at {version}: {holders}"
+
+    def problems() -> list[tuple[str, str]]:
+        return [(p["severity"], p["summary"]) for p in get_json(node, "/v1/health")["problems"]]
+
+    eventually(lambda: ("notice", summary) in problems(), summary)
+    assert version_of(node) == version
+
+
+def restart(node: Node, hold: str = "") -> None:
+    assert node.stop() == 0
+    node.env[HOLD] = hold
+    node.start().wait_ready()
+
+
+def start_held(new_cluster: Any, *holds: str) -> Any:
+    cluster = new_cluster()
+    for number, hold in enumerate(holds, 1):
+        cluster.add(number, cluster.nodes.get(1)).env[HOLD] = hold
+    return cluster.start_added()
+
+
+def test_Finalizing_WaitsForEveryHolder_AlsoForOneThatIsDown(new_cluster: Any) -> None:
+    one, two, three = start_held(new_cluster, "5", "5", "5")
+    wait_held(one, 5, "1, 2, 3")
+    eventually(lambda: get_json(one, "/v1/health")["status"] == "ok", "a healthy cluster")
+    eventually(lambda: one.metric('multiraft_health_problem{code="version_held"}') == 1, "a metric")
+
+    # The operator changes their mind in the middle, and then begins again.
+    restart(one)
+    wait_held(one, 5, "2, 3")
+    restart(one, "5")
+    wait_held(one, 5, "1, 2, 3")
+    restart(one)
+    restart(two)
+    wait_held(one, 5, "3")
+    three.kill()
+    wait_held(two, 5, "3")
+
+    three.env[HOLD] = ""
+    wait_newest(three.start().wait_ready())
+    restart(one)
+    wait_newest(one)
+    assert "version_held" not in str(get_json(one, "/v1/health"))
+
+
+def test_OnlyHolderThatLosesItsDisk_KeepsHolding_EvenWithTooLowANumber(new_cluster: Any) -> None:
+    one, _, three = start_held(new_cluster, "5", "", "5")
+    restart(one)
+    wait_held(one, 5, "3")
+    three.kill()
+    shutil.rmtree(three.state_dir)
+    three.env[HOLD] = "4"
+    three.start(["-replace_lost_disk"]).wait_ready()
+    three.wait_logged("cannot lower the cluster version, which is 5")
+    wait_held(three, 5, "3")
+
+    assert one.ask("DELETE", "/v1/nodes/3").status in (200, 202)
+    wait_newest(one)
+
+
+def test_Hold_CanBeRaisedOneVersionAtATime_ButLowersNothing(new_cluster: Any) -> None:
+    cluster = start_held(new_cluster, "4")
+    node = cluster[1]
+    wait_held(node, 4, "1")
+    restart(node, "5")
+    wait_held(node, 5, "1")
+    restart(node)
+    wait_newest(node)
+    restart(node, "5")
+    node.wait_logged("cannot lower the cluster version")
+    wait_newest(cluster.add(2, node, ["-hold_cluster_version=4"]).start().wait_ready())
+
+
+@pytest.mark.parametrize("hold", ["1", "99", "0.4.0"])
+def test_HoldThatIsNoClusterVersion_IsRefused(tmp_path: Any, hold: str) -> None:
+    status, said = run_to_exit([f"-state_dir={tmp_path}", "-id=1", "-check_config"], {HOLD: hold})
+    assert status == 2 and "hold_cluster_version" in said
