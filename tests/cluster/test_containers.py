@@ -91,7 +91,7 @@ class Pods:
         """Returns its id, once all pods are ready and vote in all groups."""
         for ordinal in ORDINALS:
             eventually(lambda: self.probe(ordinal, "readiness"), f"pod {ordinal} is ready")
-        for path in ("/v1/groups/0", "/v1/groups/1", "/v1/ranges"):
+        for path in ("/v1/groups/0", "/v1/ranges"):
             eventually(lambda: (self.ask(0, path) or "").count('"voter"') == 3, f"voters of {path}")
         answers = [json.loads(self.ask(ordinal, "/v1/cluster")) for ordinal in ORDINALS]
         assert [answer["node"] for answer in answers] == [1, 2, 3]
@@ -115,6 +115,7 @@ def test_Pods_FormOneCluster_AndKeepItOverRestartsAndLostVolumes(pods):
     assert pods.probe(1, "readiness") is None and not (pods.folder / "0").exists()
     pods.start(2)
     cluster = pods.wait_for_one_cluster()
+    assert json.loads(pods.ask(2, "/v1/cluster"))["groups"] == 0
     put = ("--request", "PUT", "--data", "blue")
     eventually(lambda: pods.ask(1, "/v1/kv/colour", *put) is not None, "a write")
     for scheme in ("http", "https"):
@@ -155,6 +156,20 @@ def test_Pod_GivesItsNodeTheZone_AndMostOfTheMemoryLimit(pods, changes, labels, 
     assert node["labels"] == {"zone": "eu-west-1a", **labels}
     variables = pathlib.Path(f"/proc/{pods.running[0].pid}/environ").read_text().split("\0")
     assert f"MULTIRAFT_MEMORY_MB={memory_mb}" in variables
+
+
+def test_GroupOne_ExistsOnlyOnRequest_AndThenStaysWithoutTheSetting(pods):
+    def groups_after_start(**changes):
+        pods.start(0, CLUSTER_SIZE="1", **changes)
+        eventually(lambda: pods.probe(0, "readiness"), "pod 0 is ready")
+        groups = json.loads(pods.ask(0, "/v1/cluster"))["groups"]
+        pods.kill(0)
+        return groups
+
+    assert groups_after_start() == 0
+    pods.lose_volume(0)
+    assert groups_after_start(MULTIRAFT_INITIAL_GROUP_ID="1") == 1
+    assert groups_after_start() == 1
 
 
 def test_MemberWithoutTheRegistry_StillNamesItsCluster(new_cluster):

@@ -8,7 +8,8 @@ endif()
 # Packages are never made from a debug build, which is not fortified.
 if(TEST install_test AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
   add_test(NAME packages_test COMMAND ${PROJECT_SOURCE_DIR}/scripts/pytest
-                                      ${CMAKE_CURRENT_SOURCE_DIR}/test_packages.py)
+                                      ${CMAKE_CURRENT_SOURCE_DIR}/test_packages.py
+                                      ${CMAKE_CURRENT_SOURCE_DIR}/test_downgrade.py)
   # Both install from the build directory, and write its list of installed files.
   set_tests_properties(packages_test PROPERTIES LABELS ci TIMEOUT 900 RESOURCE_LOCK ephemeral_ports
                        ENVIRONMENT MULTIRAFT_BUILD_DIR=${PROJECT_BINARY_DIR})
