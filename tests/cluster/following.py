@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from harness import Node, eventually
+from harness import BIN, Node, eventually
 from lockers import DEFAULT_SIGNALS, ctl_words
 
 QUICKLY = ("--every", "100ms")
@@ -29,6 +29,7 @@ class Location:
                  environment: Mapping[str, str] | None = None) -> None:
         self.words = [str(name), *map(str, options)]
         self.logs = logs
+        self.bin = BIN  # The directory of multiraftctl.
         self.environment = environment
         self.followers: list[subprocess.Popen[bytes]] = []
 
@@ -42,8 +43,11 @@ class Location:
             if kind is not None:
                 print(f"follower {follower.pid}:\n{self.log_of(follower)}")
 
+    def command(self, nodes: Iterable[Node], verb: str) -> list[str]:
+        return [str(self.bin / "multiraftctl"), *ctl_words(nodes)[1:], "backup", verb, *self.words]
+
     def follow(self, nodes: Iterable[Node], *options: str) -> "subprocess.Popen[bytes]":
-        command = [*DEFAULT_SIGNALS, *ctl_words(nodes), "backup", "follow", *self.words]
+        command = [*DEFAULT_SIGNALS, *self.command(nodes, "follow")]
         with (self.logs / f"follower-{len(self.followers)}.log").open("wb") as log:
             self.followers.append(subprocess.Popen(
                 [*command, *(options or QUICKLY)], stdout=log, stderr=log, env=self.environment))
@@ -57,7 +61,7 @@ class Location:
 
     def run(self, node: Node, verb: str, *options: object,
             status: int | None = 0) -> "subprocess.CompletedProcess[str]":
-        command = [*ctl_words([node]), "backup", verb, *self.words, *map(str, options)]
+        command = [*self.command([node], verb), *map(str, options)]
         done = subprocess.run(command, capture_output=True, text=True, env=self.environment,
                               stdin=subprocess.DEVNULL, timeout=300, check=False)
         assert status in (None, done.returncode), done
