@@ -92,6 +92,9 @@ class Connection {
   void sweep(env::MonotonicTime now);
   /// An exchange must be finished by this time.
   void time_out_at(env::MonotonicTime time);
+  /// An exchange with the response of Handler::time_out(), which is not finished yet.
+  ExchangePtr substitute_for(Exchange& late);
+  ConnectionSet& set() const { return set_; }
   /// Closes the connection at once if no request is in progress, otherwise after the answers.
   void stop();
   /// Ends endless streams, because the server will stop soon.

@@ -39,7 +39,7 @@ class Handler {
   virtual bool has_memory_for_body(const RequestHead&) { return true; }
   /// Must call exchange->finish(), now or later. `head` and `body` are valid during the call. Of
   /// one connection, only safe requests run at the same time; any other runs alone (RFC 9112
-  /// 9.3.2).
+  /// 9.3.2). The requests of a bundle (bundle.h) arrive here too, and all run at the same time.
   virtual void handle(ExchangePtr exchange, const RequestHead& head, std::string_view body) = 0;
   /// Fills the response to a request that is not handled. `head` is null if there is none.
   virtual void refuse(Exchange& exchange, const RequestHead* head, ProtocolError error,
@@ -132,6 +132,8 @@ class ConnectionSet {
   /// "Date: Sun, 06 Nov 1994 08:49:37 GMT\r\n".
   std::string_view date_line();
   void new_request_id(std::string& out);
+  /// An empty string whose memory is reused. Leave it empty.
+  std::string& scratch_text() { return scratch_text_; }
   /// Calls connection.flush() when all ready work has run, so that answers are sent together.
   void flush_later(Connection& connection);
   /// The connection's part of the backlog has changed.
@@ -169,6 +171,7 @@ class ConnectionSet {
   env::TimerId grace_timer_ = 0;
   int64_t date_second_ = -1;
   std::string date_line_;
+  std::string scratch_text_;
   uint64_t next_request_ = 1;
   bool draining_ = false;
   bool stopping_ = false;

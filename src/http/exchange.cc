@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/reuse.h"
+#include "http/bundle.h"
 #include "http/connection.h"
 
 namespace multiraft::http {
@@ -15,13 +16,14 @@ void Exchange::finish() {
   MR_ASSERT_MSG(!finished_, "an exchange is answered once");
   finished_ = true;
   held_.reset();
-  if (connection_ != nullptr) connection_->exchange_finished(*this);
+  if (is_abandoned()) return;
+  is_bundled() ? bundle_->finished(*this) : connection_->exchange_finished(*this);
 }
 
 void Exchange::respond_by(env::MonotonicTime time) {
   MR_ASSERT(connection_ != nullptr);
   due_ = time;
-  connection_->time_out_at(time);
+  is_bundled() ? bundle_->time_out_at(time) : connection_->time_out_at(time);
 }
 
 void Exchange::resume() {
@@ -31,7 +33,7 @@ void Exchange::resume() {
 void Exchange::abandon_when_client_closes() {
   MR_ASSERT(connection_ != nullptr);
   MR_ASSERT(!safe_);  // So it is the only one that the connection waits for.
-  connection_->die_at_end_of_input();
+  if (!is_bundled()) connection_->die_at_end_of_input();  // A bundle has done that already.
 }
 
 std::string Exchange::local_address() const {
@@ -105,6 +107,8 @@ void ExchangePool::give_back(Exchange* exchange) {
   exchange->share_.reset();
   exchange->connection_ = nullptr;
   exchange->next_ = nullptr;
+  exchange->bundle_ = nullptr;
+  exchange->is_bundle_ = false;
   exchange->finished_ = false;
   exchange->interim_ = false;
   exchange->head_sent_ = false;

@@ -15,6 +15,7 @@
 
 namespace multiraft::http {
 
+class Bundle;
 class Connection;
 class ExchangePool;
 
@@ -63,6 +64,8 @@ class Exchange {
   void resume();
   /// True if the client is gone: nobody will see the response, and the server may be gone, too.
   bool is_abandoned() const { return connection_ == nullptr; }
+  /// True if the request is one of those in a bundle. Its response must not be a stream.
+  bool is_bundled() const { return bundle_ != nullptr; }
   /// A client that has closed its side normally still gets its response. After this call it counts
   /// as gone instead, as during a stream. For a response that hands over a resource. Only for an
   /// unsafe method, and not when abandoned.
@@ -86,6 +89,7 @@ class Exchange {
 
  private:
   friend class AnswerQueue;
+  friend class Bundle;
   friend class Connection;
   friend class ExchangePool;
   friend class ExchangePtr;
@@ -94,7 +98,10 @@ class Exchange {
   Connection* connection_ = nullptr;
   ExchangePool* pool_ = nullptr;
   Exchange* next_ = nullptr;  ///< The connection's next, newer exchange.
+  Bundle* bundle_ = nullptr;  ///< The bundle that carries it. Not valid when abandoned.
+  size_t number_ = 0;         ///< Its position in that bundle.
   uint32_t references_ = 0;
+  bool is_bundle_ = false;
   bool finished_ = false;
   bool safe_ = true;
   bool interim_ = false;    ///< For "100 Continue": not an answer.
@@ -125,6 +132,7 @@ class ExchangePtr {
 
  private:
   friend class AnswerQueue;
+  friend class Bundle;
   friend class ExchangePool;
   explicit ExchangePtr(Exchange* exchange) : exchange_(exchange) { ++exchange->references_; }
   Exchange* exchange_ = nullptr;

@@ -47,6 +47,7 @@ void Connection::gather() {
     Exchange& exchange = *answers_.first();
     if (exchange.head_sent_) {
       if (!continue_stream(exchange)) return;
+      since_ = set_.recent_now();  // The connection is idle only from the end of the stream.
       const bool ends_connection = !exchange.http11_;
       if (answers_.has_one() && is_closing()) input_closed_ = linger_ = true;
       answers_.pop();

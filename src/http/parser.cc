@@ -67,7 +67,8 @@ HeadOutcome malformed(std::string_view detail) {
 /// a stricter parser (chunks.h).
 class Parser final : public http::basic_parser<true> {
  public:
-  Parser(std::string_view bytes, RequestHead& head) : bytes_(bytes), head_(head) {
+  Parser(std::string_view bytes, RequestHead& head, bool needs_host)
+      : bytes_(bytes), head_(head), needs_host_(needs_host) {
     skip(true);
     body_limit(boost::none);
     header_limit(limits::kHttpHeaderBytesMax + 1);
@@ -89,7 +90,7 @@ class Parser final : public http::basic_parser<true> {
       return malformed("both Content-Length and Transfer-Encoding are given");
     if (has_coding_ && !head_.http11)
       return malformed("Transfer-Encoding is not allowed in HTTP/1.0");
-    if (head_.http11 && !has_host_) return malformed("the Host header is missing");
+    if (needs_host_ && head_.http11 && !has_host_) return malformed("the Host header is missing");
     head_.chunked = has_coding_;
     if (has_length_) {
       const auto length = content_length();
@@ -240,6 +241,7 @@ class Parser final : public http::basic_parser<true> {
 
   const std::string_view bytes_;
   RequestHead& head_;
+  const bool needs_host_;
   std::string_view refusal_;
   ProtocolError refusal_kind_ = ProtocolError::kMalformed;
   bool has_host_ = false;
@@ -249,9 +251,9 @@ class Parser final : public http::basic_parser<true> {
 
 }  // namespace
 
-HeadOutcome parse_head(std::string_view bytes, RequestHead& head) {
+HeadOutcome parse_head(std::string_view bytes, RequestHead& head, bool needs_host) {
   head = RequestHead();
-  return Parser(bytes, head).run();
+  return Parser(bytes, head, needs_host).run();
 }
 
 size_t find_head_end(std::string_view bytes, size_t& searched) {

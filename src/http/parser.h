@@ -16,8 +16,8 @@ struct HeadOutcome {
 /// `bytes` must be a complete head including its empty line; see find_head_end(). On success `head`
 /// has views into it. Strict wherever two programs might disagree on the end of a request (RFC 9112
 /// section 11.2). Malformed: a length together with a transfer coding, several lengths, any coding
-/// except "chunked", folded lines, no host or several.
-HeadOutcome parse_head(std::string_view bytes, RequestHead& head);
+/// except "chunked", folded lines, several hosts, or none although `needs_host` is set.
+HeadOutcome parse_head(std::string_view bytes, RequestHead& head, bool needs_host = true);
 
 /// The size of the head at the start of `bytes`, or 0 if it is incomplete. The caller keeps
 /// `searched` between calls and sets it to 0 for a new request.

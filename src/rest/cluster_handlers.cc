@@ -223,6 +223,7 @@ void show_openapi(Call& call) {
 
 void probe_live(Call& call) {
   if (!call.head.idempotency_key) add_time(*call.exchange);  // Otherwise it is there already.
+  call.exchange->response.add_header("Multiraft-Bundles", "true");
   send_text(*call.exchange, kTextType, "ok\n");
 }
 

@@ -5,8 +5,10 @@
 #include <functional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "api/json_body.h"
+#include "http/bundle.h"
 #include "keyspace/router.h"
 #include "rest/answers.h"
 #include "rest/forwarder.h"
@@ -39,6 +41,7 @@ struct Context {
   // -- Here only so that their memory is reused.
   api::PutBody put = {};
   std::string key = {};
+  std::vector<http::BundledRequest> bundled = {};
 
   security::Mode security_mode() const {
     return options.security != nullptr ? options.security->mode() : security::Mode::kOff;
@@ -70,6 +73,9 @@ void run_transaction(Call& call);
 void refresh_transaction(Call& call);
 void release_reservation(Call& call);
 void run_batch(Call& call);
+
+// -- Several requests at once (bundle_handler.cc).
+void run_bundle(Call& call);
 
 // -- Snapshots of the keyspace (history/snapshot_handlers.cc).
 void create_snapshot(Call& call);

@@ -30,6 +30,7 @@ RequestCost cost_of_request(const Route& route, size_t body_bytes) {
     case RouteClass::kWatch:
       if (body_bytes < kChargedBytesMin) return {};
       return {kCostPerJsonByte * body_bytes, Size::kLarge, body_bytes};
+    case RouteClass::kBundle:  // Each of its requests has its own cost.
     case RouteClass::kProbe:
       return {};
     default:

@@ -198,7 +198,9 @@ std::string_view RestHandler::cluster() {
 }
 
 void RestHandler::add_cluster(http::Exchange& exchange) {
-  if (!cluster().empty()) exchange.response.headers.append(cluster_header_);
+  if (!exchange.is_bundled() && !cluster().empty()) {
+    exchange.response.headers.append(cluster_header_);
+  }
 }
 
 std::optional<api::Problem> RestHandler::check_cluster(const http::RequestHead& head) {
@@ -232,6 +234,10 @@ std::optional<api::Problem> RestHandler::admit(http::Exchange& exchange, const R
   state_of(exchange).route = path.route;
   // This comes before all refusals, because they depend on whether the request is a retry.
   if (auto problem = take_retry_fields(head, state_of(exchange))) return problem;
+  if (exchange.is_bundled() && family.counted_as != RouteClass::kKeyValueV1) {
+    return api::bad_request(
+        "a bundle can carry only reads and writes of keys below /v1: send this request on its own");
+  }
   state_of(exchange).is_event_source =
       path.route->path.ends_with("/watch") && accepts_events(head.accept);
   state_of(exchange).is_unrestricted = !gate_;

@@ -183,7 +183,9 @@ void on_read_v1(http::Exchange& exchange, const service::ReadAnswer& answer) {
   if (!answer.value) return fill_problem(exchange, api::no_such_key());
   http::Response& response = exchange.response;
   response.add_header("ETag", etag);
-  response.headers.append("Cache-Control: no-cache\r\nVary: Accept\r\n");
+  // No cache or browser sees the headers of a response in a bundle.
+  const bool is_visible = !exchange.is_bundled();
+  if (is_visible) response.headers.append("Cache-Control: no-cache\r\nVary: Accept\r\n");
   if (answer.expires_at) response.add_header("Multiraft-Expires-In", answer.expires_in_s);
   if (!state.if_none_match.empty() && lists_etag(state.if_none_match, etag, /*weak=*/true)) {
     response.status = 304;
@@ -195,8 +197,10 @@ void on_read_v1(http::Exchange& exchange, const service::ReadAnswer& answer) {
                              [&](TextWriter& out) { write_key_text(out, state.key, answer); });
   }
   response.content_type = "application/octet-stream";
-  response.headers.append(
-      "X-Content-Type-Options: nosniff\r\nContent-Security-Policy: sandbox\r\n");
+  if (is_visible) {
+    response.headers.append(
+        "X-Content-Type-Options: nosniff\r\nContent-Security-Policy: sandbox\r\n");
+  }
   response.value = *answer.value;
   response.charge = answer.charge;
 }

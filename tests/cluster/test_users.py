@@ -100,7 +100,7 @@ def roles_for(method, path):
     if (method, path) == ("GET", "/v1/snapshots/{snapshot}"):
         return ["reader", "writer", "backup", "admin"]
     # Snapshots and feeds have owners, which test_keyspace_snapshots.py and test_feeds.py check.
-    if path == "/v1/auth/whoami" or path.startswith(("/v1/snapshots/", "/v1/feeds")):
+    if path.startswith(("/v1/auth/whoami", "/v1/bundle", "/v1/snapshots/", "/v1/feeds")):
         return ["nothing", *ROLES]
     if re.search(r"^/v1/(auth|unsafe)/|/load$|/set-aside", path):
         return ["admin"]

@@ -11,6 +11,7 @@
 #include "api/problem.h"
 #include "api/text.h"
 #include "base/assert.h"
+#include "http/bundle.h"
 #include "rest/routes/response_schemas.h"
 #include "rest/routes/route.h"
 #include "rest/routes/schema.h"
@@ -49,6 +50,8 @@ std::string_view media_types(Body body) {
       return "application/octet-stream";
     case Body::kValueOrJson:
       return "application/octet-stream application/json";
+    case Body::kBundle:
+      return http::kBundleType;
     case Body::kText:
       return "text/plain";
     case Body::kWebPage:
@@ -171,7 +174,7 @@ class OpenApiWriter {
       const bool is_json = type.ends_with("json");
       const json::value name(is_json ? schema_name : "string");
       json::object schema = expand_schema(name, section("types"));
-      if (type.ends_with("octet-stream")) schema["format"] = "binary";
+      if (type.ends_with("octet-stream") || type == http::kBundleType) schema["format"] = "binary";
       if (type.ends_with("event-stream")) {
         schema["description"] = schema_name == "Change"
                                     ? "The events put and delete with a Change, checkpoint with a "

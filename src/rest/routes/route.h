@@ -53,6 +53,7 @@ enum class Body : uint8_t {
   kJsonOrEvents,
   kWebPage,  ///< A file of the console.
   kBackup,   ///< The backup of a group; in a request, one piece of it.
+  kBundle,   ///< Several requests, or their responses (http/bundle.h).
 };
 
 /// The classes by which metrics count requests. Never a group or a key: a node may have ten
@@ -67,10 +68,12 @@ enum class RouteClass : uint8_t {
   kProbe,
   kMetrics,
   kHistory,  ///< Creates, renews or releases a snapshot; acknowledges or restarts a feed.
+  kBundle,   ///< Until its first response. Each request in it also counts in its own class.
 };
 /// The label of each class, in the order of the enumeration.
-inline constexpr std::array<std::string_view, 9> kRouteClassNames = {
-    "other", "kv", "kv_v1", "watch", "management", "listing", "probe", "metrics", "history"};
+inline constexpr std::array<std::string_view, 10> kRouteClassNames = {
+    "other",   "kv",    "kv_v1",   "watch",   "management",
+    "listing", "probe", "metrics", "history", "bundle"};
 
 /// What a request is about, which decides how it finds its node.
 enum class Subject : uint8_t {

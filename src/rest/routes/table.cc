@@ -21,6 +21,7 @@ std::span<const Route> all_routes() {
   constexpr Family kKeyspace{RouteClass::kKeyValueV1, Subject::kKeyspace};
   constexpr Family kKeyspaceWatch{RouteClass::kWatch, Subject::kKeyspace};
   constexpr Family kHistory{RouteClass::kHistory, Subject::kKeyspace};
+  constexpr Family kBundles{RouteClass::kBundle, Subject::kCluster};
   constexpr Family kSplits{RouteClass::kManagement, Subject::kKeyspace};
   constexpr Family kManagement{RouteClass::kManagement, Subject::kCluster};
   constexpr Family kLists{RouteClass::kListing, Subject::kCluster};
@@ -103,6 +104,8 @@ std::span<const Route> all_routes() {
        "Ends a reservation that no commit has used", release_reservation, Guard::kRead},
       {kPost, "/v1/batch", kReader, kKeyspace, Body::kJsonValues, "", Body::kJson, "200",
        "Runs several operations, atomically per range", run_batch},
+      {kPost, "/v1/bundle", kUser, kBundles, Body::kBundle, "", Body::kBundle, "200",
+       "Runs several independent requests for keys, and streams their responses", run_bundle},
       {kGet, "/v1/watch", kReader, kKeyspaceWatch, Body::kNone, kWatchQuery, Body::kEvents,
        "200 409 410", "Streams changes of keys of the sharded keyspace", watch_keys},
       {kPost, "/v1/watch", kReader, kKeyspaceWatch, Body::kJsonPosition, kWatchQuery, Body::kEvents,

@@ -181,8 +181,9 @@ class Flood:
                 is_turned_away = outcome == CLOSED and self.bed.cluster.security
                 if not (burst.is_polite(outcome) or is_turned_away):
                     wrong.append(f"{burst}: {count} times {outcome} {tally.details[outcome]}")
-            # A batch returns 200 even if its operations have timed out.
-            if Mode.LOCKED in burst.mode and burst.route != "POST /v1/batch":
+            # These return 200 even if their operations have timed out.
+            has_parts = burst.route in ("POST /v1/batch", "POST /v1/bundle")
+            if Mode.LOCKED in burst.mode and not has_parts:
                 if served := burst.count_served(tally):
                     wrong.append(f"{burst}: {served} requests did not wait for the lock")
         return wrong

@@ -4,8 +4,10 @@ import dataclasses
 import functools
 import json
 import struct
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any
+
+import bundles
 
 from .http_requests import Http
 from .shape import Client, Mode, Shape
@@ -18,6 +20,7 @@ KEY_BYTES, VALUE_BYTES, ITEMS = 4096, 8 * MIB, 1024
 MANY_KEYS, LONG_KEYS, RANGES = 10_000, 1_000, 16
 COUNTS = 500  # Each takes 8 KiB of a transaction's 4 MiB.
 OVERLAPS = 8
+BUNDLE_REQUESTS, BUNDLE_BYTES = 64, 64 << 10
 READS = Mode.UNREAD | Mode.FORWARDED
 # Without the lock, a node needs many seconds to serve these shapes.
 ONLY_LOCKED = (Mode.LOCKED,)
@@ -309,6 +312,15 @@ def longest_batch(client: Client) -> Http:
     return Http("POST", "/v1/batch", many_gets("ops", client, put(client.key("p/small"))))
 
 
+def bundle_of(method: str, key: str, value_bytes: int = 0) -> Callable[[Client], Http]:
+    def bundle(client: Client) -> Http:
+        request = bundles.request(method, f"/v1/kv/{client.key(key)}", b"v" * value_bytes)
+        count = min(BUNDLE_REQUESTS, BUNDLE_BYTES // len(request))
+        return Http("POST", "/v1/bundle", request * count)
+
+    return bundle
+
+
 def original(client: Client, method: str, path: str, body: object = b"") -> Http:
     return Http(method, f"/{GROUP}{path}?{client.forward}".rstrip("?"), body)
 
@@ -387,6 +399,13 @@ CASES: dict[str, list[Shape]] = {
         Shape("large results of many ranges",
               lambda c: Http("POST", "/v1/batch", {"ops": in_each_range(c)}), 50, modes=READS,
               needs=(large_values_in_many_ranges,)),
+    ],
+    "POST /v1/bundle": [
+        Shape("most writes", bundle_of("PUT", "p/small", 960), 1000, modes=KEYSPACE.writes),
+        Shape("small values", bundle_of("GET", "g"), 1000, modes=READS,
+              needs=(KEYSPACE.small_value,)),
+        Shape("largest values", bundle_of("GET", "f/0"), 20, modes=READS,
+              needs=(KEYSPACE.large_value,), alone=()),
     ],
     "GET /v1/groups/{group}/backup": [
         Shape("large group", lambda c: EXPLICIT.http(c, "GET", "/backup"), 100, modes=READS,
