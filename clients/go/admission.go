@@ -2,7 +2,6 @@ package multiraft
 
 import (
 	"context"
-	"net/http"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -98,11 +97,11 @@ func (t *ticket) pauseLaneSlot(sentAt instant) {
 }
 
 // joinLane moves the call to the lane that a response names.
-func (t *ticket) joinLane(header http.Header) {
-	rangeID, _, _ := strings.Cut(header.Get("Multiraft-Range"), ";")
+func (t *ticket) joinLane(r *response) {
+	rangeID, _, _ := strings.Cut(r.field("Multiraft-Range"), ";")
 	name := "range " + rangeID
 	if rangeID == "" {
-		name = "group " + header.Get("Multiraft-Group")
+		name = "group " + r.field("Multiraft-Group")
 	}
 	if t.lane != nil && t.lane.name == name {
 		return

@@ -33,14 +33,15 @@ type request struct {
 	isAnonymous    bool     // The token is not sent.
 	isProbe        bool     // Its connection is kept only if there is no other.
 	isRenewal      bool     // Its hedges need no token.
+	mayBeBundled   bool     // It concerns single keys, and has a small response.
 	needsNoSlot    bool
 	timeoutMin     time.Duration // Replaces a shorter timeout of the client.
 }
 
 func (r *request) isUpload() bool { return len(r.body) > smallBodyBytesMax }
 
-// attempt is one HTTP request. Its connection fills in the response and then sends the attempt to
-// the channel done, unless the attempt was aborted before.
+// attempt is one HTTP request. Its connection or its bundle fills in the response and then sends the
+// attempt to the channel done, unless the attempt was aborted before.
 type attempt struct {
 	route
 	request     *request
@@ -49,7 +50,12 @@ type attempt struct {
 	credentials *credentials
 	done        chan<- *attempt
 	startedAt   instant
-	isReused    bool // The connection has carried an earlier request.
+	isReused    atomic.Bool // The connection has carried an earlier request.
+
+	fitsBundle          bool
+	commonAt, commonEnd int                    // The lines of head that a bundle sends only once.
+	bundle              atomic.Pointer[bundle] // The one that carries this attempt. It changes only under the mutex.
+	load                *bundle                // The one that this attempt carries.
 
 	progressAt atomic.Int64 // The instant at which bytes were last sent or received.
 	writer     sync.WaitGroup
@@ -71,26 +77,32 @@ type attempt struct {
 
 // encode builds the head. The lines in extra are those that differ between attempts.
 func (a *attempt) encode(extra []byte) {
-	r := a.request
-	size := 256 + len(r.target) + len(r.header) + len(extra) + len(a.credentials.authorization)
-	if !r.isUpload() {
-		size += len(r.body)
+	if body := a.request.body; a.request.isUpload() {
+		a.head = a.encodeHead(extra, len(body), 0)
+	} else {
+		a.head = append(a.encodeHead(extra, len(body), len(body)), body...)
 	}
-	head := appendAll(make([]byte, 0, size), r.method, " ", r.target, " HTTP/1.1\r\nHost: ", a.to.String(),
-		"\r\nUser-Agent: multiraft-go\r\nX-Request-Id: ", a.id, "\r\n", r.header)
+}
+
+// encodeHead returns a buffer that has room for spareBytes more.
+func (a *attempt) encodeHead(extra []byte, bodyBytes, spareBytes int) []byte {
+	r := a.request
+	size := 256 + len(r.target) + len(r.header) + len(extra) + len(a.credentials.authorization) + spareBytes
+	head := appendAll(make([]byte, 0, size), r.method, " ", r.target, " HTTP/1.1\r\n")
+	a.commonAt = len(head)
+	head = appendAll(head, "Host: ", a.to.String(), "\r\nUser-Agent: multiraft-go\r\nX-Request-Id: ", a.id, "\r\n")
 	if !r.isAnonymous {
 		head = append(head, a.credentials.authorization...)
 	}
 	if a.clusterID != "" {
 		head = appendAll(head, "Multiraft-Cluster: ", a.clusterID, "\r\n")
 	}
+	a.commonEnd = len(head)
+	head = append(head, r.header...)
 	if r.method == http.MethodPut || r.method == http.MethodPost || r.method == http.MethodPatch {
-		head = appendNumber(head, "Content-Length: ", int64(len(r.body)))
+		head = appendNumber(head, "Content-Length: ", int64(bodyBytes))
 	}
-	a.head = append(append(head, extra...), "\r\n"...)
-	if !r.isUpload() {
-		a.head = append(a.head, r.body...)
-	}
+	return append(append(head, extra...), "\r\n"...)
 }
 
 func appendAll(buffer []byte, texts ...string) []byte {
@@ -131,7 +143,13 @@ func (a *attempt) write(c *connection) {
 	}
 }
 
-func (a *attempt) progress() instant { return instant(a.progressAt.Load()) }
+func (a *attempt) progress() instant {
+	at := instant(a.progressAt.Load())
+	if b := a.bundle.Load(); b != nil {
+		return longer(at, b.carrier.progress())
+	}
+	return at
+}
 
 // measureUpload counts acknowledgements as progress, because the kernel accepts an upload long
 // before a slow link has carried it.
@@ -159,6 +177,14 @@ func (a *attempt) attach(c *connection) bool {
 	return !a.isEnded
 }
 
+// beginDial returns false if the attempt has been aborted.
+func (a *attempt) beginDial(cancel context.CancelFunc) bool {
+	a.mutex.Lock()
+	defer a.mutex.Unlock()
+	a.cancelDial = cancel
+	return !a.isEnded
+}
+
 func (a *attempt) markSent() bool {
 	a.mutex.Lock()
 	defer a.mutex.Unlock()
@@ -177,19 +203,42 @@ func (a *attempt) end() bool {
 	a.mutex.Lock()
 	defer a.mutex.Unlock()
 	wasOpen := !a.isEnded
-	a.isEnded = true
+	if wasOpen {
+		a.markEnded()
+	}
 	return wasOpen
 }
 
-// abort closes the connection of an open attempt. It returns false if the attempt has already
-// ended, or if it was sent and evenIfSent is false. Such an attempt still arrives at its channel.
+// markEnded needs the mutex.
+func (a *attempt) markEnded() {
+	if a.isEnded = true; a.fitsBundle {
+		a.to.bundler.leave()
+	}
+}
+
+// report hands over an attempt that has ended.
+func (a *attempt) report() {
+	if a.load != nil {
+		a.load.finish()
+	} else {
+		a.done <- a
+	}
+}
+
+// abort closes the connection of an open attempt, unless other members of its bundle need that. It
+// returns false if the attempt has already ended, or if it was sent and evenIfSent is false. Such an
+// attempt still arrives at its channel.
 func (a *attempt) abort(evenIfSent bool) bool {
 	a.mutex.Lock()
 	defer a.mutex.Unlock()
 	if a.isEnded || (a.isSent && !evenIfSent) {
 		return false
 	}
-	a.isEnded = true
+	a.markEnded()
+	if b := a.bundle.Load(); b != nil {
+		b.leave()
+		return true
+	}
 	if a.cancelDial != nil {
 		a.cancelDial()
 	}

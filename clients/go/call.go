@@ -285,7 +285,7 @@ func (c *call) conclude(a *attempt) bool {
 		c.explain(a.err)
 	}
 	if next.needsLane {
-		c.ticket.joinLane(a.header)
+		c.ticket.joinLane(&a.response)
 	}
 	retryAfter := ""
 	if a.isFromNode {

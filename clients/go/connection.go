@@ -31,8 +31,9 @@ type connection struct {
 
 	// Only the goroutine of the connection uses these.
 	reader    *bufio.Reader
-	receiver  *attempt // The attempt whose response is being read.
-	allowance int      // The bytes that may still be read for it.
+	parts     *bufio.Reader // Reads the body of a bundle's response. Nil until the first one.
+	receiver  *attempt      // The attempt whose response is being read.
+	allowance int           // The bytes that may still be read for it.
 
 	// The mutex of the pool guards these.
 	attempt *attempt // Nil while the connection is idle.
@@ -84,39 +85,36 @@ func (c *connection) serve() {
 			c.pool.discard(c)
 		}
 		if isWanted {
-			a.done <- a
+			a.report()
 		}
 	}
 }
 
 func (c *connection) receive(a *attempt) (isReusable bool, err error) {
-	message, err := http.ReadResponse(c.reader, nil)
-	for err == nil && message.StatusCode < http.StatusOK {
-		message, err = http.ReadResponse(c.reader, nil)
-	}
+	h, err := readHead(c.reader)
 	if err != nil {
 		return false, err
 	}
-	a.status, a.header, c.allowance = message.StatusCode, message.Header, responseBytesMax
+	a.status, a.lines, c.allowance = h.status, h.lines, responseBytesMax
 	id := a.field("X-Request-Id")
 	a.hasOtherID = id != "" && id != a.id
-	mayBeRefusal := message.Close && a.status >= http.StatusBadRequest
-	switch length := message.ContentLength; {
+	mayBeRefusal := h.closes && a.status >= http.StatusBadRequest
+	switch {
 	case a.hasOtherID && !a.acceptsOtherID && !mayBeRefusal:
 		return false, nil
+	case a.load != nil && a.isBundleResponse():
+		isReusable, err = a.load.receive(c, h.body(c.reader))
+		return isReusable && !h.closes && c.reader.Buffered() == 0, err
 	case a.request.isStream && a.status == http.StatusOK:
-		a.stream = &stream{connection: c, body: message.Body, closed: make(chan struct{})}
+		a.stream = &stream{connection: c, body: h.body(c.reader), closed: make(chan struct{})}
 		return false, nil
-	case length < 0 || length > valueBytesMax:
-		a.body, err = io.ReadAll(message.Body)
-	case length > 0:
-		a.body = make([]byte, length)
-		_, err = io.ReadFull(message.Body, a.body)
 	}
+	a.body, err = h.readBody(c.reader)
 	if a.hasOtherID && mayBeRefusal && a.isRefusalOfHead() {
 		a.hasOtherID = false
 	}
-	return !message.Close && c.reader.Buffered() == 0, err
+	c.to.bundler.learn(a)
+	return !h.closes && c.reader.Buffered() == 0, err
 }
 
 // awaitWriter reports whether the whole request was written. A response can precede its end.

@@ -16,6 +16,7 @@ type address struct {
 	isGiven       bool
 	heardAt       atomic.Int64 // The instant at which bytes have last arrived.
 	usualTime     atomic.Int64 // The moving average of its response times.
+	bundler       bundler
 
 	// The mutex of the cluster guards the remaining fields.
 	failure            *Error // Not nil while the address is down.

@@ -93,7 +93,7 @@ func (c *cluster) noteRecovery(first, oldest, served *attempt) {
 	if oldest == served {
 		return
 	}
-	learned := onOvertaking(now-served.startedAt, now-oldest.progress(), oldest.to == to, oldest.isReused)
+	learned := onOvertaking(now-served.startedAt, now-oldest.progress(), oldest.to == to, oldest.isReused.Load())
 	if learned.earnsTokens {
 		c.tokens.reward()
 	}

@@ -154,7 +154,9 @@ func (k *Keyspace) get(ctx context.Context, key, query string) (*Item, error) {
 	if err := checkKey(key); err != nil {
 		return nil, err
 	}
-	a, err := k.read(ctx, k.request(http.MethodGet, "/kv", parameter("key", key)+query))
+	r := k.request(http.MethodGet, "/kv", parameter("key", key)+query)
+	r.mayBeBundled = true
+	a, err := k.read(ctx, r)
 	if err == nil {
 		return &Item{key, a.body, a.etag(), a.timeToLive()}, nil
 	}

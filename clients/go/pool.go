@@ -41,16 +41,29 @@ func newPool(life *lifetime, files *credentialFiles) *pool {
 // is closed, the attempt may never arrive there.
 func (p *pool) start(r *request, way route, extra []byte, done chan<- *attempt) *attempt {
 	a := &attempt{route: way, request: r, done: done, startedAt: clock(), isUploading: r.isUpload()}
-	a.id, a.credentials = p.idPrefix+strconv.FormatUint(p.idCount.Add(1), 36), p.files.get(a.startedAt)
+	a.id, a.credentials = p.newID(), p.files.get(a.startedAt)
 	a.progressAt.Store(int64(a.startedAt))
 	a.encode(extra)
+	if a.fitsBundle = fitsBundle(a, extra); !a.fitsBundle || !a.to.bundler.enter(p, a) {
+		p.send(a)
+	}
+	return a
+}
+
+func (p *pool) newID() string { return p.idPrefix + strconv.FormatUint(p.idCount.Add(1), 36) }
+
+// send gives the attempt a connection of its own, without blocking.
+func (p *pool) send(a *attempt) {
 	a.writer.Add(1)
 	if c := p.take(a); c != nil {
 		p.write(c, a)
-		return a
+		return
 	}
 	ctx, cancel := context.WithTimeout(p.life.Context, connectTimeout)
-	a.cancelDial = cancel
+	if !a.beginDial(cancel) {
+		cancel()
+		return
+	}
 	p.life.spawn(func() {
 		c, err := p.connect(ctx, a)
 		cancel()
@@ -58,7 +71,7 @@ func (p *pool) start(r *request, way route, extra []byte, done chan<- *attempt) 
 		case err != nil:
 			if a.end() {
 				a.cause = err
-				a.done <- a
+				a.report()
 			}
 		case a.attach(c):
 			p.write(c, a)
@@ -67,10 +80,12 @@ func (p *pool) start(r *request, way route, extra []byte, done chan<- *attempt) 
 			p.discard(c)
 		}
 	})
-	return a
 }
 
 func (p *pool) write(c *connection, a *attempt) {
+	if a.load != nil {
+		a.load.pack(c)
+	}
 	if a.isSmall() {
 		a.write(c)
 	} else {
@@ -104,7 +119,8 @@ func (p *pool) connect(ctx context.Context, a *attempt) (*connection, error) {
 	return c, nil
 }
 
-// take assigns an idle connection to the attempt, or returns nil.
+// take assigns an idle connection to the attempt. It returns nil if there is none, or if the attempt
+// has been aborted.
 func (p *pool) take(a *attempt) *connection {
 	if a.needsNewConnection {
 		return nil
@@ -114,10 +130,14 @@ func (p *pool) take(a *attempt) *connection {
 	for idle := p.idle[a.to]; len(idle) > 0; {
 		last := len(idle) - 1
 		c := idle[last]
+		isUsable := c.tls == a.credentials.tls && a.startedAt-c.usedAt < idleTimeMax
+		if isUsable && !a.attach(c) {
+			return nil
+		}
 		idle[last], idle = nil, idle[:last]
-		p.idle[a.to] = idle
-		if c.tls == a.credentials.tls && a.startedAt-c.usedAt < idleTimeMax {
-			c.attempt, a.connection, a.isReused = a, c, true
+		if p.idle[a.to] = idle; isUsable {
+			c.attempt = a
+			a.isReused.Store(true)
 			return c
 		}
 		c.close()

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"strconv"
 	"strings"
 )
@@ -15,12 +14,13 @@ import (
 // response is the result of an attempt.
 type response struct {
 	// The connection sets these.
-	status     int
-	header     http.Header
-	body       []byte
-	stream     *stream
-	hasOtherID bool
-	cause      error // Why no complete response has arrived.
+	status      int
+	lines       string // Its headers.
+	bundleLines string // Those of the response to its bundle.
+	body        []byte
+	stream      *stream
+	hasOtherID  bool
+	cause       error // Why no complete response has arrived.
 
 	// attempt.interpret sets these.
 	isFromNode     bool
@@ -30,12 +30,13 @@ type response struct {
 	err            *Error
 }
 
-// field takes a name in its canonical spelling, and is faster than Header.Get.
+// field returns "" if the header is missing.
 func (r *response) field(name string) string {
-	if values := r.header[name]; len(values) > 0 {
-		return values[0]
+	value, _ := findField(r.lines, name)
+	if value == "" {
+		value, _ = findField(r.bundleLines, name)
 	}
-	return ""
+	return value
 }
 
 // number returns 0 if the header is missing or is not a number.
@@ -63,7 +64,7 @@ func (a *attempt) interpret() {
 	case a.cause != nil:
 		a.err = networkError(a.to, a.cause, a.connection != nil)
 		// In TLS 1.3, a node refuses a client certificate only after the request was written.
-		isRefused := a.err.Code == "tls" && !a.isReused && strings.Contains(a.cause.Error(), "certificate")
+		isRefused := a.err.Code == "tls" && !a.isReused.Load() && strings.Contains(a.cause.Error(), "certificate")
 		a.failure, a.mayHaveArrived = causeBroken, a.wasSent() && !isRefused
 		if a.connection == nil || a.err.Code == "tls" {
 			a.failure = causeUnreachable

@@ -1,6 +1,7 @@
 package multiraft
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -123,6 +124,8 @@ func (k *Keyspace) requestFor(w *write) *request {
 	if !w.isPlain() {
 		r := k.txnRequest(w.body, &outcome{})
 		r.isWrite = hasWrites(w.then) || hasWrites(w.otherwise)
+		// The values that a transaction reads may be large.
+		r.mayBeBundled = r.isWrite && !bytes.Contains(w.body, []byte(`"get"`))
 		return r
 	}
 	query := parameter("key", w.key)
@@ -134,6 +137,7 @@ func (k *Keyspace) requestFor(w *write) *request {
 	}
 	r := k.request(http.MethodDelete, "/kv", query)
 	r.isLongWork = w.call == callDeletePrefix
+	r.mayBeBundled = !r.isLongWork
 	if r.isWrite = true; w.call == callPut {
 		r.method, r.body = http.MethodPut, w.body
 	}

@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 import enum
+import io
 import itertools
 import json
 import re
@@ -10,13 +11,16 @@ import socket
 import threading
 import time
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor, as_completed
 from typing import BinaryIO
 
+import bundles
 from harness import eventually
 
 DELAY_S = 0.2
 NEW_HEADERS = [
-    "Multiraft-" + name for name in ("Cluster", "Heartbeat", "History", "Timeout", "Leader-Wait")]
+    "Multiraft-" + name
+    for name in ("Bundles", "Cluster", "Heartbeat", "History", "Timeout", "Leader-Wait")]
 
 
 class Fault(enum.Enum):
@@ -95,7 +99,26 @@ def read_message(stream: BinaryIO) -> Message:
     message.body = stream.read(size)
     if len(message.body) < size:
         raise ConnectionError
+    if message.header("Content-Type") == bundles.TYPE and message.header("Transfer-Encoding"):
+        # It is passed on whole, so that it can be lost or cut like any other response.
+        while size := int(stream.readline() or b"0", 16):
+            message.body += stream.read(size + 2)[:-2]
+        stream.readline()
+        message = message.with_header("Transfer-Encoding", None)
+        message = message.with_header("Content-Length", str(len(message.body)))
     return message
+
+
+def requests_in(bundle: Message) -> list[Message]:
+    """Each gets the headers of the bundle, as if it had been sent alone."""
+    stream, requests = io.BytesIO(bundle.body), list[Message]()
+    while stream.tell() < len(bundle.body):
+        request = read_message(stream)
+        for name in "Host", "Authorization", "Multiraft-Cluster", "Multiraft-Leader-Wait":
+            request = request.with_header(name, request.header(name) or bundle.header(name))
+        request_id = f"{bundle.header('X-Request-Id')}.{len(requests)}"
+        requests.append(request.with_header("X-Request-Id", request_id))
+    return requests
 
 
 @dataclasses.dataclass
@@ -109,6 +132,8 @@ class Plan:
     edit_response: Callable[[Message], Message] = lambda response: response
     # Clients cannot learn other addresses, as if their user lacked the role monitor.
     hides_nodes: bool = False
+    # Each request of a bundle is chosen, recorded and forwarded as if it had come alone.
+    splits_bundles: bool = True
     requests: list[Message] = dataclasses.field(default_factory=list)
     connections: int = 0
     last_key_response: Message = dataclasses.field(default_factory=lambda: Message(b""))
@@ -135,6 +160,8 @@ class FaultProxy:
         self.sockets: set[socket.socket] = set()
         self.spoiled: dict[socket.socket, Fault | Page] = {}
         self.spoiled_requests = 0
+        # Starting many threads takes long on a busy machine, and hedges must not overtake them.
+        self.starting = threading.Lock()
         family = socket.AF_INET6 if ":" in host else socket.AF_INET
         self.listener = socket.create_server((host, port), family=family, backlog=4096)
         threading.Thread(target=self.accept, daemon=True).start()
@@ -149,7 +176,8 @@ class FaultProxy:
                 client, _ = self.listener.accept()
                 self.plan.connections += 1
                 self.sockets.add(client)
-                threading.Thread(target=self.serve, args=[client], daemon=True).start()
+                with self.starting:
+                    threading.Thread(target=self.serve, args=[client], daemon=True).start()
 
     def serve(self, client: socket.socket) -> None:
         with contextlib.suppress(OSError), client:
@@ -158,12 +186,15 @@ class FaultProxy:
                 self.relay(client, node)
         self.sockets.discard(client)
 
-    def relay(self, client: socket.socket, node: socket.socket) -> None:
-        connection = next(self.connection_numbers)
+    def relay(self, client: socket.socket, node: socket.socket, connection: int = 0) -> None:
+        connection = connection or next(self.connection_numbers)
         with client.makefile("rb") as requests, node.makefile("rb") as responses:
             while True:
                 request, plan = read_message(requests), self.plan
                 request.via, request.connection = self.address, connection
+                if request.is_for("bundle") and plan.splits_bundles and client not in self.spoiled:
+                    self.split(request, client, node.getpeername())
+                    continue
                 plan.requests.append(request)
                 self.spoiled_requests += client in self.spoiled
                 fault = self.spoiled.get(client) or plan.choose(request)
@@ -187,7 +218,7 @@ class FaultProxy:
                 response = plan.edit_response(read_message(responses))
                 if fault is Fault.REPLAY:
                     response = plan.last_key_response
-                elif request.is_for("kv|txn"):
+                elif request.is_for("kv|txn|bundle"):
                     plan.last_key_response = response
                 if fault is Fault.CUT_RESPONSE:
                     client.sendall((response.head + response.body)[:-3])
@@ -200,6 +231,46 @@ class FaultProxy:
                         client.sendall(data)
                         left -= len(data)
                     return
+
+    def split(self, bundle: Message, client: socket.socket, node: tuple[str, int]) -> None:
+        """Responds to a bundle. A request that gets no response of a node breaks all of it."""
+        requests = requests_in(bundle)
+        threads = ThreadPoolExecutor(len(requests))
+        with self.starting:
+            numbers = {
+                threads.submit(self.relay_part, request, node, bundle.connection): number
+                for number, request in enumerate(requests)}
+        threads.shutdown(wait=False)
+        head = Message(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
+        head = head.with_header("Content-Type", bundles.TYPE)
+        for count, future in enumerate(as_completed(numbers)):
+            response, number = future.result(), numbers[future]
+            own_id = requests[number].header("X-Request-Id")
+            is_own = response.header("X-Request-Id") in (None, own_id)
+            if not (response.header("Multiraft-Served-By") and is_own):
+                raise ConnectionError
+            for name in "Multiraft-Served-By", "Multiraft-Cluster", "Server", "Via":
+                head = head.with_header(name, response.header(name))
+            status, lines = response.head[9:12], response.head.split(b"\r\n", 1)[1][:-2]
+            part = b"%d %s %d %d\r\n" % (number, status, len(lines), len(response.body))
+            part += lines + response.body
+            client.sendall((b"" if count else head.head) + b"%x\r\n%s\r\n" % (len(part), part))
+        client.sendall(b"0\r\n\r\n")
+
+    def relay_part(self, request: Message, node: tuple[str, int], connection: int) -> Message:
+        def serve() -> None:
+            with contextlib.suppress(OSError), far, socket.create_connection(node) as upstream:
+                self.relay(far, upstream, connection)
+
+        near, far = socket.socketpair()
+        self.sockets.add(near)
+        threading.Thread(target=serve, daemon=True).start()
+        try:
+            with near, near.makefile("rb") as responses:
+                near.sendall(request.head + request.body)
+                return read_message(responses)
+        finally:
+            self.sockets.discard(near)
 
     def deliver(self, request: Message) -> None:
         with socket.create_connection(next(self.nodes), 60) as node:

@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from datetime import UTC, datetime
 
 from multiraft import InvalidRequest
+from multiraft._bundle_parser import BundleParser, Part
 from multiraft._credentials import parse_token_file
 from multiraft._event_stream import EventStream
 from multiraft._http import ResponseParser
@@ -90,6 +91,24 @@ def check_http(rng: random.Random) -> None:
         assert parse_response(split(damaged, rng)) == parse_response([damaged])
 
 
+def parse_parts(pieces: list[bytes]) -> list[Part] | None:
+    parser = BundleParser({"via": "proxy"})
+    try:
+        return [part for piece in pieces for part in parser.feed(piece)]
+    except ValueError:
+        return None
+
+
+def check_bundle(rng: random.Random) -> None:
+    body = b'1 200 9 %d\r\nETag: 7\r\n%s0 204 0 0\r\n' % (len(BODY), BODY)
+    parts = [(1, 200, {"via": "proxy", "etag": "7"}, BODY), (0, 204, {"via": "proxy"}, b"")]
+    assert parse_parts(split(body, rng)) == parse_parts([bytes([byte]) for byte in body]) == parts
+    assert parse_parts([body[: rng.randrange(len(body))]]) in ([], parts[:1])
+    for _ in range(20):
+        damaged = damage(body, rng)
+        assert parse_parts(split(damaged, rng)) == parse_parts([damaged])
+
+
 def check_settings(rng: random.Random) -> None:
     minutes, seconds = rng.randrange(99), rng.randrange(99)
     duration = f"{minutes}.5m{seconds}s"
@@ -105,7 +124,7 @@ def check_settings(rng: random.Random) -> None:
 def fuzz(seeds: Iterable[int]) -> None:
     for seed in seeds:
         try:
-            for check in check_events, check_http, check_settings:
+            for check in check_events, check_http, check_bundle, check_settings:
                 check(random.Random(seed))
         except Exception as error:
             raise AssertionError(f"seed {seed} has failed") from error

@@ -111,6 +111,7 @@ def test_Workload_WithKillsFreezesAndSplits_StaysExact(failing_cluster, drivers)
         workload.wait_for_progress("with a frozen node")
         cluster.nodes[1].signal(signal.SIGCONT)
 
+        cluster.plan.splits_bundles = False
         cluster.plan.choose = lambda _: rng.choice(FAULTS) if rng.random() < FAULT_RATE else None
         cluster.plan.stream_bytes = lambda: int(2 ** rng.uniform(8, 18))
         for number in 1, 2:

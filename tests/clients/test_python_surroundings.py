@@ -199,6 +199,7 @@ def test_IdleConnections_ToSeveralNodes_ShareOneLimit(monkeypatch):
     used = []
     for number, address in enumerate("aaabbbccc"):
         used.append(Mock(address=address, active_at=number, response=Mock(closes=False)))
+        used[-1].release.return_value = used[-1]
         pool.give_back(used[-1])
     assert [connection.close.called for connection in used] == [True] * 5 + [False] * 4
 

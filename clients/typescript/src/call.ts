@@ -205,7 +205,7 @@ export class Call {
     const route = cluster.route(this.#tried, now);
     if (!route?.needsNewConnection || !this.#lastFailure) return route;
     if (!this.#lastFailure.needsNewConnection) return { address: route.address };
-    this.#lastFailure.attempt.connection.closeIfIdle();
+    this.#lastFailure.attempt.connection?.closeIfIdle();
     return route;
   }
 
@@ -325,7 +325,7 @@ export class Call {
       tookMs,
       silentMs: now - oldest.activeAt,
       isSameAddress: oldest.address === address,
-      isReused: oldest.connection.isReused,
+      isReused: !!oldest.connection?.isReused,
     });
     if (lesson.earnsTokens) this.#admission.budget.reward();
     if (lesson.losesRequests) address.noteLostRequest(now);

@@ -5,8 +5,15 @@ import type { Connection, ConnectionUser } from "./pool";
 const INLINE_BYTES = 1024;
 const PIECE_BYTES = 64 << 10;
 
-/** An exchange calls none of these before its constructor returns, nor after `close`. */
+export interface Message {
+  head: string;
+  body?: Buffer;
+}
+
+/** An exchange calls only `compose` before its constructor returns, and nothing after `close`. */
 export interface ExchangeOwner {
+  /** Returns the request, at the moment when it can be written. */
+  compose(): Message;
   /** The operating system has accepted a piece of the request. */
   onSent(isLast: boolean): void;
   onHead(head: ResponseHead): void;
@@ -26,14 +33,13 @@ export class Exchange implements ConnectionUser {
   /** Once this is false, the connection may belong to another exchange. */
   #isOpen = true;
 
-  constructor(
-    private readonly connection: Connection,
-    private readonly head: string,
-    private readonly body: Buffer | undefined,
-    private readonly owner: ExchangeOwner,
-  ) {
+  constructor(private readonly connection: Connection, private readonly owner: ExchangeOwner) {
     connection.user = this;
     if (connection.isEstablished) this.onEstablished();
+  }
+
+  get isComplete(): boolean {
+    return this.#parser.isComplete;
   }
 
   /** Closes the connection, unless the response is complete. */
@@ -61,7 +67,9 @@ export class Exchange implements ConnectionUser {
   }
 
   onEstablished() {
-    const { head, body, connection: { socket } } = this;
+    if (!this.#isOpen) return;
+    const { head, body } = this.owner.compose();
+    const { socket } = this.connection;
     if (body && body.length >= INLINE_BYTES) {
       socket.cork();
       socket.write(head, "latin1");

@@ -3,6 +3,7 @@ import { invalid } from "./errors";
 
 /** Limits a head together with the interim responses before it, and likewise a trailer. */
 export const HEAD_BYTES_MAX = 64 << 10;
+export const RESPONSE_BYTES_MAX = 128 << 20;
 
 const VERSION = "HTTP/1.";
 const STATUS_LINE = /^HTTP\/1\.([01]) ([1-9]\d\d)(?: [\t -~\x80-\xff]*)?\r\n$/;
@@ -21,24 +22,22 @@ export interface ResponseHead {
   headers: ResponseHeaders;
 }
 
-/**
- * Returns the head of a request, to be sent as Latin-1. The method and the names of the headers
- * must be constants. Throws if the target or a value could end its line.
- */
-export function formatHead(
-  method: string,
-  target: string,
-  headers: Record<string, string>,
-  bodyBytes?: number,
-): string {
-  if (NOT_IN_TARGET.test(target)) throw invalid("a URL must not have spaces or control characters");
-  let head = `${method} ${target} HTTP/1.1\r\n`;
+/** The names must be constants. Throws if a value could end its line. */
+export function formatHeaders(headers: Record<string, string>): string {
+  let lines = "";
   for (const name of Object.keys(headers)) {
     const value = headers[name]!;
     // The value is left out, because it may be the token.
     if (NOT_IN_VALUE.test(value)) throw invalid(`the header ${name} has an invalid character`);
-    head += `${name}: ${value}\r\n`;
+    lines += `${name}: ${value}\r\n`;
   }
+  return lines;
+}
+
+/** Returns the head of a request, to be sent as Latin-1. Throws if the target is invalid. */
+export function formatHead(method: string, target: string, lines: string, bodyBytes?: number) {
+  if (NOT_IN_TARGET.test(target)) throw invalid("a URL must not have spaces or control characters");
+  const head = `${method} ${target} HTTP/1.1\r\n${lines}`;
   // Some proxies refuse a POST without a length, even if it has no body.
   const hasLength = bodyBytes !== undefined || (method !== "GET" && method !== "DELETE");
   return hasLength ? `${head}Content-Length: ${bodyBytes ?? 0}\r\n\r\n` : `${head}\r\n`;
@@ -49,7 +48,8 @@ type State =
   "status" | "field" | "body" | "bodyUntilEnd" | "chunkSize" | "chunk" | "trailer" | "nothing";
 
 /** The message quotes nothing of the response, which may echo the token. */
-const malformed = (why: string) => new SyntaxError(`the response is not valid HTTP: ${why}`);
+export const malformed = (why: string) =>
+  new SyntaxError(`the response is not valid HTTP: ${why}`);
 
 /** Parses one response, in whatever pieces it arrives. It skips interim responses. */
 export class ResponseParser {

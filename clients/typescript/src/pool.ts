@@ -1,5 +1,6 @@
 import * as net from "node:net";
 import * as tls from "node:tls";
+import { Bundler } from "./bundle";
 import type { HostAndPort } from "./settings";
 
 const IDLE_CONNECTIONS_MAX = 256;
@@ -55,6 +56,7 @@ export class Connection {
 
 /** The connections to one address. */
 export class Pool {
+  readonly bundler = new Bundler();
   /** The most recently used connection is the last. */
   #idle: Connection[] = [];
   #session?: { context: tls.SecureContext; ticket: Buffer };

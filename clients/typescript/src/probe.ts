@@ -47,7 +47,7 @@ export class Probe {
 
   /** Node.js cannot exit while a socket is connecting, even if the socket is unreferenced. */
   get holdsProcess(): boolean {
-    return this.#open.some(({ connection }) => connection.socket.connecting);
+    return this.#open.some(({ connection }) => connection?.socket.connecting);
   }
 
   end(reply?: Reply) {
@@ -92,7 +92,7 @@ export class Probe {
       }
       address.noteRoundTrip(reply.endedAt - attempt.startedAt);
       address.replacesIds = (reply.headers["x-request-id"] ?? attempt.id) !== attempt.id;
-      if (address.pool.hasIdle) attempt.connection.socket.destroy();
+      if (address.pool.hasIdle) attempt.connection?.socket.destroy();
       const { identity } = this.sender;
       const mustConfirm = address.endpoint.clusterId !== undefined || identity.isNamed;
       if (mustConfirm && !reply.headers["multiraft-cluster"]) this.#confirm(reply);

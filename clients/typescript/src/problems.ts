@@ -4,7 +4,7 @@ import type { TLSSocket } from "node:tls";
 import type { Address } from "./address";
 import { type Problem, unavailable } from "./errors";
 import type { ResponseHead, ResponseHeaders } from "./http";
-import { errorKind } from "./policy";
+import { type Cause, errorKind } from "./policy";
 import type { Reply, Request } from "./request";
 
 export const isFromNode = (headers: ResponseHeaders) => "multiraft-served-by" in headers;
@@ -23,8 +23,8 @@ export function interpret(
   { expects }: Request,
   { status, headers }: ResponseHead,
   body: Buffer,
+  endedAt: number,
 ): Reply {
-  const endedAt = performance.now();
   if (isFromNode(headers) && status < 300) {
     const json = expects === "json" ? parseJson(body) : undefined;
     if (json || !expects) return { address, endedAt, status, headers, body, json };
@@ -59,6 +59,10 @@ export function wrongCluster({ name }: Address, found: string, expected: string)
   const detail = `${name} belongs to cluster ${found}, not to cluster ${expected}`;
   return unavailable("wrong_cluster", `${detail}; check the endpoints`);
 }
+
+/** Takes a result of `networkProblem`. */
+export const causeOf = ({ code }: Problem): Cause =>
+  code === "connection_lost" ? "broken" : "unreachable";
 
 export function networkProblem({ name }: Address, error: Error, socket: Socket): Problem {
   const { code = "", syscall } = error as NodeJS.ErrnoException;

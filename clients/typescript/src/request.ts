@@ -28,6 +28,8 @@ export interface Request {
   isLongWork?: boolean;
   /** It is not retried if the cluster is too old for it. */
   isOptional?: boolean;
+  /** It concerns single keys and has a small response, so it may travel in a bundle. */
+  mayBeBundled?: boolean;
   /** The token is not sent. */
   isAnonymous?: boolean;
   /** The request finds out who is at an address, so a response of any cluster is accepted. */

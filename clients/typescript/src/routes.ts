@@ -57,7 +57,9 @@ export class Routes {
     const path = this.group === undefined
       ? `/v1/${route}${query.replace("&", "?")}`
       : `/v1/groups/${this.group}/${route}?forward=1${query}`;
-    return { method, path, headers: {}, body: undefined, expects, isWrite: false };
+    return {
+      method, path, headers: {}, body: undefined, expects, isWrite: false, mayBeBundled: false,
+    };
   }
 
   checkSharded(subject: string) {
@@ -82,6 +84,7 @@ export class Routes {
 
   async get(key: Buffer, query: string, limits: Limits): Promise<Item | null> {
     const request = this.request("GET", "kv", parameter("key", key) + query);
+    request.mayBeBundled = true;
     const reply = await this.caller.call(request, limits);
     if (!reply.body) return null;
     const seconds = reply.headers["multiraft-expires-in"];
@@ -138,6 +141,8 @@ export class Routes {
       ? this.#plainRequest(write)
       : this.#txnRequest(write.body, limits);
     request.isWrite = true;
+    // The values that a transaction reads may be large.
+    request.mayBeBundled = isPlain(write) ? !request.isLongWork : !write.body?.includes('"get"');
     request.stamp = stamp;
     const { hook } = this;
     if (hook) {

@@ -55,7 +55,7 @@ export class Survey {
 
   /** Node.js cannot exit while a socket is connecting. That address is slower than a whole call. */
   noteIdle() {
-    for (const attempt of this.#open) if (attempt.connection.socket.connecting) this.#drop(attempt);
+    for (const each of this.#open) if (each.connection?.socket.connecting) this.#drop(each);
   }
 
   stop() {

@@ -128,7 +128,8 @@ async function startExchange(t, serve, body) {
   const connection = pool.open();
   const stream = await new Promise((resolve, onError) => {
     const onHead = () => resolve(exchange.streamBody());
-    const exchange = new Exchange(connection, "request", body, { onSent() {}, onHead, onError });
+    const compose = () => ({ head: "request", body });
+    const exchange = new Exchange(connection, { compose, onSent() {}, onHead, onError });
   });
   return { pool, socket: connection.socket, stream };
 }

@@ -1,7 +1,7 @@
 // The syntax of requests and responses, without a socket.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { formatHead, HEAD_BYTES_MAX, ResponseParser } from "../dist/http.js";
+import { formatHead, formatHeaders, HEAD_BYTES_MAX, ResponseParser } from "../dist/http.js";
 import { seededRandom } from "./mock_node.mjs";
 
 const OK = "HTTP/1.1 200 OK\r\n";
@@ -139,23 +139,24 @@ test("a damaged response has the same result however it is split", () => {
     const whole = parse(text);
     assert.deepEqual(parse(...split(text, below)), whole, `seed ${seed}`);
     // The client sends some of these values back in its own headers.
-    assert.doesNotThrow(() => formatHead("GET", "/", whole.headers ?? {}), `seed ${seed}`);
+    assert.doesNotThrow(() => formatHeaders(whole.headers ?? {}), `seed ${seed}`);
   }
 });
 
 test("a request has a length if it has a body, or if its method usually has one", () => {
-  assert.equal(formatHead("GET", "/a?b", { Host: "c" }), "GET /a?b HTTP/1.1\r\nHost: c\r\n\r\n");
-  assert.equal(formatHead("DELETE", "/", {}), "DELETE / HTTP/1.1\r\n\r\n");
-  assert.equal(formatHead("POST", "/", {}), "POST / HTTP/1.1\r\nContent-Length: 0\r\n\r\n");
-  assert.equal(formatHead("PUT", "/", {}, 12), "PUT / HTTP/1.1\r\nContent-Length: 12\r\n\r\n");
+  const lines = formatHeaders({ Host: "c" });
+  assert.equal(formatHead("GET", "/a?b", lines), "GET /a?b HTTP/1.1\r\nHost: c\r\n\r\n");
+  assert.equal(formatHead("DELETE", "/", ""), "DELETE / HTTP/1.1\r\n\r\n");
+  assert.equal(formatHead("POST", "/", ""), "POST / HTTP/1.1\r\nContent-Length: 0\r\n\r\n");
+  assert.equal(formatHead("PUT", "/", "", 12), "PUT / HTTP/1.1\r\nContent-Length: 12\r\n\r\n");
 });
 
 test("no value can end its line, and the error does not repeat it", () => {
   const isRefusal = (error) => error.name === "InvalidRequest" && !/hunter2/.test(error.message);
   // In Latin-1, U+010A would become a line feed.
   for (const text of ["\r", "\n", "\0", "\x7f", "\u010a"].map((bad) => `hunter2${bad}a: b`)) {
-    assert.throws(() => formatHead("GET", "/", { Authorization: text }), isRefusal);
-    assert.throws(() => formatHead("GET", `/${text.replace(" ", "")}`, {}), isRefusal);
+    assert.throws(() => formatHeaders({ Authorization: text }), isRefusal);
+    assert.throws(() => formatHead("GET", `/${text.replace(" ", "")}`, ""), isRefusal);
   }
-  assert.throws(() => formatHead("GET", "/hunter2 HTTP/1.0", {}), isRefusal);
+  assert.throws(() => formatHead("GET", "/hunter2 HTTP/1.0", ""), isRefusal);
 });

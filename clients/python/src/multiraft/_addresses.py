@@ -26,6 +26,7 @@ class Address:
     def __init__(self, endpoint: HostPort, is_given: bool, family: int, socket_address: Any):
         self.endpoint = endpoint
         self.host_header = str(endpoint)
+        self.first_lines = f"Host: {endpoint}\r\nAccept-Encoding: identity\r\n"  # Of each request.
         self.is_given = is_given
         self.family = family
         self.socket_address = socket_address
@@ -49,6 +50,9 @@ class Address:
         self.is_proxy = False
         self.replaces_ids = False
         self.loses_requests_until = NEVER
+        self.offers_bundles = False
+        self.bundles_paused_until = NEVER
+        self.bundle_pause_seconds = 1  # After the next bundle that fails.
         self.usual_seconds = 0.0
         self.round_trips: tuple[float, ...] = ()  # The seconds of its last probes.
 

@@ -30,10 +30,17 @@ class AsyncConnection(Connection, asyncio.BufferedProtocol):
         super().__init__(address, tls)
         self._buffer = buffer
         self.waiters: list[Waiter] = []
+        self.listener: Callable[[], None] | None = None  # It is called instead of waking those.
         self._loop = asyncio.get_running_loop()
         self._transport: asyncio.Transport | None = None
         self.connecting = self._loop.create_task(self._connect(), name="multiraft-connect")
         self.connecting.add_done_callback(self._after_connecting)
+
+    def _notify(self) -> None:
+        if self.listener:
+            self.listener()
+        else:
+            wake(self.waiters)
 
     async def _connect(self) -> None:
         try:
@@ -48,7 +55,7 @@ class AsyncConnection(Connection, asyncio.BufferedProtocol):
             self._fail(Interrupted("the task that connects was cancelled"))
             if self._socket and self._transport is None:
                 self._socket.close()
-            wake(self.waiters)
+            self._notify()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.Transport, transport)
@@ -56,6 +63,8 @@ class AsyncConnection(Connection, asyncio.BufferedProtocol):
             self._transport.abort()
         else:
             self._on_connected()
+            if self.listener:
+                self.listener()
 
     def get_buffer(self, size_hint: int) -> memoryview:
         return self._buffer
@@ -66,18 +75,18 @@ class AsyncConnection(Connection, asyncio.BufferedProtocol):
         assert self._transport
         if self.failure or self.is_stream and self._is_stream_full():
             self._transport.pause_reading()
-        wake(self.waiters)
+        self._notify()
 
     def _is_stream_full(self) -> bool:
         return self.response.status == 200 and self.response.body_bytes > STREAM_BYTES_MAX
 
     def eof_received(self) -> None:
         self._on_end()
-        wake(self.waiters)
+        self._notify()
 
     def connection_lost(self, error: Exception | None) -> None:
         self._fail(error if isinstance(error, OSError) else Interrupted("the connection has ended"))
-        wake(self.waiters)
+        self._notify()
 
     def take_body(self) -> bytes:
         if self.is_stream and self._is_stream_full() and self._transport and not self.failure:
@@ -112,7 +121,7 @@ class AsyncConnection(Connection, asyncio.BufferedProtocol):
             self.connecting.cancel()
         elif not self._transport.is_closing():
             self._transport.abort()
-        wake(self.waiters)
+        self._notify()
 
 
 class AsyncSignal:

@@ -14,7 +14,7 @@ from collections.abc import Callable, Coroutine, Sequence
 from typing import Any, TypeVar, cast
 
 from ._addresses import Address
-from ._connection import READ_BYTES, Connection, Interrupted
+from ._connection import READ_BYTES, Connection, Interrupted, Message
 from ._runtime import Signal, Step, Stop
 from ._system import now, reraise_if_foreign
 
@@ -63,7 +63,7 @@ class BlockingConnection(Connection):
             if not isinstance(error, BlockingIOError):
                 self._fail(error)
 
-    def send(self, request: bytes, is_stream: bool = False) -> None:
+    def send(self, request: Message, is_stream: bool = False) -> None:
         with self._lock:
             super().send(request, is_stream)
 

@@ -321,18 +321,23 @@ class Call:
             if (offset := scope.cluster.time_offset(address)) is not None:
                 self._time_ms, self._cluster_id = int((time + offset) * 1000), cluster_id
         scope.credentials.check(time)
-        lines = f"{self._lines}{scope.credentials.header_line}"
+        sender_lines, lines = scope.credentials.header_line, self._lines
         if self._time_ms:
             lines += f"Idempotency-Time: {self._time_ms}\r\n"
         lines += f"Multiraft-Timeout: {policy.node_timeout_ms(self._deadline - time)}\r\n"
         if cluster_id is not None:
-            lines += f"Multiraft-Cluster: {cluster_id}\r\n"
+            sender_lines += f"Multiraft-Cluster: {cluster_id}\r\n"
         if address.suspect_at == math.inf:
             address.suspect_at = time + PROBE_AFTER_SECONDS
-        attempt = scope.pool.send(
-            address, request.method, request.target, lines, request.body, may_reuse,
-            request.is_stream,
-        )
+        # A write without a time could not be retried, so the loss of a bundle would end its call.
+        may_share = request.may_be_bundled and may_reuse and (self._time_ms or not request.writes)
+        if scope.bundler and may_share and address.offers_bundles and not request.is_urgent:
+            attempt = scope.bundler.send(address, request, sender_lines, lines)
+        else:
+            attempt = scope.pool.send(
+                address, request.method, request.target, sender_lines + lines, request.body,
+                may_reuse, request.is_stream,
+            )
         self._open.append(attempt)
         self._tried[address] = time
 

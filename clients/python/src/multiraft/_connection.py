@@ -4,6 +4,7 @@ import abc
 import socket
 import ssl
 import sys
+from collections.abc import Callable
 
 from ._addresses import Address
 from ._http import ResponseParser
@@ -14,6 +15,9 @@ if sys.platform == "linux":
     import termios
 
 READ_BYTES = 64 << 10
+
+# A function is called at the moment when its result can be written.
+Message = bytes | Callable[[], bytes]
 
 
 class Interrupted(ConnectionError):
@@ -31,17 +35,16 @@ class Connection(abc.ABC):
         self.is_stream = False
         self.was_sent = False  # The other side may have received the request.
         self.active_at = now()  # When bytes have last moved.
-        self._request = b""
+        self._request: Message = b""
         self._session: ssl.SSLObject | None = None
         self._unacknowledged = 0
         self._socket: socket.socket | None = None
 
-    def send(self, request: bytes, is_stream: bool = False) -> None:
+    def send(self, request: Message, is_stream: bool = False) -> None:
         """Starts a request. The response to the previous one must be complete."""
         self.response = ResponseParser()
         self.is_stream = is_stream
         self.active_at = now()
-        self._unacknowledged = len(request)
         if self.was_sent:
             self._write_request(request)
         else:
@@ -73,6 +76,10 @@ class Connection(abc.ABC):
     def is_reusable(self) -> bool:
         """After a complete response: whether the connection can carry another request."""
         return not (self.failure or self.response.closes or self._buffered_bytes())
+
+    def release(self) -> "Connection | None":
+        """After a complete response: what the pool gets back, which is nothing after a bundle."""
+        return self
 
     @abc.abstractmethod
     def close(self) -> None:
@@ -108,7 +115,9 @@ class Connection(abc.ABC):
         request, self._request, self.was_sent = self._request, b"", True
         self._write_request(request)
 
-    def _write_request(self, request: bytes) -> None:
+    def _write_request(self, message: Message) -> None:
+        request = message if isinstance(message, bytes) else message()
+        self._unacknowledged = len(request)
         if self._session is not None:
             rest = memoryview(request)
             try:

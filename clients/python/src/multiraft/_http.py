@@ -1,4 +1,4 @@
-"""Parses one HTTP/1.1 response, in whatever pieces it arrives. Bad input raises ValueError."""
+"""The syntax of HTTP/1.1. A response may arrive in any pieces. Bad input raises ValueError."""
 
 import re
 import sys
@@ -9,6 +9,12 @@ STATUS_LINE = re.compile(r"HTTP/1\.([01]) ([1-5]\d\d)(?: |$)", re.ASCII)
 
 # What the parser expects next.
 HEAD, BODY, BODY_UNTIL_CLOSE, CHUNK_SIZE, CHUNK, TRAILER = range(6)
+
+
+def format_request(method: str, target: str, header_lines: str, body: bytes | None) -> bytes:
+    if body is not None:
+        header_lines += f"Content-Length: {len(body)}\r\n"
+    return f"{method} {target} HTTP/1.1\r\n{header_lines}\r\n".encode("latin-1") + (body or b"")
 
 
 def parse_size(text: str | bytes, base: int) -> int:
@@ -61,6 +67,11 @@ class ResponseParser:
                     self._take_line(data[at:end])
                 at = end + len(ending)
         self._partial_line = data[at:]
+
+    def complete_with(self, status: int, fields: dict[str, str], body: bytes) -> None:
+        """Takes a response that has arrived in a bundle."""
+        self.status, self.fields, self.is_complete = status, fields, True
+        self._pieces, self.body_bytes = [body], len(body)
 
     def feed_end(self) -> None:
         """The other side has closed the connection."""

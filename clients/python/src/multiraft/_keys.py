@@ -122,6 +122,7 @@ class Keys:
         # The key is not in the path, which proxies normalize.
         request = Request("GET", self.target("kv", {"key_base64": encode(key), **parameters}))
         request.replacements, request.is_urgent = self.replacements, self.is_urgent
+        request.may_be_bundled = True
         try:
             response = await self.caller.call(request, deadline)
         except InvalidRequest as error:
@@ -310,6 +311,7 @@ class Keys:
         method, body = ("PUT", write.body) if write.call == "put" else ("DELETE", None)
         request = Request(method, self.target("kv", parameters), body, headers, writes=True)
         request.is_long_work = write.call == "delete_prefix"
+        request.may_be_bundled = not request.is_long_work
         return request
 
     def _txn_request(self, body: bytes, writes: bool) -> Request:
@@ -323,6 +325,7 @@ class Keys:
             headers,
             writes=writes,
             returns_json=True,
+            may_be_bundled=writes and b'"get"' not in body,  # Values that it reads may be large.
             is_urgent=self.is_urgent,
             is_renewal=self.is_urgent and not self._reservation,
             replacements=self.replacements,

@@ -37,6 +37,7 @@ class Request:
     is_renewal: bool = False  # Its hedges need no token.
     is_long_work: bool = False  # A healthy node may need any time for it.
     is_optional: bool = False  # It is not retried if the cluster is too old for it.
+    may_be_bundled: bool = False  # It concerns single keys, and has a small response.
     replacements: int | None = None  # If set, it fails once Cluster.replacements differs.
     failed_address: Address | None = None  # It prefers any other one.
     stamp: Stamp | None = None  # A call that ends in doubt sets it, and a later one continues it.

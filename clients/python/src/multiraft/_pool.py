@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from ._addresses import Address
 from ._connection import Connection
 from ._credentials import Credentials
-from ._http import ResponseParser
+from ._http import ResponseParser, format_request
 from ._runtime import Runtime
 from ._system import now
 
@@ -56,27 +56,29 @@ class Pool:
         is_stream: bool = False,
     ) -> Exchange:
         """Starts a request. Its connection must be given back or discarded."""
-        time = now()
-        connection = self._take_idle(address, time) if may_reuse else None
-        is_reused = connection is not None
+        time, request_id = now(), self.new_id()
+        connection = self.take(address, may_reuse)
+        is_reused = connection.was_sent
+        lines = f"{address.first_lines}X-Request-Id: {request_id}\r\n{header_lines}"
+        try:
+            connection.send(format_request(method, target, lines, body), is_stream)
+        except BaseException:
+            self.discard(connection)
+            raise
+        return Exchange(request_id, address, connection, connection.response, is_reused, time)
+
+    def new_id(self) -> str:
+        return f"{self._id_prefix}-{next(self._numbers)}"
+
+    def take(self, address: Address, may_reuse: bool = True) -> Connection:
+        """Returns an idle connection or a new one. It must be given back or discarded."""
+        connection = self._take_idle(address, now()) if may_reuse else None
         if connection is None:
             connection = self._runtime.connect(address, self._credentials.tls)
             self._open.add(connection)
             if self.is_closed:
                 self.discard(connection)
-        request_id = f"{self._id_prefix}-{next(self._numbers)}"
-        if body is not None:
-            header_lines += f"Content-Length: {len(body)}\r\n"
-        head = (
-            f"{method} {target} HTTP/1.1\r\nHost: {address.host_header}\r\n"
-            f"Accept-Encoding: identity\r\nX-Request-Id: {request_id}\r\n{header_lines}\r\n"
-        )
-        try:
-            connection.send(head.encode("latin-1") + (body or b""), is_stream)
-        except BaseException:
-            self.discard(connection)
-            raise
-        return Exchange(request_id, address, connection, connection.response, is_reused, time)
+        return connection
 
     def _take_idle(self, address: Address, time: float) -> Connection | None:
         while connection := self._pop(address):
@@ -92,7 +94,10 @@ class Pool:
         except LookupError:
             return None
 
-    def give_back(self, connection: Connection, idle_max: float = math.inf) -> None:
+    def give_back(self, used: Connection, idle_max: float = math.inf) -> None:
+        connection = used.release()
+        if connection is None:
+            return
         idle = self._idle.setdefault(connection.address, [])
         if self.is_closed or connection.response.closes or len(idle) >= idle_max:
             self.discard(connection)

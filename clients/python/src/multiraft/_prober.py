@@ -289,6 +289,7 @@ class Prober:
             failure = ConnectionError(f"/livez has returned status {status}: {detail}")
             cluster.mark_down(address, failure, time)
             return
+        address.offers_bundles = exchange.response.fields.get("multiraft-bundles") == "true"
         address.note_round_trip(exchange.connection.active_at - exchange.started_at)
         if address.cluster and cluster.id or address.is_given and not cluster.is_named:
             address.pass_probe(time)

@@ -2,6 +2,7 @@
 
 import weakref
 
+from ._bundle import Bundler
 from ._cluster import Cluster
 from ._credentials import Credentials
 from ._gate import Gate
@@ -20,6 +21,7 @@ class Scope:
         self.cluster = cluster
         self.credentials = credentials
         self.pool = Pool(runtime, credentials)
+        self.bundler = None if runtime.is_blocking else Bundler(self.pool, credentials)
         self.prober = Prober(cluster, self.pool, runtime, credentials)
         # In the blocking client, the number of the application's threads is the limit.
         self.slots = None if runtime.is_blocking else Gate(runtime, SLOTS)
