@@ -15,7 +15,7 @@ case "$1 $2" in
   "delete pod") grep -q new,False multiraft-? && exit 1; echo new,False, >"$3"; echo "$3" >>log ;;
   *)
     [[ $7 == node ]] && grep -q 0.2.0 "$2" && exit 2
-    echo "${9:-health}" >>log
+    echo "$9" >>log
     [[ $9 != 2 || $(grep -cx 2 log) -gt 1 ]] || exit 8 ;;
 esac
 """
@@ -32,22 +32,27 @@ def with_pods(directory, pods):
     return {"PATH": f"{directory}:{os.environ['PATH']}"}
 
 
-@pytest.mark.long("from 0.2.0")
 @pytest.mark.parametrize(
     ("pods", "steps"),
     [
         ("old,False old,True old,True", "1 multiraft-0 3 multiraft-2 2 2 multiraft-1"),
-        ("0.2.0,True 0.2.0,True 0.2.0,True", "health multiraft-2 2 2 multiraft-1 1 multiraft-0"),
         ("old,True new,False new,True", "1 multiraft-0"),
         ("old,False,,Pending new,False new,False", "multiraft-0"),
     ],
-    ids=["a pod is down", "from 0.2.0", "after an interruption", "a pod has never started"],
+    ids=["a pod is down", "after an interruption", "a pod has never started"],
 )
 def test_Pods_AreDeletedOneByOne_EachAfterItsCheck(tmp_path, pods, steps):
     env = with_pods(tmp_path, [f"{pod}," for pod in pods.split()])
     for _ in range(2):
         subprocess.run([SCRIPT], cwd=tmp_path, env=env, check=True, timeout=120)
         assert (tmp_path / "log").read_text().split() == steps.split()
+
+
+def test_PodsThatAreTooOldForARollingUpgrade_AreLeftAlone(tmp_path):
+    env = with_pods(tmp_path, ["0.2.0,True,"] * 3)
+    done = subprocess.run([SCRIPT], cwd=tmp_path, env=env, capture_output=True, timeout=120)
+    assert done.returncode == 1 and not (tmp_path / "log").exists()
+    assert b"kubectl delete pod multiraft-2 multiraft-1 multiraft-0" in done.stderr
 
 
 @pytest.mark.parametrize(("state", "reason"), [
