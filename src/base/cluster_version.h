@@ -7,13 +7,13 @@
 // rises only once every registered node has run a newer binary. A member that never returns keeps
 // it there until the operator removes that member.
 //
-// The nodes that take part are newer than that number suggests: each one supports
-// kOldestPeerVersion, because older nodes are refused (nodes/peer_versions.h). So a call between
-// nodes needs no gate if the release of kOldestPeerVersion serves it. That release serves requests
-// for ranges, watches and self reports on the connections between nodes at every cluster version,
-// so this binary sends them at versions 1 and 2 as well. A command inside such a request still
-// needs its feature. At versions 1 and 2, nodes of 0.2.0 and 0.3.0 are refused too, so no node that
-// takes part forwards requests for ranges over HTTP.
+// Clients are served only from kMinimumServingVersion on (cluster/lifecycle/serving_gate.h). Code
+// that runs for a client therefore uses the features up to that version without a check. It must
+// not even try one, because the registry on a node that has just started may still be empty or old.
+// tests/compat/test_version_table.py lists the code that may name such a feature.
+//
+// The nodes that take part support kOldestPeerVersion, because older ones are refused
+// (nodes/peer_versions.h). So a call between nodes needs no gate if that release serves it.
 
 #include <cstdint>
 #include <iterator>
@@ -33,18 +33,20 @@ inline constexpr ClusterVersion kClusterVersions[] = {
 
 inline constexpr uint32_t kFirstClusterVersion = kClusterVersions[0].number;
 inline constexpr uint32_t kNewestClusterVersion = std::end(kClusterVersions)[-1].number;
+/// Below this version, a cluster only replicates, reports its state, and can be repaired.
+inline constexpr uint32_t kMinimumServingVersion = 4;
 /// A running node takes part only if its binary supports this version.
-inline constexpr uint32_t kOldestPeerVersion = 3;
+inline constexpr uint32_t kOldestPeerVersion = kMinimumServingVersion;
 /// The last release that works with older nodes. A rolling upgrade of such nodes goes through it.
 inline constexpr std::string_view kIntermediateRelease = "0.3.0";
 
 /// The value of a feature is the first cluster version that allows it. A gate in a state machine
-/// stays forever, because old logs are replayed.
+/// stays forever, because old logs are replayed. A feature that nothing names is deleted.
 enum class Feature : uint32_t {
   kRanges = 2,            ///< The sharded keyspace, with its splits and merges.
   kMemberOperations = 2,  ///< Changes of members as operations, drains, and placement rules.
 
-  kTransactionSteps = 3,      ///< Transactions across ranges, and cuts.
+  kTransactionSteps = 3,      ///< Transactions across ranges, and fences.
   kKeepingAbsorb = 3,         ///< A merge keeps the idempotency keys of both ranges.
   kStores = 3,                ///< etcd stores.
   kUsers = 3,                 ///< Users and their tokens.
@@ -55,8 +57,6 @@ enum class Feature : uint32_t {
 
   kStamps = 4,            ///< Commands with a kv::Stamp, which Idempotency-Time needs.
   kCounters = 4,          ///< The operation `add`.
-  kGroupRouting = 4,      ///< Requests for explicit groups use the connections between nodes.
-  kTenantNames = 4,       ///< A forwarded request names its tenant.
   kRefills = 4,           ///< A recovery fills a lost range from a remnant.
   kRestoreMarks = 4,      ///< A restore closes the keys or the store that it is loading.
   kRestoreRecords = 4,    ///< The registry records restores.

@@ -6,12 +6,13 @@ mr_module(cluster COLD
          placer/placement_board.h placer/placement_commands.h placer/placement_messages.h
          placer/placement_options.h placer/removal_check.h recovery/group_recovery.h
          recovery/rebuild_plan.h recovery/recovery_plan.h recovery/replica_reports.h
-         recovery/set_aside_store.h lifecycle/version_hold.h
+         recovery/set_aside_store.h lifecycle/serving_gate.h lifecycle/version_hold.h
   SOURCES cluster_agent.cc controller.cc cluster_agent_requests.cc common/address_publisher.cc
           common/local_range.cc common/merge_meter.cc common/merge_rules.cc common/messages.cc
           common/node_context.cc common/node_files.cc common/range_stats_query.cc
           common/roll_call.cc lifecycle/join.cc lifecycle/node_search.cc lifecycle/registration.cc
           lifecycle/trust_link.cc lifecycle/registry_lag.cc lifecycle/confirmations.cc
+          lifecycle/serving_gate.cc lifecycle/version_watch.cc
           lifecycle/removal_watcher.cc lifecycle/rollback_guard.cc members/admin_operations.cc
           members/change_requests.cc members/deletion_reporter.cc members/former_leader.cc
           members/leader_fitness.cc members/leader_hints.cc members/leadership_drain.cc
@@ -28,7 +29,7 @@ mr_module(cluster COLD
           recovery/missed_merges.cc recovery/copy_saver.cc recovery/remnants.cc
           recovery/serving_check.cc recovery/set_aside_store.cc recovery/unused_group.cc
           recovery/registry_rebuild.cc recovery/group_sealer.cc recovery/survey.cc
-          placer/default_group.cc members/successor_watch.cc
+          placer/default_group.cc members/successor_watch.cc lifecycle/first_version.cc
   DEPS mr_host mr_registry mr_placement mr_state_dir mr_nodes mr_transport mr_raft mr_env mr_base
   PRIVATE_DEPS mr_kv mr_wire)
 
@@ -43,6 +44,8 @@ mr_test(cluster_plan_test
           recovery/set_aside_store_test.cc placer/default_group_test.cc
           members/birth_wait_test.cc
   DEPS mr_cluster mr_kv mr_env_sim rapidcheck rapidcheck_gtest)
+
+mr_test(serving_gate_test SOURCES lifecycle/serving_gate_test.cc DEPS mr_cluster_testing)
 
 mr_test(progress_tracker_test SOURCES replication/progress_tracker_test.cc DEPS mr_cluster)
 

@@ -63,6 +63,7 @@ Controller::ClusterAgent::ClusterAgent(Controller& owner, host::NodeHost& host)
       search_(context_, files_, addresses_, options_.join,
               [this](const std::string& why) { other_cluster(why); }),
       registration_(context_, files_, options_),
+      version_watch_(context_, addresses_, owner.serving_gate_),
       departure_(
           context_, addresses_, [this](MembershipStatus verdict) { removed(verdict); },
           [this](GroupId group, ReplicaId replica) { replicas_.removed(group, replica); },
@@ -142,6 +143,7 @@ void Controller::ClusterAgent::start() {
   divider_.start();
   merger_.watch_registry_link();
   sealer_.start();
+  version_watch_.start();
   registry_changed();
 }
 

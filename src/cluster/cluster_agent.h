@@ -19,6 +19,7 @@
 #include "cluster/lifecycle/return_check.h"
 #include "cluster/lifecycle/rollback_guard.h"
 #include "cluster/lifecycle/trust_link.h"
+#include "cluster/lifecycle/version_watch.h"
 #include "cluster/members/admin_operations.h"
 #include "cluster/members/change_requests.h"
 #include "cluster/members/deletion_reporter.h"
@@ -140,6 +141,7 @@ class Controller::ClusterAgent {
   ChangeRequests changes_;
   NodeSearch search_;
   Registration registration_;
+  VersionWatch version_watch_;
   TrustLink trust_link_{context_, options_};
   RemovalWatcher departure_;
   ReturnCheck return_check_;

@@ -4,9 +4,36 @@
 
 #include "base/coverage.h"
 #include "cluster/cluster_agent.h"
+#include "cluster/lifecycle/first_version.h"
 #include "cluster/recovery/registry_recovery.h"
 
 namespace multiraft::cluster {
+namespace {
+
+/// At version 1, the first run only gets as far as checking the lost nodes and restoring group 0.
+void recover_at_any_version(NodeContext& context, Remnants& remnants, const RestoreNow& restore,
+                            RecoveryRequest request, Callback<void(RecoveryResult)> done) {
+  auto again = [&context, &remnants, restore, request,
+                done = std::move(done)](RecoveryResult first) mutable {
+    if (first.status.code() != StatusCode::kUnsupported ||
+        context.view()->cluster_version() != kFirstClusterVersion) {
+      return done(std::move(first));
+    }
+    request.resume = true;
+    leave_first_version(context, request.lost,
+                        [&context, &remnants, restore, request, first = std::move(first),
+                         done = std::move(done)](const Status& status) mutable {
+                          if (status)
+                            return begin_recovery(context, remnants, restore, request,
+                                                  std::move(done));
+                          first.status = status;
+                          done(std::move(first));
+                        });
+  };
+  begin_recovery(context, remnants, restore, std::move(request), std::move(again));
+}
+
+}  // namespace
 
 /// With a leader of group 0 the recovery brings this node's registry up to date by itself.
 void Controller::ClusterAgent::recover(RecoveryRequest request,
@@ -14,8 +41,7 @@ void Controller::ClusterAgent::recover(RecoveryRequest request,
   auto begin = [this, request = std::move(request),
                 done = std::move(done)](const std::vector<NodeId>& unlisted) mutable {
     if (unlisted.empty()) {
-      return begin_recovery(context_, remnants_, restore_now(), std::move(request),
-                            std::move(done));
+      return recover_at_any_version(context_, remnants_, restore_now(), request, std::move(done));
     }
     RecoveryResult refusal;
     refusal.status = {

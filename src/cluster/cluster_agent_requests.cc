@@ -105,6 +105,8 @@ void Controller::ClusterAgent::answer(NodeId from, const AdminRequest& request, 
     });
   } else if (const auto* state = std::get_if<StateQuery>(&request)) {
     confirm_state(context_, state->group, with_status(std::move(respond)));
+  } else if (const auto* needed = std::get_if<VersionCheck>(&request)) {
+    with_status(std::move(respond))(version_watch_.check(needed->version));
   } else if (const auto* measured = std::get_if<RangeStatsQuery>(&request)) {
     std::optional<RangeStats> stats = range_stats_.find(measured->range);
     if (!stats) return respond(StatusCode::kNotFound, text_bytes("the range is not measured here"));

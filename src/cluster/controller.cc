@@ -20,6 +20,7 @@ Controller::Controller(state_dir::NodeIdentity& identity, registry::RegistryEngi
       options_(std::move(options)),
       listener_(listener),
       serial_floor_(identity.facts().serial_floor),
+      serving_gate_(registry, identity.facts(), options_.versions),
       set_aside_(env.file_system(), identity.state_dir()) {}
 
 Controller::~Controller() { MR_ASSERT_MSG(!live_.load(), "destroyed before it was stopped"); }

@@ -16,6 +16,7 @@
 #include "cluster/common/listener.h"
 #include "cluster/common/merge_meter.h"
 #include "cluster/common/range_stats.h"
+#include "cluster/lifecycle/serving_gate.h"
 #include "cluster/members/change_requests.h"
 #include "cluster/placer/placement_board.h"
 #include "cluster/placer/placement_options.h"
@@ -116,6 +117,7 @@ class Controller final : public host::HostListener {
   bool has_stores() const { return registry_.has_stores(); }
   /// The same for a restore that is running or was interrupted.
   bool has_unfinished_restore() const { return registry_.has_unfinished_restore(); }
+  const ServingGate& serving_gate() const { return serving_gate_; }
 
   /// Starts a change that may take a while, and waits for its end as long as the options say.
   /// change_requests.h describes the commands and the results.
@@ -220,6 +222,7 @@ class Controller final : public host::HostListener {
   const ControllerOptions options_;
   ControllerListener& listener_;
   std::atomic<uint32_t> serial_floor_;  ///< See SavedIdentity::serial_floor.
+  ServingGate serving_gate_;
   SetAsideStore set_aside_;
   RangeStatsTable range_stats_;
   PlacementBoard placement_board_;

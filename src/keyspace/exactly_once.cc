@@ -85,13 +85,6 @@ class StampedWrite {
 
 }  // namespace
 
-service::Error no_stamps_error() {
-  return {StatusCode::kUnsupported,
-          "the time of the first attempt needs cluster version " +
-              std::to_string(version_of(Feature::kStamps)) +
-              ": upgrade all nodes first, or send the idempotency key without the time"};
-}
-
 service::Error stamp_refused_error() {
   return {StatusCode::kUnavailable,
           "the group forgets idempotency keys faster than this request reaches it: try again"};
@@ -121,18 +114,10 @@ RangeReply without_stamp_results(RangeReply reply) {
 
 void call_once(RangeCaller& ranges, const Caller& caller, RangeRequest request,
                RangeCaller::Done done) {
-  const bool is_keyed = has_idempotency_key(request);
-  if (is_keyed && has_stamps(ranges.peers)) {
+  if (has_idempotency_key(request)) {
     return StampedWrite::send(
         std::make_unique<StampedWrite>(ranges, caller, std::move(request), std::move(done)),
         first_attempt_of(caller, ranges.clock));
-  }
-  if (is_keyed && caller.first_attempt_ms != 0) return done(failed_reply(no_stamps_error()));
-  // The group may follow the newer rules already, if the registry on this node lags.
-  if (is_keyed) {
-    done = [done = std::move(done)](RangeReply reply) mutable {
-      done(without_stamp_results(std::move(reply)));
-    };
   }
   request.stamp.reset();
   ranges.call(caller, std::move(request), RangeCaller::repeat_for(caller), std::move(done));

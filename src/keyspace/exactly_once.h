@@ -8,17 +8,10 @@
 #include <optional>
 #include <utility>
 
-#include "base/cluster_version.h"
 #include "keyspace/range_caller.h"
 
 namespace multiraft::keyspace {
 
-/// False while the cluster may have nodes that do not know stamps.
-inline bool has_stamps(const Peers& peers) {
-  return has_feature(peers.cluster_version(), Feature::kStamps);
-}
-/// The error for a client that relies on the time of its first attempt in such a cluster.
-service::Error no_stamps_error();
 /// The group has refused every time that this node has chosen, so nothing was applied.
 service::Error stamp_refused_error();
 /// The time for the stamp of a request that this node has not sent anywhere yet.

@@ -2,14 +2,9 @@
 
 #include <utility>
 
-#include "base/cluster_version.h"
 #include "keyspace/exactly_once.h"
 
 namespace multiraft::keyspace {
-
-bool GroupRouter::forwards() const {
-  return has_feature(ranges_.peers.cluster_version(), Feature::kGroupRouting);
-}
 
 // A request that may go to no other node and cannot be resent has nothing to be routed. The most
 // frequent ones therefore go straight to the service.

@@ -1,8 +1,5 @@
 #pragma once
 // The keys of explicit groups, from any node. The rules are those of the router (router.h).
-//
-// Requests reach other nodes only with Feature::kGroupRouting. Without it, set
-// Caller::forwarded, and handle the kWrongNode that a node without the group then returns.
 
 #include <string>
 #include <string_view>
@@ -23,9 +20,6 @@ class GroupRouter {
   using Done = Callback<void(service::Reply<T>)>;
 
   explicit GroupRouter(RangeCaller& ranges) : ranges_(ranges) {}
-
-  /// True if requests can reach other nodes.
-  bool forwards() const;
 
   /// `command` is a put or a delete of `key`.
   void write(const Caller& caller, GroupId group, std::string_view key, SharedBytes command,

@@ -6,7 +6,6 @@
 #include <vector>
 
 #include "base/assert.h"
-#include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "keyspace/local_ranges.h"
 #include "keyspace/member_choice.h"
@@ -257,8 +256,7 @@ void RangeCaller::send(CallPtr call, NodeId member) {
 void RangeCaller::ask_on_wire(Call& call, const RangeRequest& request,
                               Callback<void(Result<RangeReply>)> done) {
   const admission::Account& account = call.caller.account;
-  std::string_view tenant = accounts->name_for_peer(account);
-  if (!tenant.empty() && !has_feature(peers.cluster_version(), Feature::kTenantNames)) tenant = {};
+  const std::string_view tenant = accounts->name_for_peer(account);
   host::PeerPatience patience;
   if (const auto wait_ns = account.leader_wait_ns()) patience.leader_wait_ms = whole_ms(*wait_ns);
   int64_t timeout_ns = kRemoteTimeoutNs;

@@ -9,7 +9,7 @@
 
 namespace multiraft::keyspace {
 
-/// `tenant` becomes RangeRequest::tenant. It must be empty without Feature::kTenantNames.
+/// `tenant` becomes RangeRequest::tenant.
 /// `reservation` is only sent with transactions and their steps.
 SharedBytes encode_request(const RangeRequest& request, std::string_view tenant = {},
                            uint64_t reservation = 0);

@@ -42,13 +42,12 @@ std::optional<service::Error> upgrade_error(std::string_view command, uint32_t c
                               std::to_string(version_of(Feature::kSharedLocks)) +
                               ": upgrade all nodes first"};
   }
-  const bool adds = kv::has_add(command);
-  const uint32_t needed = version_of(adds ? Feature::kCounters : Feature::kCounts);
-  if (cluster_version >= needed || (!adds && !kv::is_extended(command))) return std::nullopt;
-  return service::Error{StatusCode::kUnsupported,
-                        std::string(adds ? "add needs" : "count and keep_ttl need") +
-                            " cluster version " + std::to_string(needed) +
-                            ": upgrade all nodes first"};
+  if (has_feature(cluster_version, Feature::kCounts) || !kv::is_extended(command)) {
+    return std::nullopt;
+  }
+  return service::Error{StatusCode::kUnsupported, "count and keep_ttl need cluster version " +
+                                                      std::to_string(version_of(Feature::kCounts)) +
+                                                      ": upgrade all nodes first"};
 }
 
 RangeRequest transaction_request(const kv::Transaction& transaction, SharedBytes command) {

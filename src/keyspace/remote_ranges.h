@@ -70,7 +70,7 @@ struct RangeRequest {
   std::string lowest_key{};
   std::string highest_key{};
   bool writes = false;
-  // -- These reach other nodes only with Feature::kGroupRouting.
+  // -- These reach other nodes in an envelope (docs/formats/wire.md).
   GroupId group{};                   ///< An explicit group; 0: the sharded keyspace.
   std::optional<kv::Stamp> stamp{};  ///< For kErase. Other kinds have it in their command.
   std::string tenant{};              ///< In a request from another node: whose it is.

@@ -6,7 +6,6 @@
 
 #include "admission/scheduler.h"
 #include "admission/write_windows.h"
-#include "base/cluster_version.h"
 #include "keyspace/exactly_once.h"
 #include "keyspace/history/cut_messages.h"
 #include "keyspace/history/cut_round.h"
@@ -74,14 +73,7 @@ admission::Scheduler& Router::scheduler() const {
   return own_scheduler_ ? *own_scheduler_ : *ranges_->options.scheduler;
 }
 
-uint64_t Router::time_for_retries_ms() const {
-  return has_stamps(peers()) ? wall_time_of(clock()).value : 0;
-}
-
-bool Router::can_coordinate() const {
-  return ranges_->options.transactions != nullptr &&
-         has_feature(peers().cluster_version(), Feature::kTransactionSteps);
-}
+uint64_t Router::time_for_retries_ms() const { return wall_time_of(clock()).value; }
 
 void Router::start_sweeper(Task on_look) {
   sweeper_ = std::make_unique<Sweeper>(*ranges_, std::move(on_look));

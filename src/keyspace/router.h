@@ -7,9 +7,8 @@
 // (kv/command.h).
 //
 // An error means that nothing was applied, except kUnknownOutcome and the codes of internal errors.
-// A write that may have been applied is resent only if it has an idempotency key and the cluster
-// has stamps (exactly_once.h). Once it was in doubt, it ends with its result or with
-// kUnknownOutcome.
+// A write that may have been applied is resent only if it has an idempotency key (exactly_once.h).
+// Once it was in doubt, it ends with its result or with kUnknownOutcome.
 //
 // A request is refused whole, with service::kForbidden, unless its user may touch all its keys.
 // Other nodes trust the parts that they get. A request for several ranges stops between two of them
@@ -80,7 +79,8 @@ struct RouterOptions {
   size_t batch_answer_bytes_max = 64 * limits::kMiB;
   /// Names the watches of this worker on other nodes: must be random for each router.
   uint64_t random = 0;
-  /// The same for all routers of a node; must outlive them. Null: no transactions across ranges.
+  /// The same for all routers of a node; must outlive them. Null: a transaction across ranges fails
+  /// with kCrossRange, and cut() must not be called.
   Transactions* transactions = nullptr;
   /// The same for all routers of a node.
   std::shared_ptr<admission::Tenants> tenants = std::make_shared<admission::Tenants>();
@@ -159,8 +159,7 @@ class Router {
 
   // -- Keys of any ranges, atomically (txn/README.md).
 
-  /// Strictly serializable. Without Feature::kTransactionSteps: kCrossRange if its keys are in
-  /// several ranges, unless it was executed with this idempotency key before they were.
+  /// Strictly serializable.
   void transact(const Caller& caller, const kv::Transaction& transaction,
                 Done<service::WriteAnswer> done);
   /// For a client whose transaction has lost a conflict: reads its keys again, and may first
@@ -171,8 +170,8 @@ class Router {
   void release(const Caller& caller, uint64_t reservation,
                const std::vector<kv::Selector>& selectors, Done<service::Done> done);
   /// For a backup: nodes keep a state of each range, and these hold all of a transaction or nothing
-  /// of it. Answers with the ranges in the order of their keys. kUnsupported without
-  /// Feature::kTransactionSteps.
+  /// of it. Answers with the ranges in the order of their keys. It fences the ranges, and is
+  /// needed only without Feature::kPins.
   void cut(const Caller& caller, Done<std::vector<kv::RangeCut>> done);
   /// The locks in the replica of a range on this node or another one. Keys that the caller may
   /// not read are empty.
@@ -231,7 +230,7 @@ class Router {
   Status check_backlog(const admission::Account& account, std::optional<GroupId> group) const;
   /// See RouterOptions::parent.
   admission::ParentBudget* parent_budget() const;
-  /// What a client sends as Caller::first_attempt_ms. 0 while the cluster has no stamps.
+  /// What a client sends as Caller::first_attempt_ms.
   uint64_t time_for_retries_ms() const;
   /// For a request of the program that runs the node.
   Caller local_caller() const { return Caller::unrestricted(accounts().for_client()); }
@@ -248,8 +247,6 @@ class Router {
   uint64_t peer_response_bytes() const;
 
  private:
-  bool can_coordinate() const;
-
   const RouterContext context_;
   const std::unique_ptr<RangeCaller> ranges_;
   GroupRouter groups_;

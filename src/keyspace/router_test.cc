@@ -172,7 +172,7 @@ class RouterTest : public ::testing::Test {
   Transactions transactions_;
   std::map<uint64_t, std::unique_ptr<TestNode>> nodes_;
   std::vector<service::KeyRange> index_;
-  uint32_t cluster_version_ = kOldestPeerVersion;
+  uint32_t cluster_version_ = kMinimumServingVersion;
   std::set<uint64_t> silent_;
   std::vector<uint64_t> asked_;
   // -- Of the last request to another node.
@@ -292,16 +292,12 @@ TEST_F(RouterTest, WriteInDoubt_IsResentOnlyWithAStamp) {
   EXPECT_EQ(code_of(transact(gateway(), transaction)), StatusCode::kUnknownOutcome);
   EXPECT_EQ(code_of(erase("x", "")), StatusCode::kUnknownOutcome);
   EXPECT_EQ(count_of(batch(transaction.then), StatusCode::kUnknownOutcome), 1U);
-  EXPECT_EQ(code_of(put("keyed", "v", "once")), StatusCode::kUnknownOutcome);
   EXPECT_THAT(node(3).cluster.calls(), ElementsAre());
-  cluster_version_ = version_of(Feature::kStamps);
-  EXPECT_EQ(code_of(put("plain")), StatusCode::kUnknownOutcome);
   EXPECT_TRUE(put("keyed", "v", "once").is_ok());
   EXPECT_EQ(node(3).cluster.value_of(kRange, "keyed"), "v");
 }
 
 TEST_F(RouterTest, WriteThatWasInDoubt_NeverEndsAsNotApplied) {
-  cluster_version_ = version_of(Feature::kStamps);
   add_range(kRange, "", "", {2, 3});
   node(2).link = Link::kLosesAnswers;
   for (const StatusCode refusal :
@@ -313,7 +309,6 @@ TEST_F(RouterTest, WriteThatWasInDoubt_NeverEndsAsNotApplied) {
 }
 
 TEST_F(RouterTest, StampedWrite_IsResentAfterItsGroupHasLostItsLeader) {
-  cluster_version_ = version_of(Feature::kStamps);
   for (const uint64_t member : {1U, 2U}) {
     const std::string key = member == 1 ? "a" : "z";
     add_range(kRange + member, member == 1 ? "" : "m", member == 1 ? "m" : "", {member});
@@ -324,21 +319,8 @@ TEST_F(RouterTest, StampedWrite_IsResentAfterItsGroupHasLostItsLeader) {
   }
 }
 
-TEST_F(RouterTest, TimeOfAClient_IsRefusedUntilAllNodesKnowStamps) {
-  add_range(kRange, "", "", {2});
-  EXPECT_EQ(gateway().time_for_retries_ms(), 0U);
-  Caller caller = gateway().local_caller();
-  caller.first_attempt_ms = 1;
-  const auto written = await<Written>([&](auto done) {
-    gateway().write(caller, "k", kv::encode_put("k", "v", {.token = "once"}), done);
-  });
-  EXPECT_EQ(code_of(written), StatusCode::kUnsupported);
-  EXPECT_THAT(asked_, ElementsAre());
-}
-
 TEST_F(RouterTest, ExplicitGroup_FollowsTheSameRules) {
   constexpr GroupId kGroup(7);
-  cluster_version_ = version_of(Feature::kStamps);
   for (const uint64_t member : {2U, 3U}) node(member).cluster.add_group(kGroup.value);
   node(1).cluster.add_elsewhere(kGroup.value, {{NodeId(2), ""}, {NodeId(3), ""}});
   const auto write = [&](const Caller& caller) {
@@ -355,18 +337,14 @@ TEST_F(RouterTest, ExplicitGroup_FollowsTheSameRules) {
   EXPECT_EQ(node(3).cluster.value_of(kGroup.value, "k"), "v");
 }
 
-TEST_F(RouterTest, ForwardedRequest_IsChargedToItsUser_OnceAllNodesKnowTenants) {
+TEST_F(RouterTest, ForwardedRequest_IsChargedToItsUser) {
   const RouterOptions options;
   nodes_[2] = std::make_unique<TestNode>(*this, options);
   add_range(kRange, "", "", {2});
-  const auto knows_user = [&] {
-    const Caller ada = Caller::unrestricted(gateway().accounts().for_user("ada"));
-    await<Routed<service::ReadAnswer>>([&](auto done) { gateway().read(ada, "k", {}, done); });
-    return std::ranges::count(options.tenants->stats(), "user:ada", &admission::TenantStats::label);
-  };
-  EXPECT_EQ(knows_user(), 0);
-  cluster_version_ = version_of(Feature::kStamps);
-  EXPECT_EQ(knows_user(), 1);
+  const Caller ada = Caller::unrestricted(gateway().accounts().for_user("ada"));
+  await<Routed<service::ReadAnswer>>([&](auto done) { gateway().read(ada, "k", {}, done); });
+  EXPECT_EQ(
+      std::ranges::count(options.tenants->stats(), "user:ada", &admission::TenantStats::label), 1);
 }
 
 TEST_F(RouterTest, MemberWhoseMemoryIsUsedUp_RefusesOnlyNewRequestsOfClients) {
@@ -433,11 +411,11 @@ TEST_F(RouterTest, ValueOfAnotherNode_IsCountedInTheBudget) {
   EXPECT_EQ(code_of(get("k")), StatusCode::kOverloaded);
 }
 
-TEST_F(RouterTest, OldClusterVersion_IsAskedOnTheWireToo) {
+TEST_F(RouterTest, NodeThatHasNotLearnedTheClusterVersion_StampsItsWrites) {
   add_range(kRange, "", "", {2});
-  cluster_version_ = 2;
-  EXPECT_EQ(code_of(put("k")), StatusCode::kOk);
-  EXPECT_THAT(asked_, ElementsAre(2));
+  cluster_version_ = 0;
+  EXPECT_EQ(code_of(put("k", "v", "once")), StatusCode::kOk);
+  EXPECT_THAT(node(2).cluster.stamps_ms(), ElementsAre(testing::Ne(0U)));
 }
 
 TEST_F(RouterTest, Scan_GetsPastEmptyRanges_AndARetryKeepsItsProgress) {

@@ -1,9 +1,13 @@
 #include "library/keyspace_gate.h"
 
 #include "base/assert.h"
-#include "keyspace/remote_ranges.h"
 
 namespace multiraft::library {
+
+Status check_serving(const node::Node& node) {
+  const std::optional<cluster::VersionWait> wait = node.controller().serving_gate().wait();
+  return wait ? Status(StatusCode::kUnavailable, wait->text()) : Status::ok();
+}
 
 uint32_t KeyspaceGate::next_worker() {
   return turn_.fetch_add(1, std::memory_order_relaxed) % workers_;
@@ -32,16 +36,6 @@ void KeyspaceGate::expect_thread_of_program() {
 void KeyspaceGate::close() {
   const MutexLock lock(mutex_);
   if (node_ != nullptr) std::exchange(node_, nullptr)->close();
-}
-
-Status status_of_error(const service::Error& error) {
-  if (error.reason == keyspace::kCrossRange) {
-    return {error.code,
-            "the keys of a transaction must be in one range until all nodes are upgraded: "
-            "Keyspace::ranges() shows the boundaries, and Keyspace::batch() accepts keys of "
-            "several ranges"};
-  }
-  return {error.code, error.detail};
 }
 
 }  // namespace multiraft::library

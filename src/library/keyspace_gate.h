@@ -16,6 +16,9 @@
 
 namespace multiraft::library {
 
+/// kUnavailable while the cluster version is too low for serving. Any thread.
+Status check_serving(const node::Node& node);
+
 /// Thread-safe.
 class KeyspaceGate {
  public:
@@ -38,6 +41,7 @@ class KeyspaceGate {
     std::optional<Result<T>> result = wait_for<Result<T>>([&](SlotFiller<Result<T>> done) {
       posted = post(worker, [begin = std::move(begin), done = std::move(done)](
                                 node::KvNode& node, uint32_t at) mutable {
+        if (Status closed = check_serving(node.node()); !closed) return done(std::move(closed));
         begin(node, at, std::move(done));
       });
     });
@@ -64,7 +68,6 @@ class HasKeyspace {
   virtual std::shared_ptr<KeyspaceGate> keyspace_gate() = 0;
 };
 
-/// The same error, without advice about HTTP where the library has its own.
-Status status_of_error(const service::Error& error);
+inline Status status_of_error(const service::Error& error) { return {error.code, error.detail}; }
 
 }  // namespace multiraft::library

@@ -206,16 +206,17 @@ Status EmbeddedNode::wait_ready(int64_t timeout_ms) {
       if (!status) return (*first)(std::move(status));
       executor.post([this, deadline, first] { await_replicas(deadline, first); });
     });
-    executor.post([&executor, deadline, first] {
-      executor.run_at(deadline, [first] {
-        (*first)({StatusCode::kUnavailable, "the node is not ready yet"});
+    executor.post([this, &executor, deadline, first] {
+      executor.run_at(deadline, [this, first] {
+        const Status closed = stopping_ ? Status::ok() : check_serving(node_);
+        (*first)(closed ? Status(StatusCode::kUnavailable, "the node is not ready yet") : closed);
       });
     });
   });
 }
 
 /// A node is ready once it has the registry. Its replica of the initial group, and the first range
-/// of a new cluster, come a moment later.
+/// of a new cluster, come a moment later. So does the rise of an old cluster's version.
 void EmbeddedNode::await_replicas(env::MonotonicTime deadline,
                                   std::shared_ptr<SlotFiller<Status>> done) {
   env::Executor& executor = node_.host().executor(0);
@@ -223,7 +224,8 @@ void EmbeddedNode::await_replicas(env::MonotonicTime deadline,
                       [this, &executor, deadline, done = std::move(done)](const auto& replica) {
                         const bool has_ranges =
                             !kv_node_ || node_.controller().view()->ranges().size() > 0;
-                        if (has_ranges && (replica || !is_member_of(options_.initial_group))) {
+                        if (has_ranges && check_serving(node_) &&
+                            (replica || !is_member_of(options_.initial_group))) {
                           return (*done)(Status::ok());
                         }
                         const env::MonotonicTime now = env_->clock().now();
@@ -253,7 +255,7 @@ void EmbeddedNode::propose_async(GroupId group, SharedBytes command, OnProposed 
   if (stopping_) {
     return late_calls_.add([done = std::move(done)]() mutable { refuse_proposal(done); });
   }
-  Status refused;
+  Status refused = check_serving(node_);
   if (!group) refused = group_zero();
   if (command.empty()) refused = {StatusCode::kInvalidArgument, "a command must not be empty"};
   if (command.size() > limits::kProposalBytesMax) refused = {StatusCode::kTooLarge, "a command"};
@@ -276,9 +278,9 @@ void EmbeddedNode::propose_async(GroupId group, SharedBytes command, OnProposed 
 void EmbeddedNode::read_async(GroupId group, Consistency consistency, OnReadable done) {
   OwedCall owed(late_calls_, std::move(done), &abandon_read);
   if (stopping_) return;
-  if (!group) {
+  if (Status refused = group ? check_serving(node_) : group_zero(); !refused) {
     return executor_of(group).post(
-        [owed = std::move(owed)]() mutable { owed.take()(group_zero(), nullptr); });
+        [owed = std::move(owed), refused]() mutable { owed.take()(refused, nullptr); });
   }
   node_.host().read(group, read_mode(consistency),
                     [this, group, owed = std::move(owed)](const host::ReadPermit& permit) mutable {
@@ -303,6 +305,7 @@ Status EmbeddedNode::visit(GroupId group, Consistency consistency,
 
 Status EmbeddedNode::create_group(GroupId group, std::vector<NodeId> voters) {
   return await_status([&](SlotFiller<Status> filler) {
+    if (Status closed = check_serving(node_); !closed) return filler(std::move(closed));
     node_.controller().create_group(group, std::move(voters), executor_of(group),
                                     std::move(filler));
   });

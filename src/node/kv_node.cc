@@ -115,7 +115,8 @@ Status KvNode::start(NodeOptions options, std::unique_ptr<kv::KvEngine> engine) 
   start_services(buffer_bytes);
   start_expiry();
   stores_->start({options_.id, &node_.host(), admission_.get(),
-                  [this] { return node_.controller().view(); }, election_ns, request_timeout_ns});
+                  [this] { return node_.controller().view(); }, election_ns, request_timeout_ns,
+                  [this] { return services_[0]->version_wait(); }});
   return Status::ok();
 }
 

@@ -65,8 +65,7 @@ void send_error(http::Exchange& exchange, const service::Error& error, NodeId le
 }
 
 void add_time(http::Exchange& exchange) {
-  const uint64_t now_ms = context_of(exchange).router.time_for_retries_ms();
-  if (now_ms != 0) exchange.response.add_header("Multiraft-Time", now_ms);
+  exchange.response.add_header("Multiraft-Time", context_of(exchange).router.time_for_retries_ms());
 }
 
 bool hold_bytes(http::Exchange& exchange, size_t bytes) {

@@ -21,7 +21,7 @@ void send_problem(http::Exchange& exchange, std::string wrong);
 void fill_error(http::Exchange& exchange, const service::Error& error, NodeId leader);
 void send_error(http::Exchange& exchange, const service::Error& error, NodeId leader = {});
 
-/// Adds Multiraft-Time, which clients send back as Idempotency-Time, if the cluster accepts that.
+/// Adds Multiraft-Time, which clients send back as Idempotency-Time.
 void add_time(http::Exchange& exchange);
 
 /// Counts memory until the request is answered. If there is none, answers and returns false.

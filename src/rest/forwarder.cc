@@ -32,20 +32,16 @@ constexpr int64_t kWaitNs = 5 * env::kSecond;
 constexpr size_t kWaitingPerServerMax = 4'096;
 
 /// The header fields of an answer that are returned to the client.
-constexpr std::array<std::string_view, 15> kPassedOn = {"Allow",
+constexpr std::array<std::string_view, 11> kPassedOn = {"Allow",
                                                         "Cache-Control",
                                                         "Content-Security-Policy",
-                                                        "ETag",
                                                         "Location",
-                                                        "Multiraft-Deleted",
                                                         "Multiraft-Index",
                                                         "Multiraft-Leader",
                                                         "Vary",
                                                         "Multiraft-Term",
                                                         "Retry-After",
                                                         "X-Content-Type-Options",
-                                                        "Multiraft-Expires-In",
-                                                        "Idempotency-Replayed",
                                                         "WWW-Authenticate"};
 
 /// Response needs static text, so look up the content type among those that nodes use.
@@ -89,16 +85,7 @@ std::shared_ptr<client::Request> request_to_forward(const http::RequestHead& hea
   request->target = std::move(target);
   request->body = body;
   if (!body.empty()) request->content_type = "application/octet-stream";
-  for (const std::string_view line : head.if_match) {
-    request->fields.push_back({"If-Match", std::string(line)});
-  }
-  for (const std::string_view line : head.if_none_match) {
-    request->fields.push_back({"If-None-Match", std::string(line)});
-  }
   if (!head.accept.empty()) request->fields.push_back({"Accept", std::string(head.accept)});
-  if (head.idempotency_key) {
-    request->fields.push_back({"Idempotency-Key", std::string(*head.idempotency_key)});
-  }
   request->fields.push_back({"X-Request-Id", std::string(request_id)});
   return request;
 }

@@ -1,6 +1,6 @@
 #pragma once
-// Sends HTTP requests to other nodes: those of operators that are not redirected, and those for the
-// keys of explicit groups until the cluster version lets the router forward them.
+// Sends the HTTP requests of operators to other nodes, unless they are redirected. Requests for
+// keys go through the router instead.
 
 #include <cstdint>
 #include <deque>

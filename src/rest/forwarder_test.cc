@@ -10,7 +10,6 @@
 #include <thread>
 #include <vector>
 
-#include "base/cluster_version.h"
 #include "env/sim/sim_environment.h"
 #include "env/sim/sim_network.h"
 #include "kv/command.h"
@@ -32,37 +31,20 @@ TEST(TakeParameter, LeavesTheOthers) {
   }
 }
 
-/// The last cluster version at which the keys of explicit groups are forwarded over HTTP.
-constexpr uint32_t kHttpForwardingVersion = version_of(Feature::kGroupRouting) - 1;
-
 /// Group 5 is on `there`.
-void set_up_group(TestServer& here, TestServer& there, uint32_t cluster_version) {
-  for (TestServer* each : {&here, &there}) each->links.set_cluster_version(cluster_version);
+void set_up_group(TestServer& here, TestServer& there) {
   there.cluster.add_group(5);
   here.cluster.add_elsewhere(5, {here.link(2, there)});
 }
 
-/// Clients see the same whether the router or the forwarder takes their request.
-class ForwarderTest : public testing::TestWithParam<uint32_t> {
+class ForwarderTest : public testing::Test {
  protected:
-  ForwarderTest() { set_up_group(here_, there_, GetParam()); }
-  TestServer there_;
-  TestServer here_;
-};
-INSTANTIATE_TEST_SUITE_P(Ways, ForwarderTest,
-                         testing::Values(kNewestClusterVersion, kHttpForwardingVersion),
-                         [](auto& each) {
-                           return each.param == kHttpForwardingVersion ? "OverHttp" : "ByRouter";
-                         });
-
-class HttpForwardingTest : public testing::Test {
- protected:
-  HttpForwardingTest() { set_up_group(here_, there_, kHttpForwardingVersion); }
+  ForwarderTest() { set_up_group(here_, there_); }
   TestServer there_;
   TestServer here_;
 };
 
-TEST_P(ForwarderTest, Request_IsCarriedOut_AndAnsweredAsIfHere) {
+TEST_F(ForwarderTest, Request_IsCarriedOut_AndAnsweredAsIfHere) {
   EXPECT_EQ(here_.request("GET", "/5/key").status, 307);
   const Answer put = here_.request("PUT", "/v1/groups/5/kv/key?forward=1", "value");
   EXPECT_EQ(put.status, 204);
@@ -89,14 +71,14 @@ TEST_P(ForwarderTest, Request_IsCarriedOut_AndAnsweredAsIfHere) {
   EXPECT_EQ(here_.request("GET", "/5/k?forward=1").body, "v\n");
 }
 
-TEST_P(ForwarderTest, ValueThatIsTooLarge_IsRefusedForWhatItIs) {
+TEST_F(ForwarderTest, ValueThatIsTooLarge_IsRefusedForWhatItIs) {
   const std::string value(limits::kValueBytesMax + 1, 'v');
   const Answer answer = here_.request("PUT", "/v1/groups/5/kv/key?forward=1", value);
   EXPECT_EQ(answer.status, 413);
   EXPECT_THAT(answer.body, HasSubstr("value_too_large"));
 }
 
-TEST_P(ForwarderTest, IdempotencyKey_GoesWithTheRequest) {
+TEST_F(ForwarderTest, IdempotencyKey_GoesWithTheRequest) {
   const char* once = "Idempotency-Key: once\r\n";
   const char* target = "/v1/groups/5/kv/key?forward=1";
   const Answer first = here_.request("PUT", target, "value", once);
@@ -105,7 +87,7 @@ TEST_P(ForwarderTest, IdempotencyKey_GoesWithTheRequest) {
   EXPECT_EQ(again.header("etag"), first.header("etag"));
 }
 
-TEST_P(ForwarderTest, ScanTransactionAndRemoval_AreForwarded) {
+TEST_F(ForwarderTest, ScanTransactionAndRemoval_AreForwarded) {
   const Answer written = here_.request("POST", "/v1/groups/5/txn?forward=1",
                                        R"({"then":[{"put":{"key":"k","value":"v"}}]})");
   EXPECT_THAT(written.body, HasSubstr(R"("succeeded":true)"));
@@ -114,38 +96,30 @@ TEST_P(ForwarderTest, ScanTransactionAndRemoval_AreForwarded) {
   EXPECT_EQ(there_.cluster.value_of(5, "k"), "v");
   EXPECT_EQ(here_.request("DELETE", "/v1/groups/5/kv?prefix=k&forward=1").status, 204);
   EXPECT_EQ(there_.cluster.value_of(5, "k"), "(absent)");
-  EXPECT_EQ(here_.links.requests(), GetParam() == kHttpForwardingVersion ? 0u : 3u);
+  EXPECT_EQ(here_.links.requests(), 3u);
 }
 
-TEST_P(ForwarderTest, RequestAboutTheGroup_GoesOverHttp) {
+TEST_F(ForwarderTest, RequestAboutTheGroup_GoesOverHttp) {
   EXPECT_EQ(here_.request("POST", "/v1/groups/5/leader").status, 307);
   EXPECT_EQ(here_.request("POST", "/v1/groups/5/leader?forward=1").status, 200);
   EXPECT_THAT(there_.cluster.calls(), testing::ElementsAre("lead 5 0"));
   EXPECT_EQ(here_.links.requests(), 0u);
 }
 
-TEST(GroupForwarding, WritesReadsAndWatches_WorkAtEveryClusterVersion) {
-  for (uint32_t version = kFirstClusterVersion; version <= kNewestClusterVersion; ++version) {
-    SCOPED_TRACE(version);
-    TestServer there;
-    TestServer here;
-    set_up_group(here, there, version);
-    EXPECT_EQ(here.request("GET", "/v1/groups/5/watch").status, 307);
-    const auto client = here.connect();
-    client->send("GET /v1/groups/5/watch?forward=1 HTTP/1.1\r\nHost: x\r\n\r\n");
-    ASSERT_THAT(client->receive_until("\r\n"), HasSubstr(" 200 "));
-    EXPECT_EQ(here.request("PUT", "/v1/groups/5/kv/k?forward=1", "v").status, 204);
-    EXPECT_THAT(client->receive_until("\"etag\""), HasSubstr(R"("key":"k","value":"v")"));
-    EXPECT_EQ(here.request("GET", "/v1/groups/5/kv/k?forward=1").body, "v");
-    EXPECT_THAT(here.request("GET", "/v1/groups/5/kv?forward=1").body, HasSubstr(R"("key":"k")"));
-  }
+TEST_F(ForwarderTest, Watch_IsForwarded) {
+  EXPECT_EQ(here_.request("GET", "/v1/groups/5/watch").status, 307);
+  const auto client = here_.connect();
+  client->send("GET /v1/groups/5/watch?forward=1 HTTP/1.1\r\nHost: x\r\n\r\n");
+  ASSERT_THAT(client->receive_until("\r\n"), HasSubstr(" 200 "));
+  EXPECT_EQ(here_.request("PUT", "/v1/groups/5/kv/k?forward=1", "v").status, 204);
+  EXPECT_THAT(client->receive_until("\"etag\""), HasSubstr(R"("key":"k","value":"v")"));
 }
 
 TEST(GroupForwarding, FormerMember_DoesNotForward_ButNamesTheNextNodeToAsk) {
   TestServer there;
   TestServer former;
   TestServer here;
-  set_up_group(former, there, kNewestClusterVersion);
+  set_up_group(former, there);
   here.link(2, there);
   here.cluster.add_elsewhere(5, {here.link(3, former)});
   EXPECT_EQ(here.request("PUT", "/v1/groups/5/kv/k?forward=1", "v").status, 204);
@@ -153,25 +127,26 @@ TEST(GroupForwarding, FormerMember_DoesNotForward_ButNamesTheNextNodeToAsk) {
   EXPECT_EQ(former.links.requests(), 0u);
 }
 
-TEST_P(ForwarderTest, GroupThatIsHere_IsNotForwarded) {
+TEST_F(ForwarderTest, GroupThatIsHere_IsNotForwarded) {
   here_.cluster.add_group(6);
   EXPECT_EQ(here_.request("PUT", "/v1/groups/6/kv/key?forward=1", "mine").status, 204);
   EXPECT_EQ(here_.cluster.value_of(6, "key"), "mine");
 }
 
-TEST_P(ForwarderTest, NodeThatIsNotReached_MeansNotApplied) {
+TEST_F(ForwarderTest, NodeThatIsNotReached_MeansNotApplied) {
   here_.cluster.add_elsewhere(7, {{NodeId(3), "127.0.0.1:1"}});
   const Answer answer = here_.request("PUT", "/v1/groups/7/kv/key?forward=1", "value");
   EXPECT_EQ(answer.status, 503);
   EXPECT_THAT(answer.body, HasSubstr("not_applied"));
+  EXPECT_EQ(here_.request("POST", "/v1/groups/7/leader?forward=1").status, 503);
 }
 
-TEST_P(ForwarderTest, AnswerThatFindsNoRoom_IsRefused) {
+TEST_F(ForwarderTest, AnswerThatFindsNoRoom_IsRefused) {
   TestServer there;
   RestOptions small;
   small.limits.held_bytes_per_worker_max = 256 * limits::kKiB;
   TestServer here(small);
-  set_up_group(here, there, GetParam());
+  set_up_group(here, there);
   there.cluster.apply(5, kv::encode_put("small", std::string(10 * limits::kKiB, 'v')));
   there.cluster.apply(5, kv::encode_put("large", std::string(limits::kMiB, 'v')));
   EXPECT_EQ(here.request("GET", "/v1/groups/5/kv/small?forward=1").body.size(), 10 * limits::kKiB);
@@ -183,28 +158,28 @@ TEST_P(ForwarderTest, AnswerThatFindsNoRoom_IsRefused) {
 }
 
 // Two nodes that each believe the other one has the data must not forward in a circle.
-TEST_F(HttpForwardingTest, Request_IsForwardedOnce) {
+TEST_F(ForwarderTest, Request_IsForwardedOnce) {
   there_.cluster.add_elsewhere(8,
                                {{NodeId(1), "127.0.0.1:" + std::to_string(here_.server().port())}});
   here_.cluster.add_elsewhere(8,
                               {{NodeId(2), "127.0.0.1:" + std::to_string(there_.server().port())}});
-  const Answer answer = here_.request("GET", "/v1/groups/8/kv/key?forward=1");
+  const Answer answer = here_.request("POST", "/v1/groups/8/leader?forward=1");
   EXPECT_EQ(answer.status, 307);
   EXPECT_THAT(answer.header("location"),
-              HasSubstr(":" + std::to_string(here_.server().port()) + "/v1/groups/8/kv/key"));
+              HasSubstr(":" + std::to_string(here_.server().port()) + "/v1/groups/8/leader"));
 }
 
-TEST_F(HttpForwardingTest, WriteWhoseConnectionBreaks_IsNotRepeated) {
+TEST_F(ForwarderTest, WriteWhoseConnectionBreaks_IsNotRepeated) {
   RestOptions abrupt;
   abrupt.stop_grace_ns = 0;
   TestServer owner(abrupt);
   TestServer gateway({}, /*workers=*/1);
-  set_up_group(gateway, owner, kHttpForwardingVersion);
-  const char* target = "/v1/groups/5/kv/k?forward=1";
+  set_up_group(gateway, owner);
+  const char* target = "/v1/groups/5/leader?forward=1";
   // The next request uses the same connection. A read would be sent again if that breaks.
-  EXPECT_EQ(gateway.request("PUT", target, "1").status, 204);
+  EXPECT_EQ(gateway.request("POST", target).status, 200);
   owner.cluster.hold();
-  auto asked = std::async(std::launch::async, [&] { return gateway.request("PUT", target, "2"); });
+  auto asked = std::async(std::launch::async, [&] { return gateway.request("POST", target); });
   owner.cluster.wait_held(1);
   owner.server().stop();
   const Answer answer = asked.get();
@@ -253,14 +228,13 @@ TEST(ForwarderConnections, MoreRequestsThanConnections_AllAreAnswered) {
   RestOptions one;
   one.forward_connections_max = 1;
   TestServer here(one);
-  set_up_group(here, there, kHttpForwardingVersion);
-  there.cluster.apply(5, kv::encode_put("key", "value"));
+  set_up_group(here, there);
   std::vector<std::thread> clients;
   std::atomic<int> answered{0};
   for (int i = 0; i < 8; ++i) {
     clients.emplace_back([&] {
       for (int n = 0; n < 5; ++n) {
-        answered += here.request("GET", "/v1/groups/5/kv/key?forward=1").status == 200;
+        answered += here.request("POST", "/v1/groups/5/leader?forward=1").status == 200;
       }
     });
   }

@@ -34,9 +34,6 @@ class KeyspaceTest : public ::testing::Test {
       server->cluster.set_ranges({kLowRange, kHighRange});
     }
   }
-  void set_cluster_version(uint32_t version) {
-    for (TestServer* server : {&here_, &there_}) server->links.set_cluster_version(version);
-  }
   static std::string code_of(const Answer& answer) {
     return std::string(json::parse(answer.body).at("code").as_string());
   }
@@ -182,22 +179,6 @@ TEST_F(KeyspaceTest, Transaction_SpansRanges) {
   EXPECT_EQ(here_.cluster.value_of(kLow, "a"), "1");
 }
 
-TEST_F(KeyspaceTest, Transaction_AtClusterVersion2_IsForKeysOfOneRange) {
-  set_cluster_version(2);
-  const std::string there = R"({"then":[{"put":{"key":"x","value":"1"}},{"get":{"key":"y"}}]})";
-  const Answer answer = here_.request("POST", "/v1/txn", there);
-  EXPECT_EQ(answer.status, 200) << answer.body;
-  EXPECT_EQ(there_.cluster.value_of(kHigh, "x"), "1");
-  const std::string both =
-      R"({"compare":[{"key":"a","exists":false}],"then":[{"get":{"key":"y"}}]})";
-  const Answer refused = here_.request("POST", "/v1/txn", both);
-  EXPECT_EQ(refused.status, 409);
-  EXPECT_EQ(code_of(refused), "cross_range");
-  // It could have been executed when both keys were in one range: that range is asked.
-  const Answer unknown = here_.request("POST", "/v1/txn", both, "Idempotency-Key: new\r\n");
-  EXPECT_EQ(code_of(unknown), "cross_range");
-}
-
 TEST_F(KeyspaceTest, Batch_HasAResultForEachOperation) {
   put("b", "old");
   const std::string body =
@@ -293,33 +274,7 @@ TEST_F(KeyspaceTest, WriteWhoseConnectionBreaks_IsNotRepeated) {
   EXPECT_EQ(here_.request("GET", "/v1/kv/z").body, "1");
 }
 
-// The cluster version stays at 2 after a stopped cluster of 0.1.0 has been started on this binary,
-// until all of its nodes have returned.
-TEST_F(KeyspaceTest, ClusterVersion2_ServesEveryKeyOnEveryNode) {
-  set_cluster_version(2);
-  auto all = here_.connect();
-  all->send("GET /v1/watch HTTP/1.1\r\nHost: x\r\n\r\n");
-  all->receive_until("progress\ndata: {}\n\n");
-  auto one = here_.connect();
-  one->send("GET /v1/watch?key=z HTTP/1.1\r\nHost: x\r\n\r\n");
-  one->receive_until("progress\ndata: {}\n\n");
-  EXPECT_EQ(here_.request("PUT", "/v1/kv/z", "1", "Idempotency-Key: once\r\n").status, 204);
-  for (TestClient* client : {all.get(), one.get()}) {
-    EXPECT_THAT(client->receive_until("\"etag\""), HasSubstr("\"key\":\"z\""));
-  }
-  EXPECT_EQ(here_.request("GET", "/v1/kv/z").body, "1");
-  put("a");
-  EXPECT_THAT(pages(here_, ""), ElementsAre("a", "|", "z"));
-  EXPECT_EQ(
-      here_.request("POST", "/v1/txn", R"({"then":[{"put":{"key":"y","value":"2"}}]})").status,
-      200);
-  EXPECT_EQ(here_.request("DELETE", "/v1/kv?prefix=z").status, 204);
-  EXPECT_THAT(pages(here_, "start=m"), ElementsAre("y"));
-}
-
-// Below cluster version 3, nodes of 0.2.0 and 0.3.0 forward with these requests.
-TEST_F(KeyspaceTest, RequestsThatOlderNodesForwardOverHttp_AreServed) {
-  set_cluster_version(2);
+TEST_F(KeyspaceTest, RequestsThatAcceptRedirects_AreServedByTheirRangesMember) {
   auto watch = there_.connect();
   watch->send("GET /v1/watch?redirect=1&confirm=true&start_base64=bQ HTTP/1.1\r\nHost: x\r\n\r\n");
   EXPECT_THAT(watch->receive_until("\r\n"), HasSubstr(" 200 "));

@@ -1,5 +1,7 @@
 #include "rest/rest_handler.h"
 
+#include <algorithm>
+
 #include "base/coverage.h"
 #include "base/range_groups.h"
 #include "rest/accept.h"
@@ -13,6 +15,11 @@ namespace {
 
 /// Enough for every request whose body is unused or a short list.
 constexpr size_t kSmallBodyBytesMax = 64 * limits::kKiB;
+
+/// The version of an old cluster rises within a few election timeouts after its last node has
+/// started. A request waits that long, as it would for a leader.
+constexpr int64_t kVersionWaitNs = 5 * env::kSecond;
+constexpr int64_t kVersionLookNs = 100 * env::kMillisecond;
 
 size_t bytes_max_of(Body body) {
   if (body == Body::kJsonValues) return limits::kHttpBodyBytesMax;
@@ -54,8 +61,7 @@ Forwarding choose_forwarding(Preference preference, const RouteMatch& path,
   const bool is_default =
       context.options.security != nullptr && path.has_group && head.forwarded_for.empty();
   if (preference == Preference::kNone && !is_default) return Forwarding::kNone;
-  const bool is_routed = subject == Subject::kGroupKeys && context.router.groups().forwards();
-  return is_routed ? Forwarding::kByRouter : Forwarding::kOverHttp;
+  return subject == Subject::kGroupKeys ? Forwarding::kByRouter : Forwarding::kOverHttp;
 }
 
 /// What a request keeps of its head while it waits: the target, its keys, and the conditions.
@@ -120,6 +126,9 @@ void RestHandler::dispatch(http::ExchangePtr exchange, const RouteMatch& path,
                            const http::RequestHead& head, std::string_view body) {
   RequestState& state = state_of(*exchange);
   state.context = &context_;
+  if (context_.service.version_wait() && !works_at_any_version(*path.route)) {
+    return postpone(std::move(exchange), path, head, body);
+  }
   if (head.idempotency_key) add_time(*exchange);
   const RequestCost cost = cost_of_request(*path.route, body.size());
   if (cost.work > 0 && path.route->takes == Body::kJsonValues) {
@@ -148,6 +157,46 @@ void RestHandler::dispatch(http::ExchangePtr exchange, const RouteMatch& path,
     call_handler(std::move(exchange), match, request->head(), request->body());
   };
   scheduler.enqueue(*state.account, cost.queue, std::move(resume));
+}
+
+struct RestHandler::Postponed {
+  http::ExchangePtr exchange;
+  std::unique_ptr<WaitingRequest> request;
+  admission::Charge memory;
+  env::MonotonicTime until;
+};
+
+void RestHandler::postpone(http::ExchangePtr exchange, const RouteMatch& path,
+                           const http::RequestHead& head, std::string_view body) {
+  const admission::Account& account = *state_of(*exchange).account;
+  auto request = std::make_unique<WaitingRequest>(path, head, body);
+  Result<admission::Charge> memory = account.charge(request->bytes());
+  if (!memory) return send_problem(*exchange, api::overloaded(memory.status().message()));
+  const env::MonotonicTime now = context_.env.clock().now();
+  env::MonotonicTime until =
+      now + std::min(kVersionWaitNs, account.leader_wait_ns().value_or(kVersionWaitNs));
+  // At the timeout itself, the client would be told that the outcome is unknown.
+  if (const auto timeout = state_of(*exchange).respond_by) {
+    until = std::min(until, now + (*timeout - now) / 2);
+  }
+  resume_later(std::make_unique<Postponed>(
+      Postponed{std::move(exchange), std::move(request), std::move(*memory), until}));
+}
+
+void RestHandler::resume_later(std::unique_ptr<Postponed> postponed) {
+  const int64_t left_ns = postponed->until - context_.env.clock().now();
+  auto resume = [this, is_last = left_ns <= kVersionLookNs, late = std::move(postponed)]() mutable {
+    if (late->exchange->is_abandoned()) return;  // Then this object may be gone, too.
+    if (std::optional<std::string> wait = context_.service.version_wait()) {
+      if (!is_last) return resume_later(std::move(late));
+      return send_error(*late->exchange, {StatusCode::kUnsupported, std::move(*wait)});
+    }
+    const WaitingRequest& request = *late->request;
+    late->memory.reset();
+    (void)parse_query(request.path());  // admit() has checked it.
+    dispatch(std::move(late->exchange), request.path(), request.head(), request.body());
+  };
+  context_.forwarder.after(std::clamp<int64_t>(left_ns, 0, kVersionLookNs), std::move(resume));
 }
 
 std::string RestHandler::parse_query(const RouteMatch& path) {

@@ -1,6 +1,7 @@
 #pragma once
 // Admits the requests of the HTTP interface, and passes each to the handler of its route.
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -52,6 +53,11 @@ class RestHandler final : public http::Handler {
   /// Calls the handler of an admitted request, now or in its turn.
   void dispatch(http::ExchangePtr exchange, const RouteMatch& path, const http::RequestHead& head,
                 std::string_view body);
+  struct Postponed;
+  /// Dispatches a request once the cluster version is high enough, or refuses it after a while.
+  void postpone(http::ExchangePtr exchange, const RouteMatch& path, const http::RequestHead& head,
+                std::string_view body);
+  void resume_later(std::unique_ptr<Postponed> postponed);
   void call_handler(http::ExchangePtr exchange, const RouteMatch& path,
                     const http::RequestHead& head, std::string_view body);
   /// Fills `query_`. Returns what is wrong, or an empty string.

@@ -9,8 +9,8 @@ namespace multiraft::rest {
 
 void list_restores(Call& call) {
   call.context.admin.list_restores(
-      json_if_ok(std::move(call.exchange), [](const service::RestoreList& list) {
-        return backup::restores_json({list.is_recorded, list.restores}) + "\n";
+      json_if_ok(std::move(call.exchange), [](const registry::Restores& restores) {
+        return backup::restores_json({.is_recorded = true, .restores = restores}) + "\n";
       }));
 }
 

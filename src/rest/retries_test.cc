@@ -5,7 +5,6 @@
 
 #include <string>
 
-#include "base/cluster_version.h"
 #include "base/range_groups.h"
 #include "kv/command.h"
 #include "rest/testing/fake_service.h"
@@ -141,21 +140,6 @@ TEST_F(RetriesTest, MalformedHeaders_AreRefused) {
     EXPECT_EQ(send(kWrites[0], headers).status, 400) << headers;
   }
   EXPECT_THAT(there_.cluster.calls(), IsEmpty());
-}
-
-TEST_F(RetriesTest, ClusterWithoutStamps_OffersNoTime_AndResendsNothing) {
-  const std::string with_time = new_key_with(time());
-  for (TestServer* each : {&here_, &there_}) {
-    each->links.set_cluster_version(version_of(Feature::kStamps) - 1);
-  }
-  EXPECT_EQ(time(), "(absent)");
-  for (const Write& write : kWrites) {
-    EXPECT_THAT(send(write, with_time).body, HasSubstr("upgrade_needed")) << write.target;
-  }
-  EXPECT_THAT(there_.cluster.calls(), IsEmpty());
-  here_.links.lose_responses(1);
-  EXPECT_EQ(send(kWrites[0], new_key()).status, 504);
-  EXPECT_THAT(there_.cluster.stamps_ms(), ElementsAre(0u));
 }
 
 }  // namespace

@@ -89,11 +89,6 @@ struct OperationPage {
   std::map<OperationId, std::vector<NodeId>> pending_nodes = {};
 };
 
-struct RestoreList {
-  bool is_recorded = false;  ///< False while the cluster version is too low for records.
-  registry::Restores restores = {};
-};
-
 struct FeedList {
   std::shared_ptr<const registry::FeedTable> feeds = std::make_shared<const registry::FeedTable>();
   std::vector<FeedHealth> health = {};  ///< One for each feed. It lags by a few seconds.
@@ -158,7 +153,7 @@ class Administration {
                          Callback<void(Reply<OperationPage>)> done) = 0;
 
   /// The restores of backups, as up to date as list_operations().
-  virtual void list_restores(Callback<void(Reply<RestoreList>)> done) = 0;
+  virtual void list_restores(Callback<void(Reply<registry::Restores>)> done) = 0;
 
   /// The feeds in this node's copy of the registry. Never null.
   virtual std::shared_ptr<const registry::FeedTable> known_feeds() const = 0;

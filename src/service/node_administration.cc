@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/cluster_version.h"
 #include "cluster/placer/removal_check.h"
 #include "registry/machine.h"
 #include "service/authorization.h"
@@ -242,7 +241,7 @@ void NodeAdministration::read_registry(Callback<void(const Status&)> done) {
                           const host::ReadPermit& permit) mutable { then(permit.status); });
 }
 
-void NodeAdministration::list_restores(Callback<void(Reply<RestoreList>)> done) {
+void NodeAdministration::list_restores(Callback<void(Reply<registry::Restores>)> done) {
   read_registry([this, done = std::move(done)](const Status& read) mutable {
     const auto view = context_.controller->view();
     // An outdated list would say that a restore has finished, or that there is none to abandon.
@@ -250,8 +249,7 @@ void NodeAdministration::list_restores(Callback<void(Reply<RestoreList>)> done) 
       return done({Error{StatusCode::kUnavailable,
                          "this node cannot read the registry (group 0); see multiraftctl health"}});
     }
-    done({RestoreList{has_feature(view->cluster_version(), Feature::kRestoreRecords),
-                      view->restores()}});
+    done({view->restores()});
   });
 }
 

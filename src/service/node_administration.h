@@ -21,7 +21,7 @@ class NodeAdministration final : public Administration {
                        Callback<void(Reply<OperationPage>)> done) override;
   void operation(OperationId id, int64_t wait_ns,
                  Callback<void(Reply<OperationPage>)> done) override;
-  void list_restores(Callback<void(Reply<RestoreList>)> done) override;
+  void list_restores(Callback<void(Reply<registry::Restores>)> done) override;
   std::shared_ptr<const registry::FeedTable> known_feeds() const override;
   void list_feeds(Callback<void(FeedList)> done) override;
   void list_backups(Callback<void(Reply<std::vector<BackupHealth>>)> done) override;

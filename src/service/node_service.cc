@@ -68,6 +68,7 @@ HealthFacts NodeServiceContext::health_facts() const {
                     list_known_nodes(*view, host->transport().nodes(), node, now)};
   facts.registry_has_leader = registry_silence_ns() == 0;
   facts.unix_ms = static_cast<uint64_t>(clock->wall_ns() / env::kMillisecond);
+  facts.version_wait = controller->serving_gate().wait();
   facts.placement_problems = controller->placement_stats().problems;
   if (security_problems) facts.security_problems = security_problems();
   return facts;
@@ -410,6 +411,11 @@ void NodeService::remove_member(const Caller& caller, GroupId group, NodeId node
 
 // -- Probes and metrics.
 
+std::optional<std::string> NodeService::version_wait() const {
+  const std::optional<cluster::VersionWait> wait = context_.controller->serving_gate().wait();
+  return wait ? std::optional(wait->text()) : std::nullopt;
+}
+
 std::vector<ReadinessCheck> NodeService::readiness() {
   const bool draining = context_.draining.load();
   const bool member = context_.ready.load();
@@ -433,6 +439,8 @@ std::vector<ReadinessCheck> NodeService::readiness() {
     version = {"version", false,
                std::to_string(replicas) + (replicas == 1 ? " replica has" : " replicas have") +
                    " stopped at commands of a newer version: upgrade this node"};
+  } else if (std::optional<std::string> wait = version_wait()) {
+    version = {"version", false, std::move(*wait)};
   }
   const LeaderGauge leaders = context_.leaders();
   LeaderGauge::Verdict registry = leaders.registry();

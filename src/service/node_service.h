@@ -137,6 +137,7 @@ class NodeService final : public Service, RangeHistory, PartReader {
                            Callback<void(Reply<GroupInfo>)> done) override;
   void remove_member(const Caller& caller, GroupId group, NodeId node,
                      Callback<void(Reply<Done>)> done) override;
+  std::optional<std::string> version_wait() const override;
   std::vector<ReadinessCheck> readiness() override;
   void metrics(Callback<void(std::string)> done) override;
 

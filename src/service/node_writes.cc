@@ -35,8 +35,8 @@ bool is_short_of_idempotency_memory(const NodeServiceContext& context, GroupId g
   // Less than this is no more than the keys that a group keeps in any case.
   if (needed_bytes < limits::kMiB) return false;
   const auto view = context.controller->view();
-  // 0.3.0 cannot take part at a higher cluster version than its own.
-  if (view->cluster_version() > version_of(Feature::kStamps)) return false;
+  // 0.3.0 cannot take part in a cluster that has this feature.
+  if (has_feature(view->cluster_version(), Feature::kInlineResponses)) return false;
   const registry::GroupRecord* const record = view->group(group);
   return record != nullptr && std::ranges::any_of(record->members, [&](const auto& member) {
            const auto entry = context.reports->find(member.replica.node());
@@ -63,10 +63,10 @@ SharedBytes with_retention(const NodeServiceContext& context, GroupId group, Sha
   return stamp == *given ? std::move(command) : kv::with_stamp(command, stamp);
 }
 
-/// The cluster version that the router has seen, although this node may not have.
-uint32_t version_of_stamp(const SharedBytes& command) {
+/// The cluster version that the command's sender has seen, although this node may not have.
+uint32_t version_of_sender(const SharedBytes& command) {
   const bool keeps_long = kv::stamp_of(command).value_or(kv::Stamp()).keeps_long;
-  return version_of(keeps_long ? Feature::kLongRetention : Feature::kStamps);
+  return keeps_long ? version_of(Feature::kLongRetention) : kMinimumServingVersion;
 }
 
 }  // namespace
@@ -84,7 +84,7 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
     return refuse_while_restoring(context_, executor_, std::move(done), std::move(retry));
   }
   const bool has_router_stamp = kv::is_stamped(command) && !kv::is_load(command.view());
-  const uint32_t certain = has_router_stamp ? version_of_stamp(command) : kFirstClusterVersion;
+  const uint32_t certain = has_router_stamp ? version_of_sender(command) : kMinimumServingVersion;
   if (const uint32_t needed = kv::version_needed(command.view()); needed > certain) {
     if (const uint32_t version = context_.controller->view()->cluster_version(); needed > version) {
       return done({Error{StatusCode::kUnsupported,

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <string>
 
-#include "base/cluster_version.h"
 #include "kv/command.h"
 #include "kv/reader_of.h"
 #include "service/replies.h"
@@ -75,8 +74,8 @@ bool is_command_restoring(const NodeServiceContext& context, GroupId group,
 }
 
 SharedBytes stamped_load(const registry::RegistryView& view, GroupId group, SharedBytes command) {
-  if (!has_feature(view.cluster_version(), Feature::kRestoreMarks)) return command;
-  if (view.store(group) != nullptr) return command;
+  // An empty registry cannot tell whether the group is a store, which takes no stamps.
+  if (view.empty() || view.store(group) != nullptr) return command;
   return kv::with_stamp(command, {});
 }
 

@@ -321,6 +321,9 @@ class Service {
   virtual void remove_member(const Caller& caller, GroupId group, NodeId node,
                              Callback<void(Reply<Done>)> done) = 0;
 
+  /// Says what the node waits for while the cluster version is too low for serving clients. A
+  /// protocol must then make only the calls that report on the cluster or repair it.
+  virtual std::optional<std::string> version_wait() const { return std::nullopt; }
   /// Ready means: the state is recovered, the registry is known, and the node is not draining.
   virtual std::vector<ReadinessCheck> readiness() = 0;
   /// The metrics of this node in Prometheus text format.

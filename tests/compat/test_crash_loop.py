@@ -22,7 +22,7 @@ def limit_memory(node):
 
 def test_DeletionThatKillsTheOldVersionAtEveryStart_IsApplied(cluster):
     if old_version() != (0, 2, 0):
-        pytest.skip("this test needs the fault of 0.2.0; run tests/compat/upgrade 85f7587")
+        pytest.skip("needs the fault of 0.2.0; run tests/compat/upgrade --stopped 85f7587")
     cluster.flags += [*STEADY, f"-memory_mb={MEMORY_MIB}", "-split_ops=0", "-range_max_mb=0"]
     node = cluster.add(1)
     node.bin = OLD

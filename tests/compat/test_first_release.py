@@ -87,14 +87,14 @@ def test_FirstRelease_OpensWhole(cluster, recipe):
         subprocess.run([BIN / "multiraft-log", "verify", node.state_dir], check=True)
 
 
-def test_FirstRelease_WithoutOneNode_ServesAndTakesItLater(cluster):
+def test_FirstRelease_WithoutOneNode_WaitsForIt(cluster):
     expected = unpack(cluster, next(r for r in OLD_RECIPES if r.nodes == 3))
     for number in (2, 3):
         cluster[number].start()
     for number in (2, 3):
-        cluster[number].wait_ready()
-        assert len(read_items(cluster[number], group_space(1))) == len(expected["keys"]["1"])
-    cluster[1].start().wait_ready()
+        cluster[number].wait_logged("cannot rise without node 1.")
+    cluster[1].start()
+    cluster.wait_ready()
     check(cluster, expected)
     wait_upgraded(cluster)
 

@@ -2,12 +2,10 @@
 
 import subprocess
 
-from contents import get_json, read_ranges
+from contents import read_ranges
 from harness import BIN, STEADY, eventually
 from old_release import OLD, needs_old_release
 from writer import cluster_time
-
-ADD_VERSION = 4
 
 pytestmark = needs_old_release
 
@@ -21,13 +19,6 @@ def save(binaries, node, directory):
     for each, command in ((binaries, "save"), (OLD, "verify"), (BIN, "verify")):
         client = [each / "multiraftctl", "--endpoints", node.url, "--timeout=60"]
         subprocess.run([*client, "backup", command, directory], check=True)
-
-
-def check_add_is_refused(node):
-    for keys in "b", "y", "by":
-        body = {"then": [{"add": {"key": key, "by": "1"}} for key in keys]}
-        refused = node.request("POST", "/v1/txn", body)
-        assert (refused.status, refused.json()["code"]) == (503, "upgrade_needed")
 
 
 def check_add_is_applied_once(nodes):
@@ -68,10 +59,7 @@ def test_TransactionAcrossRanges_WorksDuringAndAfterAnUpgrade(cluster):
     assert old.ask("POST", move, {"from": 1, "to": 2}).status in (200, 202)
     eventually(lambda: [r.voters for r in read_ranges(old)] == [(1,), (2,)], "the move")
     check_applied([old, new], "mixed")
-    if get_json(old, "/v1/cluster")["cluster_version"] < ADD_VERSION:
-        check_add_is_refused(new)
-    else:
-        check_add_is_applied_once([old, new])
+    check_add_is_applied_once([old, new])
     for node in (old, new):
         save(BIN, node, cluster.folder / f"mixed-{node.id}")
 

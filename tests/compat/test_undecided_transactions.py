@@ -4,7 +4,8 @@ import pytest
 from contents import SHARDED, read_items
 from dates import NEXT_DAY, Clock
 from exports import start_node
-from packing import load_expected, releases_since_0_3, releases_with, unpack
+from harness import eventually
+from packing import BEFORE_0_3, load_expected, releases_since_0_3, releases_with, unpack
 from transactions import PARTIAL_BACKUP, RECIPES, Workload, add_nodes, wait_rows
 
 RELEASES = releases_with(f"{RECIPES[0].name}.tar.xz")
@@ -30,7 +31,9 @@ def test_UnfinishedTransactions_EndAsTheirHomeDecides(cluster, is_isolated, rele
     for node in others:
         node.start()
     for node, transactions in zip(others, (1, len(undecided))):
-        node.wait_ready()
+        eventually(node.is_listening, f"node {node.id} listens")
+        if release.name not in BEFORE_0_3:  # An older cluster serves only with all of its nodes.
+            node.wait_ready()
         wait_rows(node, transactions * workload.locks, 0)
 
     home.start().wait_ready()

@@ -1,4 +1,4 @@
-"""The tables of docs/versions.md agree with src/base/cluster_version.h."""
+"""The manual and the code agree with src/base/cluster_version.h."""
 
 import pathlib
 import re
@@ -8,6 +8,24 @@ import pytest
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 HEADER = (ROOT / "src/base/cluster_version.h").read_text()
 VERSIONS = {int(number): name for number, name in re.findall(r'\{(\d+), "([^"]+)"\}', HEADER)}
+FEATURES = {name: int(number) for name, number in re.findall(r"^  (k\w+) = (\d+),", HEADER, re.M)}
+# Only this code runs below the minimum version for serving, or talks to a server that does.
+BELOW_MINIMUM = (
+    # State machines and their formats replay old logs.
+    "registry/",
+    "kv/",
+    "legacy/",
+    # These bring an old cluster to the minimum, if necessary by removals and recoveries.
+    "cluster/lifecycle/",
+    "cluster/ranges/range_keeper.cc",
+    "cluster/recovery/",
+    "service/node_service.cc",
+    "upkeep/state_comparer.cc",
+    # multiraftctl also works with the servers of earlier releases.
+    "backup/",
+    "cli/",
+    "continuous/",
+)
 
 pytestmark = pytest.mark.smoke
 
@@ -24,12 +42,26 @@ def table(first_column: str) -> list[list[str]]:
 
 def test_ClusterVersions_AreNumberedWithoutGaps_AndEachHasAFeature() -> None:
     assert list(VERSIONS) == list(range(1, len(VERSIONS) + 1))
-    of_features = {int(number) for number in re.findall(r"^  k\w+ = (\d+),", HEADER, re.MULTILINE)}
-    assert of_features == set(VERSIONS) - {1}
+    assert set(FEATURES.values()) == set(VERSIONS) - {1}
+
+
+def test_Features_AreUsed_ButNotCheckedWhereTheyAreCertain() -> None:
+    minimum = int(constant("kMinimumServingVersion"))
+    used, needless = set(), []
+    for path in (ROOT / "src").rglob("*"):
+        name = str(path.relative_to(ROOT / "src"))
+        if path.suffix not in (".cc", ".h") or name.endswith("_test.cc") or "/testing/" in name:
+            continue
+        for feature in re.findall(r"\bFeature::(k\w+)", re.sub("//.*", "", path.read_text())):
+            used.add(feature)
+            if FEATURES[feature] <= minimum and not name.startswith(BELOW_MINIMUM):
+                needless.append(f"{name}: {feature}")
+    assert not needless, "every cluster that serves has these features, so delete the checks"
+    assert not set(FEATURES) - used, "delete these features from the table"
 
 
 def test_Manual_ListsEachClusterVersion() -> None:
-    oldest = int(constant("kOldestPeerVersion"))
+    oldest = int(constant("kMinimumServingVersion"))
     expected = [
         [str(number), release, "yes" if number >= oldest else "no"]
         for number, release in reversed(VERSIONS.items())

@@ -37,6 +37,7 @@ struct AdminFields {
   void operator()(SealOrder& m) { io(m.replica); }
   void operator()(RemnantsOrder&) {}
   void operator()(StateQuery& m) { io(m.group); }
+  void operator()(VersionCheck& m) { io(m.version); }
 };
 
 template <size_t I = 0>

@@ -163,12 +163,18 @@ struct StateQuery {
   GroupId group;
   friend bool operator==(const StateQuery&, const StateQuery&) = default;
 };
+/// -> nothing, or why not. "Have you seen this cluster version, or a higher one?" Nodes of 0.4.0
+/// and earlier refuse this request as malformed.
+struct VersionCheck {
+  uint32_t version = 0;
+  friend bool operator==(const VersionCheck&, const VersionCheck&) = default;
+};
 using AdminRequest =
     std::variant<MembershipCheck, RemovedNotice, LeaderQuery, IdentityProbe, MembersQuery,
                  LeaderHint, RegistryQuery, ReplicasQuery, RangeStatsQuery, LoadQuery,
                  TransferOrder, BorderOrder, PlacementQuery, FlushHint, MergeReadyQuery, ForceOrder,
                  RestoreOrder, RemnantsQuery, RegistryNotice, EnforcementCheck, SealOrder,
-                 RemnantsOrder, StateQuery>;
+                 RemnantsOrder, StateQuery, VersionCheck>;
 
 enum class MembershipStatus : uint8_t {
   kUnknown = 0,

@@ -41,6 +41,7 @@ std::vector<AdminRequest> admin_requests() {
           RemnantsQuery{},
           RemnantsOrder{},
           StateQuery{GroupId(5)},
+          VersionCheck{4},
           SealOrder{ReplicaId::make(NodeId(2), 7)},
           ReplicasQuery{GroupId(5)}};
 }
@@ -205,6 +206,7 @@ TEST(Messages, AdminBytes_AreTheDocumentedOnes) {
   EXPECT_EQ(hex(encode(requests[5])), "01060600000000000000");
   EXPECT_EQ(hex(encode(requests[6])), "0107");
   EXPECT_EQ(hex(encode(AdminRequest(StateQuery{GroupId(5)}))), "01170500000000000000");
+  EXPECT_EQ(hex(encode(AdminRequest(VersionCheck{4}))), "011804000000");
   const RegistryPosition position{1, true, Term(2), LogIndex(3)};
   EXPECT_EQ(hex(encode(position)),
             "0101000000"

@@ -67,8 +67,7 @@ void add_founders(const registry::RegistryView& view, registry::NodeChooser& cho
   for (const NodeId node : chooser.take_founders(count, group.store.has_value())) {
     group.members.push_back({node, registry::Place::kVoter});
   }
-  const bool has_targets = has_feature(view.cluster_version(), Feature::kVoterTargets);
-  group.target_voters = has_targets && group.members.size() < wanted ? wanted : 0;
+  group.target_voters = group.members.size() < wanted ? wanted : 0;
 }
 
 }  // namespace
@@ -208,9 +207,15 @@ void ChangeRequests::propose_unless_behind(const RequestPtr& request, LagCheck c
 
 void ChangeRequests::propose(const RequestPtr& request) {
   if (!request->done) return;  // Answered, as the node stops.
+  // Version 1 has no operations, but a dead node must be removable, or the version could not rise.
+  if (const auto* removal = std::get_if<registry::RemoveNode>(&request->command);
+      removal && context_.view()->cluster_version() == kFirstClusterVersion) {
+    const NodeId node = removal->node;
+    request->command = registry::MarkNodeLeaving{node};
+  }
   unless_answered_in(kProposalNs, request, [this](const RequestPtr& late) {
     // After group 0 has answered, the request waits for an operation or for leaders of new groups.
-    if (late->operation || !late->result.groups.empty()) return;
+    if (late->operation || late->departing || !late->result.groups.empty()) return;
     refuse(late, Status(StatusCode::kUnknownOutcome,
                         "group 0 did not respond in time; GET /v1/operations shows whether the "
                         "change has begun"));
@@ -225,12 +230,23 @@ void ChangeRequests::answered(const RequestPtr& request, const Outcome& outcome)
   if (!outcome) return refuse(request, outcome.status());
   request->result.operation = outcome->operation;
   if (Status status = outcome->status(); !status) {
+    // Members of a converted cluster are not confirmed yet, so stuck_without() has not seen this.
+    const auto* mark = std::get_if<registry::MarkNodeLeaving>(&request->command);
+    if (mark && status.code() == StatusCode::kConflict) {
+      status = {StatusCode::kConflict,
+                status.message() +
+                    ". If it is permanently lost: multiraftctl unsafe recover --lost " +
+                    to_string(mark->node)};
+    }
     return refuse(request, std::move(status), reason_of(outcome->code));
   }
   for (const registry::NewGroupOutcome& group : outcome->groups) {
     request->result.groups.push_back({group, false});
   }
   if (!request->result.groups.empty()) return await_leaders(request, 0);
+  if (const auto* mark = std::get_if<registry::MarkNodeLeaving>(&request->command)) {
+    return await_departure(request, mark->node);
+  }
   const bool waits =
       outcome->operation && !std::holds_alternative<registry::CancelOperation>(request->command);
   if (!waits) return finish(request);
@@ -240,6 +256,22 @@ void ChangeRequests::answered(const RequestPtr& request, const Outcome& outcome)
   const int64_t left_ns = std::max<int64_t>(request->deadline - context_.now(), 0);
   unless_answered_in(left_ns, request, [this](const RequestPtr& late) { finish(late); });
   if (std::holds_alternative<registry::DeleteGroup>(request->command)) look_for_living(request);
+}
+
+/// The caller cannot follow the removal without an operation, so it waits even if it has not asked
+/// for that.
+void ChangeRequests::await_departure(const RequestPtr& request, NodeId node) {
+  if (!context_.view()->node(node)) return finish(request);
+  request->departing = node;
+  const int64_t left_ns = std::max(request->deadline - context_.now(), kProposalNs);
+  unless_answered_in(left_ns, request, [this](const RequestPtr& late) {
+    refuse(
+        late,
+        Status(
+            StatusCode::kUnknownOutcome,
+            "the removal continues, and multiraftctl node list shows the node until it has left. "
+            "If one of its groups has no majority without it, see multiraftctl unsafe recover"));
+  });
 }
 
 void ChangeRequests::await(registry::OperationId operation, int64_t wait_ns, Done done) {
@@ -300,6 +332,7 @@ void ChangeRequests::on_registry(const registry::RegistryView& view) {
   const std::vector<RequestPtr> waiting = waiting_;
   for (const RequestPtr& request : waiting) {
     if (request->operation) look(request, view);
+    if (request->departing && !view.node(request->departing)) finish(request);
   }
 }
 
@@ -328,6 +361,7 @@ void ChangeRequests::look_for_living(const RequestPtr& request) {
 void ChangeRequests::on_removed() {
   const std::vector<RequestPtr> waiting = waiting_;
   for (const RequestPtr& request : waiting) {
+    if (request->departing == context_.self) finish(request);
     if (!request->operation) continue;
     if (removes(request->command, context_.self))
       request->result.state = registry::OperationState::kDone;

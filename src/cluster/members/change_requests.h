@@ -71,6 +71,7 @@ class ChangeRequests {
     registry::RegistryCommand command;
     std::optional<registry::Requester> requester;
     registry::OperationId operation;  ///< Set while waiting for it.
+    NodeId departing;                 ///< Set while waiting for the effect of MarkNodeLeaving.
     env::MonotonicTime deadline;
     Done done;  ///< Null once it has been answered.
     ChangeResult result;
@@ -92,6 +93,7 @@ class ChangeRequests {
   void unless_answered_in(int64_t delay_ns, const RequestPtr& request,
                           Callback<void(const RequestPtr&)> then);
   void answered(const RequestPtr& request, const Outcome& outcome);
+  void await_departure(const RequestPtr& request, NodeId node);
   void await_leaders(const RequestPtr& request, size_t next);
   void look(const RequestPtr& request, const registry::RegistryView& view);
   /// Deletes only wait for live nodes: dead ones delete their data when they return.

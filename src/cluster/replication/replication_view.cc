@@ -65,7 +65,7 @@ int GroupReplication::failure_tolerance() const {
 
 bool operator==(const NodeCondition& a, const NodeCondition& b) {
   const auto facts = [](const NodeCondition& node) {
-    return std::tie(node.state, node.is_older, node.disk_low, node.serial_floor, node.replication);
+    return std::tie(node.state, node.disk_low, node.serial_floor, node.replication);
   };
   if (facts(a) != facts(b)) return false;
   if (!a.entry || !b.entry) return a.entry == b.entry;
@@ -91,13 +91,12 @@ const NodeCondition& ReplicationView::condition(NodeId node) {
   result.entry = reports_.find(node);
   if (!result.entry) return result;
   const nodes::SelfReport& report = result.entry->report;
-  result.is_older = report.replication_revision == 0;
   result.disk_low = report.disk_low;
   // While a worker hangs, the node repeats what it knew before.
   if (!report.worker_stalled) result.replication = result.entry->replication;
   if (report.stopping || report.disk_stalled || report.engine_stalled || report.worker_stalled) {
     result.state = CopyState::kImpaired;
-  } else if (result.is_older || result.replication) {
+  } else if (result.replication) {
     result.state = CopyState::kCurrent;
   }
   return result;
@@ -170,7 +169,6 @@ const std::vector<Copy>* ReplicationView::reported_by_leader(const registry::Gro
 void ReplicationView::list_members(const registry::GroupRecord& group, GroupReplication& result) {
   for (const registry::MemberRecord& member : group.members) {
     const NodeCondition& node = condition(member.replica.node());
-    if (node.is_older && member.voter) result.source = GroupReplication::Source::kOlderLeader;
     CopyState state = member.confirmed ? CopyState::kCurrent : CopyState::kBehind;
     if (member.replica.serial() <= node.serial_floor) state = CopyState::kLost;
     // A member that is to leave votes until its removal has been committed.
@@ -187,12 +185,10 @@ void ReplicationView::apply_condition(const registry::GroupRecord& group, Copy& 
   const auto is_on_earlier_disk = [&](const registry::MemberRecord& member) {
     return member.replica.node() == copy.node && member.replica.serial() <= node.serial_floor;
   };
-  const bool lags = node.replication
-                        ? std::ranges::binary_search(node.replication->behind, group.id)
-                        : node.entry && !node.entry->report.knows_leader(group.id).value_or(true);
   if (node.state != CopyState::kCurrent) {
     copy.state = node.state;
-  } else if (lags || std::ranges::any_of(group.members, is_on_earlier_disk)) {
+  } else if (std::ranges::binary_search(node.replication->behind, group.id) ||
+             std::ranges::any_of(group.members, is_on_earlier_disk)) {
     copy.state = CopyState::kBehind;
   }
 }

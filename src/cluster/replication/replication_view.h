@@ -35,8 +35,7 @@ struct GroupReplication {
   /// Who has said which copies are current.
   enum class Source : uint8_t {
     kLeader,
-    kMembers,      ///< The leader's report is missing or outdated, as just after an election.
-    kOlderLeader,  ///< The members too, because the leader may be too old to report.
+    kMembers,  ///< The leader's report is missing or outdated, as just after an election.
   };
 
   State state = State::kOk;
@@ -53,7 +52,6 @@ struct GroupReplication {
 /// Everything about a node that decides the state of its copies.
 struct NodeCondition {
   nodes::CopyState state = nodes::CopyState::kUnknown;  ///< No copy on the node is better.
-  bool is_older = false;                                ///< Its version sends no `replication`.
   bool disk_low = false;
   uint32_t serial_floor = 0;
   std::shared_ptr<const nodes::ReplicationReport> replication;

@@ -166,7 +166,12 @@ void Handler::park() {
 
 void Handler::unpark() {
   if (!std::exchange(is_parked_, false) || has_ended()) return;
-  if (!store_->is_ready() && !accepts_local_state()) return fail(kCatchingUp);
+  if (!store_->is_ready() && !accepts_local_state()) {
+    const std::optional<std::string> wait = store_->context().node.version_wait();
+    if (!wait) return fail(kCatchingUp);
+    const std::string text = "multiraft: " + *wait;
+    return fail({etcd_api::Code::kUnavailable, text});
+  }
   call_->set_reading(true);
   on_unparked();
 }

@@ -34,7 +34,7 @@ void LeaderTasks::look() {
   configure();
   // A state that was restored or taken over must jump first. Until then, nothing else is proposed.
   if (!status_.is_current()) return;
-  if (!status_.is_stalled) expire();
+  if (!status_.is_stalled && !status_.awaits_version) expire();
   compact();
   if (status_.meta.needs_sweep() && may_begin(sweeping_, kAtOnce)) {
     propose(sweeping_, &mvcc::encode_sweep);

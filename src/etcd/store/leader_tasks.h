@@ -24,6 +24,7 @@ struct StoreStatus {
   bool is_loaded = false;  ///< `meta` and `leases` have been read from the state.
   bool leads = false;
   bool is_stalled = false;  ///< The replica can apply no commands, and so no renewals of leases.
+  bool awaits_version = false;  ///< The node serves no calls yet, and so no renewals either.
 
   /// False while the state is empty, or was restored or taken over and has not jumped yet.
   bool is_current() const {

@@ -28,8 +28,11 @@ Store::Store(Context& context, GroupId group, ReplicaId replica,
       load_timer_(context.executor, [this] { load(); }),
       contact_timer_(context.executor, [this] { end_calls_that_need_a_leader(); }),
       parking_timer_(context.executor, [this] { unpark(); }),
-      catch_up_timer_(context.executor, [this] { catch_up(); }) {
+      catch_up_timer_(context.executor, [this] { catch_up(); }),
+      version_timer_(context.executor, [this] { look_at_version(); }) {
   context_.counters.stores.add();
+  status_.awaits_version = context_.node.version_wait().has_value();
+  if (status_.awaits_version) version_timer_.run_by(context_.now());
   set_record(record);
   catch_up_timer_.run_by(context_.now());
   MutexLock lock(context_.shared_state->mutex);
@@ -59,8 +62,10 @@ void Store::close() {
   MR_ASSERT(handlers_.empty());
   watchers_.close();
   leader_tasks_.close();
-  for (Timer* timer : {&load_timer_, &contact_timer_, &parking_timer_, &catch_up_timer_})
+  for (Timer* timer :
+       {&load_timer_, &contact_timer_, &parking_timer_, &catch_up_timer_, &version_timer_}) {
     timer->stop();
+  }
   count_leases(0);
   count_down(context_.counters.stores);
   MutexLock lock(context_.shared_state->mutex);
@@ -157,6 +162,15 @@ void Store::end_calls_that_need_a_leader() {
 void Store::set_record(const registry::StoreRecord& record) {
   status_.record = record;
   watchers_.set_notification_interval(record.settings.progress_s * env::kSecond);
+  after_change();
+}
+
+void Store::look_at_version() {
+  if (context_.node.version_wait()) {
+    return version_timer_.run_by(context_.now() + context_.node.election_ns / 10);
+  }
+  status_.awaits_version = false;
+  status_.leases.give_grace(context_.now());
   after_change();
 }
 

@@ -75,7 +75,9 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   bool is_closed() const { return lifetime_.ended(); }
   const Lifetime& lifetime() const { return lifetime_; }
   /// True if the state is loaded, and is at least as new as any that this node has served before.
-  bool is_ready() const { return has_caught_up_ && status_.is_current(); }
+  bool is_ready() const {
+    return has_caught_up_ && status_.is_current() && !status_.awaits_version;
+  }
   /// Holds the call until is_ready(), or fails it after the request timeout.
   void park(Handler& handler);
   void count(Refusal refusal) { gauges_->refusals[static_cast<size_t>(refusal)].add(); }
@@ -116,6 +118,7 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   void on_loaded(Result<Loaded> loaded);
   void tell_watchers(std::span<mvcc::Applied> commit);
   void after_change();
+  void look_at_version();
   void catch_up();
   void check_local_log();
   void on_caught_up();
@@ -157,6 +160,7 @@ class Store final : public grpc::Service, public std::enable_shared_from_this<St
   Timer contact_timer_;
   Timer parking_timer_;
   Timer catch_up_timer_;
+  Timer version_timer_;
   Lifetime lifetime_;
 };
 

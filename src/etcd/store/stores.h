@@ -10,6 +10,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -56,6 +57,8 @@ struct StoresNode {
   RegistrySource registry;
   int64_t election_ns = 0;
   int64_t request_timeout_ns = 0;
+  /// Says what the node waits for while the cluster version is too low for serving. Any thread.
+  std::function<std::optional<std::string>()> version_wait = [] { return std::nullopt; };
 };
 
 /// For metrics; of this node only.

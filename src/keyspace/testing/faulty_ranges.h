@@ -121,7 +121,7 @@ class FaultyRanges {
   Transactions coordinated;
   kv::testing::KeyspaceRanges ranges;
   Prng random;
-  uint32_t cluster_version = version_of(Feature::kTransactionSteps);
+  uint32_t cluster_version = kMinimumServingVersion;
   size_t entries = 0;
   double faults = 0;                 ///< The probability of each kind of fault, per command.
   bool coordinator_is_dead = false;  ///< It gets no answer.

@@ -165,7 +165,7 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
     // If no earlier attempt of this node can commit any more, its own time may be a new one.
     if (first_attempt_) {
       step.stamp = kv::Stamp{first_attempt_};
-    } else if (step.kind != kv::Step::Kind::kCommit || has_stamps(ranges_.peers)) {
+    } else {
       step.stamp =
           kv::Stamp{std::exchange(accepted_time_, {}).value_or(wall_time_of(ranges_.clock))};
     }

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "base/assert.h"
-#include "base/cluster_version.h"
 #include "base/small_limits.h"
 #include "keyspace/txn/ending.h"
 #include "keyspace/txn/sweeper.h"
@@ -157,12 +156,6 @@ class CutRound : public std::enable_shared_from_this<CutRound> {
 
 void Router::cut(const Caller& caller, Done<std::vector<kv::RangeCut>> done) {
   if (auto refused = service::authorize(caller, auth::Role::kBackup)) return done({{*refused}});
-  if (!can_coordinate()) {
-    return done({{service::Error{StatusCode::kUnsupported,
-                                 "a cut needs cluster version " +
-                                     std::to_string(version_of(Feature::kTransactionSteps)) +
-                                     ": upgrade all nodes first"}}});
-  }
   Retry retry(ranges_->options.patience_ns);
   (void)retry.has_time(clock().now());
   std::make_shared<CutRound>(*ranges_, retry, std::move(done))->start();

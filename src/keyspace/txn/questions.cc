@@ -54,7 +54,7 @@ void ask_if_running(RangeCaller& ranges, const kv::Coordinator& coordinator,
 
 void Router::locks(const Caller& caller, GroupId range, NodeId node,
                    Callback<void(Result<LockReport>)> done) {
-  if (!can_coordinate()) return done(LockReport());
+  if (ranges_->options.transactions == nullptr) return done(LockReport());
   auto answered = [caller, done = std::move(done)](const Result<SharedBytes>& answer) mutable {
     Result<LockReport> report = answer ? decode_lock_report(*answer) : answer.status();
     if (!report) return done(std::move(report));

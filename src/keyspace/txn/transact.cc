@@ -34,16 +34,8 @@ RangeCaller::Done look_up_after_failure(RangeCaller& ranges, const Caller& calle
                                         RangeRequest request, RangeCaller::Done done) {
   return [&ranges, caller, request = std::move(request),
           done = std::move(done)](RangeReply failure) mutable {
-    if (has_stamps(ranges.peers) && may_have_stored_response(failure)) {
-      return prefer_stored_response(ranges, caller, request, std::move(failure), std::move(done));
-    }
-    if (!is_too_large(failure)) return done(std::move(failure));
-    // Without stamps, only the transaction itself can ask. The home range will not execute it.
-    call_once(ranges, caller, std::move(request),
-              [failure = std::move(failure), done = std::move(done)](RangeReply stored) mutable {
-                const bool is_new = !stored.is_ok() && stored.error().reason == kCrossRange;
-                done(is_new ? std::move(failure) : std::move(stored));
-              });
+    if (!may_have_stored_response(failure)) return done(std::move(failure));
+    prefer_stored_response(ranges, caller, request, std::move(failure), std::move(done));
   };
 }
 
@@ -68,9 +60,6 @@ void coordinate(RangeCaller& ranges, Caller caller, SharedBytes command, RangeCa
                       !transaction.compares.empty() &&
                       std::ranges::all_of(transaction.otherwise, is_get);
   if (!plan->transaction.token.empty()) {
-    if (caller.first_attempt_ms != 0 && !has_stamps(ranges.peers)) {
-      return done(failed_reply(no_stamps_error()));
-    }
     done = look_up_after_failure(
         ranges, caller, transaction_request(plan->transaction, plan->bytes), std::move(done));
   }
@@ -95,21 +84,21 @@ void Router::transact(const Caller& caller, const kv::Transaction& transaction,
   SharedBytes command = kv::encode_transaction(transaction);
   RangeRequest request = transaction_request(transaction, command);
   // An attempt needs keys to lock, so this is checked even if another node reports kCrossRange.
-  if (request.lowest_key == request.highest_key) {
+  if (request.lowest_key == request.highest_key || ranges_->options.transactions == nullptr) {
     return call_once(*ranges_, allowed, std::move(request), std::move(respond));
   }
   // Sending the request to its first range would only look up the idempotency key. The commit does
   // that too, so a transaction that is known to cross ranges skips this round trip.
   if (!request.token.empty()) {
     const std::optional<service::KeyRange> range = find_range(service().ranges(), request);
-    if (range && crosses(*range, request) && can_coordinate()) {
+    if (range && crosses(*range, request)) {
       return coordinate(*ranges_, allowed, std::move(command), std::move(respond));
     }
   }
   call_once(*ranges_, allowed, std::move(request),
             [this, allowed, command = std::move(command),
              respond = std::move(respond)](RangeReply reply) mutable {
-              if (!reply.is_ok() && reply.error().reason == kCrossRange && can_coordinate()) {
+              if (!reply.is_ok() && reply.error().reason == kCrossRange) {
                 return coordinate(*ranges_, allowed, std::move(command), std::move(respond));
               }
               respond(std::move(reply));

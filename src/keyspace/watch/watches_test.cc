@@ -368,7 +368,7 @@ TEST_F(WatchesTest, PollThatReusesTheIdOfAPart_IsNotServedBeforeTheNewPartIsOpen
 }
 
 TEST_F(WatchesTest, OldestClusterVersion_IsPolledToo) {
-  cluster_.version = kFirstClusterVersion;
+  cluster_.version = kMinimumServingVersion;
   Watcher& remote = watch(4);
   cluster_.put("k", "v");
   wait();

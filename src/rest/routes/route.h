@@ -134,6 +134,8 @@ struct Route {
 
 /// All routes (routes/table.cc).
 std::span<const Route> all_routes();
+/// True if the route works while the cluster version is too low for serving (routes/table.cc).
+bool works_at_any_version(const Route& route);
 
 /// The route of a request. Views point into its target.
 struct RouteMatch {

@@ -1,5 +1,7 @@
 // Every request that a node accepts. A new route is one row here and one function.
 
+#include <algorithm>
+
 #include "rest/handlers.h"
 #include "rest/routes/route.h"
 
@@ -319,6 +321,23 @@ std::span<const Route> all_routes() {
        "The console, a web page", serve_console},
   };
   return kRows;
+}
+
+bool works_at_any_version(const Route& route) {
+  if (route.family.subject != Subject::kCluster) return false;
+  // A backup or a restore begins with one of these reads, and must not begin at all.
+  if (route.method == http::Method::kGet) {
+    return route.access != Access::kBackup && route.handler != list_restores;
+  }
+  static constexpr void (*kRepairs[])(Call&) = {
+      // These remove a node, or whatever is in the way of its removal.
+      remove_node, remove_member, change_member, change_members, delete_group, drain_node,
+      cancel_operation, placement_status, put_rule, delete_rule,
+      // These recover.
+      recover_groups, rebuild_registry, delete_set_aside,
+      // Withdrawing credentials must not wait for anything.
+      delete_user, revoke_token};
+  return std::ranges::find(kRepairs, route.handler) != std::end(kRepairs);
 }
 
 }  // namespace multiraft::rest

@@ -29,8 +29,8 @@ class FakeAdministration final : public service::Administration {
                        Callback<void(service::Reply<service::PlacementStatus>)> done) override {
     explain_placement({}, std::move(done));
   }
-  void list_restores(Callback<void(service::Reply<service::RestoreList>)> done) override {
-    done({service::RestoreList()});
+  void list_restores(Callback<void(service::Reply<registry::Restores>)> done) override {
+    done({registry::Restores()});
   }
   std::shared_ptr<const registry::FeedTable> known_feeds() const override {
     return service::FeedList().feeds;

@@ -16,6 +16,9 @@ namespace multiraft::service {
 namespace {
 
 void add_local_problems(const HealthFacts& facts, std::vector<Problem>& problems) {
+  if (const std::optional<cluster::VersionWait>& wait = facts.version_wait) {
+    problems.push_back({"version_too_low", wait->summary, wait->advice, wait->command, true});
+  }
   if (!facts.registry_has_leader || facts.view->empty()) {
     problems.push_back(
         {"registry_unavailable",

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/mutex.h"
+#include "cluster/lifecycle/serving_gate.h"
 #include "cluster/replication/replication_view.h"
 #include "env/clock.h"
 #include "service/health/health.h"
@@ -25,6 +26,7 @@ struct HealthFacts {
   std::vector<std::string> placement_problems = {};  ///< Such as rules that cannot be met.
   std::vector<std::string> security_problems = {};   ///< Of this node.
   uint64_t unix_ms = 0;
+  std::optional<cluster::VersionWait> version_wait = {};
 
   /// The result refers to this object.
   cluster::ReplicationView replication() const;

@@ -45,7 +45,7 @@ class HealthTest : public ::testing::Test {
     for (const NodeInfo& node : nodes_) reports_.erase(node.id);
     for (const auto& [node, report] : said_) {
       auto sent = std::make_shared<const nodes::ReplicationReport>(replication_[node]);
-      reports_.put(NodeId(node), {report, 0, report.replication_revision ? sent : nullptr});
+      reports_.put(NodeId(node), {report, 0, sent});
     }
     HealthFacts known{NodeId(3), now_, apply_.registry.share(), reports_, nodes_};
     known.unix_ms = unix_ms_;
@@ -226,16 +226,6 @@ TEST_F(HealthTest, GroupThatNoLeaderReports_ForbidsStopsAtOnce_AndBecomesAProble
   said_[2].leaderless = said_[3].leaderless = {GroupId(7)};
   EXPECT_THAT(reasons(), ElementsAre(HasSubstr("without a known leader: group 7")));
   EXPECT_EQ(assess().status(), "unavailable");
-}
-
-TEST_F(HealthTest, LeaderOfAnOlderVersion_UpgradedMembersSpeakForThemselves) {
-  said_[1].replication_revision = said_[2].replication_revision = 0;
-  EXPECT_THAT(reasons(), IsEmpty());
-  EXPECT_THAT(stop(2).reasons, IsEmpty());
-  EXPECT_THAT(stop(2).warnings, ElementsAre(HasSubstr("older version")));
-  replication_[3].behind = {GroupId(7)};
-  EXPECT_EQ(assess().status(), "degraded");
-  EXPECT_THAT(stop(2).reasons, ElementsAre(HasSubstr("node 3 is catching up")));
 }
 
 TEST_F(HealthTest, GroupOfTwo_IsHealthy_ButStopsOnlyWithConsent) {

@@ -11,6 +11,7 @@ namespace multiraft::service {
 /// these names, which therefore never change. docs/operate/health.md explains each of them.
 inline constexpr std::string_view kProblemCodes[] = {
     "nodes_too_old",
+    "version_too_low",
     "nodes_dead",
     "nodes_unreachable",
     "disk_stalled",

@@ -47,12 +47,6 @@ class StopCheck {
         verdict.reasons.push_back(text + ". Add voters, or accept this with --allow-small-groups");
       }
     }
-    if (estimated_.count() > 0) {
-      verdict.warnings.push_back(
-          "nodes of an older version do not report whether they have caught up, so a lag on those "
-          "nodes would go unnoticed in: " +
-          estimated_.text());
-    }
     return verdict;
   }
 
@@ -81,8 +75,7 @@ class StopCheck {
     for (const std::vector<Copy>* copies : {&now.copies, &later}) {
       if (!keeps_quorum(*copies)) return add_group(endangered_[cause_in(*copies)], group);
     }
-    if (!now.has_leader() || now.source == Source::kMembers) return add_group(unknown_, group);
-    if (now.source == Source::kOlderLeader) add_group(estimated_, group);
+    if (!now.has_leader() || now.source == Source::kMembers) add_group(unknown_, group);
   }
 
   bool votes_in(const std::vector<Copy>& copies) const {
@@ -160,7 +153,6 @@ class StopCheck {
   std::map<std::string, NameList> endangered_;  ///< By cause.
   NameList unknown_;
   NameList small_;
-  NameList estimated_;
 };
 
 }  // namespace

@@ -79,8 +79,7 @@ void Clients::route(uint64_t number, keyspace::Router& router) {
   if (found == waiting_.end()) return;
   const Request request = found->second;  // A copy, because the request may end during the call.
   keyspace::GroupRouter& groups = router.groups();
-  Caller caller = router.local_caller();
-  caller.forwarded = !groups.forwards();
+  const Caller caller = router.local_caller();
   const auto view = machines_.node(request.node).controller().view();
   const registry::GroupRecord* const record = view->group(request.group);
   if (record != nullptr && !record->member_on(NodeId(request.node))) {

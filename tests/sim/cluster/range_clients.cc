@@ -417,9 +417,7 @@ void RangeClients::refused(Walk& walk, const service::Error& error) {
   if (error.reason == keyspace::kIdempotencyKeyExpired) MR_COVERAGE("sim: retry is too old");
   if (error.reason == keyspace::kResponseExpired) MR_COVERAGE("sim: response is no longer kept");
   if (error.code == StatusCode::kWrongNode) violate(walk, "WRONG: the router sends a client away");
-  if (error.reason == keyspace::kCrossRange &&
-      machines_.node(walk.node).controller().view()->cluster_version() >=
-          version_of(Feature::kTransactionSteps)) {
+  if (error.reason == keyspace::kCrossRange) {
     violate(walk, "WRONG: a transaction is refused because of a border");
   }
   if (leaves_doubt(error)) return lost(walk);
