@@ -92,6 +92,7 @@ enum class Feature : uint32_t {
   kFeedConsumers = 6,    ///< A feed records its one consumer.
   kListedSnapshots = 6,  ///< Snapshots can be listed, and end with their user.
   kBackupDetails = 6,    ///< The record of a backup says what can be restored, and has events.
+  kNoInitialGroup = 6,   ///< A cluster can be created without any explicit group.
 };
 
 constexpr uint32_t version_of(Feature feature) { return static_cast<uint32_t>(feature); }

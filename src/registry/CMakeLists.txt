@@ -1,7 +1,7 @@
 mr_module(registry COLD
   PUBLIC codec.h command.h former_ports.h machine.h operation.h range_map.h registry.h store.h
          targets.h types.h view.h key_table.h recovery_marks.h restore.h node_choice.h lost_disks.h
-         feed.h backup.h skipped_serials.h successors.h initial_group.h
+         feed.h backup.h skipped_serials.h successors.h
   SOURCES codec.cc command.cc machine.cc operation_table.cc range_map.cc registry.cc targets.cc
           codec_targets.cc registry_targets.cc recovery_marks.cc
           registry_groups.cc registry_merges.cc registry_operations.cc registry_placement.cc

@@ -10,7 +10,6 @@
 #include "base/range_groups.h"
 #include "base/sorted_ids.h"
 #include "registry/codec.h"
-#include "registry/initial_group.h"
 #include "registry/lost_disks.h"
 #include "registry/rules.h"
 #include "registry/skipped_serials.h"
@@ -32,8 +31,8 @@ std::string fault_of(const Registration& command) {
     return "an address is empty or longer than " + std::to_string(limits::kAddressBytesMax) +
            " bytes";
   }
-  const bool may_lack_group =
-      std::is_same_v<Registration, Bootstrap> && command.versions.max >= kNoInitialGroupVersion;
+  const bool may_lack_group = std::is_same_v<Registration, Bootstrap> &&
+                              has_feature(command.versions.max, Feature::kNoInitialGroup);
   if (!command.initial_group && !may_lack_group) {
     return "group 0 is the registry: name another group";
   }

@@ -7,7 +7,6 @@
 #include "base/coverage.h"
 #include "cluster/lifecycle/version_hold.h"
 #include "nodes/node_table.h"
-#include "registry/initial_group.h"
 
 namespace multiraft::cluster {
 
@@ -73,7 +72,7 @@ void Registration::bootstrap() {
   command.api_address = options_.api_address;
   command.initial_group = options_.initial_group;
   command.versions = versions_under_hold(options_.versions, options_.hold_cluster_version, 0);
-  if (!command.initial_group && command.versions.max < registry::kNoInitialGroupVersion) {
+  if (!command.initial_group && !has_feature(command.versions.max, Feature::kNoInitialGroup)) {
     context_.log(raft::LogLevel::kWarn, "the cluster starts with group 1, because version " +
                                             std::to_string(command.versions.max) +
                                             " needs an initial group. You can delete that group");
