@@ -124,10 +124,14 @@ func (b *bundle) finish() {
 	isOurs := c.cause == nil && (!c.hasOtherID || c.acceptsOtherID)
 	isRefused := isOurs && c.field("Multiraft-Served-By") != "" &&
 		(c.status/100 == 4 || c.status == http.StatusServiceUnavailable)
+	isForeign := isOurs && !isRefused && !c.isBundleResponse()
+	if isForeign {
+		c.to.bundler.noteForeignResponse()
+	}
 	for _, a := range b.members {
 		switch {
-		case isRefused:
-			// The node has executed nothing. Alone, each attempt gets the response that applies to it.
+		case isRefused, isForeign && !a.request.isWrite:
+			// Nothing was written. Alone, each attempt gets the response that applies to it.
 			if a.disembark(b) {
 				b.pool.send(a)
 			}

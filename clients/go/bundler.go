@@ -23,6 +23,8 @@ const (
 type bundler struct {
 	mutex        sync.Mutex
 	isOffered    bool // The last probe has found a node that accepts bundles.
+	isPassing    bool // A node has accepted a bundle, and no proxy has responded to one since.
+	isBlocked    bool // A proxy has responded to a bundle at some time.
 	openAttempts int
 	readsAlone   int
 	failures     int // In a row.
@@ -43,6 +45,10 @@ func (b *bundler) enter(p *pool, a *attempt) bool {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
 	if b.openAttempts++; b.openAttempts == 1 || !b.isOffered || a.startedAt < b.pausedUntil {
+		return false
+	}
+	// A proxy's refusal would leave a write in doubt, so only reads find out whether it refuses.
+	if a.request.isWrite && !b.isPassing && (a.isProxy || b.isBlocked) {
 		return false
 	}
 	if !a.request.isWrite && b.readsAlone > 0 {
@@ -121,7 +127,13 @@ func (b *bundler) learn(a *attempt) {
 func (b *bundler) noteSuccess() {
 	b.mutex.Lock()
 	defer b.mutex.Unlock()
-	b.failures = 0
+	b.failures, b.isPassing = 0, true
+}
+
+func (b *bundler) noteForeignResponse() {
+	b.mutex.Lock()
+	defer b.mutex.Unlock()
+	b.isPassing, b.isBlocked = false, true
 }
 
 // noteFailure sends the retries alone, because an older node or a proxy may be unable to pass bundles.

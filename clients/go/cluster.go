@@ -50,6 +50,7 @@ type route struct {
 	to                 *address
 	needsNewConnection bool
 	acceptsOtherID     bool
+	isProxy            bool
 	clusterID          string
 	epoch              epoch
 	clusterTime        int64
@@ -107,7 +108,8 @@ func (c *cluster) choose(n needs, now instant) (route, *waiting) {
 		}
 	}
 	way := route{to: to, needsNewConnection: n.avoids(to), acceptsOtherID: to.replacesIDs, clusterID: c.id,
-		epoch: epoch(c.epoch.Load()), hedgeDelay: firstHedgeDelay(to.isProxy, now < to.lossyUntil, to.usual())}
+		isProxy: to.isProxy, epoch: epoch(c.epoch.Load()),
+		hedgeDelay: firstHedgeDelay(to.isProxy, now < to.lossyUntil, to.usual())}
 	if n.needsTime {
 		if c.time.isStale() {
 			return route{}, c.wait(noResponse(to), c.probeIfDue(to, now))

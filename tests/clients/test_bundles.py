@@ -117,6 +117,29 @@ def test_Bundle_ThatANodeRefuses_LeavesNoDoubt(db, proxy, prefix, status, code):
     until_bundled(proxy, burst)
 
 
+@pytest.mark.parametrize("status", [403, 404, 405])
+def test_Proxy_ThatRefusesBundles_ChangesNoOutcome(driver, proxy, prefix, status):
+    """Its list of allowed paths is older than the library."""
+    def choose(request):
+        if request.is_for("bundle"):
+            return Page(status, forwards=False)
+        return problem(403, "forbidden") if request.head.startswith(b"PUT") else None
+
+    def burst():
+        with in_one_turn(db):
+            pairs = [(db.begin("put", prefix, b""), db.begin("get", prefix))
+                     for _ in range(BURST // 2)]
+        writes, reads = zip(*pairs)
+        assert {outcome(reply) for reply in writes} == {"Forbidden"}
+        assert not any(results_of(reads))
+
+    proxy.plan.edit_response = lambda response: response.with_header("Server", "nginx")
+    proxy.plan.choose = choose
+    db = driver.open([proxy.address])
+    db.get(prefix)
+    until_bundled(proxy, burst)
+
+
 def test_Node_ThatOffersNoBundles_GetsNone(driver, proxy, prefix):
     proxy.plan.edit_response = lambda response: response.with_header("Multiraft-Bundles", None)
     db = driver.open([proxy.address])
@@ -159,6 +182,12 @@ def test_Range_WithoutAMajority_FailsNoOtherCall_BehindNginx(driver, fragile_nod
         lines = fragile_nodes[1].request("GET", "/metrics").text().splitlines()
         return [line for line in lines if 'route="bundle",code="200"' in line]
 
+    def reads():
+        with in_one_turn(db):
+            replies = [db.begin("get", prefix) for _ in range(BURST)]
+        results_of(replies)
+        return bundles_served() != before
+
     def burst():
         with in_one_turn(db):
             pairs = [(db.begin("add", outage.RANGE_PREFIX, by="1"), db.begin("add", prefix, by="1"))
@@ -171,6 +200,8 @@ def test_Range_WithoutAMajority_FailsNoOtherCall_BehindNginx(driver, fragile_nod
     with nginx.only_way_to([endpoint], nginx.BLOCK, fragile_nodes.folder) as address:
         db, waiting, before = driver.open([address]), [], bundles_served()
         db.put(prefix, b"0")
+        eventually(reads, "a bundle of reads")  # It shows the client that nginx passes bundles.
+        before = bundles_served()
         eventually(burst, "a bundle")
         assert not any(reply.done() for reply in waiting)
         driver.close_clients()

@@ -113,7 +113,7 @@ export class Attempt implements ExchangeOwner {
     this.#ownLines = formatHeaders(request.headers);
     this.#fitsBundle = !needsNewConnection && fitsBundle(request);
     const { bundler } = address.pool;
-    if (this.#fitsBundle && bundler.enter(!request.isWrite, startedAt)) {
+    if (this.#fitsBundle && bundler.enter(!request.isWrite, address.isProxy, startedAt)) {
       this.bundledHead = this.#formatHead("", startedAt);
       bundler.add(this);
     } else {

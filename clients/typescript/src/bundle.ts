@@ -27,6 +27,8 @@ const COMMON_HEADERS = ["multiraft-served-by", "multiraft-cluster", "server", "v
 export class Bundler {
   /** The last probe has found a node that accepts bundles. */
   isOffered = false;
+  /** True after a node has accepted a bundle, and false after a proxy has responded instead. */
+  #passesBundles?: boolean;
   #openAttempts = 0;
   #readsAlone = 0;
   #pausedUntil = 0;
@@ -34,9 +36,11 @@ export class Bundler {
   #waiting: Attempt[] = [];
 
   /** Counts an attempt until `leave`. Returns true if it should wait for a bundle. */
-  enter(isRead: boolean, now: number): boolean {
+  enter(isRead: boolean, isProxy: boolean, now: number): boolean {
     if (this.#openAttempts++ === 0 || !this.isOffered || now < this.#pausedUntil) return false;
-    if (!isRead || this.#readsAlone === 0) return true;
+    // A proxy's refusal would leave a write in doubt, so only reads find out whether it refuses.
+    if (!isRead) return this.#passesBundles ?? !isProxy;
+    if (this.#readsAlone === 0) return true;
     this.#readsAlone--;
     return false;
   }
@@ -56,6 +60,11 @@ export class Bundler {
 
   noteSuccess() {
     this.#pauseMs = PAUSE_MS_MIN;
+    this.#passesBundles = true;
+  }
+
+  noteForeignResponse() {
+    this.#passesBundles = false;
   }
 
   /** An older node or a proxy may be unable to pass bundles, so the retries are sent alone. */
@@ -147,7 +156,11 @@ export class Bundle implements ExchangeOwner {
       // The node has executed nothing. Alone, each attempt gets the response that applies to it.
       for (const member of this.#giveUp()) member.sendAlone();
     } else {
-      this.#fail(notANode(address, status), "not_a_node");
+      this.bundler.noteForeignResponse();
+      for (const member of this.#giveUp()) {
+        if (member.request.isWrite) member.fail(notANode(address, status), "not_a_node");
+        else member.sendAlone();
+      }
     }
   }
 

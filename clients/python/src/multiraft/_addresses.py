@@ -51,6 +51,8 @@ class Address:
         self.replaces_ids = False
         self.loses_requests_until = NEVER
         self.offers_bundles = False
+        # True after a node has accepted a bundle, and False after a proxy has responded instead.
+        self.passes_bundles: bool | None = None
         self.bundles_paused_until = NEVER
         self.bundle_pause_seconds = 1  # After the next bundle that fails.
         self.usual_seconds = 0.0

@@ -48,7 +48,10 @@ class Bundler:
         is_busy = self.open_members or lone and not (
             lone.response.is_complete or lone.connection.failure)
         is_small = len(request.target) + len(request.body or b"") <= MEMBER_BYTES_MAX
-        if not (is_busy and is_small and time >= address.bundles_paused_until):
+        # A proxy's refusal would leave a write in doubt, so only reads find out whether it refuses.
+        passes = not address.is_proxy if address.passes_bundles is None else address.passes_bundles
+        may_join = is_small and (passes or not request.writes)
+        if not (is_busy and may_join and time >= address.bundles_paused_until):
             self._lone = self.pool.send(
                 address, request.method, request.target, sender_lines + lines, request.body)
             return self._lone
@@ -101,8 +104,8 @@ class Member(Connection):
         self.message = format_request(request.method, request.target, lines, request.body)
         self.waiters: list[Waiter] = []
         self.bundle: Bundle | None = None
+        self.is_read = not request.writes
         self._bundler = bundler
-        self._is_read = not request.writes
         self._own: AsyncConnection | None = None
 
     def send_alone(self) -> None:
@@ -126,7 +129,7 @@ class Member(Connection):
             self.end(None if self.response.is_complete else own.failure)
 
     def take_part(self, status: int, fields: dict[str, str], body: bytes) -> None:
-        if status == 413 and self._is_read:
+        if status == 413 and self.is_read:
             self.send_alone()
             return
         fields.pop("x-request-id", None)  # The bundle has checked its own.
@@ -226,12 +229,18 @@ class Bundle:
         elif is_from_node and status == 200 and fields.get("content-type") == BUNDLE_TYPE:
             common_fields = {name: fields[name] for name in COMMON_FIELDS if name in fields}
             self._parser, address.bundle_pause_seconds = BundleParser(common_fields), 1
+            address.passes_bundles = True
         elif is_from_node and (400 <= status < 500 or status == 503):
             # The node has executed nothing. Alone, each attempt gets the response that is its own.
             for member in self._give_up():
                 member.send_alone()
         else:
-            self._fail(foreign_response(status))
+            address.passes_bundles = False
+            for member in self._give_up():
+                if member.is_read:
+                    member.send_alone()
+                else:
+                    member.end(foreign_response(status))
         return self._parser is not None
 
     def _deliver(self, part: Part) -> None:
