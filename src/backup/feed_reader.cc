@@ -7,6 +7,7 @@
 #include "backup/retrying_client.h"
 #include "base/backoff.h"
 #include "base/base64.h"
+#include "base/upgrade_advice.h"
 #include "responses/history.h"
 #include "responses/reader.h"
 
@@ -94,7 +95,7 @@ Failure FeedReader::run(std::string position) {
     if (feed.compact.value_or(false)) consumer_.note_compact();
   } else if (options_.needs_options) {
     return Status(StatusCode::kUnsupported,
-                  "these options of a feed need cluster version 6: upgrade all nodes first");
+                  "these options of a feed need cluster version 6" MR_UPGRADE_ADVICE);
   }
   if (!query.position.empty()) {
     MR_RETURN_IF_ERROR(consumer_.resume(query.position));

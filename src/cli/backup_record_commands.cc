@@ -11,6 +11,7 @@
 #include "backup/answers.h"
 #include "backup/retrying_client.h"
 #include "base/cluster_version.h"
+#include "base/upgrade_advice.h"
 #include "continuous/record.h"
 #include "responses/backups.h"
 #include "responses/reader.h"
@@ -86,7 +87,7 @@ Exit run_backup_now(Session& session, const Arguments& arguments) {
   }
   if (std::ranges::any_of(records, [](const auto& each) { return !each.has_details; })) {
     return session.fail(Exit::kUnavailable,
-                        "requests for a base need cluster version 6: upgrade all nodes first");
+                        "requests for a base need cluster version 6" MR_UPGRADE_ADVICE);
   }
   std::erase_if(records, [](const auto& each) { return !takes_requests(each); });
   if (records.empty()) {

@@ -5,6 +5,7 @@
 
 #include "backup/feed_reader.h"
 #include "base/base64.h"
+#include "base/upgrade_advice.h"
 #include "cli/change_printer.h"
 #include "cli/snapshot_use.h"
 #include "responses/history.h"
@@ -61,7 +62,7 @@ Exit run_feed_create(Session& session, const Arguments& arguments) {
   const Answer answer = session.call(make_request("PUT", feed_path(arguments), feed));
   if (arguments.has("compact") && answer.exit == Exit::kUsage &&
       text_in(answer.json(), "detail").find("compact") != std::string::npos) {
-    session.complain("a compact feed needs cluster version 6: upgrade all nodes first");
+    session.complain("a compact feed needs cluster version 6" MR_UPGRADE_ADVICE);
   }
   // `feed list` prints a prefix with a star, but a key may well contain one.
   if (answer && arguments.text("PREFIX").ends_with('*')) {

@@ -33,7 +33,7 @@ void inherit(const RequestHead& outer, RequestHead& head) {
 std::string_view take_request(std::string_view& rest, BundledRequest& request) {
   size_t searched = 0;
   const size_t head_bytes = find_head_end(rest, searched);
-  if (head_bytes == 0) return "its headers do not end with an empty line";
+  if (head_bytes == 0) return "its headers do not end with an empty line; lines end with CRLF";
   if (head_bytes > limits::kHttpHeaderBytesMax) return "its headers are too large";
   RequestHead& head = request.head;
   const HeadOutcome parsed = parse_head(rest.substr(0, head_bytes), head, /*needs_host=*/false);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/cluster_version.h"
+#include "base/upgrade_advice.h"
 #include "kv/range_descriptor.h"
 #include "kv/txn/step.h"
 
@@ -40,14 +41,14 @@ std::optional<service::Error> upgrade_error(std::string_view command, uint32_t c
     return service::Error{StatusCode::kUnsupported,
                           "an add without its sum needs cluster version " +
                               std::to_string(version_of(Feature::kSharedLocks)) +
-                              ": upgrade all nodes first"};
+                              MR_UPGRADE_ADVICE};
   }
   if (has_feature(cluster_version, Feature::kCounts) || !kv::is_extended(command)) {
     return std::nullopt;
   }
   return service::Error{StatusCode::kUnsupported, "count and keep_ttl need cluster version " +
                                                       std::to_string(version_of(Feature::kCounts)) +
-                                                      ": upgrade all nodes first"};
+                                                      MR_UPGRADE_ADVICE};
 }
 
 RangeRequest transaction_request(const kv::Transaction& transaction, SharedBytes command) {

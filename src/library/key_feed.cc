@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/upgrade_advice.h"
 #include "keyspace/history/feeds.h"
 #include "library/calling_thread.h"
 #include "library/key_calls.h"
@@ -46,7 +47,7 @@ class ConsumedFeed final : public KeyFeed {
     const bool is_plain = access_ == KeyFeedAccess::kDefault && !options.progress && !options.idle;
     if (!is_plain && !has_own_stream) {
       return {StatusCode::kUnsupported,
-              "these options of a feed need cluster version 6: upgrade all nodes first"};
+              "these options of a feed need cluster version 6" MR_UPGRADE_ADVICE};
     }
     if (access_ == KeyFeedAccess::kExclusive || access_ == KeyFeedAccess::kTakeOver) {
       MR_RETURN_IF_ERROR(open_session(options));

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/cluster_version.h"
+#include "base/upgrade_advice.h"
 #include "service/health/backup_health.h"
 #include "service/node_administration.h"
 #include "service/node_service.h"
@@ -21,7 +22,7 @@ Refusal backups_upgrade_error(const registry::RegistryView& view) {
   return Error{StatusCode::kUnsupported,
                "records of backups and the role backup need cluster version " +
                    std::to_string(version_of(Feature::kBackups)) + ", and the cluster is at " +
-                   std::to_string(view.cluster_version()) + ": upgrade all nodes first"};
+                   std::to_string(view.cluster_version()) + MR_UPGRADE_ADVICE};
 }
 
 }  // namespace
@@ -45,7 +46,7 @@ Refusal fit_backup_change(Change& change, const registry::RegistryView& view) {
   if (!std::holds_alternative<registry::NoteBackupEvent>(change)) return std::nullopt;
   return Error{StatusCode::kUnsupported, "events of backups need cluster version " +
                                              std::to_string(version_of(Feature::kBackupDetails)) +
-                                             ": upgrade all nodes first"};
+                                             MR_UPGRADE_ADVICE};
 }
 
 void NodeAdministration::list_backups(Callback<void(Reply<std::vector<BackupHealth>>)> done) {

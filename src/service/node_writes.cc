@@ -7,6 +7,7 @@
 #include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "base/range_groups.h"
+#include "base/upgrade_advice.h"
 #include "kv/command.h"
 #include "kv/pins/pin_command.h"
 #include "kv/txn/step.h"
@@ -87,10 +88,10 @@ void NodeService::write(const Caller& caller, GroupId group, SharedBytes command
   const uint32_t certain = has_router_stamp ? version_of_sender(command) : kMinimumServingVersion;
   if (const uint32_t needed = kv::version_needed(command.view()); needed > certain) {
     if (const uint32_t version = context_.controller->view()->cluster_version(); needed > version) {
-      return done({Error{StatusCode::kUnsupported,
-                         "this needs cluster version " + std::to_string(needed) +
-                             ", and the cluster is at " + std::to_string(version) +
-                             ": upgrade all nodes first"}});
+      return done(
+          {Error{StatusCode::kUnsupported, "this needs cluster version " + std::to_string(needed) +
+                                               ", and the cluster is at " +
+                                               std::to_string(version) + MR_UPGRADE_ADVICE}});
     }
   }
   if (has_router_stamp) command = with_retention(context_, group, std::move(command));

@@ -47,6 +47,9 @@ def test_Finalizing_WaitsForEveryHolder_AlsoForOneThatIsDown(new_cluster: Any) -
     wait_held(one, 5, "1, 2, 3")
     eventually(lambda: get_json(one, "/v1/health")["status"] == "ok", "a healthy cluster")
     eventually(lambda: one.metric('multiraft_health_problem{code="version_held"}') == 1, "a metric")
+    one.wait_logged("this node holds the cluster version at 5")
+    refusal = one.request("GET", "/v1/snapshots")
+    assert refusal.status == 503 and "finalize the upgrade" in refusal.json()["detail"]
 
     # The operator changes their mind in the middle, and then begins again.
     restart(one)

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/cluster_version.h"
+#include "base/upgrade_advice.h"
 
 namespace multiraft::cluster {
 
@@ -12,8 +13,7 @@ void NodeContext::propose(const registry::RegistryCommand& command, Callback<voi
     return post([done = std::move(done), needed, version]() mutable {
       done(Status(StatusCode::kUnsupported, "this needs cluster version " + std::to_string(needed) +
                                                 ", and the cluster is at " +
-                                                std::to_string(version) +
-                                                ": upgrade all nodes first"));
+                                                std::to_string(version) + MR_UPGRADE_ADVICE));
     });
   }
   auto written = [done = std::move(done)](const host::WriteResult& result) mutable {

@@ -29,6 +29,10 @@ bool Registration::check_version(const registry::RegistryView& view) {
                      " cannot lower the cluster version, which is " + std::to_string(version) +
                      ". Do not downgrade to a release that lacks this version");
   }
+  if (hold == version && !std::exchange(is_hold_noted_, true)) {
+    context_.log(raft::LogLevel::kInfo,
+                 "this node holds the cluster version at " + std::to_string(version));
+  }
   // An older program must refuse the state directory before it opens anything.
   if (files_.facts().cluster_version < version) {
     context_.log(raft::LogLevel::kInfo,

@@ -42,6 +42,7 @@ class Registration {
   bool publishing_ = false;
   bool raising_ = false;
   bool unsupported_ = false;
+  bool is_hold_noted_ = false;
   bool is_late_hold_noted_ = false;
   Backoff bootstrap_backoff_;
   Backoff publish_backoff_;

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/cluster_version.h"
+#include "base/upgrade_advice.h"
 #include "keyspace/history/feeds.h"
 #include "keyspace/history/pin_calls.h"
 
@@ -20,7 +21,7 @@ service::Refusal consumers_upgrade_error(const Peers& peers) {
       StatusCode::kUnsupported,
       "compact feeds, and opening or reading a feed by its name, need cluster version " +
           std::to_string(version_of(Feature::kFeedConsumers)) + ", and the cluster is at " +
-          std::to_string(peers.cluster_version()) + ": upgrade all nodes first"};
+          std::to_string(peers.cluster_version()) + MR_UPGRADE_ADVICE};
 }
 
 service::Refusal authorize_for_feed(const Caller& caller, const registry::FeedRecord& feed,

@@ -7,6 +7,7 @@
 #include "base/cluster_version.h"
 #include "base/coverage.h"
 #include "base/small_limits.h"
+#include "base/upgrade_advice.h"
 #include "keyspace/history/cut_round.h"
 
 namespace multiraft::keyspace {
@@ -89,7 +90,7 @@ std::optional<service::Error> pins_upgrade_error(const Peers& peers) {
                         "snapshots, feeds and checkpoints need cluster version " +
                             std::to_string(version_of(Feature::kPins)) +
                             ", and the cluster is at " + std::to_string(peers.cluster_version()) +
-                            ": upgrade all nodes first"};
+                            MR_UPGRADE_ADVICE};
 }
 
 std::vector<kv::PinCommand> for_each_range(const service::RangeDirectory& directory,

@@ -7,6 +7,7 @@
 
 #include "auth/user_table.h"
 #include "base/cluster_version.h"
+#include "base/upgrade_advice.h"
 #include "keyspace/history/snapshot_census.h"
 #include "keyspace/history/snapshots.h"
 #include "keyspace/span_walk.h"
@@ -25,7 +26,7 @@ service::Refusal lookup_upgrade_error(const Peers& peers) {
                         "listing and opening snapshots needs cluster version " +
                             std::to_string(version_of(Feature::kListedSnapshots)) +
                             ", and the cluster is at " + std::to_string(peers.cluster_version()) +
-                            ": upgrade all nodes first"};
+                            MR_UPGRADE_ADVICE};
 }
 
 class SnapshotFinder : public std::enable_shared_from_this<SnapshotFinder> {

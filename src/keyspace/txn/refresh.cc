@@ -5,6 +5,7 @@
 
 #include "auth/user_table.h"
 #include "base/cluster_version.h"
+#include "base/upgrade_advice.h"
 #include "keyspace/txn/read_rounds.h"
 
 namespace multiraft::keyspace {
@@ -36,7 +37,7 @@ service::Refusal refusal_of_refresh(const RangeCaller& ranges, const Caller& cal
   return service::Error{StatusCode::kUnsupported,
                         "refreshes and reservations need cluster version " +
                             std::to_string(version_of(Feature::kLockFreeReads)) +
-                            ": upgrade all nodes first"};
+                            MR_UPGRADE_ADVICE};
 }
 
 /// A user who may only read a span must not keep other readers out of it.

@@ -89,7 +89,8 @@ void add_held_version(const registry::RegistryView& view, std::vector<Problem>& 
        "Until the upgrade is finalized, newer features are unavailable, and nodes can be "
        "downgraded to " +
            std::string(release_of(version)) +
-           ". To finalize it, restart each of these nodes without -hold_cluster_version, after",
+           ". To finalize it, restart each of these nodes without MULTIRAFT_HOLD_CLUSTER_VERSION "
+           "and -hold_cluster_version, after",
        "multiraftctl node ok-to-stop " + holders.first() + " --wait", /*is_outage=*/false,
        /*is_notice=*/true});
 }
