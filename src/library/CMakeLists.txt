@@ -10,4 +10,5 @@ mr_module(library
 
 mr_test(library_test REBINDS_PORTS
   SOURCES library_test.cc keyspace_test.cc misuse_test.cc optimistic_transaction_test.cc
+          old_cluster_test.cc
   DEPS mr_library mr_env_posix)

@@ -15,6 +15,7 @@
 #include "library/late_calls.h"
 #include "library/public_types.h"
 #include "library/reports.h"
+#include "library/start_node.h"
 #include "library/waiting.h"
 #include "node/secure_node.h"
 #include "service/leader_transfer.h"
@@ -62,7 +63,7 @@ class EmbeddedNode final : public NodeHost, public HasKeyspace {
         node_(kv_node_ ? kv_node_->node() : *plain_node_) {}
   ~EmbeddedNode() override { EmbeddedNode::stop(); }
 
-  Status start();
+  Status start(const VersionRange& versions);
   void stop() override;
   Status wait_ready(int64_t timeout_ms) override;
   std::string address() const override { return address_; }
@@ -135,7 +136,7 @@ class EmbeddedNode final : public NodeHost, public HasKeyspace {
   std::atomic<bool> stopped_{false};  ///< Host and controller are gone.
 };
 
-Status EmbeddedNode::start() {
+Status EmbeddedNode::start(const VersionRange& versions) {
   MR_RETURN_IF_ERROR(check(options_));
   MR_RETURN_IF_ERROR(security_->start());
   if (options_.log_in_memory) options_.state_dir = "(memory)";  // Messages name it.
@@ -152,6 +153,7 @@ Status EmbeddedNode::start() {
   address_ = options_.advertise.empty() ? listen->to_string() : options_.advertise;
   auto node = node_options(options_, *listen, address_);
   if (!node) return node.status();
+  node->cluster.versions = versions;
   node::connect_security(*security_, *node);
   MR_RETURN_IF_ERROR(bind_engine(*env_, options_));
   // This cannot be undone, so it comes after all checks of the options.
@@ -444,12 +446,18 @@ Result<RebuildReport> EmbeddedNode::unsafe_rebuild_registry(RepairMode mode) {
 }
 
 }  // namespace
+
+Result<std::unique_ptr<NodeHost>> start_node(Options options, Listener* listener,
+                                             const VersionRange& versions) {
+  auto node = std::make_unique<EmbeddedNode>(std::move(options), listener);
+  MR_RETURN_IF_ERROR(node->start(versions));
+  return std::unique_ptr<NodeHost>(std::move(node));
+}
+
 }  // namespace library
 
 Result<std::unique_ptr<NodeHost>> NodeHost::start(Options options, Listener* listener) {
-  auto node = std::make_unique<library::EmbeddedNode>(std::move(options), listener);
-  MR_RETURN_IF_ERROR(node->start());
-  return std::unique_ptr<NodeHost>(std::move(node));
+  return library::start_node(std::move(options), listener, kSupportedVersions);
 }
 
 ProposalResult NodeHost::propose(GroupId group, std::string_view command) {
