@@ -251,7 +251,7 @@ Exit Session::explain(const client::Response& response, bool is_write) {
   }
   const json::value problem = parse_json(response.body);
   const std::string code = text_in(problem, "code");
-  if (options_.group.empty() && code == "no_such_path") {
+  if ((options_.group.empty() && code == "no_such_path") || code == "method_not_allowed") {
     complain("the node at " + response.endpoint + " is too old for this request: upgrade it, " +
              "or name an upgraded node with --endpoints");
     return Exit::kUsage;

@@ -101,6 +101,7 @@ def test_Record_HasItsDetailsOnlyAfterTheLastNodeIsUpgraded(
         assert "upgrade all nodes" in ctl(asked, "backup", "now", status=5)
         assert "newest restore point" in ctl(asked, "backup", "status")
         location.run(asked, "verify")
+    assert "too old for this request" in ctl(node, "snapshot", "list", status=2)
     upgrade(node)
     eventually(lambda: "oldest_point" in record() and record().get("location_id"),
                "the follower converts its location, and reports the details", 90)
