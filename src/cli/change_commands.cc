@@ -231,6 +231,11 @@ Exit run_node_remove(Session& session, const Arguments& arguments) {
   const json::value document = known.json();
   const size_t count = list_in(document, "groups").size();
   explain_certificate_of_removed_node(session, node);
+  const std::string held = problem_summary(session.peek("/v1/health"), "version_held");
+  if (!held.empty()) {
+    session.complain(held + ". Removing the last of them finalizes the upgrade, after which no " +
+                     "node can be downgraded");
+  }
   if (!session.is_confirmed(
           arguments, "Node " + node + " (" + text_in(document, "state") + ") will leave its " +
                          std::to_string(count) +

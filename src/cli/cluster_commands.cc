@@ -2,7 +2,6 @@
 
 #include <boost/json/serialize.hpp>
 #include <chrono>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <thread>
@@ -32,20 +31,6 @@ bool add_backup_lines(const json::value& health, std::vector<Column>& card) {
   return true;
 }
 
-/// The summary of the problem with this code, or nothing if health does not have it.
-std::optional<json::value> summary_of(const json::value& health, std::string_view code) {
-  const json::array* problems = find_list(health, "problems");
-  if (problems == nullptr) return std::nullopt;
-  for (const json::value& problem : *problems) {
-    const json::value* name = find_field(problem, "code");
-    const json::value* summary = find_field(problem, "summary");
-    if (name != nullptr && summary != nullptr && *name == json::value(std::string(code))) {
-      return *summary;
-    }
-  }
-  return std::nullopt;
-}
-
 Exit run_cluster_status(Session& session, const Arguments&) {
   std::vector<Column> card = {{"cluster", "id"},
                               {"nodes", "nodes"},
@@ -59,9 +44,9 @@ Exit run_cluster_status(Session& session, const Arguments&) {
   if (!answer || !session.shows_tables()) return session.show_card(card, answer);
   json::value cluster = answer.json();
   const json::value health = session.peek("/v1/health");
-  if (const auto held = summary_of(health, "version_held")) {
+  if (const std::string held = problem_summary(health, "version_held"); !held.empty()) {
     card.push_back({"upgrade not final", "held"});
-    cluster.as_object()["held"] = *held;
+    cluster.as_object()["held"] = held;
   }
   if (add_backup_lines(health, card)) cluster.as_object()["backup"] = health.at("backup");
   session.show_card(card, cluster);

@@ -31,4 +31,11 @@ json::array member_ids(const json::value& group) {
   return ids;
 }
 
+std::string problem_summary(const json::value& health, std::string_view code) {
+  for (const json::value& problem : list_in(health, "problems")) {
+    if (text_in(problem, "code") == code) return text_in(problem, "summary");
+  }
+  return {};
+}
+
 }  // namespace multiraft::cli

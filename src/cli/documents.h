@@ -31,5 +31,7 @@ using responses::text_in;
 void put_bytes(json::object& item, const std::string& name, std::string_view bytes);
 /// The ids of the nodes that have a group or a range.
 json::array member_ids(const json::value& group);
+/// Empty if health does not have a problem with this code.
+std::string problem_summary(const json::value& health, std::string_view code);
 
 }  // namespace multiraft::cli

@@ -1,11 +1,12 @@
 """-hold_cluster_version among nodes of this release. tests/compat has the real downgrade."""
 
 import shutil
+import subprocess
 from typing import Any
 
 import pytest
 from contents import get_json
-from harness import Node, eventually, run_to_exit
+from harness import BIN, Node, eventually, run_to_exit
 
 HOLD = "MULTIRAFT_HOLD_CLUSTER_VERSION"
 
@@ -80,6 +81,9 @@ def test_OnlyHolderThatLosesItsDisk_KeepsHolding_EvenWithTooLowANumber(new_clust
     three.wait_logged("cannot lower the cluster version, which is 5")
     wait_held(three, 5, "3")
 
+    removal = [str(BIN / "multiraftctl"), "--endpoints", one.url, "node", "remove", "3"]
+    unconfirmed = subprocess.run(removal, input="", capture_output=True, text=True, check=False)
+    assert "at 5: 3. Removing the last of them finalizes the upgrade" in unconfirmed.stderr
     assert one.ask("DELETE", "/v1/nodes/3").status in (200, 202)
     wait_newest(one)
 
