@@ -92,7 +92,7 @@ func (s *changeStream) connect() error {
 	if s.isFeed {
 		s.reader.feedKeyspace = s.keyspace
 	}
-	// A node of 0.3.0 names no history, but it continues the one of the position that it was given.
+	// A node of 0.3.0 names no timeline, but it continues that of the position that it was given.
 	if s.history = a.field("Multiraft-History"); s.history == "" {
 		s.history, _ = splitPosition(s.position)
 	}

@@ -21,7 +21,7 @@ type mirror struct {
 
 type mirroredKey struct {
 	etag ETag
-	hash uint64 // Of the value, because another history can use the same ETag for another value.
+	hash uint64 // Of the value, because another timeline can use the same ETag for another value.
 	scan int    // The number of the scan that has seen this ETag, or 0 if a change has brought it.
 }
 

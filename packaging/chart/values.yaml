@@ -60,7 +60,7 @@ backup:
     region: ""
     # The URL of storage other than Amazon's.
     endpoint: ""
-    # Set at most one of roleArn and keysSecret. With neither, the followers need the role that EKS
+    # Set at most one of roleArn and keysSecret. With neither, the agents need the role that EKS
     # Pod Identity associates with their service account, which is multiraft-backup.
     #
     # A role that trusts this service account as a web identity.

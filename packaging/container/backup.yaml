@@ -20,7 +20,7 @@ kind: Deployment
 metadata:
   name: multiraft-backup
 spec:
-  # One follower is active. The other one stands by, and takes over if the first stops reporting.
+  # One agent is active. The other one stands by, and takes over if the first stops reporting.
   replicas: 2
   selector:
     matchLabels: {app.kubernetes.io/name: multiraft-backup}
@@ -80,7 +80,7 @@ spec:
       volumes:
         - name: credentials
           secret: {secretName: "multiraft-backup", defaultMode: 0440}
-        # The followers see only this file of the nodes' Secret.
+        # The agents see only this file of the nodes' Secret.
         - name: ca
           secret:
             secretName: multiraft-security

@@ -219,7 +219,7 @@ groups:
         annotations:
           summary: 'A feed has used half of the space for unacknowledged changes'
           description: 'multiraftctl health names it; start its consumer before the feed is lost, see docs/use/feeds.md, "A lost feed"'
-      # The feed of a backup lags by its --every, and the alerts for backups watch its follower.
+      # The feed of a backup lags by its --every, and the alerts for backups watch its agent.
       - alert: MultiraftFeedStalled
         expr: >-
           max without (instance, pod) (multiraft_feed_lag_seconds) > 900
@@ -238,7 +238,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The feed {{ $labels.feed }} has lost changes'
-          description: 'The follower of a backup saves a new base, and any other consumer must start again without a position; see docs/use/feeds.md, "A lost feed"'
+          description: 'The agent of a backup saves a new base, and any other consumer must start again without a position; see docs/use/feeds.md, "A lost feed"'
       # A node with an outdated copy of the registry reports too high an age, hence the minimum.
       - alert: MultiraftBackupStale
         expr: >-
@@ -248,7 +248,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The backup {{ $labels.name }} has no restore point within its maximum age'
-          description: 'Check that its follower is running, and read its log; see docs/operate/health.md, "Backups"'
+          description: 'Check that its agent is running, and read its log; see docs/operate/health.md, "Backups"'
       - alert: MultiraftBackupUnreachable
         expr: >-
           min without (instance, pod) (multiraft_backup_problem{code="backup_unreachable"}) == 1
@@ -256,7 +256,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'The follower of the backup {{ $labels.name }} has never been able to use its location'
+          summary: 'The agent of the backup {{ $labels.name }} has never been able to use its location'
           description: 'multiraftctl backup status shows the error; see docs/operate/health.md, "Backups"'
       - alert: MultiraftBackupFailing
         expr: >-
@@ -265,7 +265,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: 'The follower of the backup {{ $labels.name }} keeps failing'
+          summary: 'The agent of the backup {{ $labels.name }} keeps failing'
           description: 'multiraftctl backup status shows the error; see docs/operate/health.md, "Backups"'
       - alert: MultiraftBackupBaseStale
         expr: >-
@@ -275,7 +275,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The newest base of the backup {{ $labels.name }} is overdue'
-          description: 'Read the log of its follower, and run multiraftctl backup status; see docs/operate/health.md, "Backups"'
+          description: 'Read the log of its agent, and run multiraftctl backup status; see docs/operate/health.md, "Backups"'
       - alert: MultiraftBackupGroupsStale
         expr: >-
           min without (instance, pod) (multiraft_backup_problem{code="backup_groups_stale"}) == 1
@@ -293,7 +293,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The backup {{ $labels.name }} has an overdue copy of the users'
-          description: 'Read the log of its follower, and run multiraftctl backup status; see docs/operate/health.md, "Backups"'
+          description: 'Read the log of its agent, and run multiraftctl backup status; see docs/operate/health.md, "Backups"'
       - alert: MultiraftBackupVerifyFailed
         expr: >-
           min without (instance, pod) (multiraft_backup_problem{code="backup_verify_failed"}) == 1
@@ -348,7 +348,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The etcd store {{ $labels.group }} uses {{ $value | humanizePercentage }} of its quota'
-          description: 'Compact its history or raise its quota before it refuses puts; see docs/use/etcd.md, "Quota and compaction"'
+          description: 'Compact its old revisions or raise its quota before it refuses puts; see docs/use/etcd.md, "Quota and compaction"'
       - alert: MultiraftStoreRefusesCalls
         expr: >-
           sum without (instance, pod) (rate(multiraft_etcd_store_refusals_total{reason!="rate"}[5m])) > 0

@@ -216,7 +216,7 @@ Status Restorer::run(const StoreFile& file) {
   if (!snapshot->warning.empty()) options_.warn(snapshot->warning);
   if (snapshot->may_rely_on_auto_compaction && !given.as_object().contains("compact_after_s")) {
     options_.warn(
-        "this etcd's history has been compacted, but a store does not compact by default and would "
+        "this etcd has compacted its revisions, but a store does not compact by default and would "
         "reach its quota. If etcd ran with --auto-compaction-retention, run multiraftctl group "
         "set " +
         to_string(file.group) + " --compact-after SECONDS");

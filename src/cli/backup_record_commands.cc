@@ -35,7 +35,7 @@ Exit run_backup_list(Session& session, const Arguments& /*arguments*/) {
                             {"AGE (S)", "age_seconds"},
                             {"MAX AGE (S)", "max_age"},
                             {"STALE", "stale"},
-                            {"FOLLOWER", "follower"},
+                            {"AGENT", "follower"},
                             {"LAST REPORT", "reported_at"},
                             {"OLDEST POINT", "oldest_point"},
                             {"PROBLEMS", "problems"}},
@@ -63,8 +63,8 @@ Exit wait_for_base(Session& session, const continuous::Record& requested) {
         record->period.newest_ms != 0 && record->reported_ms + 15'000 < record->now_ms;
     std::string cause = record->is_stale ? ": the backup is stale" : "";
     if (record->follower.empty() || is_silent) {
-      cause =
-          ": no follower is running. Start it, or run multiraftctl backup forget " + requested.name;
+      cause = ": no backup agent is running. Start it, or run multiraftctl backup forget " +
+              requested.name;
     }
     if (record->is_failing && !is_silent) cause = ": " + record->last_error;
     session.show_progress("waiting for a base of " + requested.name + printable_message(cause));
@@ -101,7 +101,7 @@ Exit run_backup_now(Session& session, const Arguments& arguments) {
       return session.judge_write(*failure).exit;
     }
     session.complain(record.follower.empty()
-                         ? "requested a base of " + name + ", but no follower is running: start it"
+                         ? "requested a base of " + name + ", but no agent is running: start it"
                          : "requested a base of " + name +
                                "; `backup status` shows when it is saved");
   }
@@ -122,7 +122,7 @@ Exit run_accept_loss(Session& session, const Arguments& arguments) {
   if (!record.is_damaged()) return Exit::kOk;
   return session.fail(Exit::kUnhealthy, "the newest restore points of " + name +
                                             " are damaged, so health reports it until it has been "
-                                            "saved again. Check that its follower is running");
+                                            "saved again. Check that its agent is running");
 }
 
 /// A follower that makes no progress is noticed only by its errors.
@@ -146,7 +146,7 @@ Exit run_backup_forget(Session& session, const Arguments& arguments) {
     if (has_reported_between(earlier,
                              responses::from_json<responses::BackupRecord>(later.json()))) {
       return session.fail(Exit::kPrecondition,
-                          "a follower of " + name + " is running: stop it first");
+                          "an agent of " + name + " is running: stop it first");
     }
   }
   // Only followers have feeds. A feed with any other name belongs to an application.

@@ -58,14 +58,14 @@ std::string backup_card(const responses::BackupRecord& record) {
     problems.append(problems.empty() ? "" : ", ").append(code);
   }
   add("problems", problems.empty() ? "none" : problems);
-  add("follower", record.follower);
+  add("agent", record.follower);
   add("oldest restore point", dated(record, record.oldest_point));
   add("newest restore point", dated(record, record.restore_point, "none"));
   add("newest base", dated(record, record.base_at));
   if (record.base_requests > record.base_requests_served) add("next base", "requested");
   add("groups and stores", saved_groups_text(record));
   add("users", dated(record, record.users_at));
-  add("history lost", dated(record, record.history_lost_at));
+  add("restore points lost", dated(record, record.history_lost_at));
   if (record.last_error) {
     add(record.failing.value_or(false) ? "current error" : "last error",
         dated(record, record.last_error_at) + ": " + *record.last_error);

@@ -122,7 +122,7 @@ Exit run_expire(Session& session, const Arguments& arguments) {
     session.complain("a restore holds older files; if it was given up, add --ignore-holds");
   }
   if (plan->keep_ms < plan->recorded_keep_ms) {
-    session.complain("a follower with a longer --keep lengthens the period again");
+    session.complain("a backup agent with a longer --keep lengthens the period again");
   }
   return Exit::kOk;
 }

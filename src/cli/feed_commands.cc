@@ -38,7 +38,7 @@ Exit show_feed(Session& session, const Answer& answer) {
                      {"user", "user"},
                      {"state", "state"},
                      {"lag (s)", "lag_seconds"},
-                     {"history", "history_bytes"},
+                     {"saved values", "history_bytes"},
                      {"compact", "compact"},
                      {"has consumer", "has_consumer"}},
                     with_keys_text(answer.json()));
@@ -87,7 +87,7 @@ Exit run_feed_list(Session& session, const Arguments& /*arguments*/) {
                      {"USER", "user"},
                      {"STATE", "state"},
                      {"LAG (S)", "lag_seconds"},
-                     {"HISTORY", "history_bytes"},
+                     {"SAVED", "history_bytes"},
                      {"COMPACT", "compact"},
                      {"CONSUMER", "has_consumer"}},
                     document, "feeds");
@@ -104,7 +104,7 @@ Exit run_feed_delete(Session& session, const Arguments& arguments) {
   const Exit exit = session.call(make_request("DELETE", feed_path(arguments))).exit;
   if (exit == Exit::kOk && arguments.text("NAME").starts_with("backup-")) {
     session.complain(
-        "if that was the feed of a continuous backup, its follower begins again with a base. To "
+        "if that was the feed of a continuous backup, its agent begins again with a base. To "
         "end the backup, use multiraftctl backup forget");
   }
   return exit;

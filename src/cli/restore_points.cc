@@ -64,7 +64,7 @@ std::string gap_sentence(const continuous::Catalog& catalog, uint64_t at_ms) {
   if (periods.empty() || at_ms <= periods.back().next_due_ms) return "";
   return "warning: the backup has no restore point after " + time_text(periods.back().last_ms) +
          ", so later writes cannot be restored. If the saved cluster still exists, check that its "
-         "follower is running";
+         "backup agent is running";
 }
 
 continuous::Moment exactly(uint64_t point_ms) {
@@ -200,7 +200,7 @@ void show_catalog(Session& session, const continuous::Catalog& catalog, bool lis
                                    {"points", period.points}});
   }
   if (periods.empty() && problems.empty()) {
-    session.complain("there is no restore point yet: wait until the follower has saved a base");
+    session.complain("there is no restore point yet: wait until the backup agent has saved a base");
   }
   document["periods"] = std::move(periods);
   document["archives"] = describe_archives(catalog);
@@ -237,8 +237,8 @@ void show_catalog(Session& session, const continuous::Catalog& catalog, bool lis
 std::string advice_after_damage(bool needs_base, bool is_reported) {
   if (!needs_base) return "restore points that need these files cannot be restored";
   if (is_reported) {
-    return "the newest restore points need a new base, which has been requested. Keep the follower "
-           "running, and check with backup status that it has saved one";
+    return "the newest restore points need a new base, which has been requested. Keep the backup "
+           "agent running, and check with backup status that it has saved one";
   }
   return "the newest restore points need a new base, but the cluster has not received this result, "
          "so health may show nothing wrong yet. Run verify with the cluster's --endpoints to "

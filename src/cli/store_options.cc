@@ -28,7 +28,7 @@ void warn_of_short_history(Session& session, const Arguments& arguments) {
   const uint64_t seconds = parse_number(arguments.text("compact-after")).value_or(0);
   if (seconds >= 300 || seconds % 60 == 0) return;
   const std::string number = std::to_string(seconds);
-  session.complain("the store will keep its history for only " + number +
+  session.complain("the store will keep old revisions for only " + number +
                    "s; if you mean hours, as etcd does, set --compact-after " + number + "h");
 }
 

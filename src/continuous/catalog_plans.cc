@@ -176,12 +176,12 @@ Result<RestorePlan> Catalog::plan(std::optional<uint64_t> at_ms) const {
     plan.is_ambiguous = is_ambiguous;
     return plan;
   }
-  return Status(
-      StatusCode::kNotFound,
-      storage_->describe("") +
-          (points.empty() ? " has no restore point yet: wait until the follower has saved a base"
-                          : " has no restore point that early: the oldest is " +
-                                time_text(points.front().time_ms)));
+  return Status(StatusCode::kNotFound,
+                storage_->describe("") +
+                    (points.empty()
+                         ? " has no restore point yet: wait until the backup agent has saved a base"
+                         : " has no restore point that early: the oldest is " +
+                               time_text(points.front().time_ms)));
 }
 
 std::optional<Point> Catalog::find_point(uint64_t time_ms) const {

@@ -150,8 +150,7 @@ backup::MaybeFailure Follower::examine(bool has_turn, Identification& found) {
       options_.log(absl::StrCat(
           "warning: this begins a new backup, but the cluster already has the backup ", other.name,
           " in ", other.location,
-          ". If that is a mistake, stop this follower, and run multiraftctl backup forget ",
-          name_));
+          ". If that is a mistake, stop this agent, and run multiraftctl backup forget ", name_));
     }
   }
   if (has_turn || found.identity.name == name_) return std::nullopt;
@@ -167,7 +166,7 @@ backup::MaybeFailure Follower::claim(Identity& identity) {
   Identification found;
   if (backup::MaybeFailure failure = examine(/*has_turn=*/true, found)) return failure;
   if (found.identity.name != name_) {
-    return Status(StatusCode::kCancelled, "another follower has begun the location meanwhile");
+    return Status(StatusCode::kCancelled, "another backup agent has begun the location meanwhile");
   }
   identity = found.identity;
   if (found.is_stored) return std::nullopt;

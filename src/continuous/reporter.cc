@@ -122,7 +122,7 @@ backup::MaybeFailure Reporter::try_to_acquire() {
     // Clocks are trusted only once, so that wrong ones cannot make two followers take turns.
     const bool has_long_ended = other_follower_.empty() && has_been_silent(*record, clock_);
     if (follower != other_follower_ && !has_long_ended) {
-      options_.log("standing by for follower " + follower + " of " + record->location +
+      options_.log("standing by for agent " + follower + " of " + record->location +
                    ", and taking over when it has not reported for " +
                    rough_duration(static_cast<uint64_t>(patience_ns / env::kMillisecond)));
     }
@@ -148,7 +148,7 @@ void Reporter::schedule_report() {
 }
 
 Status Reporter::report() {
-  const Status lost(StatusCode::kCancelled, "another follower has taken over");
+  const Status lost(StatusCode::kCancelled, "another backup agent has taken over");
   if (!is_active_) return lost;
   const auto give_up = [&] {
     is_active_ = false;

@@ -18,9 +18,9 @@ std::string time_left_sentence(env::Environment& env, storage::Storage& storage,
   const uint64_t keep_ms = files->keeps.back().keep_ms;
   const uint64_t until_ms = plan.point.time_ms + keep_ms + grace_ms(keep_ms);
   const uint64_t now_ms = wall_ms(env.clock());
-  if (until_ms <= now_ms) return " A running follower may remove the point at any time.";
-  return " A running follower keeps the point for at least " + rough_duration(until_ms - now_ms) +
-         ".";
+  if (until_ms <= now_ms) return " A running backup agent may remove the point at any time.";
+  return " A running backup agent keeps the point for at least " +
+         rough_duration(until_ms - now_ms) + ".";
 }
 
 }  // namespace
@@ -40,7 +40,7 @@ RestoreHold::RestoreHold(env::Environment& env, storage::Storage& storage, const
   if (written || !log) return;
   log("warning: the restore point is not protected from retention (" + written.message() + ")." +
       time_left_sentence(env, storage, plan) +
-      " If the restore may take longer, stop the follower, or allow this command to write to " +
+      " If the restore may take longer, stop the agent, or allow this command to write to " +
       storage.describe(kRetentionDirectory));
 }
 

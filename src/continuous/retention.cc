@@ -134,8 +134,8 @@ Status Retention::check_backlog(const Catalog& catalog, uint64_t now_ms) {
   const bool is_news = !std::exchange(is_backlog_noted_, has_backlog);
   if (!has_backlog) return Status::ok();
   const std::string text = absl::StrCat(
-      "the history is more than twice as long as --keep, as when the follower keeps being killed. "
-      "Let it run, or run multiraftctl backup expire ",
+      "the restore points go back more than twice as far as --keep, as when the backup agent "
+      "keeps being killed. Let it run, or run multiraftctl backup expire ",
       storage_.describe(""), " --keep ", keep_text(keep_ms));
   if (is_news) options_.log("warning: " + text);
   return {StatusCode::kUnavailable, text};
@@ -278,7 +278,7 @@ Status Retention::warn_once(bool& is_noted, const std::string& subject,
                             const Status& status) const {
   if (std::exchange(is_noted, !status) || status) return status;
   options_.log("warning: " + subject + ": " + status.message() +
-               ". The follower keeps trying, without further warnings");
+               ". The agent keeps trying, without further warnings");
   return Status::ok();
 }
 

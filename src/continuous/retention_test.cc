@@ -204,7 +204,7 @@ TEST_F(RetentionTest, UnfinishedArchive_GoesUnlessItIsBeingSaved_OrHasLostItsMan
   storage_.erase(damaged + "/MANIFEST");
   ASSERT_TRUE(expire(storage_, expiry(kPeriodMs), nullptr));
   ASSERT_TRUE(retention_->apply(location_.catalog(), {unfinished}));
-  turn_ = {StatusCode::kConflict, "another follower has taken over"};
+  turn_ = {StatusCode::kConflict, "another backup agent has taken over"};
   ASSERT_TRUE(round());
   EXPECT_TRUE(storage_.files().contains(unfinished + "/range-1"));
   turn_ = Status::ok();

@@ -128,10 +128,11 @@ Result<std::vector<Status>> verify(env::Environment& env, storage::Storage& stor
   if (!now) return now.status();
   std::vector<Status> problems = now->problems();
   if (!has_identity) {
-    problems.emplace_back(StatusCode::kCorruption,
-                          storage.describe(kIdentityFile) +
-                              " is missing or damaged, so health will not show this result. A "
-                              "restore does not need that file, and a follower writes it again");
+    problems.emplace_back(
+        StatusCode::kCorruption,
+        storage.describe(kIdentityFile) +
+            " is missing or damaged, so health will not show this result. A "
+            "restore does not need that file, and a backup agent writes it again");
   }
   const auto is_still_used = [&](const std::string& directory) {
     const RunId id = *RunId::parse(directory.substr(directory.find('/') + 1));

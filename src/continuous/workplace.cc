@@ -31,7 +31,7 @@ Status Workplace::check_identity() {
   if (!stored && stored.status().code() != StatusCode::kCorruption) return stored.status();
   if (stored && *stored == identity) return Status::ok();
   options.log(storage.describe(kIdentityFile) +
-              " is gone or has changed, so the follower begins again");
+              " is gone or has changed, so the agent begins again");
   clients.stop();
   return clients.check_running();
 }

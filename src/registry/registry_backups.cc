@@ -165,7 +165,7 @@ bool has_valid_details(const BackupDetails& details) {
 std::string fault_of(const ReportBackup& report) {
   if (!is_feed_name(report.name)) return "the name of a backup " + feed_name_rule();
   if (!is_backup_id(report.follower.value_or("")) || !is_backup_id(report.replaces)) {
-    return "the id of a follower " + feed_name_rule();
+    return "the id of a backup agent " + feed_name_rule();
   }
   std::string fault = backup_text_fault("the location of a backup", report.location.value_or(""),
                                         kBackupLocationBytesMax);
@@ -213,7 +213,7 @@ RegistryOutcome apply_to(BackupTable& backups, const ReportBackup& report) {
   if (!id.empty() && !expected_id.empty() && id != expected_id) return wrong_location(*backup);
   const std::string& holder = backup->follower;
   if (!holder.empty() && holder != report.follower && holder != report.replaces) {
-    return conflict("backup " + report.name + " has the follower " + holder +
+    return conflict("backup " + report.name + " has the agent " + holder +
                     ": if that process has ended, name it in \"replaces\"");
   }
   backup->restore_point_ms = std::max(backup->restore_point_ms, report.restore_point_ms);

@@ -59,8 +59,8 @@ struct BackupRecord {
     io(kText, "name", self.name);
     io(kText, "location", self.location);
     io(kText, "follower", self.follower,
-       "The id of the only process that may report. Empty if any may");
-    io(kCount, "reports", self.reports, "How many reports have renewed the follower's turn");
+       "The id of the only backup agent that may report. Empty if any may");
+    io(kCount, "reports", self.reports, "How many reports have renewed the agent's turn");
     io(kTime, "reported_at", self.reported_at);
     io(kTime, "restore_point", self.restore_point,
        "The newest time that can be restored. Absent until there is one");
@@ -72,7 +72,7 @@ struct BackupRecord {
     io(kTime, "now", self.now, "The clock of the responding node");
     io(kFlag, "detailed", self.detailed,
        "false below cluster version 6, where the following fields are absent");
-    io(kText, "location_id", self.location_id, "Empty until a follower has reached the location");
+    io(kText, "location_id", self.location_id, "Empty until an agent has reached the location");
     io(kTime, "oldest_point", self.oldest_point,
        "Each restore point from this one to the newest can be restored");
     io(kCount, "keep", self.keep, "In seconds");

@@ -25,7 +25,7 @@ std::string admin_effect(const ChangeStore& request, const registry::RegistryVie
   const registry::StoreSettings present =
       store != nullptr ? store->settings : registry::StoreSettings{.quota_bytes = 0};
   if (tightens(change.compact_after_s, present.compact_after_s)) {
-    return "earlier compaction discards the store's history";
+    return "earlier compaction discards the store's old revisions";
   }
   if (tightens(change.quota_bytes, present.quota_bytes)) {
     return "a lower quota_bytes can stop the store's writes";

@@ -79,7 +79,7 @@ def test_Record_HasOneFollower_AndIsCurrentOnEveryNode(secure, saver):
     ("b", {"max_age": -1}, "whole number"),
     ("b", {"location": 7}, "must be a string"),
     ("b", {"location": "a\nb"}, "control characters"),
-    ("b", {"follower": "a b"}, "id of a follower"),
+    ("b", {"follower": "a b"}, "id of a backup agent"),
     ("b", {"age": 1}, "unknown field"),
 ])
 def test_BadReport_IsRefused(secure, name, body, said):

@@ -155,7 +155,7 @@ def test_TimeLongAfterTheLastPoint_GetsAWarning(mistake):
     # A time may be up to a minute ahead of the clock, which spares the test the wait.
     later = ("--at", time_text(time.time() + 50))
     for words in (("inspect",), ("restore", "--prefix", "orders/", "--replace", "--dry-run")):
-        assert "follower is running" in location.run(mistake.node, *words, *later).stderr
+        assert "backup agent is running" in location.run(mistake.node, *words, *later).stderr
 
 
 def test_ExistingKeys_AreKept_UnlessTheyAreToBeReplaced(mistake):

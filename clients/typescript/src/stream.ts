@@ -102,7 +102,7 @@ export class ChangeStream {
   /** Reads one connection to its end. The deadline is for its first data. */
   async *#read(connection: Reply, from?: string, deadline = Infinity): AsyncGenerator<Batch, void> {
     const { signal, isBackground } = this.limits;
-    // A node of 0.3.0 names no history, but it continues the one of the position that it was given.
+    // A node of 0.3.0 names no timeline, but it continues that of the position that it was given.
     const history = connection.headers["multiraft-history"] ?? split(from ?? "").history;
     const hasHeartbeats = connection.headers["multiraft-heartbeat"] === "true";
     const silenceMs = hasHeartbeats ? HEARTBEAT_SILENCE_MS : SILENCE_MS;

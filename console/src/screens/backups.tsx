@@ -12,12 +12,12 @@ const SLACK_MS = 60_000;
 
 const PROBLEMS: Record<string, string> = {
   backup_missing: "This cluster has had no backup since it was restored.",
-  backup_unreachable: "The follower has never been able to use this location.",
-  backup_failing: "The follower keeps failing.",
+  backup_unreachable: "The backup agent has never been able to use this location.",
+  backup_failing: "The backup agent keeps failing.",
   backup_in_future: "A date is in the future. Check the clocks of the nodes.",
   backup_verify_failed: "The last verification has found damage.",
   backup_history_lost: "Restore points that were to be kept have disappeared.",
-  backup_stale: "There is no restore point within the maximum age. Check that the follower or " +
+  backup_stale: "There is no restore point within the maximum age. Check that the agent or " +
     "the schedule is running.",
   backup_base_stale: "The newest base is overdue.",
   backup_groups_stale: "The copies of some groups or etcd stores are overdue.",

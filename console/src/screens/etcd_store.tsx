@@ -11,7 +11,7 @@ type Settings = Api["Store"];
 const limitFields = (now?: Settings): Field[] => [
   { name: "quota_bytes", label: "Quota in bytes", value: String(now?.quota_bytes ?? 2 ** 31) },
   { name: "compact_after_s", label: "Compact after seconds",
-    value: String(now?.compact_after_s ?? 0), hint: "0: only its clients compact the history." },
+    value: String(now?.compact_after_s ?? 0), hint: "0: only its clients compact old revisions." },
   { name: "requests_per_s", label: "Requests per second", value: String(now?.requests_per_s ?? 0),
     hint: "At each node. 0: any number." },
 ];
@@ -67,7 +67,7 @@ export function StoreCard({ id, store }: { id: Api["Group"]["id"]; store: Settin
     {store.restoring && <Notice tone="bad">The store is closed until its restore ends.</Notice>}
     {usedPercent(store) >= NEAR_QUOTA_PERCENT && <Notice tone="bad">
       This store uses {usedPercent(store)}% of its quota, and refuses puts when it is full. Compact
-      its history or raise the quota.
+      its old revisions or raise the quota.
     </Notice>}
     <Facts of={{
       Endpoints: store.endpoints.length === 0 ? "none: start its members with -etcd"

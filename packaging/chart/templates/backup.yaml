@@ -5,7 +5,7 @@ kind: Deployment
 metadata:
   name: multiraft-backup
 spec:
-  # One follower is active. The other one stands by, and takes over if the first stops reporting.
+  # One agent is active. The other one stands by, and takes over if the first stops reporting.
   replicas: 2
   selector:
     matchLabels: {app.kubernetes.io/name: multiraft-backup}
@@ -88,7 +88,7 @@ spec:
       volumes:
         - name: credentials
           secret: {secretName: {{ quote $backup.secret }}, defaultMode: 0440}
-        # The followers see only this file of the nodes' Secret.
+        # The agents see only this file of the nodes' Secret.
         - name: ca
           secret:
             secretName: multiraft-security

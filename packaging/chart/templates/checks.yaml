@@ -29,7 +29,7 @@
 
 {{- with .Values.backup }}
   {{- if and .location (not (regexMatch `^s3://[^/]+` .location)) }}
-    {{- fail "backup.location must have the form s3://BUCKET/PREFIX, because the followers have no volume" }}
+    {{- fail "backup.location must have the form s3://BUCKET/PREFIX, because the backup agents have no volume" }}
   {{- end }}
   {{- if and (not .location) (compact (values .s3)) }}
     {{- fail "backup.s3 is set, but there would be no backup; also set backup.location" }}

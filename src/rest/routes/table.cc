@@ -222,7 +222,7 @@ std::span<const Route> all_routes() {
       {kPut, "/v1/backups/{backup}", kBackup, kManagement, Body::kJson, "", Body::kJson, "200 409",
        "Reports the state of a backup", put_backup_record},
       {kPost, "/v1/backups/{backup}/events", kBackup, kManagement, Body::kJson, "", Body::kJson,
-       "200 404 409", "Requests a base, records a verification, or accepts lost history",
+       "200 404 409", "Requests a base, records a verification, or accepts lost restore points",
        post_backup_event},
       {kDelete, "/v1/backups/{backup}", kBackup, kManagement, Body::kNone, "", Body::kNone,
        "204 404", "Deletes the record of a backup, but not its files", delete_backup_record},

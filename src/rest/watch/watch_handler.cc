@@ -73,12 +73,12 @@ api::Problem watch_problem(service::Error error, bool is_one_range, const IdForm
     if (!is_one_range) {
       problem.detail =
           "no member has the changes after this position any more, or it comes from another "
-          "history: start a watch without Last-Event-ID, and then read the keys again";
+          "timeline: start a watch without Last-Event-ID, and then read the keys again";
     }
     if (!ids.suffix.empty()) {
       problem.detail =
           "no feed of this user has kept every change after this position, or it comes from "
-          "another history: "
+          "another timeline: "
           "restart the feed, read the keys at a new snapshot, and watch from its position. "
           "`multiraftctl feed show` says why a feed is lost. A compact feed must be read with POST "
           "/v1/feeds/NAME/read";

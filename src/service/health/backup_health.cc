@@ -135,12 +135,12 @@ Problem backup_problem(BackupFault fault, const registry::BackupRecord& first) {
               "save. If this cluster needs no backup",
               "multiraftctl backup forget " + name};
     case BackupFault::kUnreachable:
-      return {code, "backups whose follower has never been able to use its location",
+      return {code, "backups whose agent has never been able to use its location",
               "Correct the location, the endpoint or the credentials of multiraftctl backup "
               "follow. If you have chosen another location, delete this record",
               "multiraftctl backup forget " + name};
     case BackupFault::kFailing:
-      return {code, "backups whose follower keeps failing", read_log, status};
+      return {code, "backups whose agent keeps failing", read_log, status};
     case BackupFault::kInFuture:
       return {
           code, "backups with a date in the future, whose age is therefore unknown",
@@ -150,7 +150,7 @@ Problem backup_problem(BackupFault fault, const registry::BackupRecord& first) {
     case BackupFault::kVerifyFailed:
       return {code, "backups in which multiraftctl backup verify has found damage",
               is_continuous ? "Check the storage. If the newest restore points are affected, a "
-                              "running follower saves a new base. To accept the loss of older ones"
+                              "running agent saves a new base. To accept the loss of older ones"
                             : "Check the storage, and save a new backup",
               is_continuous ? "multiraftctl backup accept-loss " + name
                             : "multiraftctl backup save LOCATION"};

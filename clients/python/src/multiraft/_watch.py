@@ -26,7 +26,7 @@ RESUME_SECONDS_MIN = 15
 
 
 def fingerprint(etag: int, value: bytes) -> bytes:
-    """Another history can use the same etag for another value."""
+    """Another timeline can use the same etag for another value."""
     return hashlib.blake2b(value, digest_size=16, salt=b"%016x" % (etag % 2**64)).digest()
 
 
