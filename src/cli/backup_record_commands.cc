@@ -35,7 +35,7 @@ Exit run_backup_list(Session& session, const Arguments& /*arguments*/) {
                             {"AGE (S)", "age_seconds"},
                             {"MAX AGE (S)", "max_age"},
                             {"STALE", "stale"},
-                            {"AGENT", "follower"},
+                            {"FOLLOWER", "follower"},
                             {"LAST REPORT", "reported_at"},
                             {"OLDEST POINT", "oldest_point"},
                             {"PROBLEMS", "problems"}},

@@ -38,7 +38,7 @@ Exit show_feed(Session& session, const Answer& answer) {
                      {"user", "user"},
                      {"state", "state"},
                      {"lag (s)", "lag_seconds"},
-                     {"saved values", "history_bytes"},
+                     {"history", "history_bytes"},
                      {"compact", "compact"},
                      {"has consumer", "has_consumer"}},
                     with_keys_text(answer.json()));
@@ -87,7 +87,7 @@ Exit run_feed_list(Session& session, const Arguments& /*arguments*/) {
                      {"USER", "user"},
                      {"STATE", "state"},
                      {"LAG (S)", "lag_seconds"},
-                     {"SAVED", "history_bytes"},
+                     {"HISTORY", "history_bytes"},
                      {"COMPACT", "compact"},
                      {"CONSUMER", "has_consumer"}},
                     document, "feeds");

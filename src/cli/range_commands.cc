@@ -69,7 +69,7 @@ Exit run_range_show(Session& session, const Arguments& arguments) {
                      {"version", "version"},
                      {"leader", "leader"},
                      {"size", "size_bytes"},
-                     {"saved values", "history_bytes"},
+                     {"history", "history_bytes"},
                      {"requests", "idempotency_bytes"},
                      {"footprint", "footprint_bytes"},
                      {"writes/s", "writes_per_s"},

@@ -77,7 +77,7 @@ Exit run_snapshot_list(Session& session, const Arguments& /*arguments*/) {
                      {"BACKUP", "backup"},
                      {"AGE (S)", "age_seconds"},
                      {"EXPIRES", "expires_at"},
-                     {"SAVED", "history_bytes"}},
+                     {"HISTORY", "history_bytes"}},
                     json::object{{"complete", is_complete}, {"snapshots", std::move(snapshots)}},
                     "snapshots");
   if (!is_complete) {
