@@ -24,6 +24,8 @@ const DEAD_STREAM_MS = 3000;
 const SPARE_PROBE_MS = 1000;
 const DOWN_PROBE_MS = 5000;
 const LOOKUP_RETRY_MS = 1000;
+/** How long a probe or a survey may go on connecting after the last call has ended. */
+const IDLE_MS = 50;
 
 const WRONG_SETTINGS = ["unreachable", "tls", "unknown_host"];
 
@@ -59,6 +61,7 @@ export class Cluster implements ProbeOwner, SurveyOwner {
   #ballots?: Map<Address, Reply>;
   #searchedAt = -Infinity;
   #timer?: NodeJS.Timeout;
+  #idleTimer?: NodeJS.Timeout;
   #isUpdatePending = false;
   #wasReached = false;
   #isClosed = false;
@@ -179,11 +182,19 @@ export class Cluster implements ProbeOwner, SurveyOwner {
     if (isSilent) this.#setDown(address, noResponse(address));
   }
 
+  /** On a busy machine, a call may end before Node.js reports a connection that started with it. */
+  noteIdle() {
+    this.#idleTimer ??= setTimeout(() => {
+      this.#idleTimer = undefined;
+      if (this.calls.isIdle()) this.#letProcessExit();
+    }, IDLE_MS).unref();
+  }
+
   /**
    * Gives up the probes that would keep the process from exiting, unless they may still decide
    * something. If one is overdue, all end together, because they could otherwise overlap for ever.
    */
-  noteIdle() {
+  #letProcessExit() {
     this.#survey.noteIdle();
     if (this.#probes.size === 0) return;
     const connecting = [...this.#probes.values()].filter((probe) => probe.holdsProcess);
@@ -198,7 +209,7 @@ export class Cluster implements ProbeOwner, SurveyOwner {
   onOverdue(address: Address) {
     address.pool.closeIdle();
     this.#setDown(address, noResponse(address));
-    if (this.calls.isIdle()) this.noteIdle();
+    if (this.calls.isIdle()) this.#letProcessExit();
   }
 
   onProbeEnd(address: Address, reply?: Reply) {

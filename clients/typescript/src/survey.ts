@@ -53,7 +53,7 @@ export class Survey {
     }
   }
 
-  /** Node.js cannot exit while a socket is connecting. That address is slower than a whole call. */
+  /** Node.js cannot exit while a socket is connecting. */
   noteIdle() {
     for (const each of this.#open) if (each.connection?.socket.connecting) this.#drop(each);
   }

@@ -21,13 +21,15 @@ export async function startNode(t, fields = {}) {
     handle: (response) => response.end("value"),
     probe: (response) => response.end(),
     probes: 0,
+    surveys: 0,
     discoveries: 0,
     requests: [],
     ...fields,
   };
   const server = createServer((request, response) => {
     if (request.url === "/livez") node.probes++;
-    else if (!/^\/(readyz|v1\/cluster|v1\/nodes)/.test(request.url)) node.requests.push(request);
+    else if (request.url === "/readyz") node.surveys++;
+    else if (!/^\/v1\/(cluster|nodes)/.test(request.url)) node.requests.push(request);
     if (node.isFrozen) return;
     response.setHeader("Multiraft-Served-By", "1").setHeader("Multiraft-Time", Date.now());
     response.setHeader("X-Request-Id", request.headers["x-request-id"]);
