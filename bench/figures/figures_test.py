@@ -12,10 +12,10 @@ BENCHMARKS = {"split": Benchmark("bench/split/run", "", {"split": blocks.split})
 BY_HAND = "Before.\n<!-- figures: split -->\nIt takes 1 ms.\n<!-- end of figures -->\nAfter.\n"
 
 
-def record(root, name="split", **milliseconds):
+def record(root, name="split", machine="a toaster", **milliseconds):
     rows = [{"case": case, "system": "multiraft", "figures": {"p50_ms": value}}
             for case, value in milliseconds.items()]
-    run = Recording("bench/split/run", "multiraft 9 (commit abc)", "a toaster", "", 1, {}, rows)
+    run = Recording("bench/split/run", "multiraft 9 (commit abc)", machine, "", 1, {}, rows)
     run.write(pages.result_file(root, name))
 
 
@@ -45,8 +45,20 @@ def test_RecordedBlock_HasTheFiguresAndTheirSource(root):
     page = page_of(root)
     assert page.startswith("Before.\n") and page.endswith("\nAfter.\n")
     assert "29 ms during a split, and 1.2 s during a merge" in page
-    assert "`bench/split/run` on multiraft 9 (commit abc), on a toaster" in page
+    assert "`bench/split/run` on multiraft 9 (commit abc)." in page
     assert "It takes 1 ms" not in page
+
+
+def test_UsualMachine_IsNamedOnce_AndAnotherOneWithItsResult(root):
+    machines = {"a": "a kettle", "b": "a toaster", "c": "a toaster"}
+    (root / pages.PERFORMANCE).write_text(
+        "".join(BY_HAND.replace("split", name) for name in ("machine", *machines)))
+    for name, machine in machines.items():
+        record(root, name, machine, split=29, merge=50)
+    benchmarks = {name: Benchmark("", "", {name: blocks.split}) for name in machines}
+    page = pages.expected_files(root, benchmarks)[pages.PERFORMANCE]
+    assert "the machine has a toaster." in page and page.count("toaster") == 1
+    assert "(commit abc), on a kettle." in page
 
 
 def test_FigureThatWasEditedByHand_IsPutBack(root):

@@ -47,8 +47,9 @@ class Recording:
     def text(self, case: str, figure: str) -> str:
         return rounded(self.value(case, figure))
 
-    def source(self) -> str:
-        return paragraph(f"Measured with `{self.command}` on {self.version}, on {self.machine}.")
+    def source(self, usual_machine: str) -> str:
+        machine = "" if self.machine == usual_machine else f", on {self.machine}"
+        return paragraph(f"Measured with `{self.command}` on {self.version}{machine}.")
 
 
 def rounded(value: float) -> str:
