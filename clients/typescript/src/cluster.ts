@@ -76,6 +76,7 @@ export class Cluster implements ProbeOwner, SurveyOwner {
   close() {
     this.#isClosed = true;
     clearTimeout(this.#timer);
+    clearTimeout(this.#idleTimer);
     this.#survey.stop();
     this.#directory.close();
     for (const probe of this.#probes.values()) probe.end();
