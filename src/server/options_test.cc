@@ -232,6 +232,21 @@ TEST_F(Options, MistypedVariable_IsNamed) {
   EXPECT_THAT(line->unknown_variables, testing::Not(testing::Contains("MULTIRAFT_WORKERS")));
 }
 
+TEST_F(Options, MistypedHold_IsRefused_BecauseTheUpgradeWouldBecomeFinal) {
+  for (const char* name : {"MULTIRAFT_HOLD_CLUSTER_VERISON", "MULTIRAFT_HOLD_VERSION",
+                           "MULTIRAFT_HODL_CLUSTER_VERSION"}) {
+    SetUp();
+    const Variable mistyped(name, "5");
+    const auto line = parse({"-state_dir=/x", "-id=7"});
+    ASSERT_FALSE(line) << name;
+    EXPECT_THAT(line.status().message(), testing::HasSubstr("to MULTIRAFT_HOLD_CLUSTER_VERSION"));
+  }
+  SetUp();
+  const Variable own("MULTIRAFT_CLUSTER_VERSION", "5");
+  const Variable service("MULTIRAFT_HOLDINGS_SERVICE_PORT", "80");
+  EXPECT_TRUE(parse({"-state_dir=/x", "-id=7"}));
+}
+
 TEST_F(Options, FileAsEditorsSaveIt_IsUnderstood) {
   for (const char* content :
        {"\ufeffstate_dir = /a b\r\n", "state_dir = \"/a b\"", "state_dir='/a b' # SSD\n",

@@ -1,6 +1,7 @@
 #include "server/setting_sources.h"
 
 #include <absl/flags/reflection.h>
+#include <absl/strings/numbers.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -49,6 +50,24 @@ std::string variable_of(std::string_view name) {
     variable += c >= 'a' && c <= 'z' ? static_cast<char>(c - 32) : c;
   }
   return variable;
+}
+
+/// Other unknown variables only cause a warning, but ignoring this one would finalize an upgrade.
+Status check_for_mistyped_hold() {
+  for (const std::string& name : unknown_variables()) {
+    const bool is_similar =
+        name.starts_with("MULTIRAFT_HOLD") ||
+        (name.ends_with("_CLUSTER_VERSION") && name != "MULTIRAFT_CLUSTER_VERSION");
+    const char* const value = std::getenv(name.c_str());
+    uint32_t number = 0;
+    // Kubernetes sets such variables to the addresses and ports of Services.
+    if (is_similar && value && absl::SimpleAtoi(value, &number) && number < 80) {
+      return usage("environment variable " + name +
+                   " is not a known setting; to hold the cluster version, rename it to "
+                   "MULTIRAFT_HOLD_CLUSTER_VERSION, and otherwise remove it");
+    }
+  }
+  return Status::ok();
 }
 
 void note_overridden(Setting setting, std::vector<Setting>& overridden) {
@@ -112,7 +131,7 @@ Status read_environment(std::set<std::string>& given, std::vector<Setting>& over
     MR_RETURN_IF_ERROR(assign(name, value, "environment variable " + variable));
     given.insert(name);
   }
-  return Status::ok();
+  return check_for_mistyped_hold();
 }
 
 std::vector<std::string> unknown_variables() {
