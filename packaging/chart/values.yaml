@@ -54,6 +54,8 @@ backup:
   baseEvery: 24h
   # How far back you can restore. Empty means the period last used for this location, or 7d.
   keep: ""
+  # The version of the agents, if it differs from image.tag, as during a downgrade of the nodes.
+  imageTag: ""
   # The Secret with the files `token`, of a user with the role backup, and `key`, for encryption.
   secret: multiraft-backup
   s3:

@@ -92,6 +92,20 @@ def test_Pods_GetTheImage_AndTheirOwnPlacement():
     assert pods["Job"]["containers"][0]["command"][-1].endswith(".svc,db.example.com")
 
 
+def test_Settings_AreTheFlagsOfTheServer():
+    flags = set(re.findall(r"^- `-(\w+)", (ROOT / "docs/reference/flags.md").read_text(), re.M))
+    flags -= {"version", "help", "openapi", "memory_budgets", "check_config"}
+    assert set((CHART / "settings.txt").read_text().split()) == flags
+
+
+def test_Agents_CanKeepTheirVersion_WhileTheNodesAreDowngraded():
+    objects = render({"image": {"tag": "0.4.0"},
+                      "backup": {"location": "s3://b/p", "imageTag": "0.5.0", "every": "1h"}})
+    assert [pod_of(objects[name])["containers"][0]["image"]
+            for name in ("StatefulSet/multiraft", "Deployment/multiraft-backup")] == [
+        "multiraft:0.4.0", "multiraft:0.5.0"]
+
+
 def test_Job_IsNoHook_BecauseThePodsWaitForIt():
     # helm/charts#5266
     assert "kind: Job" in helm("template", "any", CHART, "--no-hooks")
@@ -136,12 +150,16 @@ def test_NewAlert_IsPackagedWithTheChart_AndAnotherCanBeLeftOut(checkout):
     ("storage=null", "missing property 'storage'"),
     ("image.repository=multiraft:1", "put that into image.tag"),
     ("settings.-merge=true", "without its dash"),
+    ("settings.hold_cluster_verison=5", "the server has no such flag"),
     ("settings.workers=4", "set the value `workers`"),
     ("settings.state_dir=/data", "the chart chooses this flag"),
     ("settings.labels=zone=a", "remove the label `zone`"),
     ("backup.location=/backups", "s3://BUCKET/PREFIX"),
     ("backup.s3.region=eu-west-1", "also set backup.location"),
     ("backup.keep=7", "backup.keep must be a duration with a unit"),
+    ("backup.every=1h1s", "between 100ms and 1h"),
+    ("backup.every=99ms", "between 100ms and 1h"),
+    ("backup.location=s3://b,image.tag=0.4.0", "set backup.imageTag="),
     ("backup.every=", "backup.every must be a duration with a unit"),
     ("backup.location=s3://b,backup.s3.roleArn=arn:a,backup.s3.keysSecret=k", "set only one"),
     ("backup.location=s3://b,backup.s3.stsEndpoint=http://localhost", "also set backup.s3.roleArn"),

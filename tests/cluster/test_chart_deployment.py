@@ -222,6 +222,14 @@ def test_Manual_InstallsThreeZones_ABackupWithARole_AndAlerts(pods, stack):  # n
                for each in get("secrets")["items"]}
     secrets["multiraft-security"] = files_in(pods.folder / "secret")
 
+    call = start_prometheus(stack, pods, get("podmonitor/multiraft")["spec"],
+                            get("prometheusrule/multiraft")["spec"], secrets)
+
+    def lacks_backup():
+        names = [alert["labels"]["alertname"] for alert in call("alerts", "alerts")]
+        return "MultiraftBackupNotStarted" in names
+
+    eventually(lacks_backup, "Prometheus sees that no backup agent has started")
     follower = pod_of(get("deployment/multiraft-backup"))
     account = follower["serviceAccountName"]
     start_follower(stack, pods, follower, secrets, lambda audience: plane.kubectl(
@@ -232,8 +240,7 @@ def test_Manual_InstallsThreeZones_ABackupWithARole_AndAlerts(pods, stack):  # n
     assert form["RoleArn"] == values["backup"]["s3"]["roleArn"]
     assert f"`{claims['sub']}` with the audience `{claims['aud'][0]}`" in MANUAL
 
-    call = start_prometheus(stack, pods, get("podmonitor/multiraft")["spec"],
-                            get("prometheusrule/multiraft")["spec"], secrets)
+    eventually(lambda: not lacks_backup(), "Prometheus sees the backup")
     eventually(lambda: sorted(each["health"] for each in call("targets", "activeTargets"))
                == ["down", "up", "up", "up"], "all nodes are scraped")
     pods.kill(2)

@@ -311,6 +311,20 @@ def test_Upgrade_ThatWouldDropNodesOrChangeWhatIsFixed_ChangesNothing(site):
 
 
 @needs_helm
+def test_Upgrade_WithoutTheValuesFile_IsRefused(site):
+    site.helm("install", CHART, values=VALUES_OF_MANUAL)
+    said = site.helm("upgrade", CHART, "--set=settings.election_ms=2000", status=1)
+    assert "image.repository has its default" in said
+    values = dict(VALUES_OF_MANUAL)
+    for name, target in (("backup", "deployment multiraft-backup"),
+                         ("monitoring", "prometheusrule multiraft")):
+        del values[name]
+        assert f"delete {target}`" in site.helm("upgrade", CHART, values=values, status=1)
+        site.kubectl("delete", "--wait=false", *target.split())
+        site.helm("upgrade", CHART, values=values)
+
+
+@needs_helm
 def test_ObjectsOf040_AreTakenOverByTheChart_OnlyOnRequest(site):
     site.add_machines("a1", "b1", "c1")
     site.apply(manifests_of_040())

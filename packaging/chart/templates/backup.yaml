@@ -33,7 +33,7 @@ spec:
                   matchLabels: {app.kubernetes.io/name: multiraft-backup}
       containers:
         - name: follower
-          image: {{ include "multiraft.image" . | quote }}
+          image: {{ $backup.imageTag | empty | ternary (include "multiraft.image" .) (printf "%s:%s" .Values.image.repository $backup.imageTag) | quote }}
           command: [multiraftctl, backup, follow]
           args:
             - {{ quote $backup.location }}

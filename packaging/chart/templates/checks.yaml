@@ -15,9 +15,13 @@
 {{- end }}
 
 {{- $ownFlags := list "id" "raft" "api" "advertise_raft" "advertise_api" "join" "bootstrap" "replace_lost_disk" "state_dir" "security_dir" "tls_names" }}
+{{- /* A node only warns about an unknown variable. */}}
+{{- $knownFlags := .Files.Lines "settings.txt" }}
 {{- range $name, $value := .Values.settings }}
   {{- if not (regexMatch `^[a-z][a-z0-9_]*$` $name) }}
     {{- fail (printf "settings.%s: write the name of a flag without its dash, such as election_ms" $name) }}
+  {{- else if not (has $name $knownFlags) }}
+    {{- fail (printf "settings.%s: the server has no such flag; `multiraft -help` lists them" $name) }}
   {{- else if eq $name "workers" }}
     {{- fail "settings.workers: set the value `workers` instead" }}
   {{- else if has $name $ownFlags }}
@@ -40,6 +44,17 @@
       {{- fail (printf "backup.%s must be a duration with a unit, such as 30s, 12h or 7d" $name) }}
     {{- end }}
   {{- end }}
+  {{- $everySeconds := 0 }}
+  {{- $units := dict "ms" 0.001 "s" 1 "m" 60 "h" 3600 "d" 86400 }}
+  {{- range regexFindAll `[0-9.]+[a-z]+` (toString .every) -1 }}
+    {{- $everySeconds = addf $everySeconds (mulf (regexFind `[0-9.]+` .) (get $units (regexFind `[a-z]+` .))) }}
+  {{- end }}
+  {{- if or (lt $everySeconds 0.1) (gt $everySeconds 3600.0) }}
+    {{- fail "backup.every must be between 100ms and 1h" }}
+  {{- end }}
+  {{- if and .location (not .s3.keysSecret) (regexMatch `^v?0\.[0-4]\.` (.imageTag | default $.Values.image.tag)) }}
+    {{- fail (printf "backup agents before 0.5.0 cannot get credentials from a role; set backup.imageTag=%s, which also works with older nodes" $.Chart.AppVersion) }}
+  {{- end }}
   {{- if and .s3.roleArn .s3.keysSecret }}
     {{- fail "set only one of backup.s3.roleArn and backup.s3.keysSecret, because keys would take precedence over the role" }}
   {{- end }}
@@ -57,6 +72,10 @@ checks stop it before it changes anything. `helm template` and `helm rollback` d
   {{- if and (lt (int $.Values.replicas) $running) (ne (int $.Values.scaleDownFrom) $running) }}
     {{- fail (printf "the cluster has %d nodes, and replicas=%d would stop some that may have data. Set replicas=%d, or run `multiraftctl node remove` for the ids above %d and then set scaleDownFrom=%d" $running (int $.Values.replicas) $running (int $.Values.replicas) $running) }}
   {{- end }}
+  {{- $image := (first .template.spec.containers).image }}
+  {{- if and (eq $.Values.image.repository "multiraft") (not (hasPrefix "multiraft:" $image)) }}
+    {{- fail (printf "the cluster runs the image %s, but image.repository has its default; add --values with your values file" $image) }}
+  {{- end }}
   {{- range (first .template.spec.containers).env }}
     {{- if and (eq .name "MULTIRAFT_WORKERS") (ne (int .value) (int $.Values.workers)) }}
       {{- fail (printf "the number of workers is fixed once a volume has been initialized; set workers=%s" .value) }}
@@ -67,5 +86,17 @@ checks stop it before it changes anything. `helm template` and `helm rollback` d
   {{- $class := $claim.storageClassName | default "" }}
   {{- if or (ne (include "multiraft.bytes" $size) $storageBytes) (ne $class ($.Values.storage.className | default "")) }}
     {{- fail (printf "Kubernetes cannot change the storage of a StatefulSet; set storage.size=%s and storage.className=%q. To grow the volumes, edit their PersistentVolumeClaims" $size $class) }}
+  {{- end }}
+{{- end }}
+{{- $dropped := list }}
+{{- if not .Values.backup.location }}
+  {{- $dropped = append $dropped (lookup "apps/v1" "Deployment" .Release.Namespace "multiraft-backup") }}
+{{- end }}
+{{- if and (not .Values.monitoring.enabled) (.Capabilities.APIVersions.Has "monitoring.coreos.com/v1/PrometheusRule") }}
+  {{- $dropped = append $dropped (lookup "monitoring.coreos.com/v1" "PrometheusRule" .Release.Namespace "multiraft") }}
+{{- end }}
+{{- range $dropped }}
+  {{- if eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" .) $.Release.Name }}
+    {{- fail (printf "this upgrade would delete the %s %s; add --values with your values file. If you no longer want it, first run `kubectl --namespace %s delete %s %s`" .kind .metadata.name $.Release.Namespace (lower .kind) .metadata.name) }}
   {{- end }}
 {{- end }}

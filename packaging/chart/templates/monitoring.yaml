@@ -31,6 +31,17 @@ selector is limited to this namespace. Otherwise each cluster would report the p
 a running cluster would hide that another one has no metrics.
 */}}
 {{- $groups := (.Files.Get "multiraft.rules.yml" | fromYaml).groups | required "the chart lacks multiraft.rules.yml; copy it with `cp -rL`, or use `helm package`" }}
+{{- /* The nodes know of a backup only after its agent has started, but the chart knows before. */}}
+{{- if .Values.backup.location }}
+  {{- $groups = append $groups (dict "name" "multiraft-chart" "rules" (list (dict
+      "alert" "MultiraftBackupNotStarted"
+      "expr" `absent(multiraft_backup_max_age_seconds) and on () (up{job="multiraft"} == 1)`
+      "for" "15m"
+      "labels" (dict "severity" "warning")
+      "annotations" (dict
+        "summary" "The continuous backup has not started"
+        "description" "Check the pods and the Secrets of the Deployment multiraft-backup")))) }}
+{{- end }}
 {{- $selector := `\b(multiraft_\w+|process_\w+|up)\b(?:\{([^}]*)\})?` }}
 {{- $limited := printf `${1}{namespace=%q,${2}}` .Release.Namespace }}
 {{- $disabled := .Values.monitoring.disabledAlerts | default list }}
