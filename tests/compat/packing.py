@@ -15,6 +15,7 @@ TESTDATA = pathlib.Path(__file__).parent / "testdata"
 EXPECTED = "expected.json"
 BEFORE_0_3 = ("17b2f40", "b6a4667", "85f7587")
 BEFORE_0_4 = (*BEFORE_0_3, "4b7b4aa")
+BEFORE_0_5 = (*BEFORE_0_4, "5abda7d")
 ENGINES = ("rocksdb", "memory")
 
 

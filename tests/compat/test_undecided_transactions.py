@@ -25,6 +25,7 @@ def test_UnfinishedTransactions_EndAsTheirHomeDecides(cluster, is_isolated, rele
     response, workload = load_expected(cluster.folder)["response"], Workload.of(release)
     undecided = workload.undecided
     values_before, values_after = workload.values_before, workload.values_after
+    shared = workload.shared_values
     home, *others = add_nodes(cluster, recipe)
 
     # Without the home nobody can know the decisions, so the locks must stay.
@@ -40,7 +41,7 @@ def test_UnfinishedTransactions_EndAsTheirHomeDecides(cluster, is_isolated, rele
     for node in cluster:
         wait_rows(node, 0, 0)
     for node in cluster:
-        assert values_at(node) == {**values_after("committed"), **values_before(*undecided)}
+        assert values_at(node) == values_after("committed") | values_before(*undecided) | shared(1)
     items = read_items(home, SHARDED)
     operations = workload.request_of("committed")[2]["then"]
     for operation, result in zip(operations, response["results"]):
@@ -53,9 +54,9 @@ def test_UnfinishedTransactions_EndAsTheirHomeDecides(cluster, is_isolated, rele
     assert (replayed.headers["Idempotency-Replayed"], replayed.json()) == ("true", response)
     for name in undecided:
         assert others[0].ask(*workload.request_of(name)).json()["succeeded"]
-    assert values_at(home) == values_after("committed", *undecided)
+    assert values_at(home) == values_after("committed", *undecided) | shared(1 + len(undecided))
 
-    keys = [*values_before("committed"), *values_after("committed"), "k/committed/span/new"]
+    keys = [*values_before("committed"), *values_after("committed"), *shared(0), "k/committed/span/new"]
     for key in keys:
         assert home.ask("PUT", f"/v1/kv/{key}", b"writable").status == 204
     assert values_at(home) == {**dict.fromkeys(keys, "writable"), **values_after(*undecided)}
@@ -79,7 +80,7 @@ def test_PartialBackup_RestoresLockedKeysWithTheirEarlierValues(cluster, release
     workload = Workload.of(release)
     # Only the third range had learned of the commit.
     assert values_at(node) == {
-        **in_range("k", workload.values_before("committed")),
-        **in_range("s", workload.values_after("committed")),
+        **in_range("k", workload.values_before("committed") | workload.shared_values(0)),
+        **in_range("s", workload.values_after("committed") | workload.shared_values(1)),
         **in_range(("k", "s"), workload.values_before(*workload.undecided)),
     }

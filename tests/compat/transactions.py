@@ -5,6 +5,7 @@ home keys. The transaction "committed" has its commit decision on node 1, but it
 still locked. The other two have no decision, and their keys on node 3 are locked. "begun" also has
 locks and a record on node 1, whereas "pending" has a ticket, so its home knows nothing of it.
 
+From 0.5.0 on, all three read one key and add to one counter in each range, under shared locks.
 Before 0.4.0 there is no "begun", and "pending" has the locks and the record on node 1.
 """
 
@@ -19,7 +20,8 @@ from collections.abc import Sequence
 from contents import Json, read_ranges
 from dates import FUTURE, YEAR_S, Clock
 from harness import BIN, Cluster, Node, eventually
-from packing import BEFORE_0_3, BEFORE_0_4, EXPECTED, pack, recording_cluster, save_expected
+from packing import BEFORE_0_3, BEFORE_0_4, BEFORE_0_5, EXPECTED
+from packing import pack, recording_cluster, save_expected
 
 BOUNDARIES = ["h", "q"]
 PREFIXES = "aks"  # One in each range.
@@ -46,10 +48,11 @@ class Workload:
 
     has_counters: bool = True
     has_counts: bool = True  # From 0.4.0 on, each transaction also locks a span.
+    has_shared_keys: bool = True
 
     @staticmethod
     def of(release: pathlib.Path) -> "Workload":
-        return Workload(release.name not in BEFORE_0_3, release.name not in BEFORE_0_4)
+        return Workload(*(release.name not in old for old in (BEFORE_0_3, BEFORE_0_4, BEFORE_0_5)))
 
     @property
     def undecided(self) -> list[str]:
@@ -58,7 +61,7 @@ class Workload:
     @property
     def locks(self) -> int:
         """Per transaction and range."""
-        return 3 + self.has_counters + self.has_counts
+        return 3 + self.has_counters + self.has_counts + 2 * self.has_shared_keys
 
     def values(self, names: Sequence[str], values: dict[str, str], counter: str) -> dict[str, str]:
         values = {**values, "counter": counter} if self.has_counters else values
@@ -70,9 +73,13 @@ class Workload:
     def values_after(self, *names: str) -> dict[str, str]:
         return self.values(names, {"replaced": "new", "ttl": "new"}, "42")
 
+    def shared_values(self, commits: int) -> dict[str, str]:
+        values = {"read": "old", "sum": str(40 + 2 * commits)} if self.has_shared_keys else {}
+        return {f"{p}/shared/{key}": values[key] for p in PREFIXES for key in values}
+
     def request_of(self, name: str) -> tuple[str, str, Json, dict[str, str]]:
         body: Json = {"compare": [], "then": [], "else": []}
-        for base in (f"{prefix}/{name}" for prefix in PREFIXES):
+        for base, shared in ((f"{prefix}/{name}", f"{prefix}/shared") for prefix in PREFIXES):
             body["compare"].append({"key": f"{base}/replaced", "value": "old"})
             body["then"] += [
                 {"put": {"key": f"{base}/replaced", "value": "new"}},
@@ -83,6 +90,9 @@ class Workload:
                 body["then"].append({"add": {"key": f"{base}/counter", "by": "2"}})
             if self.has_counts:
                 body["compare"].append({"prefix": f"{base}/span/", "count": 0})
+            if self.has_shared_keys:
+                body["compare"].append({"key": f"{shared}/read", "value": "old"})
+                body["then"].append({"add": {"key": f"{shared}/sum", "by": "2", "sum": False}})
             wrong = {"key": f"{base}/replaced", "value": "of the wrong branch"}
             body["else"].append({"put": wrong})
         # Only a transaction with an idempotency key gets a ticket.
@@ -129,7 +139,8 @@ def start_with_one_range_each(cluster: Cluster, recipe: Recipe) -> list[Node]:
         answer = first.ask("POST", f"/v1/ranges/{shard.id}/move?force=true", move)
         assert answer.status == 200, answer
     eventually(lambda: [r.voters for r in read_ranges(first)] == [(1,), (2,), (3,)], "the moves")
-    for key, value in WORKLOAD.values_before("committed", *WORKLOAD.undecided).items():
+    values = WORKLOAD.values_before("committed", *WORKLOAD.undecided) | WORKLOAD.shared_values(0)
+    for key, value in values.items():
         assert first.ask("PUT", f"/v1/kv/{key}", value.encode()).status == 204
     return nodes
 
