@@ -2,6 +2,7 @@
 
 import dataclasses
 import datetime
+import json
 import pathlib
 
 from bucket import save_through_s3
@@ -27,6 +28,7 @@ class Recipe:
     engine: str
     killed: bool
     nodes: int = 1
+    flags: tuple[str, ...] = ()
 
 
 RECIPES = (
@@ -36,6 +38,7 @@ RECIPES = (
     Recipe("memory-killed", "memory", killed=True),
     Recipe("three-nodes", "rocksdb", killed=True, nodes=3),
 )
+HELD = Recipe("version-held", "rocksdb", killed=True, flags=("-hold_cluster_version=5",))
 
 
 def start(nodes: list[Node], date: datetime.datetime) -> None:
@@ -70,12 +73,30 @@ def save_states(node: Node) -> None:
     assert node.ask("POST", "/v1/groups/0/snapshot").status == 200
 
 
+def write_rejected(writer: Writer, round_: str) -> None:
+    """A transaction across ranges fails early, because it would have to wait for a reservation."""
+    if writer.expected.cluster_version < 6:
+        return
+    keys = [f"{area}/{round_}/rejected" for area in "bt"]
+    selectors = [{"key": key, "mode": "write"} for key in keys]
+    reservation = {"keys": selectors, "reserve": {"id": round_, "ms": 2000}}
+    assert writer.send(200, "POST", "/v1/txn/refresh", reservation).json()["reserved"]
+    body = {
+        "compare": [{"key": keys[0], "exists": True}],
+        "then": [{"delete": {"key": key}} for key in keys],
+    }
+    assert not writer.send_stamped(200, "POST", "/v1/txn", json.dumps(body)).json()["succeeded"]
+    writer.send(204, "POST", "/v1/txn/release", {"id": round_, "keys": selectors})
+    writer.put(SHARDED, keys[0].encode(), b"a second execution would delete it")
+
+
 def write_round(writer: Writer, round_: str) -> None:
     for space in SPACES:
         writer.write_keys(space, round_)
         writer.write_with_idempotency_keys(space, round_)
         write_counters(writer, space, round_)
         write_stamped(writer, space, round_)
+    write_rejected(writer, round_)
     for group in GROUPS:
         writer.write_by_original_route(group, group_space(group), f"original/{round_}")
 
@@ -110,7 +131,7 @@ def write_history(cluster: Cluster, writer: Writer) -> None:
 
 def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:
     for number in range(1, recipe.nodes + 1):
-        node = cluster.add(number, cluster.nodes.get(1), [f"-engine={recipe.engine}"])
+        node = cluster.add(number, cluster.nodes.get(1), [f"-engine={recipe.engine}", *recipe.flags])
         node.raft_port, node.api_port = 8079 + number, 9089 + number
         node.join = node.join and cluster[1].raft_address
     nodes = list(cluster)
@@ -144,6 +165,6 @@ def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:
 
 
 def record(out: pathlib.Path) -> None:
-    for recipe in RECIPES:
+    for recipe in (*RECIPES, HELD):
         with recording_cluster() as cluster:
             make(recipe, cluster, out)

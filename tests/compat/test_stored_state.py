@@ -3,7 +3,7 @@
 import subprocess
 
 import pytest
-from archives import RECIPES, SPACES, wait_newest_version
+from archives import HELD, RECIPES, SPACES, wait_newest_version
 from contents import (
     EQUAL,
     SHARDED,
@@ -17,13 +17,16 @@ from counters import write_counters, write_stamped
 from dates import YEAR_S
 from expected import Expected, layout_of
 from harness import BIN, eventually
-from packing import EXPECTED, releases_with, unpack
+from packing import BEFORE_0_5, EXPECTED, releases_with, unpack
 from writer import Writer
 
 RELEASES = releases_with("backup.tar.xz")
+STATES = [
+    pytest.param(release, recipe, id=f"{recipe.name}-{release.name}")
+    for release in RELEASES
+    for recipe in (RECIPES if release.name in BEFORE_0_5 else (*RECIPES, HELD))
+]
 FLAGS = ["-election_ms=2000"]
-
-pytestmark = pytest.mark.parametrize("release", RELEASES, ids=lambda folder: folder.name)
 
 
 def open_archive(archive, cluster):
@@ -74,7 +77,7 @@ def check_writes_and_restart(cluster, expected):
 
 
 @pytest.mark.smoke("rocksdb-killed-*", "memory-stopped-*")
-@pytest.mark.parametrize("recipe", RECIPES, ids=lambda recipe: recipe.name)
+@pytest.mark.parametrize("release, recipe", STATES)
 def test_StateDirectories_OpenWhole(cluster, is_isolated, release, recipe):
     if recipe.nodes > 1 and not is_isolated:
         pytest.skip("the nodes would call their former ports, and a network namespace needs root")
@@ -96,6 +99,7 @@ def test_StateDirectories_OpenWhole(cluster, is_isolated, release, recipe):
 
 
 @pytest.mark.smoke
+@pytest.mark.parametrize("release", RELEASES, ids=lambda folder: folder.name)
 def test_Backup_IsRestoredWhole(cluster, release):
     expected = open_archive(release / "backup.tar.xz", cluster)
     backup = cluster.folder / "backup"
