@@ -45,6 +45,10 @@ class ChangeLog:
             assert bool(expires_at) == bool(expiry)
             self.changes.append(Change(key, value, int(result["put"]["etag"]), expires_at))
 
+    def put_span(self, prefix: str) -> None:
+        """Writes so many keys that a compact feed keeps their deletion as one span."""
+        self.put({f"{prefix}{number}": "" for number in range(40)})
+
     def delete_prefix(self, prefix: str) -> None:
         self.writer.send(204, "DELETE", f"/v1/kv?prefix={prefix}")
         keys = (key.decode() for key in self.items())

@@ -7,15 +7,18 @@ import pathlib
 
 from archives import end, save_states, start
 from change_log import ChangeLog
-from contents import Json, get_json
+from contents import SHARDED, Json, get_json, read_items
 from dates import FUTURE, HOUR_S
 from events import Events
+from feed_copy import FeedCopy
 from harness import Cluster, Node, eventually
-from history import Snapshot, acknowledge, create_feed, take_through_checkpoint, watch_from
+from history import Snapshot, acknowledge, create_feed, take_through_checkpoint
+from history import merge, split, values_of, watch_from
 from packing import ENGINES, EXPECTED, pack, recording_cluster, save_expected
 
-# The lost feeds have the range from this key on, and all other pins have the keys before it.
-END = "z"
+# The snapshots and the ordinary feeds have the keys before END, the lost feeds have those from END
+# to COMPACT, and the compact feeds have the rest. Only there can a deletion leave a marked span.
+END, COMPACT = "z", "~"
 ROUNDS = ("saved", "logged")
 
 
@@ -25,13 +28,38 @@ def archive_of(engine: str) -> str:
 
 def lose_feed(node: Node, name: str) -> str:
     """Returns the last position of its consumer."""
-    create_feed(node, name, start=END)
-    with Snapshot(node, start=END) as snapshot:
+    create_feed(node, name, start=END, end=COMPACT)
+    with Snapshot(node, start=END, end=COMPACT) as snapshot:
         position = snapshot.position
     for _ in range(4):
         assert node.ask("PUT", f"/v1/kv/{END}", bytes(400_000)).status == 204
     eventually(lambda: get_json(node, f"/v1/feeds/{name}")["state"] == "lost", f"{name} is lost")
     return position
+
+
+def compact_keys(node: Node, name: str) -> dict[str, str]:
+    return values_of(read_items(node, SHARDED, prefix=f"{COMPACT}{name}/"))
+
+
+def leave_consumer_behind(node: Node, name: str) -> Json:
+    """The consumer of a compact feed misses a transaction across ranges and two deletions."""
+    log, prefix, copy = ChangeLog(node), f"{COMPACT}{name}/", FeedCopy(f"compact-{name}")
+    split(node, f"{prefix}e", f"{prefix}m")
+    log.put({prefix + key: "first" for key in ("a", "deleted", "kept", "z")})
+    log.put_span(f"{prefix}span/")
+    for is_compact in (False, True):
+        log.writer.send(200, "PUT", copy.path, {"prefix": prefix, "compact": is_compact})
+    assert copy.open(node).status == 200
+    copy.catch_up(node, changes_max=0)
+    first_copy = copy.position
+    copy.catch_up(node)
+    merge(node, f"{prefix}e")  # So the acknowledgement has two revisions for one range.
+    assert copy.acknowledge(node).status == 204
+    log.put({prefix + key: "second" for key in "az"})
+    log.delete_prefix(f"{prefix}deleted")
+    log.delete_prefix(f"{prefix}span/")
+    consumer = {"keys": copy.keys, "position": copy.position, "session": copy.session}
+    return {"consumer": consumer, "first_copy": first_copy, "keys": compact_keys(node, name)}
 
 
 def write_round(node: Node, log: ChangeLog, name: str) -> Json:
@@ -51,11 +79,19 @@ def write_round(node: Node, log: ChangeLog, name: str) -> Json:
     assert acknowledge(node, name, position).status == 204
     log.write_round(f"{name}-unacknowledged")
     return {
-        "snapshot": {"id": snapshot.id, "count": first},
+        "snapshot": {"id": snapshot.id, "count": first, "time": snapshot.fields["time"]},
         "gone": [released.id, expired.id],
         "feed": {"position": position, "count": acknowledged},
         "lost": lose_feed(node, f"lost-{name}"),
+        "compact": leave_consumer_behind(node, name),
     }
+
+
+def read_backlog(node: Node, log: ChangeLog, feed: Json) -> None:
+    """A consumer that reads more than 64 KiB from the disk extends the limit of its feed."""
+    end([node], killed=False)
+    with watch_from(node.start().wait_ready(), feed["position"], end=END) as events:
+        take_through_checkpoint(events, len(log.changes) - feed["count"])
 
 
 def make(engine: str, cluster: Cluster, out: pathlib.Path) -> None:
@@ -63,14 +99,17 @@ def make(engine: str, cluster: Cluster, out: pathlib.Path) -> None:
     start([node], FUTURE)
     cluster.wait_placed(1)
     log = ChangeLog(node)
-    for boundary in ("k", END):
+    for boundary in ("k", END, COMPACT):
         log.writer.split(boundary.encode())
     log.write_round("unpinned")
     rounds = {"saved": write_round(node, log, "saved")}
     log.writer.split(b"p")
     log.writer.merge(b"k")
     log.write_round("merged")
+    for letter in "ab":
+        log.put({"b/large": letter * 70_000})
     save_states(node)
+    read_backlog(node, log, rounds["saved"]["feed"])
     rounds["logged"] = write_round(node, log, "logged")
     with Events(node, "?with_history=true") as events:
         node.write(1, "watched", "before")

@@ -4,12 +4,13 @@ import pytest
 from archives import end, start
 from change_log import ChangeLog
 from contents import SHARDED, get_json, item_of, read_items
-from dates import HOURS_LATER
+from dates import HOUR_S, HOURS_LATER
 from events import Events
+from feed_copy import FeedCopy
 from harness import eventually
 from history import acknowledge, problem_of, take_through_checkpoint, watch_from
 from packing import ENGINES, load_expected, releases_since_0_4, unpack
-from pins import END, ROUNDS, archive_of
+from pins import END, ROUNDS, archive_of, compact_keys
 
 RELEASES = releases_since_0_4(archive_of(ENGINES[0]))
 
@@ -32,11 +33,31 @@ def follow(node, log, point):
 def check_snapshots(node, log, recorded):
     snapshot = recorded["snapshot"]
     assert read_items(node, SHARDED, snapshot=snapshot["id"]) == log.items(snapshot["count"])
+    if "time" in snapshot:
+        shown = get_json(node, f"/v1/snapshots/{snapshot['id']}")
+        assert (shown["time"], shown["ttl"]) == (snapshot["time"], HOUR_S)
+    assert snapshot["id"] in [each["id"] for each in get_json(node, "/v1/snapshots")["snapshots"]]
     for gone in recorded["gone"]:
         eventually(
             lambda: problem_of(node.ask("GET", f"/v1/kv?snapshot={gone}"))[1] == "snapshot_expired",
             "a released or expired snapshot is refused",
         )
+
+
+def check_compact_feed(node, name, recorded):
+    consumer, other = FeedCopy(f"compact-{name}"), FeedCopy(f"compact-{name}")
+    assert compact_keys(node, name) == recorded["keys"]
+    assert consumer.status(node)["compact"]
+    assert problem_of(other.open(node)) == (409, "feed_in_use")
+    other.position = recorded["first_copy"]
+    other.catch_up(node)
+    assert other.keys == recorded["keys"]
+
+    vars(consumer).update(recorded["consumer"])
+    consumer.catch_up(node)
+    assert consumer.keys == recorded["keys"]
+    assert consumer.open(node).status == 200  # The feed recognizes it by its position.
+    assert consumer.acknowledge(node).status == 204
 
 
 def states_of_feeds(node):
@@ -68,8 +89,12 @@ def test_SnapshotsAndFeeds_KeepTheirHistory_UntilItIsReleased(cluster, release, 
     end([node], killed=True)
     node.start().wait_ready()
     states = {name: "active" for name in ROUNDS} | {f"lost-{name}": "lost" for name in ROUNDS}
+    compact = {name: each["compact"] for name, each in rounds.items() if "compact" in each}
+    states |= {f"compact-{name}": "active" for name in compact}
     eventually(lambda: states_of_feeds(node) == states, f"the feeds are {states}")
     for name, recorded in rounds.items():
         assert acknowledge(node, name, follow(node, log, recorded["feed"])).status == 204
         assert problem_of(acknowledge(node, f"lost-{name}", recorded["lost"])) == (410, "compacted")
+    for name, recorded in compact.items():
+        check_compact_feed(node, name, recorded)
     eventually(lambda: node.metric("multiraft_history_bytes") == 0, "no pin needs a saved row")

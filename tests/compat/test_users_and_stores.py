@@ -3,11 +3,12 @@
 import pytest
 from archives import wait_newest_version
 from dates import FUTURE, NEXT_DAY, Clock
+from harness import eventually
 from packing import load_expected, releases_with, unpack
 from recorded_tls import tls_context
 from snapshot_formats import format_of_store
 from store_history import GROUP, check_history, check_restored, check_store_writes
-from users import check_idempotency_keys, check_users, write_users
+from users import check_idempotency_keys, check_users, list_snapshots, write_users
 from users_and_stores import BACKUP, RECIPES, SNAPSHOT, start_node
 
 pytestmark = pytest.mark.parametrize("release", releases_with(BACKUP), ids=lambda path: path.name)
@@ -38,6 +39,8 @@ def test_StateDirectory_KeepsUsersAndStore(cluster, clock, release, recipe):
         check_idempotency_keys(node, users)
         check_users(node, users, is_next_day=False)
         check_only_the_tenant_is_admitted(store, clock)
+    if snapshots := expected.get("snapshots"):
+        eventually(lambda: list_snapshots(node) == snapshots, f"the snapshots are {snapshots}")
     check_history(store, expected["store"])
     # The stores of 0.2.0 have no such setting, and keep their only format.
     formats = expected.get("formats", {GROUP: "multiraft"})

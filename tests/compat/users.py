@@ -3,6 +3,7 @@
 from contents import Json, get_json
 from dates import HOUR_S, YEAR_S
 from harness import NOT_YET, Node, eventually
+from history import Snapshot
 
 USERS = "/v1/auth/users"
 SHOP = [
@@ -77,6 +78,18 @@ def write_users(node: Node, record: Json, round_: str) -> None:
     answer = node.ask(*ONCE, {**bearer(record["valid"][shop][0]), "Idempotency-Key": "once"})
     assert answer.status == 204 and "Idempotency-Replayed" not in answer.headers, answer
     record["etags"][shop] = answer.headers["ETag"]
+
+
+def take_snapshots(node: Node, record: Json, round_: str) -> None:
+    """The pin of a snapshot stores its user, and whether it is for a backup."""
+    for kind, headers in (("shop", {}), ("backup", {"Multiraft-Purpose": "backup"})):
+        token = record["valid"][f"{kind}@{round_}"][0]
+        Snapshot(node, bearer(token) | headers, prefix="shop/", ttl=HOUR_S)
+
+
+def list_snapshots(node: Node) -> list[Json]:
+    listed = get_json(node, "/v1/snapshots")["snapshots"]
+    return [{name: row[name] for name in ("id", "user", "backup", "expires_at")} for row in listed]
 
 
 def check_users(node: Node, record: Json, is_next_day: bool = True) -> None:

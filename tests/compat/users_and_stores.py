@@ -19,7 +19,7 @@ from store_history import (
     describe_store,
     write_store,
 )
-from users import new_record, write_users
+from users import list_snapshots, new_record, take_snapshots, write_users
 
 BACKUP = "secure-backup.tar.xz"
 SNAPSHOT = "store-snapshot.tar.xz"
@@ -86,10 +86,11 @@ def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:
             assert node.ask("POST", f"/v1/groups/{GROUP}/snapshot").status == 200
         if recipe.secure:
             write_users(node, users, str(round_))
+            take_snapshots(node, users, str(round_))
         compacted = write_store(store, round_)
         formats |= write_formats(node, round_)
     expected: Json = {"users": users, "store": describe_store(store, compacted)}
-    save_expected(directory, {**expected, "formats": formats})
+    save_expected(directory, {**expected, "formats": formats, "snapshots": list_snapshots(node)})
 
     if recipe == RECIPES[0]:
         admin = ["--endpoints", node.url, "--security-dir", directory / "security"]
