@@ -2,11 +2,11 @@
 
 import pytest
 from archives import start
-from contents import read_ranges
+from contents import read_groups, read_ranges
 from dates import NEXT_DAY, Clock
 from exports import start_node
 from harness import eventually
-from packing import load_expected, releases_since_0_4, unpack
+from packing import BEFORE_0_5, load_expected, releases_since_0_4, unpack
 from zoned_registry import (
     ARCHIVES,
     BACKUP,
@@ -43,6 +43,7 @@ def test_Registry_KeepsZonesBoundariesAndBackups(cluster, is_isolated, release, 
     three.env = one.env
     three.start().wait_ready()
     check_only_the_released_boundary_is_removed(one, Clock(cluster.folder, NEXT_DAY))
+    assert [group.id for group in read_groups(one)] == ([1] if release.name in BEFORE_0_5 else [])
 
 
 @pytest.mark.parametrize("release", releases_since_0_4(BACKUP), ids=lambda path: path.name)

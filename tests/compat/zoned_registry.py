@@ -1,6 +1,7 @@
 """Records three nodes in three zones, with released boundaries and records of backups.
 
-The registry has all of this in its saved state, or only in its log.
+The registry has all of this in its saved state, or only in its log. From 0.5.0 on, the cluster has
+no group 1.
 """
 
 import pathlib
@@ -19,6 +20,12 @@ BACKUP = "zones-backup.tar.xz"
 QUICK_MERGES = ["-election_ms=500", "-merge_after_s=1"]
 ZONES = {"a": [1], "b": [2], "c": [3]}
 KEPT, RELEASED = ["d", "t"], ["m"]
+DETAILS: Json = {
+    "location_id": "id1", "keep": 86_400, "base_max_age": 7200, "groups_max_age": 3600,
+    "period": {"oldest": "2099-12-31T01:00:00.000Z", "newest": "2099-12-31T12:00:00.000Z"},
+    "base_at": "2099-12-31T02:00:00.000Z", "users_at": "2099-12-31T03:00:00.000Z",
+    "groups": [{"id": "7", "saved_at": "2099-12-31T04:00:00.000Z"}, {"id": "8"}], "group_count": 3,
+}
 
 
 def add_nodes(cluster: Cluster) -> list[Node]:
@@ -39,10 +46,30 @@ def wait_zones(node: Node) -> None:
 
 def backup_records(node: Node) -> list[Json]:
     """Without the fields that depend on the current time."""
+    changing = ("age_seconds", "stale", "now", "problems")
     return [
-        {name: value for name, value in each.items() if name not in ("age_seconds", "stale")}
+        {name: value for name, value in each.items() if name not in changing}
+        | {"is_placeholder": "backup_missing" in each["problems"]}
         for each in get_json(node, "/v1/backups")["backups"]
     ]
+
+
+def report_details(node: Node) -> None:
+    """Gives each field of a record a value, and sends each type of event."""
+    later_period = {**DETAILS["period"], "oldest": "2099-12-31T11:00:00.000Z"}
+    event = {"location_id": DETAILS["location_id"]}
+    for path, body in (
+        ("restored", {"restored_from": "continuous", "location": "s3://b/former"}),
+        ("detailed", DETAILS),
+        ("detailed/events", {"type": "loss_accepted"}),
+        ("detailed/events", {"type": "base_requested"}),
+        ("detailed/events", {**event, "type": "verified"}),
+        ("detailed", {"period": later_period, "base_requests_served": 1, "error": "no space left"}),
+        ("detailed/events", {**event, "type": "verify_failed", "message": "a file is damaged"}),
+    ):
+        response = node.ask("POST" if "type" in body else "PUT", f"/v1/backups/{path}", body)
+        assert response.status == 200, response
+    assert response.json()["history_lost_at"]
 
 
 def split_and_merge_automatically(node: Node) -> None:
@@ -58,7 +85,9 @@ def split_and_merge_automatically(node: Node) -> None:
 def make(cluster: Cluster, archive: pathlib.Path) -> None:
     nodes = add_nodes(cluster)
     start(nodes, FUTURE)
-    first = cluster.wait_formed()[1]
+    cluster.wait_placed(3)
+    cluster.wait_registry(3)
+    first = nodes[0]
     wait_zones(first)
     split_and_merge_automatically(first)
     end(nodes, killed=True)
@@ -73,6 +102,7 @@ def make(cluster: Cluster, archive: pathlib.Path) -> None:
     for name, body in (("full", full), ("empty", {}), ("deleted", full)):
         assert first.ask("PUT", f"/v1/backups/{name}", body).status == 200
     assert first.ask("DELETE", "/v1/backups/deleted").status == 204
+    report_details(first)
     if archive.name == ARCHIVES[0]:
         clock = Clock(cluster.folder, FUTURE)
         save_through_s3(clock, cluster.folder / "backup", "--endpoints", first.url)
@@ -88,5 +118,5 @@ def make(cluster: Cluster, archive: pathlib.Path) -> None:
 
 def record(out: pathlib.Path) -> None:
     for name in ARCHIVES:
-        with recording_cluster([*QUICK_MERGES, "-range_max_mb=1"]) as cluster:
+        with recording_cluster([*QUICK_MERGES, "-range_max_mb=1", "-initial_group_id=0"]) as cluster:
             make(cluster, out / name)
