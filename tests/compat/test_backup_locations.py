@@ -10,18 +10,20 @@ from backup_locations import (
     CONTINUOUS,
     GROUP_KEY,
     HALF_RESTORED,
+    KEEP_S,
     SINGLE,
+    UNCHANGED_KEY,
     follow,
     location_of,
     restore_command,
 )
 from bucket import upload
 from change_log import ChangeLog
-from contents import SHARDED, read_items
+from contents import SHARDED, get_json, read_items
 from dates import HOURS_LATER, Clock
 from exports import start_node
 from harness import eventually
-from packing import load_expected, recording_cluster, releases_since_0_4, unpack
+from packing import BEFORE_0_5, load_expected, recording_cluster, releases_since_0_4, unpack
 from s3_mock import MockS3
 
 pytestmark = pytest.mark.parametrize("release", releases_since_0_4(ARCHIVE), ids=lambda p: p.name)
@@ -52,32 +54,39 @@ def items_of(node):
     return items
 
 
-def restored(location, clock, *options):
+def restored(release, location, clock, *options):
     """The sharded keys of a new cluster, and the key of its group 1."""
     with recording_cluster() as target:
         node = start_node(target, clock)
         location.run(node, "restore", "--yes", *options)
+        if release.name not in BEFORE_0_5:
+            assert node.ask("GET", UNCHANGED_KEY).text() == "unchanged"
         return items_of(node), node.ask("GET", GROUP_KEY).text()
 
 
 @pytest.mark.parametrize("name", SINGLE)
-def test_SingleBackup_IsRestoredWhole(cluster, clock, location):
+def test_SingleBackup_IsRestoredWhole(cluster, clock, release, location):
     log = ChangeLog(cluster.add(1), load_expected(cluster.folder))
     location.run(cluster[1], "verify")
-    assert restored(location, clock) == (log.items(), "second")
+    assert restored(release, location, clock) == (log.items(), "second")
 
 
 @pytest.mark.smoke("continuous-encrypted-*")
 @pytest.mark.parametrize("name", CONTINUOUS)
-def test_ContinuousBackup_IsContinued_AndRestoresOldAndNewPoints(cluster, clock, location, name):
+def test_ContinuousBackup_IsContinued_AndRestoresOldAndNewPoints(
+        cluster, clock, release, location, name):
     expected, node = load_expected(cluster.folder), start_node(cluster, clock)
     log, bases = ChangeLog(node, expected), bases_of(location, node)
     newest = {**follow(location, node, log, clock), "group": "second"}
     # A new base would hide that the follower could not use the recorded position.
     assert bases_of(location, node) == bases
+    if release.name not in BEFORE_0_5:
+        records = get_json(node, "/v1/backups")["backups"]
+        (record,) = (each for each in records if each["location"].split()[0] == location.words[0])
+        assert record["keep"] == KEEP_S
     location.run(node, "verify")
     for point in (*expected["points"][name], newest):
-        found = restored(location, clock, "--at", point["time"])
+        found = restored(release, location, clock, "--at", point["time"])
         assert found == (log.items(point["count"]), point["group"])
 
 
