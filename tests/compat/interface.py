@@ -8,6 +8,7 @@ import subprocess
 from collections.abc import Iterator
 from typing import Any
 
+import bundles
 import etcd_interface
 from harness import BIN, PORTS, STEADY, Cluster, Node, eventually
 from stores import Store, Tenant, add_node
@@ -17,6 +18,7 @@ Request = tuple[str, str, Any]
 
 TXN = {"compare": [{"key": "k", "exists": True}], "then": [{"get": {"key": "k"}}]}
 BACKUP = {"location": "s3://b/p", "restore_point": "2020-01-01T00:00:00.000Z", "max_age": 300}
+RESERVED = [{"key": "k", "mode": "write"}, {"prefix": "n"}]
 FIRST_REQUESTS: list[Request] = [
     ("PUT", "/1", {"Key": "k", "Value": "v"}),
     ("POST", "/1", {"Key": "gone", "Value": "v"}),
@@ -75,6 +77,12 @@ LATER_REQUESTS: list[Request] = [
     ("DELETE", "/v1/feeds/gone", None),
     *(("PUT", f"/v1/backups/{name}", BACKUP) for name in ("b", "gone")),
     ("DELETE", "/v1/backups/gone", None),
+    ("POST", "/v1/backups/b/events", {"type": "base_requested"}),
+    ("POST", "/v1/txn", {"then": [{"add": {"key": "n", "by": "1", "sum": False}}]}),
+    ("POST", "/v1/txn/refresh", {"keys": RESERVED, "reserve": {"id": "1", "ms": 2000}}),
+    ("POST", "/v1/txn/release", {"keys": RESERVED, "id": "1"}),
+    ("PUT", "/v1/feeds/compact", {"prefix": "k", "compact": True}),
+    ("POST", "/v1/feeds/compact/open", {}),
     *(
         ("GET", path, None)
         for path in (
@@ -172,6 +180,16 @@ def answers(
             yield from (f"{name} field {field}" for field in fields(answer.json()))
             if answer.status >= 300:
                 yield f"{name} code {answer.json().get('code')}"
+
+
+def bundled(node: Node) -> Iterator[str]:
+    """The OpenAPI document cannot describe the responses within a bundle."""
+    requests = [("PUT", "/v1/kv/bundled"), ("GET", "/v1/kv/k"), ("GET", "/v1/kv/missing")]
+    body = b"".join(bundles.request(*request) for request in requests)
+    response = node.ask("POST", "/v1/bundle", body, {"Content-Type": bundles.TYPE})
+    for (method, path), part in zip(requests, bundles.parts_of(response.body), strict=True):
+        name = f"bundled {method} {path} {part.status}"
+        yield from (name, *(f"{name} header {header.lower()}" for header in part.headers))
 
 
 def metrics(node: Node) -> Iterator[str]:
@@ -294,6 +312,8 @@ class Tour:
             self.facts.update(routes(described.json()))
             self.requests += LATER_REQUESTS
         self.facts.update(answers(self.node, self.requests))
+        if "route POST /v1/bundle" in self.facts:
+            self.facts.update(bundled(self.node))
         if "multiraft -etcd" in self.facts:
             self.visit_secure_node(self.new_cluster(stack, "strict"))
 
