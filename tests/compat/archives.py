@@ -130,8 +130,9 @@ def write_history(cluster: Cluster, writer: Writer) -> None:
 
 
 def make(recipe: Recipe, cluster: Cluster, out: pathlib.Path) -> None:
+    flags = [f"-engine={recipe.engine}", *recipe.flags]
     for number in range(1, recipe.nodes + 1):
-        node = cluster.add(number, cluster.nodes.get(1), [f"-engine={recipe.engine}", *recipe.flags])
+        node = cluster.add(number, cluster.nodes.get(1), flags)
         node.raft_port, node.api_port = 8079 + number, 9089 + number
         node.join = node.join and cluster[1].raft_address
     nodes = list(cluster)

@@ -56,7 +56,8 @@ def test_UnfinishedTransactions_EndAsTheirHomeDecides(cluster, is_isolated, rele
         assert others[0].ask(*workload.request_of(name)).json()["succeeded"]
     assert values_at(home) == values_after("committed", *undecided) | shared(1 + len(undecided))
 
-    keys = [*values_before("committed"), *values_after("committed"), *shared(0), "k/committed/span/new"]
+    keys = [*values_before("committed"), *values_after("committed"), "k/committed/span/new"]
+    keys += shared(0)
     for key in keys:
         assert home.ask("PUT", f"/v1/kv/{key}", b"writable").status == 204
     assert values_at(home) == {**dict.fromkeys(keys, "writable"), **values_after(*undecided)}

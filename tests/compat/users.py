@@ -82,9 +82,9 @@ def write_users(node: Node, record: Json, round_: str) -> None:
 
 def take_snapshots(node: Node, record: Json, round_: str) -> None:
     """The pin of a snapshot stores its user, and whether it is for a backup."""
-    for kind, headers in (("shop", {}), ("backup", {"Multiraft-Purpose": "backup"})):
-        token = record["valid"][f"{kind}@{round_}"][0]
-        Snapshot(node, bearer(token) | headers, prefix="shop/", ttl=HOUR_S)
+    shop, backup = (bearer(record["valid"][f"{kind}@{round_}"][0]) for kind in ("shop", "backup"))
+    for headers in (shop, {**backup, "Multiraft-Purpose": "backup"}):
+        Snapshot(node, headers, prefix="shop/", ttl=HOUR_S)
 
 
 def list_snapshots(node: Node) -> list[Json]:

@@ -117,6 +117,7 @@ def make(cluster: Cluster, archive: pathlib.Path) -> None:
 
 
 def record(out: pathlib.Path) -> None:
+    flags = [*QUICK_MERGES, "-range_max_mb=1", "-initial_group_id=0"]
     for name in ARCHIVES:
-        with recording_cluster([*QUICK_MERGES, "-range_max_mb=1", "-initial_group_id=0"]) as cluster:
+        with recording_cluster(flags) as cluster:
             make(cluster, out / name)
