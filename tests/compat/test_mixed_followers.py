@@ -77,7 +77,7 @@ def test_Location_IsContinuedWithoutANewBase(
     points[location.next_point(node)] = keys_of(node)
 
     assert follower.poll() is None
-    assert len(location.inspect(node)["archives"]) == 1
+    assert [each["kind"] for each in location.inspect(node)["archives"]].count("base") == 1
     location.run(node, "verify")
     for point, keys in points.items():
         with recording_cluster() as fresh:
@@ -88,6 +88,8 @@ def test_Location_IsContinuedWithoutANewBase(
 
 def test_Record_HasItsDetailsOnlyAfterTheLastNodeIsUpgraded(
         node: Node, cluster: Cluster, location: Location) -> None:
+    if old_version() > (0, 4, 0):
+        pytest.skip("this test needs a release whose records of backups have no details")
     new = cluster.add(2, node).start().wait_ready()
     location.follow([new])
     location.next_point(new)

@@ -20,6 +20,7 @@ from history import BankConsumer, merge, split, values_of
 from old_release import OLD, needs_old_release, old_version
 from packing import recording_cluster
 from security import Directory
+from test_version_table import VERSIONS
 
 HOLD = "MULTIRAFT_HOLD_CLUSTER_VERSION"
 GROUP = 7
@@ -194,10 +195,16 @@ class Trial:
             yield target
 
 
+def skip_if_nothing_can_be_held() -> None:
+    if old_version() >= tuple(map(int, VERSIONS[max(VERSIONS)].split("."))):
+        pytest.skip("this test needs a release with an earlier cluster version")
+
+
 @pytest.fixture
 def trial(cluster: Cluster) -> Iterator[Trial]:
     if old_version() < (0, 3, 0):
         pytest.skip("this test needs a release from which a rolling upgrade can start")
+    skip_if_nothing_can_be_held()
     with contextlib.ExitStack() as stack:
         yield Trial(cluster, stack)
 
@@ -268,6 +275,7 @@ def test_HeldUpgrade_IsUndone_Repeated_AndFinalized_WithoutAFailedWrite(trial: T
 
 def test_NodeOfThisRelease_JoinsAnOldCluster_WithAHold_AndWithoutAnInitialGroup(
         cluster: Cluster) -> None:
+    skip_if_nothing_can_be_held()
     old = cluster.add(1)
     old.bin = OLD
     held = get_json(old.start().wait_ready(), "/v1/cluster")["cluster_version"]
