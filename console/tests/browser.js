@@ -3,7 +3,9 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import process from "node:process";
+import { URL, fileURLToPath } from "node:url";
 import axe from "axe-core";
+import { build } from "esbuild";
 import { chromium } from "playwright-core";
 import { BUILD, DEADLINE_MS } from "./cluster.js";
 
@@ -11,6 +13,12 @@ import { BUILD, DEADLINE_MS } from "./cluster.js";
 
 /** A node may fall silent, or be removed, between the list of nodes and a question to it. */
 const OTHER_NODE_IS_GONE = /status of (404|503).*[?&]node=/;
+
+/** With CONSOLE_FROM_SOURCE=1, these replace the script and the styles that the server has. */
+const { outputFiles: FROM_SOURCE = [] } = process.env.CONSOLE_FROM_SOURCE ? await build({
+  entryPoints: [fileURLToPath(new URL("../src/main.tsx", import.meta.url))],
+  bundle: true, target: "es2022", outfile: "/console.js", write: false,
+}) : {};
 
 export function startBrowser() {
   const executablePath = process.env.CHROMIUM ?? process.env.PATH.split(":")
@@ -40,6 +48,10 @@ export class Tab {
       const isExpected = tab.expected.test(text) || OTHER_NODE_IS_GONE.test(text);
       if (message.type() === "error" && !isExpected) tab.faults.push(text);
     });
+    for (const { path, text } of FROM_SOURCE) {
+      const contentType = `text/${path.endsWith(".js") ? "javascript" : "css"}`;
+      await page.route(`**/console${path}`, (route) => route.fulfill({ body: text, contentType }));
+    }
     await page.goto(`${node.url}/${hash && `console/${hash}`}`);
     return tab;
   }

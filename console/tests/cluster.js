@@ -12,7 +12,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { URL, fileURLToPath } from "node:url";
 
 export const BUILD = fileURLToPath(new URL("../../build", import.meta.url));
-const BIN = process.env.MULTIRAFT_BIN_DIR ?? `${BUILD}/release/bin`;
+export const BIN = process.env.MULTIRAFT_BIN_DIR ?? `${BUILD}/release/bin`;
 export const DEADLINE_MS = Number(process.env.CONSOLE_DEADLINE_MS ?? 60_000);
 
 /** Returns the first true value of `condition`. */
