@@ -4,11 +4,11 @@ import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
 import { type Api, get, silentSince } from "./lib/api";
 import { place } from "./lib/location";
-import { usePoll } from "./lib/poll";
+import { OutdatedContext, outdatedPolls, usePoll } from "./lib/poll";
 import { useStore } from "./lib/store";
 import { useUser } from "./lib/user";
 import { Actions } from "./parts/action";
-import { NoQuorumBanner, OfflineBanner } from "./parts/banners";
+import { NoQuorumBanner, OfflineBanner, OutdatedBanner } from "./parts/banners";
 import { Badge, Card, Empty, Screen } from "./parts/basics";
 import { Backups } from "./screens/backups";
 import { Feeds } from "./screens/feeds";
@@ -36,8 +36,9 @@ export function Shell({ signOut }: { signOut?: () => void }) {
   const { screen, parameters } = useStore(place);
   const isOffline = useStore(silentSince) !== null;
   const monitors = user.is("monitor");
-  const cluster = usePoll(async () => (monitors ? get<Api["Cluster"]>("/v1/cluster") : undefined),
-    3_000, `${monitors}`).data;
+  const outdated = useStore(outdatedPolls);
+  const { data: cluster, outdated: isClusterOutdated } = usePoll(
+    async () => (monitors ? get<Api["Cluster"]>("/v1/cluster") : undefined), 3_000, `${monitors}`);
   const health = usePoll(async () => (monitors ? get<Api["Health"]>("/v1/health") : undefined),
     5_000, `${monitors}`);
 
@@ -75,7 +76,7 @@ export function Shell({ signOut }: { signOut?: () => void }) {
     document.title = `${page?.title ?? "Not found"} · multiraft`;
   }, [page?.title]);
 
-  const state = isOffline ? "offline" : health.data?.status;
+  const state = isOffline ? "offline" : health.outdated ? "unknown" : health.data?.status;
   return <div class="shell">
     <header>
       <a class="brand" href="#/"><img src="icon.svg" alt="" />multiraft</a>
@@ -91,12 +92,15 @@ export function Shell({ signOut }: { signOut?: () => void }) {
         {signOut && <button onClick={signOut}>Sign out</button>}
       </div>
     </header>
-    <main>
+    <main class={outdated.length > 0 ? "outdated" : ""}>
       <OfflineBanner />
-      {cluster?.registry_leader === null && !isOffline && <NoQuorumBanner />}
-      {page?.show() ?? <Screen title="Not found"><Card><Empty>
-        There is no such screen, or your grants do not allow it. An admin can change them.
-      </Empty></Card></Screen>}
+      <OutdatedBanner polls={outdated} />
+      {cluster?.registry_leader === null && !isOffline && !isClusterOutdated && <NoQuorumBanner />}
+      <OutdatedContext.Provider value={outdated.length > 0}>
+        {page?.show() ?? <Screen title="Not found"><Card><Empty>
+          There is no such screen, or your grants do not allow it. An admin can change them.
+        </Empty></Card></Screen>}
+      </OutdatedContext.Provider>
     </main>
     <Actions />
   </div>;

@@ -2,7 +2,7 @@
 // that a browser shares among all tabs of a host.
 
 import { type Api, get } from "./api";
-import { usePoll } from "./poll";
+import { type Polled, usePoll } from "./poll";
 
 /** Routine events are counted apart from the others, so that elections displace no warning. */
 const EVENTS_MAX = 2_000;
@@ -53,6 +53,6 @@ async function refresh(known: Api["Event"][] = []): Promise<Api["Event"][]> {
 }
 
 /** The latest events of this node, newest first. */
-export function useEvents(): Api["Event"][] | undefined {
-  return usePoll(refresh, 2_000).data;
+export function useEvents(): Polled<Api["Event"][]> {
+  return usePoll(refresh, 2_000);
 }

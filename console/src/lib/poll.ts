@@ -1,16 +1,35 @@
 // Loads something again and again while it is shown.
 
-import { useEffect, useState } from "preact/hooks";
+import { createContext } from "preact";
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { type Failure, failureOf } from "./api";
 import { Store } from "./store";
 
 /** Counts the changes that this page has made; each reloads everything at once. */
 export const changes = new Store(0);
 
+/** A refresh may be this late before the data counts as outdated. */
+const LATENESS_MS_MAX = 5_000;
+
+export interface Outdated {
+  /** When the last successful refresh began. */
+  loadedAt: number;
+  /** Absent if the refresh is only late. */
+  failure?: Failure;
+}
+
+/** An entry for each poll of the page that has outdated data. The shell marks the screen for it. */
+export const outdatedPolls = new Store<Outdated[]>([]);
+
+/** True within a screen that shows outdated data. */
+export const OutdatedContext = createContext(false);
+
 export interface Polled<T> {
-  /** The last answer; it stays when later requests fail. */
+  /** The last response. It stays when later requests fail. */
   data?: T;
   failure?: Failure;
+  /** Set if there is data, and its refresh has failed or is late. */
+  outdated?: Outdated;
 }
 
 /**
@@ -23,29 +42,43 @@ export function usePoll<T>(
   const [state, setState] = useState<Polled<T> & { subject: string }>({ subject });
   useEffect(() => {
     let timer = 0;
+    let lateTimer = 0;
     let data: T | undefined;
+    let failure: Failure | undefined;
+    let loadedAt = 0;
+    let lateAt = Infinity;
     let isShown = true;
     let isLoading = false;
-    let isOutdated = false;
+    let runsAgain = false;
+    const publish = (isCurrent: boolean) => {
+      const outdated = isCurrent || data === undefined ? undefined : { loadedAt, failure };
+      if (isShown) setState({ subject, data, failure, outdated });
+    };
     const run = async () => {
-      isOutdated = isLoading;
+      runsAgain = isLoading;
       if (isLoading || !isShown) return;
       clearTimeout(timer);
       isLoading = true;
       const began = Date.now();
-      let pauseMs = intervalMs;
+      // Timers stand still while the computer sleeps, so lateTimer may not have noticed.
+      if (began > lateAt) publish(false);
+      let pauseMs = Math.min(intervalMs, 3_000);
       try {
         data = await load(data);
-        if (isShown) setState({ subject, data });
+        failure = undefined;
+        loadedAt = began;
         // A list that is expensive for the node is asked for less often.
         pauseMs = Math.max(intervalMs, Math.min(10 * (Date.now() - began), 15_000));
+        // The deadline does not depend on a request, so it also covers a hidden tab.
+        lateAt = Date.now() + pauseMs + LATENESS_MS_MAX;
+        clearTimeout(lateTimer);
+        lateTimer = window.setTimeout(() => publish(false), pauseMs + LATENESS_MS_MAX);
       } catch (error) {
-        const failure = failureOf(error);
-        if (isShown) setState((old) => ({ ...(old.subject === subject && old), subject, failure }));
-        pauseMs = Math.min(intervalMs, 3_000);
+        failure = failureOf(error);
       }
+      publish(!failure);
       isLoading = false;
-      timer = window.setTimeout(runIfVisible, isOutdated ? 0 : pauseMs);
+      timer = window.setTimeout(runIfVisible, runsAgain ? 0 : pauseMs);
     };
     const runIfVisible = () => document.hidden || run();
     const unsubscribe = changes.subscribe(run);
@@ -54,11 +87,21 @@ export function usePoll<T>(
     return () => {
       isShown = false;
       clearTimeout(timer);
+      clearTimeout(lateTimer);
       unsubscribe();
       document.removeEventListener("visibilitychange", runIfVisible);
     };
   }, [subject, intervalMs]);
-  return state.subject === subject ? state : {};
+
+  const polled: Polled<T> = state.subject === subject ? state : {};
+  const { outdated } = polled;
+  // Every poll reports here, so a screen that reads only `data` is marked too.
+  useLayoutEffect(() => {
+    if (!outdated) return;
+    outdatedPolls.set([...outdatedPolls.value, outdated]);
+    return () => outdatedPolls.set(outdatedPolls.value.filter((each) => each !== outdated));
+  }, [outdated]);
+  return polled;
 }
 
 /** The time, renewed every second. */

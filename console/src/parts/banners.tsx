@@ -1,12 +1,12 @@
 // What the page says on every screen when the node or the cluster is in trouble.
 
-import { getNodes, proxyStatus, silentSince } from "../lib/api";
+import { Unreachable, getNodes, proxyStatus, silentSince } from "../lib/api";
 import { duration } from "../lib/format";
-import { useNow, usePoll } from "../lib/poll";
+import { type Outdated, useNow, usePoll } from "../lib/poll";
 import { useStore } from "../lib/store";
 import { Notice } from "./basics";
 
-function Silence({ since }: { since: number }) {
+function Elapsed({ since }: { since: number }) {
   return <span aria-live="off">{duration(useNow() - since)}</span>;
 }
 
@@ -15,10 +15,20 @@ export function OfflineBanner() {
   const status = useStore(proxyStatus);
   if (since === null) return null;
   return <Notice tone="bad">
-    <strong>This node has not responded for <Silence since={since} />.</strong>{" "}
+    <strong>This node has not responded for <Elapsed since={since} />.</strong>{" "}
     {status !== null && `A proxy returns HTTP status ${status} in its place. `}
-    This page shows the last data received and reconnects automatically. Every other node serves
-    the console too.
+    This page reconnects automatically. Every other node serves the console too.
+  </Notice>;
+}
+
+export function OutdatedBanner({ polls }: { polls: Outdated[] }) {
+  if (polls.length === 0) return null;
+  const since = Math.min(...polls.map(({ loadedAt }) => loadedAt));
+  const reasons = new Set(polls.map(({ failure }) =>
+    (!failure || failure instanceof Unreachable ? "A refresh has not arrived." : failure.message)));
+  return <Notice tone="bad">
+    <strong>This screen is out of date.</strong> Its data is up to <Elapsed since={since} /> old,
+    and may no longer be true. {[...reasons].join(" ")}
   </Notice>;
 }
 

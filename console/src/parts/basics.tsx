@@ -1,9 +1,9 @@
 // Small parts that all screens use.
 
 import type { ComponentChildren } from "preact";
-import { Unreachable } from "../lib/api";
+import { useContext } from "preact/hooks";
 import { words } from "../lib/format";
-import type { Polled } from "../lib/poll";
+import { OutdatedContext, type Polled } from "../lib/poll";
 
 interface Children {
   children?: ComponentChildren;
@@ -37,6 +37,7 @@ export const toneOf = (state: string) =>
   Object.keys(TONES).find((tone) => TONES[tone]?.includes(state)) ?? "plain";
 
 export function Badge({ state }: { state: string }) {
+  if (useContext(OutdatedContext)) return <span class="badge plain">was {words(state)}</span>;
   return <span class={`badge ${toneOf(state)}`}>{words(state)}</span>;
 }
 
@@ -48,15 +49,11 @@ export function Empty({ children }: Children) {
   return <p class="empty">{children}</p>;
 }
 
-/** Shows the last answer, and the server's words if the latest request has failed. */
+/** Shows the last response, or why there is none. The shell reports a refresh that has failed. */
 export function Loaded<T>(props: { from: Polled<T>; children: (data: T) => ComponentChildren }) {
   const { data, failure } = props.from;
-  // A node that is silent has one banner for the whole page.
-  const isShown = failure && (!(failure instanceof Unreachable) || data === undefined);
-  return <>
-    {isShown && <Notice tone="bad">{failure.message}</Notice>}
-    {data !== undefined ? props.children(data) : !failure && <Empty>Loading…</Empty>}
-  </>;
+  if (data !== undefined) return <>{props.children(data)}</>;
+  return failure ? <Notice tone="bad">{failure.message}</Notice> : <Empty>Loading…</Empty>;
 }
 
 export function Bar({ part, label, tone }: { part: number; label: string; tone?: "warn" }) {

@@ -19,18 +19,21 @@ const KINDS = {
 function Events() {
   const [filter, setFilter] = useState("");
   const [kind, setKind] = useState<keyof typeof KINDS>("notable");
-  const events = useEvents()?.filter((event) => KINDS[kind](event) &&
+  const polled = useEvents();
+  const events = (polled.data ?? []).filter((event) => KINDS[kind](event) &&
     `${event.text} ${fieldsOf(event)}`.toLowerCase().includes(filter.trim().toLowerCase()));
   return <Card title="Events of this node" actions={<>
     <Filter label="Filter events" value={filter} onChange={setFilter} />
     <Choice label="Kind of events" options={["problems", "notable", "all"]} value={kind}
       onChange={setKind} />
   </>}>
-    {events?.length ? <EventList events={events.slice(0, EVENTS_SHOWN)} />
+    <Loaded from={polled}>{() => (events.length > 0
+      ? <EventList events={events.slice(0, EVENTS_SHOWN)} />
       : <Empty>
-        {events ? "No event matches." : "Loading…"}
-        {events && kind !== "all" && " Choose “all” to include elections and other routine events."}
-      </Empty>}
+        No event matches.
+        {kind !== "all" && " Choose “all” to include elections and other routine events."}
+      </Empty>)}
+    </Loaded>
   </Card>;
 }
 

@@ -2,7 +2,7 @@
 
 import { type Api, get } from "../lib/api";
 import { isRoutine, useEvents, withoutRepeats } from "../lib/events";
-import { count, duration, sentence, words } from "../lib/format";
+import { count, duration, sentence, time, words } from "../lib/format";
 import { type Polled, usePoll } from "../lib/poll";
 import { hasNames, isSilent, useNodes, zonesOf } from "../lib/zones";
 import { EventList, OperationList, getOperations } from "../parts/activity";
@@ -115,11 +115,27 @@ function Summary({ health }: { health: Api["Health"] }) {
   </>;
 }
 
+/** Replaces the summary, because each of its sentences is a verdict about the present. */
+function Unknown({ last, loadedAt }: { last: Api["Health"]; loadedAt: number }) {
+  return <section class="card health plain" aria-label="Health">
+    <h2>The state of the cluster is unknown</h2>
+    <p class="muted">
+      This node last reported the status “{last.status}”
+      at {time(new Date(loadedAt).toISOString())}. Try the console of another node.
+    </p>
+    {last.problems.length > 0 && <ul>{last.problems.map(({ summary }) =>
+      <li>At that time: {summary}</li>)}
+    </ul>}
+  </section>;
+}
+
 export function Overview({ health }: { health: Polled<Api["Health"]> }) {
   const operations = usePoll(getOperations, 5_000);
-  const events = useEvents()?.filter((event) => !isRoutine(event));
+  const events = useEvents();
   return <Screen title="Overview">
-    <Loaded from={health}>{(data) => <Summary health={data} />}</Loaded>
+    <Loaded from={health}>{(data) => (health.outdated
+      ? <Unknown last={data} loadedAt={health.outdated.loadedAt} /> : <Summary health={data} />)}
+    </Loaded>
     <div class="grid two">
       <Card title="Running operations" actions={<a href="#/operations">All operations</a>}>
         <Loaded from={operations}>{(all) => {
@@ -129,8 +145,11 @@ export function Overview({ health }: { health: Polled<Api["Health"]> }) {
         }}</Loaded>
       </Card>
       <Card title="Latest events of this node" actions={<a href="#/operations">All events</a>}>
-        {events?.length ? <EventList events={withoutRepeats(events).slice(0, 6)} />
-          : <Empty>{events ? "This node has had only routine events lately." : "Loading…"}</Empty>}
+        <Loaded from={events}>{(all) => {
+          const notable = withoutRepeats(all.filter((event) => !isRoutine(event)));
+          return notable.length > 0 ? <EventList events={notable.slice(0, 6)} />
+            : <Empty>This node has had only routine events lately.</Empty>;
+        }}</Loaded>
       </Card>
     </div>
   </Screen>;
