@@ -27,7 +27,7 @@ export function Card(props: Children & { title?: string; actions?: ComponentChil
 const TONES: Record<string, string[]> = {
   good: ["ok", "live", "done", "active", "up"],
   warn: ["degraded", "suspect", "under_replicated", "draining", "leaving", "warning", "paused",
-    "stale", "partly_down", "lagging"],
+    "stale", "partly_down", "lagging", "no_agent", "not_reporting", "failing"],
   bad: ["unavailable", "dead", "leaderless", "failed", "error", "offline", "lost", "down",
     "unreachable"],
   busy: ["running", "leader", "starting"],
