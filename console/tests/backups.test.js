@@ -47,6 +47,11 @@ describe("backups", () => {
       max_age: 300, period: { oldest: now, newest: now }, ...more });
   }
 
+  test("the oldest and the newest point are not presented as one period", async () => {
+    await report();
+    await tab.sees(/may be gaps.*multiraftctl backup inspect LOCATION/);
+  });
+
   for (const [signal, state] of [["SIGTERM", "no agent"], ["SIGKILL", "not reporting"]]) {
     test(`an agent that has ended with ${signal} is shown as "${state}"`, async (context) => {
       const stop = await follow(context, signal);

@@ -240,7 +240,7 @@ describe("an open cluster", () => {
     await node.ask("PUT", "/v1/placement", { paused: false });
   });
 
-  test("backups show what they can restore, and their last error", async () => {
+  test("backups show their restore points and their last error", async () => {
     await page.getByRole("link", { name: "Backups" }).click();
     await tab.sees("No backups yet");
     const point = new Date(Date.now() - 3 * 3_600_000).toISOString();

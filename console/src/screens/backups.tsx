@@ -1,7 +1,7 @@
-// The backups that clients have reported: what each can restore, and what is wrong with it.
+// The backups that clients have reported: their restore points, and what is wrong with them.
 
 import {
-  type Backup, absenceOf, ageMs, findingsOf, stateOf, useBackups,
+  type Backup, absenceOf, ageMs, findingsOf, isContinuous, stateOf, useBackups,
 } from "../lib/backups";
 import { duration, plural, time } from "../lib/format";
 import { Badge, Card, Empty, Facts, Loaded, Notice, Screen } from "../parts/basics";
@@ -40,6 +40,11 @@ function BackupCard({ backup }: { backup: Backup }) {
       "Last verification": withText(backup.verified_at, backup.verify_error ?? "intact"),
       [backup.restore_point ? "Last report" : "First report"]: time(backup.reported_at),
     }} />
+    {isContinuous(backup) && backup.restore_point && <p class="muted">
+      There may be gaps between the oldest and the newest restore point, because none are saved
+      while no agent works. A restore to a time in a gap uses the last point before the gap. To list
+      the periods that can be restored, run <code>multiraftctl backup inspect LOCATION</code>.
+    </p>}
   </Card>;
 }
 
