@@ -75,4 +75,21 @@ describe("backups", () => {
     await badge("saved");
     assert.doesNotMatch(await tab.page.locator("main").textContent(), /agent|gaps/);
   });
+
+  test("the overview shows a backup in trouble, and no routine requests", async (context) => {
+    await (await follow(context, "overview"))("SIGTERM");
+    await node.ask("PUT", "/v1/feeds/billing", { prefix: "b" });
+    await tab.go("#/");
+    const latest = tab.page.getByRole("region", { name: "Latest events" });
+    await latest.getByText("PUT /v1/feeds/billing").waitFor();
+    assert.doesNotMatch(await latest.textContent(), /\/backup|\/cut/);
+    const trouble = tab.page.getByRole("region", { name: "Backups that need attention" });
+    await trouble.getByText("no agent", { exact: true }).waitFor();
+    await report({ error: "the bucket is full" });
+    await trouble.getByText("the bucket is full").waitFor();
+    await tab.inspect("overview-backups");
+    await tab.go("#/operations");
+    await tab.button("all").click();
+    await tab.sees("GET /v1/groups/0/backup");
+  });
 });

@@ -17,9 +17,22 @@ const ROUTINE = [
   /^placement: transfer_leader /,
 ];
 
+/** The audited requests that a backup agent sends on its schedule. */
+const BACKUP_REQUESTS = [
+  /^GET \/v1\/groups\/\d+\/backup(\?|$)/,
+  /^POST \/v1\/ranges\/cut(\?|$)/,
+  /^PUT \/v1\/feeds\/backup-[0-9a-f]{8}$/,
+];
+
+/** Requests that have failed or were refused have another text, and stay visible. */
+const isBackupRequest = ({ text, fields }: Api["Event"]) =>
+  text === "audit: request" && BACKUP_REQUESTS.some((each) => each.test(fields.request ?? ""));
+
 /** True for what a healthy cluster does all the time, and what needs no operator. */
-export const isRoutine = ({ severity, text }: Api["Event"]) =>
-  severity === "debug" || (severity === "info" && ROUTINE.some((pattern) => pattern.test(text)));
+export function isRoutine(event: Api["Event"]): boolean {
+  if (event.severity !== "info") return event.severity === "debug";
+  return isBackupRequest(event) || ROUTINE.some((pattern) => pattern.test(event.text));
+}
 
 /** Keeps only the first of the events that say the same. */
 export function withoutRepeats(events: Api["Event"][]): Api["Event"][] {

@@ -1,12 +1,13 @@
 // Is the cluster well, and what is it doing?
 
 import { type Api, get } from "../lib/api";
+import { findingsOf, stateOf, useBackups } from "../lib/backups";
 import { isRoutine, useEvents, withoutRepeats } from "../lib/events";
 import { count, duration, sentence, time, words } from "../lib/format";
 import { type Polled, usePoll } from "../lib/poll";
 import { hasNames, isSilent, useNodes, zonesOf } from "../lib/zones";
 import { EventList, OperationList, getOperations } from "../parts/activity";
-import { Card, Empty, Loaded, Screen, toneOf } from "../parts/basics";
+import { Badge, Card, Empty, Loaded, Screen, toneOf } from "../parts/basics";
 import { Chart } from "../parts/chart";
 import { ZoneCard, outageText } from "../parts/zones";
 
@@ -76,6 +77,18 @@ function toleranceText(nodes: number) {
   return `The cluster tolerates the failure of any ${nodes === 1 ? "one node" : `${nodes} nodes`}.`;
 }
 
+/** Nodes log no event for these, and health reports some of them only after minutes. */
+function BackupTrouble() {
+  const backups = useBackups().data?.backups.filter((each) => findingsOf(each).length > 0) ?? [];
+  if (backups.length === 0) return null;
+  return <Card title="Backups that need attention" actions={<a href="#/backups">All backups</a>}>
+    <ul class="rows">{backups.map((backup) => <li key={backup.name}>
+      <Badge state={stateOf(backup)} />
+      <div class="grow"><strong>{backup.name}</strong> {findingsOf(backup).join(" ")}</div>
+    </li>)}</ul>
+  </Card>;
+}
+
 function Summary({ health }: { health: Api["Health"] }) {
   const { groups, ranges } = health;
   const nodes = useNodes(health);
@@ -101,6 +114,7 @@ function Summary({ health }: { health: Api["Health"] }) {
         </li>)}
       </ul>}
     </section>
+    <BackupTrouble />
     <div class="grid three">
       <Tile title="Nodes" states={health.nodes} />
       <Tile title="Ranges"
