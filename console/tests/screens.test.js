@@ -240,6 +240,19 @@ describe("an open cluster", () => {
     await node.ask("PUT", "/v1/placement", { paused: false });
   });
 
+  test("a lagging feed counts the feeds that fill its range with it", async () => {
+    await node.ask("PUT", "/v1/placement", { paused: true });
+    const kib = { ta: 400, tb: 440, tc: 160 };
+    for (const [name, amount] of Object.entries(kib)) {
+      await node.ask("PUT", `/v1/feeds/${name}`, { prefix: name });
+      for (const value of ["a".repeat(amount * 1_024), "b"]) await put(name, value);
+    }
+    await tab.go("#/feeds");
+    await page.getByRole("row", { name: /^ta .*lagging.*over 50 %, up to 9[89] %/ }).waitFor();
+    for (const name of Object.keys(kib)) await node.ask("DELETE", `/v1/feeds/${name}`);
+    await node.ask("PUT", "/v1/placement", { paused: false });
+  });
+
   test("backups show their restore points and their last error", async () => {
     await page.getByRole("link", { name: "Backups" }).click();
     await tab.sees("No backups yet");
