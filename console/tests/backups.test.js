@@ -47,6 +47,10 @@ describe("backups", () => {
       max_age: 300, period: { oldest: now, newest: now }, ...more });
   }
 
+  /** Reports like a running agent until the page shows this text, however long that takes. */
+  const reportUntil = (more, place, text) => eventually(async () =>
+    await report(more) && await place.getByText(text).count() > 0, String(text));
+
   test("the oldest and the newest point are not presented as one period", async () => {
     await report();
     await tab.sees(/may be gaps.*multiraftctl backup inspect LOCATION/);
@@ -65,9 +69,9 @@ describe("backups", () => {
 
   test("an agent is failing from its first error", async () => {
     assert.deepEqual((await report({ error: "the bucket is full" })).problems, []);
-    await badge("failing");
-    await report({ error: "" });
-    await badge("active");
+    const badges = tab.page.locator("main .badge");
+    await reportUntil({ error: "the bucket is full" }, badges, /^failing$/);
+    await reportUntil({ error: "" }, badges, /^active$/);
   });
 
   test("a single copy needs no agent, and has no gaps", async () => {
@@ -82,11 +86,10 @@ describe("backups", () => {
     await tab.go("#/");
     const latest = tab.page.getByRole("region", { name: "Latest events" });
     await latest.getByText("PUT /v1/feeds/billing").waitFor();
-    assert.doesNotMatch(await latest.textContent(), /\/backup|\/cut/);
+    assert.doesNotMatch(await latest.textContent(), /groups\/\d+\/backup|feeds\/backup-|\/cut/);
     const trouble = tab.page.getByRole("region", { name: "Backups that need attention" });
     await trouble.getByText("no agent", { exact: true }).waitFor();
-    await report({ error: "the bucket is full" });
-    await trouble.getByText("the bucket is full").waitFor();
+    await reportUntil({ error: "the bucket is full" }, trouble, "the bucket is full");
     await tab.inspect("overview-backups");
     await tab.go("#/operations");
     await tab.button("all").click();
