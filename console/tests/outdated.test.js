@@ -47,6 +47,7 @@ describe("old data", () => {
     first.start();
     await tab.sees("This node has not responded for", { state: "detached" });
     await seesNoVerdict(tab);
+    assert.equal(await tab.page.locator(".events").getByText(/^was /).count(), 0);
     await tab.inspect("outdated");
     for (const each of others) each.start();
     await tab.sees("The cluster is healthy");

@@ -4,7 +4,7 @@ import { type Api, getAll, send } from "../lib/api";
 import { sentence, time, words } from "../lib/format";
 import { useUser } from "../lib/user";
 import { type Action, ActionButton } from "./action";
-import { Badge, Bar } from "./basics";
+import { Badge, Bar, toneOf } from "./basics";
 
 /** Running ones first, then the newest. */
 export async function getOperations(): Promise<Api["Operation"][]> {
@@ -54,7 +54,9 @@ export function EventList({ events }: { events: Api["Event"][] }) {
   return <ul class="rows events">{events.map((event) => <li key={event.id}>
     <time class="muted" dateTime={event.time}>{time(event.time)}</time>
     <div class="grow">
-      {event.severity !== "info" && <Badge state={event.severity} />}{" "}
+      {/* A severity cannot become outdated, so it is not a Badge. */}
+      {event.severity !== "info" &&
+        <span class={`badge ${toneOf(event.severity)}`}>{event.severity}</span>}{" "}
       <bdi>{sentence(event.text)}</bdi> <bdi class="muted mono">{fieldsOf(event)}</bdi>
     </div>
   </li>)}</ul>;
