@@ -8,6 +8,8 @@
 #include "base/range_groups.h"
 #include "inspect/read_only_files.h"
 #include "inspect/report.h"
+#include "inspect/to_json.h"
+#include "kv/txn/step.h"
 #include "log/testing/simulated_log.h"
 
 namespace multiraft::inspect {
@@ -90,6 +92,17 @@ TEST_F(Inspect, Dump_HasEveryEntryOnce) {
   EXPECT_EQ(*damages, 0u);
   EXPECT_EQ(seen.size(), 16u);
   EXPECT_EQ(*seen.begin(), 5u);
+}
+
+TEST(InspectEntry, StepThatRejectsATransaction_IsNamed) {
+  const SharedBytes command = kv::encode_step({.kind = kv::Step::Kind::kReject,
+                                               .id = {"h", Revision(2)},
+                                               .token = "t",
+                                               .stamp = kv::Stamp{WallTime(8)}});
+  log::EntryView entry{};
+  entry.data = command.view();
+  const std::string text = boost::json::serialize(to_json(GroupId(1), entry));
+  EXPECT_NE(text.find(R"("step":"reject")"), std::string::npos) << text;
 }
 
 TEST_F(Inspect, AFlippedBitInAnOldSegment_IsNamedWithFileOffsetAndGroup) {

@@ -74,6 +74,52 @@ std::string_view entry_type_name(raft::EntryType type) {
   return "unknown";
 }
 
+std::string_view step_name(kv::Step::Kind kind) {
+  switch (kind) {
+    case kv::Step::Kind::kBegin:
+      return "begin";
+    case kv::Step::Kind::kLock:
+      return "lock";
+    case kv::Step::Kind::kCommit:
+      return "commit";
+    case kv::Step::Kind::kAbort:
+      return "abort";
+    case kv::Step::Kind::kFinish:
+      return "finish";
+    case kv::Step::Kind::kForget:
+      return "forget";
+    case kv::Step::Kind::kCut:
+      return "cut";
+    case kv::Step::Kind::kUncut:
+      return "uncut";
+    case kv::Step::Kind::kDecide:
+      return "decide";
+    case kv::Step::Kind::kReject:
+      return "reject";
+  }
+  return "unknown";
+}
+
+std::string_view pin_action_name(kv::PinCommand::Action action) {
+  switch (action) {
+    case kv::PinCommand::Action::kAdd:
+      return "add";
+    case kv::PinCommand::Action::kAdvance:
+      return "advance";
+    case kv::PinCommand::Action::kRenew:
+      return "renew";
+    case kv::PinCommand::Action::kDrop:
+      return "drop";
+    case kv::PinCommand::Action::kTrim:
+      return "trim";
+    case kv::PinCommand::Action::kAdvanceKeys:
+      return "advance_keys";
+    case kv::PinCommand::Action::kExtend:
+      return "extend";
+  }
+  return "unknown";
+}
+
 constexpr std::array<std::string_view, std::variant_size_v<registry::CommandVariant>>
     kRegistryCommands = {
         "Bootstrap",        "RegisterNode",      "CreateGroup",       "AddMember",
@@ -158,18 +204,14 @@ object key_value_command(std::string_view data) {
       out["thaw"] = true;
       break;
     case kv::CommandKind::kStep: {
-      static constexpr std::string_view kSteps[] = {"begin",  "lock", "commit", "abort", "finish",
-                                                    "forget", "cut",  "uncut",  "decide"};
       const kv::Step step = *kv::decode_step(command.value);
-      out["step"] = kSteps[static_cast<size_t>(step.kind) - 1];
+      out["step"] = step_name(step.kind);
       out["begun"] = step.id.begun.value;
       break;
     }
     case kv::CommandKind::kPin: {
-      static constexpr std::string_view kActions[] = {
-          "add", "advance", "renew", "drop", "trim", "", "", "advance_keys", "extend"};
       const kv::PinCommand pin = *kv::decode_pin_command(command.value);
-      out["pin"] = kActions[static_cast<size_t>(pin.action) - 1];
+      out["pin"] = pin_action_name(pin.action);
       if (pin.pin.is_compact()) out["compact"] = true;
       if (pin.saving_limit_bytes != 0) out["saving_limit_bytes"] = pin.saving_limit_bytes;
       if (pin.action == kv::PinCommand::Action::kTrim) {
