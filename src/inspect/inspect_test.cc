@@ -96,9 +96,9 @@ TEST_F(Inspect, Dump_HasEveryEntryOnce) {
 
 TEST(InspectEntry, StepThatRejectsATransaction_IsNamed) {
   const SharedBytes command = kv::encode_step({.kind = kv::Step::Kind::kReject,
-                                               .id = {"h", Revision(2)},
+                                               .id = {"h", kv::Revision(2)},
                                                .token = "t",
-                                               .stamp = kv::Stamp{WallTime(8)}});
+                                               .stamp = kv::Stamp{kv::WallTime(8)}});
   log::EntryView entry{};
   entry.data = command.view();
   const std::string text = boost::json::serialize(to_json(GroupId(1), entry));
