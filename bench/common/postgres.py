@@ -75,7 +75,8 @@ class Postgres:
         self.is_distant = is_distant
         self.relay: Relay | None = None
         self.ca_file: pathlib.Path | None = None
-        self.as_owner = ["setpriv", "--pdeathsig=QUIT"]
+        # A shell makes its background jobs ignore SIGQUIT, and the archiver would inherit that.
+        self.as_owner = ["env", "--default-signal=QUIT", "setpriv", "--pdeathsig=QUIT"]
 
     def start(self) -> None:
         if os.geteuid() == 0:
