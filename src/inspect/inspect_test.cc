@@ -95,10 +95,11 @@ TEST_F(Inspect, Dump_HasEveryEntryOnce) {
 }
 
 TEST(InspectEntry, StepThatRejectsATransaction_IsNamed) {
-  const SharedBytes command = kv::encode_step({.kind = kv::Step::Kind::kReject,
-                                               .id = {"h", kv::Revision(2)},
-                                               .token = "t",
-                                               .stamp = kv::Stamp{kv::WallTime(8)}});
+  const SharedBytes step = kv::encode_step({.kind = kv::Step::Kind::kReject,
+                                            .id = {"h", kv::Revision(2)},
+                                            .token = "t",
+                                            .stamp = kv::Stamp{kv::WallTime(8)}});
+  const SharedBytes command = kv::with_time(step, kv::WallTime(9));
   log::EntryView entry{};
   entry.data = command.view();
   const std::string text = boost::json::serialize(to_json(GroupId(1), entry));
