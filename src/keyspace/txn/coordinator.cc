@@ -250,14 +250,14 @@ class Coordination : public std::enable_shared_from_this<Coordination> {
       return start();
     }
     home_ = Home::kAwaited;
-    ranges_.later(std::max(kDecideOverdueNs, 2 * (ranges_.clock.now() - asked_home_at_)),
-                  [weak = weak_from_this()] {
-                    const auto self = weak.lock();
-                    if (!self || self->home_ != Home::kAwaited) return;
-                    self->ranges_.awaited_homes.try_emplace(self->home_range(),
-                                                            self->asked_home_at_);
-                    self->hear_of_home(false);
-                  });
+    // The home has also had the time of the lock steps. That time is no measure of its distance,
+    // because a step may have waited, so it must not prolong this wait.
+    ranges_.later(kDecideOverdueNs, [weak = weak_from_this()] {
+      const auto self = weak.lock();
+      if (!self || self->home_ != Home::kAwaited) return;
+      self->ranges_.awaited_homes.try_emplace(self->home_range(), self->asked_home_at_);
+      self->hear_of_home(false);
+    });
   }
 
   void hear_of_home(bool has_majority) {

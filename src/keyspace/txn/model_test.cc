@@ -500,6 +500,21 @@ TEST_F(ShortCommit, HomeThatHasJustLostItsMajority_LeavesNoLockElsewhere) {
   EXPECT_EQ(value_of("v") + value_of("z"), "12");
 }
 
+TEST_F(ShortCommit, LockStepThatWasSlow_DoesNotProlongTheWaitForALostHome) {
+  world_.answers_probes = false;
+  world_.held_up = kv::Step::Kind::kLock;
+  bank_.run(5 * env::kSecond, [&] {
+    send(adds_);
+    world_.after(2'100 * env::kMillisecond, [&] {
+      EXPECT_TRUE(world_.ranges.has_transactions());
+      world_.held_up = kv::Step::Kind::kBegin;
+    });
+    world_.after(2'300 * env::kMillisecond,
+                 [&] { EXPECT_FALSE(world_.ranges.has_transactions()); });
+  });
+  EXPECT_EQ(value_of("v") + value_of("z"), "12");
+}
+
 TEST_F(ShortCommit, Read_WithOneBusyRange_TakesNoLocks_AndWithTwoStillEnds) {
   for (const size_t busy : {size_t{1}, size_t{2}}) {
     const std::vector<std::string> keys = {"z", "v"};
