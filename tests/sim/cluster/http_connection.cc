@@ -177,7 +177,9 @@ void HttpConnection::misbehave() {
 
 void HttpConnection::stall(env::MonotonicTime& until) {
   is_disturbed_ = true;
-  until = machines_.now() + draw_ns(random_, 0, 2 * machines_.settings().http_timeout_ns());
+  const int64_t ns = draw_ns(random_, 0, 2 * machines_.settings().http_timeout_ns());
+  // The next read may already be scheduled for the end of an earlier, longer stall.
+  until = std::max(until, machines_.now() + ns);
 }
 
 void HttpConnection::close() {
