@@ -149,6 +149,35 @@ TEST_F(LineageTest, Queue_IsReadAcrossAHundredMerges_ButNotAcrossForgottenOnes) 
   EXPECT_EQ(resume("", "", kFirstRevision), nullptr);
 }
 
+TEST_F(LineageTest, ForgottenMerge_IsNotOverlookedForARangeThatLeftAfterIt) {
+  split("m");
+  put("z");
+  merge("m");
+  split("t");
+  for (int i = 1'000; i < 1'300; ++i) {
+    split(std::to_string(i));
+    merge(std::to_string(i));
+  }
+  EXPECT_EQ(resume("t", "", kFirstRevision), nullptr);
+}
+
+TEST_F(LineageTest, MergeThatIsNotCommittedYet_GivesNoPositionFromBeforeIt) {
+  split("m");
+  for (const char* key : {"z", "z", "z"}) put(key);
+  const Range left = range_of("a");
+  const Range right = range_of("z");
+  const kv::Revision at(right.revision);
+  kv::RangeDescriptor frozen;
+  frozen.start = "m";
+  frozen.frozen = kv::Freeze{left.id, 0, at};
+  feed_.absorbed(left.id, kv::Revision(left.revision), right.id, frozen, at);
+
+  const auto watch = Watch::start(feed_.open(left.id, {}), {.key = "", .from = {}, .end = ""},
+                                  *executor_, env_.clock(), [] {});
+  EXPECT_EQ(watch->from(), at);
+  EXPECT_EQ(resume("", "", kFirstRevision), nullptr) << "the left range may have more changes";
+}
+
 TEST_F(LineageTest, HistoryThatOneRangeHasLost_EndsOnlyWatchesOfItsKeys) {
   split("m");
   for (const char* key : {"a", "z", "z"}) put(key);

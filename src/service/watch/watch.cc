@@ -77,6 +77,13 @@ std::unique_ptr<Watch> Watch::start(std::shared_ptr<GroupFeed> feed, WatchReques
   const ChangeHistory& history = watch->feed_->history();
   const ChangeHistory::End end = history.end();
   watch->from_ = watch->request_.from.value_or(end.applied);
+  if (!watch->request_.from) {
+    // A merge may be visible before its commit. An earlier position would promise the changes that
+    // the keys have had in the other range.
+    const auto annex =
+        watch->feed_->last_annex(end.applied, kv::Revision(UINT64_MAX), watch->keys_end_);
+    if (annex) watch->from_ = annex->at;
+  }
   watch->after_ = watch->from_;
   if (watch->request_.lineage.through) {
     watch->lineage_ = LineageReader::open(std::move(pieces));

@@ -68,8 +68,11 @@ void GroupFeed::add_annex(Annex annex) {
   annexes_.push_back(std::move(annex));
   if (annexes_.size() <= limit_of("annexes", kAnnexesMax)) return;
   // The two oldest become one, whose earlier changes nobody has.
-  annexes_[1] = {
-      std::min(annexes_[0].start, annexes_[1].start), annexes_[1].at, {}, annexes_[1].at};
+  annexes_[1] = {std::min(annexes_[0].start, annexes_[1].start),
+                 annexes_[1].at,
+                 {},
+                 annexes_[1].at,
+                 annexes_[0].first_at};
   annexes_.erase(annexes_.begin());
 }
 
@@ -77,7 +80,7 @@ std::optional<GroupFeed::Annex> GroupFeed::last_annex(kv::Revision after, kv::Re
                                                       std::string_view end) {
   const MutexLock lock(mutex_);
   for (auto annex = annexes_.rbegin(); annex != annexes_.rend() && annex->at > after; ++annex) {
-    if (annex->at <= through && (end.empty() || annex->start < end)) return *annex;
+    if (annex->first_at <= through && (end.empty() || annex->start < end)) return *annex;
   }
   return std::nullopt;
 }
@@ -186,7 +189,7 @@ std::optional<WatchFeed::Origin> WatchFeed::origin_of(GroupId range) const {
 
 void WatchFeed::absorbed(GroupId group, kv::Revision after, GroupId other,
                          const kv::RangeDescriptor& frozen, kv::Revision at) {
-  open(group, after)->add_annex({frozen.start, at, other, frozen.frozen->at});
+  open(group, after)->add_annex({frozen.start, at, other, frozen.frozen->at, at});
   std::shared_ptr<GroupFeed> former = find(other);
   const MutexLock lock(mutex_);
   if (!former || !absorbed_.try_emplace(other, std::move(former)).second) return;
@@ -237,6 +240,8 @@ std::optional<WatchFeed::Lineage> WatchFeed::lineage_of(GroupId range, const std
       if (since == from) break;
       // A replica that came by a snapshot may have missed merges, and so knows too few ancestors.
       if (!feed->history().find(since)) return std::nullopt;
+      // The changes from before a merge are complete only once the merge is committed.
+      if (feed->history().end().applied < since) return std::nullopt;
       lineage.through = since;
     } else if (since < holder.through) {
       lineage.pieces.push_back(

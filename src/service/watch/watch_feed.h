@@ -69,8 +69,9 @@ class GroupFeed {
   struct Annex {
     std::string start;
     kv::Revision at;
-    GroupId source;        ///< The range that had them; 0 if it is forgotten.
-    kv::Revision through;  ///< Their changes in that range end here.
+    GroupId source;         ///< The range that had them; 0 if it is forgotten.
+    kv::Revision through;   ///< Their changes in that range end here.
+    kv::Revision first_at;  ///< Before `at` if this stands for several forgotten merges.
   };
   void add_annex(Annex annex);
   /// The last merge in (after, through] that has brought keys below `end`. An empty `end` is the
