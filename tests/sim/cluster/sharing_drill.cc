@@ -25,7 +25,8 @@ constexpr uint64_t kSlowRunsMax = 6;
 constexpr int64_t kSlowFunctionNs = 40 * env::kMillisecond;
 constexpr int64_t kContentionNs = 500 * env::kMillisecond;
 /// The coordinator waits 200 ms for a home that does not respond.
-constexpr int64_t kStrandedLockNsMax = 300 * env::kMillisecond;
+constexpr int64_t kHomeWaitNs = 200 * env::kMillisecond;
+constexpr int64_t kStrandedLockNsMax = kHomeWaitNs + 100 * env::kMillisecond;
 constexpr int64_t kLostHomeNs = env::kSecond;
 constexpr int64_t kSharingStepNs = 5 * env::kMillisecond;
 
@@ -57,7 +58,10 @@ class SharingDrill : public std::enable_shared_from_this<SharingDrill> {
         others_(others),
         limit_ns_(limit_ns),
         random_(random),
-        orders_(machines, operators, machines.settings()) {}
+        orders_(machines, operators, machines.settings()),
+        executor_(machines.scheduler(), "sharing drill", false,
+                  std::make_shared<std::vector<env::SimExecutor*>>()) {}
+  ~SharingDrill() { executor_.halt(); }
 
   void run() {
     separate_items(machines_, orders_, clients_);
@@ -253,13 +257,29 @@ class SharingDrill : public std::enable_shared_from_this<SharingDrill> {
     write();
     int64_t locked_ns = 0;
     while (machines_.now() < end && machines_.pass(kSharingStepNs)) {
-      if (has_exclusive_lock(truth(), outage->other)) locked_ns += kSharingStepNs;
+      if (!has_exclusive_lock(truth(), outage->other)) continue;
+      locked_ns += kSharingStepNs;
+      if (locked_ns >= kHomeWaitNs) excuse_futile_handover(*outage);
     }
     if (locked_ns > 0) MR_COVERAGE("sim: a key is locked for a home without a majority");
-    if (locked_ns <= kStrandedLockNsMax) return;
+    if (locked_ns - excused_ns_ <= kStrandedLockNsMax) return;
     machines_.violate("STRANDED: key \"" + outage->other + "\" is locked for " +
                       std::to_string(locked_ns / env::kMillisecond) +
                       " ms by a transaction that began after its home had lost its majority");
+  }
+
+  /// A leader that hands over to a lost node takes no proposal until it gives up, so it cannot
+  /// remove the lock, whatever the coordinator does. The present step then does not count.
+  void excuse_futile_handover(const Outage& outage) {
+    const uint64_t leader = orders_.leader_of(outage.other);
+    if (std::ranges::count(machines_.serving(), leader) == 0) return;
+    machines_.node(leader).host().status(
+        orders_.range_of(outage.other), executor_,
+        [this, lost = outage.lost](const multiraft::Result<host::ReplicaStatus>& status) {
+          if (status && std::ranges::count(lost, status->raft.transfer_target.node().value) > 0) {
+            excused_ns_ += kSharingStepNs;
+          }
+        });
   }
 
   Machines& machines_;
@@ -269,7 +289,9 @@ class SharingDrill : public std::enable_shared_from_this<SharingDrill> {
   const int64_t limit_ns_;
   Prng random_;
   RangeOrders orders_;
+  env::SimExecutor executor_;
   std::list<Worker> workers_;
+  int64_t excused_ns_ = 0;
   bool is_contending_ = true;
 };
 
