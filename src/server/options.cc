@@ -516,6 +516,7 @@ Result<CommandLine> parse_command_line(int argc, const char* const* argv, env::F
     line.action = CommandLine::Action::kMemoryBudgets;
     return line;
   }
+  if (!given.contains("hold_cluster_version")) MR_RETURN_IF_ERROR(check_for_lost_hold());
   MR_RETURN_IF_ERROR(check_paths(fs));
   MR_RETURN_IF_ERROR(check(line.options));
   line.options.merge_tiny = line.options.merge || !given.contains("merge");

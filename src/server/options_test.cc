@@ -234,12 +234,15 @@ TEST_F(Options, MistypedVariable_IsNamed) {
 
 TEST_F(Options, MistypedHold_IsRefused_BecauseTheUpgradeWouldBecomeFinal) {
   for (const char* name : {"MULTIRAFT_HOLD_CLUSTER_VERISON", "MULTIRAFT_HOLD_VERSION",
-                           "MULTIRAFT_HODL_CLUSTER_VERSION"}) {
+                           "MULTIRAFT_HODL_CLUSTER_VERSION", "multiraft_hold_cluster_version",
+                           "HOLD_CLUSTER_VERSION", "MULTIRAFT_CLUSTER_VERSION_HOLD"}) {
     SetUp();
     const Variable mistyped(name, "5");
     const auto line = parse({"-state_dir=/x", "-id=7"});
     ASSERT_FALSE(line) << name;
     EXPECT_THAT(line.status().message(), testing::HasSubstr("to MULTIRAFT_HOLD_CLUSTER_VERSION"));
+    SetUp();
+    EXPECT_TRUE(parse({"-state_dir=/x", "-id=7", "-hold_cluster_version=5"})) << name;
   }
   SetUp();
   const Variable own("MULTIRAFT_CLUSTER_VERSION", "5");

@@ -1,6 +1,7 @@
 #include "server/setting_sources.h"
 
 #include <absl/flags/reflection.h>
+#include <absl/strings/ascii.h>
 #include <absl/strings/numbers.h>
 #include <unistd.h>
 
@@ -52,22 +53,13 @@ std::string variable_of(std::string_view name) {
   return variable;
 }
 
-/// Other unknown variables only cause a warning, but ignoring this one would finalize an upgrade.
-Status check_for_mistyped_hold() {
-  for (const std::string& name : unknown_variables()) {
-    const bool is_similar =
-        name.starts_with("MULTIRAFT_HOLD") ||
-        (name.ends_with("_CLUSTER_VERSION") && name != "MULTIRAFT_CLUSTER_VERSION");
-    const char* const value = std::getenv(name.c_str());
-    uint32_t number = 0;
-    // Kubernetes sets such variables to the addresses and ports of Services.
-    if (is_similar && value && absl::SimpleAtoi(value, &number) && number < 80) {
-      return usage("environment variable " + name +
-                   " is not a known setting; to hold the cluster version, rename it to "
-                   "MULTIRAFT_HOLD_CLUSTER_VERSION, and otherwise remove it");
-    }
-  }
-  return Status::ok();
+bool resembles_hold(std::string_view variable) {
+  const std::string name = absl::AsciiStrToUpper(std::string(variable));
+  if (name.starts_with("MULTIRAFT_HOLD")) return true;
+  if (name.find("CLUSTER_VERSION") == std::string::npos) return false;
+  return name.find("HOLD") != std::string::npos ||
+         (name.starts_with(kVariablePrefix) && name.ends_with("_CLUSTER_VERSION") &&
+          name != "MULTIRAFT_CLUSTER_VERSION");
 }
 
 void note_overridden(Setting setting, std::vector<Setting>& overridden) {
@@ -131,7 +123,7 @@ Status read_environment(std::set<std::string>& given, std::vector<Setting>& over
     MR_RETURN_IF_ERROR(assign(name, value, "environment variable " + variable));
     given.insert(name);
   }
-  return check_for_mistyped_hold();
+  return Status::ok();
 }
 
 std::vector<std::string> unknown_variables() {
@@ -146,6 +138,28 @@ std::vector<std::string> unknown_variables() {
   }
   std::sort(unknown.begin(), unknown.end());
   return unknown;
+}
+
+Status check_for_lost_hold() {
+  const std::string hold = variable_of("hold_cluster_version");
+  for (char** entry = environ; entry && *entry; ++entry) {
+    const std::string text = *entry;
+    const std::string name = text.substr(0, text.find('='));
+    if (text == hold + "=") {
+      return usage(
+          "environment variable " + hold +
+          " is empty; set it to the cluster version, or remove it to finalize the upgrade");
+    }
+    uint32_t number = 0;
+    // Kubernetes sets variables with such names to the addresses and ports of Services.
+    if (resembles_hold(name) && absl::SimpleAtoi(text.substr(text.find('=') + 1), &number) &&
+        number < 80) {
+      return usage("environment variable " + name +
+                   " is not a known setting; to hold the cluster version, rename it to " + hold +
+                   ", and otherwise remove it");
+    }
+  }
+  return Status::ok();
 }
 
 Status read_file(const std::string& path, env::FileSystem& fs, std::set<std::string>& given,

@@ -26,6 +26,10 @@ Status read_arguments(int argc, const char* const* argv, std::set<std::string>& 
 Status read_environment(std::set<std::string>& given, std::vector<Setting>& overridden);
 /// Variables that look like settings but are not known, perhaps because of a typo.
 std::vector<std::string> unknown_variables();
+
+/// For a node without a hold: fails if a variable seems meant as one. Other empty or unknown
+/// variables are ignored, but ignoring this one would make an upgrade final.
+Status check_for_lost_hold();
 Status read_file(const std::string& path, env::FileSystem& fs, std::set<std::string>& given,
                  std::vector<Setting>& overridden);
 

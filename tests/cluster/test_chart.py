@@ -151,6 +151,8 @@ def test_NewAlert_IsPackagedWithTheChart_AndAnotherCanBeLeftOut(checkout):
     ("image.repository=multiraft:1", "put that into image.tag"),
     ("settings.-merge=true", "without its dash"),
     ("settings.hold_cluster_verison=5", "the server has no such flag"),
+    ("settings.hold_cluster_version=", "must be the number"),
+    ("settings.hold_cluster_version=0.4.0", "must be the number"),
     ("settings.workers=4", "set the value `workers`"),
     ("settings.state_dir=/data", "the chart chooses this flag"),
     ("settings.labels=zone=a", "remove the label `zone`"),

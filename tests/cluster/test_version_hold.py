@@ -30,7 +30,7 @@ def wait_held(node: Node, version: int, holders: str) -> None:
     assert version_of(node) == version
 
 
-def restart(node: Node, hold: str = "") -> None:
+def restart(node: Node, hold: str = "0") -> None:
     assert node.stop() == 0
     node.env[HOLD] = hold
     node.start().wait_ready()
@@ -63,7 +63,7 @@ def test_Finalizing_WaitsForEveryHolder_AlsoForOneThatIsDown(new_cluster: Any) -
     three.kill()
     wait_held(two, 5, "3")
 
-    three.env[HOLD] = ""
+    del three.env[HOLD]
     wait_newest(three.start().wait_ready())
     restart(one)
     wait_newest(one)
@@ -71,7 +71,7 @@ def test_Finalizing_WaitsForEveryHolder_AlsoForOneThatIsDown(new_cluster: Any) -
 
 
 def test_OnlyHolderThatLosesItsDisk_KeepsHolding_EvenWithTooLowANumber(new_cluster: Any) -> None:
-    one, _, three = start_held(new_cluster, "5", "", "5")
+    one, _, three = start_held(new_cluster, "5", "0", "5")
     restart(one)
     wait_held(one, 5, "3")
     three.kill()
@@ -101,7 +101,21 @@ def test_Hold_CanBeRaisedOneVersionAtATime_ButLowersNothing(new_cluster: Any) ->
     wait_newest(cluster.add(2, node, ["-hold_cluster_version=4"]).start().wait_ready())
 
 
-@pytest.mark.parametrize("hold", ["1", "99", "0.4.0"])
+def test_HoldAtTheNewVersion_IsRefused_UntilTheClusterHasIt(new_cluster: Any) -> None:
+    (node,) = start_held(new_cluster, "5")
+    node.wait_logged("the cluster works with version 5")
+    newest = str(get_json(node, "/v1/cluster")["supported_versions"]["max"])
+    assert node.stop() == 0
+    status, said = run_to_exit(node.command()[1:], {HOLD: newest})
+    assert status != 0 and "Set hold_cluster_version to 5" in said
+    node.start().wait_ready()
+    wait_held(node, 5, "1")
+    restart(node)
+    node.wait_logged(f"the cluster works with version {newest}")
+    restart(node, newest)
+
+
+@pytest.mark.parametrize("hold", ["", "1", "99", "0.4.0"])
 def test_HoldThatIsNoClusterVersion_IsRefused(tmp_path: Any, hold: str) -> None:
     status, said = run_to_exit([f"-state_dir={tmp_path}", "-id=1", "-check_config"], {HOLD: hold})
-    assert status == 2 and "hold_cluster_version" in said
+    assert status == 2 and "hold_cluster_version" in said.lower()

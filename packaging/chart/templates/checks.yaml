@@ -22,6 +22,8 @@
     {{- fail (printf "settings.%s: write the name of a flag without its dash, such as election_ms" $name) }}
   {{- else if not (has $name $knownFlags) }}
     {{- fail (printf "settings.%s: the server has no such flag; `multiraft -help` lists them" $name) }}
+  {{- else if and (eq $name "hold_cluster_version") (not (regexMatch `^[0-9]$` (toString $value))) }}
+    {{- fail "settings.hold_cluster_version must be the number that `multiraftctl cluster status` prints as the cluster version" }}
   {{- else if eq $name "workers" }}
     {{- fail "settings.workers: set the value `workers` instead" }}
   {{- else if has $name $ownFlags }}
