@@ -6,19 +6,22 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "base/coverage.h"
+#include "host/replica/admission.h"
 #include "range_orders.h"
 
 namespace multiraft::sim {
 namespace {
 
-constexpr int kQueueingClients = 16;
+constexpr size_t kQueueingClients = 16;
 constexpr int kBackupCheckpoints = 3;
 constexpr int64_t kBackupProgressNs = 20 * env::kSecond;
 /// The earlier clients of the run may have used up the share of an application for a minute.
 constexpr int64_t kOtherProgressNs = 90 * env::kSecond;
 constexpr int64_t kCheckpointPollNs = 10 * env::kMillisecond;
+constexpr uint32_t kDrillStickySeconds = 3'600;
 
 using CheckpointDone = std::function<void(keyspace::Routed<service::Done>)>;
 
@@ -43,7 +46,10 @@ class ProgressDrill : public std::enable_shared_from_this<ProgressDrill> {
   void run() {
     const int64_t one_way_ns = machines_.settings().election_ns() / 20;
     machines_.network().set_delay({one_way_ns * 9 / 10, one_way_ns});
-    for (int client = 0; client < kQueueingClients; ++client) write(client);
+    // A group that is full refuses the commands of a backup like any other write. The drill is
+    // about a queue and not about overload, so its clients take at most half of a shrunk limit.
+    const size_t clients = std::min(kQueueingClients, host::AdmissionLimits().writes_of_group / 2);
+    for (size_t client = 0; client < clients; ++client) write(client);
     // The queue must be older than any patience of a cut.
     machines_.pass(2 * env::kSecond);
     for (int i = 0; i < kBackupCheckpoints; ++i) {
@@ -62,7 +68,7 @@ class ProgressDrill : public std::enable_shared_from_this<ProgressDrill> {
   enum class Call : uint8_t { kOpen, kFailed, kSucceeded };
 
   /// Like an order that is counted, it keeps the lock of its own key while it waits for the other.
-  void write(int client) {
+  void write(size_t client) {
     if (!is_writing_) return;
     scene_.write_at(
         0, {low_ + std::to_string(client) + low_, hot_}, [self = shared_from_this(), client] {
@@ -125,6 +131,34 @@ class ProgressDrill : public std::enable_shared_from_this<ProgressDrill> {
   std::string last_error_;
 };
 
+/// Placement would merge the two small ranges within seconds. The clients would then write without
+/// locks and without a queue, many times as fast, and both of their keys in one entry.
+bool keep_border(HistoryScene& scene, Operators& operators, const std::string& key,
+                 int64_t limit_ns) {
+  Machines& machines = scene.machines();
+  const auto is_kept = [&] {
+    const auto view = operators.view();
+    const registry::RangeEntry* const entry = view->ranges().find(key);
+    if (entry == nullptr || entry->start != key) return false;
+    const registry::GroupRecord* const record = view->group(entry->group);
+    // A merge that has begun does not end because its border becomes sticky.
+    return record != nullptr && !record->range->merge &&
+           record->range->sticky_until_ms > registry::RangeRecord::kAutomaticStart;
+  };
+  for (const env::MonotonicTime end = machines.now() + limit_ns; machines.now() < end;) {
+    scene.calls().call<std::vector<service::KeyRange>>(
+        [key](keyspace::Router& router, auto done) {
+          router.split(router.local_caller(), {key}, kDrillStickySeconds, done);
+        },
+        [](const auto&) {});
+    // The whole time passes, so that a merge that was proposed just before is in the registry.
+    if (!machines.pass(machines.settings().election_ns())) return false;
+    if (is_kept()) return true;
+  }
+  machines.violate("STUCK: the border at \"" + key + "\" does not become sticky");
+  return false;
+}
+
 }  // namespace
 
 void run_progress_drill(HistoryScene& scene, Operators& operators, int64_t limit_ns) {
@@ -140,7 +174,11 @@ void run_progress_drill(HistoryScene& scene, Operators& operators, int64_t limit
       !orders.split_and_wait(hot, 3 * settings.election_ns())) {
     return;
   }
+  if (settings.merges && !keep_border(scene, operators, hot, limit_ns)) return;
   std::make_shared<ProgressDrill>(scene, low, hot)->run();
+  if (orders.range_of(low) == orders.range_of(hot)) {
+    return machines.violate("WRONG: the sticky border at \"" + hot + "\" was removed");
+  }
   std::string missing;
   if (!machines.wait([&] { return scene.have_writes_ended(missing); }, limit_ns)) {
     machines.violate("STUCK: the queue of transactions does not end: " + missing);
