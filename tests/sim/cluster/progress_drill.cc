@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/coverage.h"
+#include "base/small_limits.h"
 #include "host/replica/admission.h"
 #include "range_orders.h"
 
@@ -56,7 +57,7 @@ class ProgressDrill : public std::enable_shared_from_this<ProgressDrill> {
       require("a backup gets no checkpoint", kBackupProgressNs, [this] { watch(true); });
     }
     // A range with room for a few values drops any pin under this load.
-    if (!machines_.settings().saved_limits.is_range_small()) {
+    if (!machines_.settings().saved_limits.is_range_small() && can_pin_in_time(2 * one_way_ns)) {
       require("a backup gets no snapshot", kBackupProgressNs, [this] { take_snapshot(); });
     }
     require("a watch gets no checkpoint", kOtherProgressNs, [this] { watch(false); });
@@ -66,6 +67,18 @@ class ProgressDrill : public std::enable_shared_from_this<ProgressDrill> {
 
  private:
   enum class Call : uint8_t { kOpen, kFailed, kSucceeded };
+
+  /// The pins of an incomplete snapshot expire. If that time and the number of concurrent pin
+  /// commands are both shrunk, it may be too short to add the pins and then to fix them.
+  bool can_pin_in_time(int64_t round_trip_ns) const {
+    const size_t seconds = limit_of("seconds of an open snapshot", SIZE_MAX, 2);
+    const size_t at_once = limit_of("pin commands", SIZE_MAX);
+    if (seconds == SIZE_MAX || at_once == SIZE_MAX) return true;
+    const size_t turns = 2 * ((scene_.truth().count() + at_once - 1) / at_once);
+    // A command goes to the leader, and from there to the followers.
+    return static_cast<int64_t>(turns) * 2 * round_trip_ns <
+           static_cast<int64_t>(seconds) * env::kSecond;
+  }
 
   /// Like an order that is counted, it keeps the lock of its own key while it waits for the other.
   void write(size_t client) {
