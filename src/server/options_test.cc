@@ -244,9 +244,18 @@ TEST_F(Options, MistypedHold_IsRefused_BecauseTheUpgradeWouldBecomeFinal) {
     SetUp();
     EXPECT_TRUE(parse({"-state_dir=/x", "-id=7", "-hold_cluster_version=5"})) << name;
   }
+}
+
+TEST_F(Options, VariableThatIsNoHold_DoesNotStopTheNode) {
+  for (const char* name :
+       {"MULTIRAFT_CLUSTER_VERSION", "MULTIRAFT_MIN_CLUSTER_VERSION", "CLUSTER_VERSION_THRESHOLD",
+        "MULTIRAFT_HOLD_SECONDS", "MULTIRAFT_HOLDINGS_VERSION"}) {
+    SetUp();
+    const Variable other(name, "5");
+    EXPECT_TRUE(parse({"-state_dir=/x", "-id=7"})) << name;
+  }
   SetUp();
-  const Variable own("MULTIRAFT_CLUSTER_VERSION", "5");
-  const Variable service("MULTIRAFT_HOLDINGS_SERVICE_PORT", "80");
+  const Variable service("MULTIRAFT_HOLD_CLUSTER_SERVICE_PORT", "80");
   EXPECT_TRUE(parse({"-state_dir=/x", "-id=7"}));
 }
 

@@ -3,6 +3,7 @@
 #include <absl/flags/reflection.h>
 #include <absl/strings/ascii.h>
 #include <absl/strings/numbers.h>
+#include <absl/strings/str_split.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -53,13 +54,16 @@ std::string variable_of(std::string_view name) {
   return variable;
 }
 
+/// True if the name has the word HOLD, with its letters in any order, and two of the other three
+/// words of the real name. A wider rule would stop nodes because of their users' own variables.
 bool resembles_hold(std::string_view variable) {
-  const std::string name = absl::AsciiStrToUpper(std::string(variable));
-  if (name.starts_with("MULTIRAFT_HOLD")) return true;
-  if (name.find("CLUSTER_VERSION") == std::string::npos) return false;
-  return name.find("HOLD") != std::string::npos ||
-         (name.starts_with(kVariablePrefix) && name.ends_with("_CLUSTER_VERSION") &&
-          name != "MULTIRAFT_CLUSTER_VERSION");
+  const std::set<std::string> words =
+      absl::StrSplit(absl::AsciiStrToUpper(std::string(variable)), '_');
+  const auto is_hold = [](const std::string& word) {
+    return std::ranges::is_permutation(word, std::string_view("HOLD"));
+  };
+  return std::ranges::any_of(words, is_hold) &&
+         words.count("MULTIRAFT") + words.count("CLUSTER") + words.count("VERSION") >= 2;
 }
 
 void note_overridden(Setting setting, std::vector<Setting>& overridden) {
