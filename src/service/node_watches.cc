@@ -122,10 +122,12 @@ void NodeService::start_watch(const host::Patience& patience, host::ReadMode mod
   if (is_range_group(group) && request.from) {
     std::optional<WatchFeed::Lineage> lineage =
         context_.watch_feed->lineage_of(group, request.key, request.keys_end(), *request.from);
-    if (lineage) {
-      request.lineage = std::move(*lineage);
-    } else {
+    if (!lineage) {
       feed.reset();
+    } else if (lineage->is_pending) {
+      return reply_on(executor_, std::move(done), {range_moved()});
+    } else {
+      request.lineage = std::move(*lineage);
     }
   }
   // Further splits and merges do not change a lineage, so they need not interrupt its reader.

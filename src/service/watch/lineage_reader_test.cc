@@ -175,7 +175,15 @@ TEST_F(LineageTest, MergeThatIsNotCommittedYet_GivesNoPositionFromBeforeIt) {
   const auto watch = Watch::start(feed_.open(left.id, {}), {.key = "", .from = {}, .end = ""},
                                   *executor_, env_.clock(), [] {});
   EXPECT_EQ(watch->from(), at);
-  EXPECT_EQ(resume("", "", kFirstRevision), nullptr) << "the left range may have more changes";
+  const auto lineage = feed_.lineage_of(left.id, "", "", kv::Revision(kFirstRevision));
+  ASSERT_TRUE(lineage) << "no change is lost, so the client must not be told to start over";
+  EXPECT_TRUE(lineage->is_pending) << "the left range may have more changes";
+
+  commit(range_of("a"), at.value);
+  const auto later = feed_.lineage_of(left.id, "", "", kv::Revision(kFirstRevision));
+  ASSERT_TRUE(later);
+  EXPECT_FALSE(later->is_pending);
+  EXPECT_EQ(later->through, at);
 }
 
 TEST_F(LineageTest, HistoryThatOneRangeHasLost_EndsOnlyWatchesOfItsKeys) {

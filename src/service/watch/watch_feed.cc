@@ -240,8 +240,8 @@ std::optional<WatchFeed::Lineage> WatchFeed::lineage_of(GroupId range, const std
       if (since == from) break;
       // A replica that came by a snapshot may have missed merges, and so knows too few ancestors.
       if (!feed->history().find(since)) return std::nullopt;
-      // The changes from before a merge are complete only once the merge is committed.
-      if (feed->history().end().applied < since) return std::nullopt;
+      lineage.is_pending = feed->history().end().applied < since;
+      if (lineage.is_pending) break;
       lineage.through = since;
     } else if (since < holder.through) {
       lineage.pieces.push_back(

@@ -122,6 +122,8 @@ class WatchFeed final : public kv::ChangeFeed {
   struct Lineage {
     std::optional<kv::Revision> through;  ///< That split or merge; nullopt if there was none.
     std::vector<HistoryPiece> pieces;     ///< No two of them contain the same change.
+    /// The merge is not committed, so the changes from before it are incomplete. Ask again.
+    bool is_pending = false;
   };
   /// For the changes after `from` of the keys [start, end), which the range must own. nullopt if
   /// this node lacks the feed of a range that had some of the keys.
