@@ -233,9 +233,12 @@ TEST_F(Options, MistypedVariable_IsNamed) {
 }
 
 TEST_F(Options, MistypedHold_IsRefused_BecauseTheUpgradeWouldBecomeFinal) {
-  for (const char* name : {"MULTIRAFT_HOLD_CLUSTER_VERISON", "MULTIRAFT_HOLD_VERSION",
-                           "MULTIRAFT_HODL_CLUSTER_VERSION", "multiraft_hold_cluster_version",
-                           "HOLD_CLUSTER_VERSION", "MULTIRAFT_CLUSTER_VERSION_HOLD"}) {
+  for (const char* name :
+       {"MULTIRAFT_HOLD_CLUSTER_VERISON", "MULTIRAFT_HOLD_VERSION",
+        "MULTIRAFT_HODL_CLUSTER_VERSION", "multiraft_hold_cluster_version", "HOLD_CLUSTER_VERSION",
+        "MULTIRAFT_CLUSTER_VERSION_HOLD", "MULTIRAFT_HOLD", "MULTIRAFT_HOLD_CLUSTERVERSION",
+        "MULTIRAFT_HOLD-CLUSTER-VERSION", "MULTIRAFT_HOLD_VERISON",
+        "MULTIRAFT_HELD_CLUSTER_VERSION", "MULTIRAFTHOLD_CLUSTER_VERSION"}) {
     SetUp();
     const Variable mistyped(name, "5");
     const auto line = parse({"-state_dir=/x", "-id=7"});
@@ -249,7 +252,7 @@ TEST_F(Options, MistypedHold_IsRefused_BecauseTheUpgradeWouldBecomeFinal) {
 TEST_F(Options, VariableThatIsNoHold_DoesNotStopTheNode) {
   for (const char* name :
        {"MULTIRAFT_CLUSTER_VERSION", "MULTIRAFT_MIN_CLUSTER_VERSION", "CLUSTER_VERSION_THRESHOLD",
-        "MULTIRAFT_HOLD_SECONDS", "MULTIRAFT_HOLDINGS_VERSION"}) {
+        "MULTIRAFT_HOLD_SECONDS", "MULTIRAFT_HOLDINGS_VERSION", "MULTIRAFT_OLD_CLUSTER_VERSION"}) {
     SetUp();
     const Variable other(name, "5");
     EXPECT_TRUE(parse({"-state_dir=/x", "-id=7"})) << name;

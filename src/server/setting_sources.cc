@@ -3,7 +3,6 @@
 #include <absl/flags/reflection.h>
 #include <absl/strings/ascii.h>
 #include <absl/strings/numbers.h>
-#include <absl/strings/str_split.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -54,16 +53,19 @@ std::string variable_of(std::string_view name) {
   return variable;
 }
 
-/// True if the name has the word HOLD, with its letters in any order, and two of the other three
-/// words of the real name. A wider rule would stop nodes because of their users' own variables.
-bool resembles_hold(std::string_view variable) {
-  const std::set<std::string> words =
-      absl::StrSplit(absl::AsciiStrToUpper(std::string(variable)), '_');
-  const auto is_hold = [](const std::string& word) {
-    return std::ranges::is_permutation(word, std::string_view("HOLD"));
-  };
-  return std::ranges::any_of(words, is_hold) &&
-         words.count("MULTIRAFT") + words.count("CLUSTER") + words.count("VERSION") >= 2;
+/// A wider rule would stop nodes because of their users' own variables.
+bool resembles_hold(std::string variable) {
+  std::erase_if(variable, [](char c) { return c == '_' || c == '-'; });
+  absl::AsciiStrToUpper(&variable);
+  for (const std::string hold : {"HOLD", "HODL", "HLD", "HELD", "HOLDS"}) {
+    const std::string start = "MULTIRAFT" + hold;
+    if (variable == start || variable.starts_with(start + "CL") ||
+        variable.starts_with(start + "VER") || variable == hold + "CLUSTERVERSION" ||
+        variable == "MULTIRAFTCLUSTERVERSION" + hold) {
+      return true;
+    }
+  }
+  return false;
 }
 
 void note_overridden(Setting setting, std::vector<Setting>& overridden) {
