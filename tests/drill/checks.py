@@ -156,6 +156,7 @@ class Outages:
     def __init__(self, now: Callable[[], float]) -> None:
         self.now = now
         self.periods: list[tuple[float, float]] = []
+        self.reservations_since = -math.inf  # Infinite while the cluster is below version 6.
 
     def begin_fault(self, reports: list[Json], zones: Sequence[str]) -> bool:
         """Returns whether health tolerates the fault. Otherwise an outage lasts until end()."""
@@ -167,11 +168,16 @@ class Outages:
     def end(self) -> None:
         self.periods = [(began, min(ended, self.now())) for began, ended in self.periods]
 
+    def may_starve(self, call: Call) -> bool:
+        """Without reservations, the shop's slow audit can lose against orders until its timeout."""
+        is_audit = (call.application, call.name) == ("shop", "audit")
+        return is_audit and call.began < self.reservations_since
+
     def check(self, calls: Iterable[Call]) -> None:
         """Rejects a call that has failed, or that hangs, outside of all outages."""
         for call in calls:
             waited_s = min(call.ended, self.now()) - call.began
-            if not call.error and waited_s <= CALL_LIMIT_S:
+            if waited_s <= CALL_LIMIT_S and (not call.error or self.may_starve(call)):
                 continue
             if not any(call.began <= last and first <= call.ended for first, last in self.periods):
                 raise Finding(

@@ -5,7 +5,7 @@ import signal
 import subprocess
 
 from deployment import Finding, wait_until
-from harness import launch
+from harness import Node, launch
 from nginx import BLOCK, SECURE_LINES, command, configure, with_servers
 from zoned_cluster import PROXY_NAME, ZonedCluster
 
@@ -33,17 +33,17 @@ class Proxy:
         wait_until(lambda: pid_file.exists() or self.process.poll(), "nginx does not start")
         self.require_running()
 
-    def write_configuration(self) -> None:
+    def write_configuration(self, without: Node | None = None) -> None:
         shutil.copy(self.cluster.admin.ca_file, self.directory / "multiraft-ca.crt")
-        nodes = self.cluster.cluster
+        nodes = [node for node in self.cluster.cluster if node is not without]
         block = with_servers(BLOCK, [f"{node.address}:{node.api_port}" for node in nodes])
         block = block.replace("http://multiraft", "https://multiraft")
         block = block.replace("location / {", SECURE_LINES + "location / {")
         configure(self.directory, block.replace("/etc/nginx", str(self.directory)), MAIN_CONTEXT)
 
-    def reload(self) -> None:
+    def reload(self, without: Node | None = None) -> None:
         """Gives nginx the current nodes and CAs."""
-        self.write_configuration()
+        self.write_configuration(without)
         self.process.send_signal(signal.SIGHUP)
 
     def require_running(self) -> None:

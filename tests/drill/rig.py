@@ -2,6 +2,7 @@
 
 import contextlib
 import dataclasses
+import math
 import json
 import pathlib
 import random
@@ -25,6 +26,7 @@ ONSET_S = 3
 WAIT_GOAL_S = 5
 # Snapshots and feeds need this cluster version, so a run that upgrades begins without them.
 FEEDS_VERSION = 5
+RESERVATIONS_VERSION = 6
 
 
 @dataclasses.dataclass
@@ -88,6 +90,8 @@ class Rig:
         for application in APPLICATIONS:
             settings = shared | self.clients.admit(application)
             self.applications.append(Process(application, settings, self.cluster.directory))
+        if self.cluster_version() < RESERVATIONS_VERSION:
+            self.outages.reservations_since = math.inf
         self.create_feeds()
         self.wait_until(lambda: all(each.reports.is_ready for each in self.applications),
                         "the applications do not load their data",
@@ -95,11 +99,14 @@ class Rig:
         self.delay_line = self.cluster.network.add_latency(self.cluster.directory / "delay.log")
         self.say("the applications are running")
 
-    def has_feeds(self) -> bool:
+    def cluster_version(self) -> int:
         for node in self.cluster.running:
             if status := fetch(node, "/v1/cluster"):
-                return int(status["cluster_version"]) >= FEEDS_VERSION
+                return int(status["cluster_version"])
         raise Finding("no node reports the cluster version")
+
+    def has_feeds(self) -> bool:
+        return self.cluster_version() >= FEEDS_VERSION
 
     def create_feeds(self) -> None:
         """Also starts the follower. Does nothing twice, or if the cluster cannot have feeds yet."""

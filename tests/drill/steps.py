@@ -2,6 +2,7 @@
 
 import functools
 import shutil
+import time
 from collections.abc import Callable
 
 import checks
@@ -123,18 +124,29 @@ def scale_in(rig: Rig) -> None:
         rig.check_zone_loss(only_if_doubtful=True)
 
 
+def keeps_locks_when_stopped(node: Node) -> bool:
+    """True for releases before 0.5.0, which the manual takes out of the proxy for their upgrade."""
+    status = fetch(node, "/v1/cluster")
+    return bool(status) and status["supported_versions"]["max"] < 6
+
+
 def upgrade(rig: Rig) -> None:
     """docs/operate/upgrade.md. After the first time, this is a rolling restart."""
     cluster = rig.cluster
     cluster.binaries = cluster.admin.programs = rig.settings.binaries
     for node in cluster.pick(len(cluster.running)):
         cluster.run("node", "drain", node.id)
+        if leaves_proxy := keeps_locks_when_stopped(node):
+            rig.proxy.reload(without=node)
+            rig.pass_time(2)
         cluster.run("node", "ok-to-stop", node.id, "--wait")
         cluster.stop(node)
         node.bin = cluster.binaries
         cluster.start(node)
         cluster.run("health", "--exit-when-healthy")
         cluster.run("node", "undrain", node.id)
+        if leaves_proxy:
+            rig.proxy.reload()
         rig.check()
 
     def has_risen(node: Node) -> bool:
@@ -143,6 +155,7 @@ def upgrade(rig: Rig) -> None:
 
     rig.wait_until(lambda: all(map(has_risen, cluster.running)),
                    "the cluster version does not rise")
+    rig.outages.reservations_since = min(rig.outages.reservations_since, time.monotonic())
     rig.create_feeds()
 
 

@@ -140,6 +140,16 @@ def test_Errors_AreExcusedOnlyForCallsThatOverlapAnOutage():
             outages.check([Call("bank", "audit", began, ended, "error")])
 
 
+def test_Errors_OfTheSlowAudit_AreExcusedOnlyWithoutReservations():
+    outages = Outages(lambda: 100)
+    outages.reservations_since = 20
+    outages.check([Call("shop", "audit", 19, 49, "conflict")])
+    for call in (Call("shop", "audit", 21, 51, "conflict"), Call("shop", "audit", 19),
+                 Call("shop", "order", 1, 9, "conflict"), Call("bank", "audit", 1, 9, "conflict")):
+        with pytest.raises(Finding):
+            outages.check([call])
+
+
 def test_Errors_CallThatHangs_IsRejected():
     with pytest.raises(Finding, match="no result"):
         Outages(lambda: CALL_LIMIT_S + 2).check([Call("cache", "write and follow", 1)])
