@@ -176,7 +176,7 @@ TEST_F(LineageTest, MergeThatIsNotCommittedYet_GivesNoPositionFromBeforeIt) {
                                   *executor_, env_.clock(), [] {});
   EXPECT_EQ(watch->from(), at);
   const auto lineage = feed_.lineage_of(left.id, "", "", kv::Revision(kFirstRevision));
-  ASSERT_TRUE(lineage) << "no change is lost, so the client must not be told to start over";
+  ASSERT_TRUE(lineage) << "no change is lost, so the client must not get 410";
   EXPECT_TRUE(lineage->is_pending) << "the left range may have more changes";
 
   commit(range_of("a"), at.value);
