@@ -87,10 +87,11 @@ func (a *attempt) encode(extra []byte) {
 // encodeHead returns a buffer that has room for spareBytes more.
 func (a *attempt) encodeHead(extra []byte, bodyBytes, spareBytes int) []byte {
 	r := a.request
-	size := 256 + len(r.target) + len(r.header) + len(extra) + len(a.credentials.authorization) + spareBytes
+	size := 288 + len(r.target) + len(r.header) + len(extra) + len(a.credentials.authorization) + spareBytes
 	head := appendAll(make([]byte, 0, size), r.method, " ", r.target, " HTTP/1.1\r\n")
 	a.commonAt = len(head)
 	head = appendAll(head, "Host: ", a.to.String(), "\r\nUser-Agent: multiraft-go\r\nX-Request-Id: ", a.id, "\r\n")
+	head = append(head, "Accept-Encoding: identity\r\n"...)
 	if !r.isAnonymous {
 		head = append(head, a.credentials.authorization...)
 	}

@@ -103,6 +103,10 @@ func noResponse(from fmt.Stringer) *Error {
 }
 
 func networkError(to *address, err error, wasConnected bool) *Error {
+	if err == errEncoded {
+		return unavailable("encoded_response", fmt.Sprintf(
+			"%v: %v; turn off compression in the proxy, which ignores Accept-Encoding: identity", to, err))
+	}
 	code, advice := "connection_lost", "the connection broke"
 	operation := &net.OpError{}
 	errors.As(err, &operation)

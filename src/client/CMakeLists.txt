@@ -12,6 +12,7 @@ mr_module(client
 mr_test(client_test
   SOURCES caller_test.cc endpoint_test.cc response_parser_test.cc attempt_test.cc client_test.cc
           credential_files_test.cc event_stream_test.cc hedge_timer_test.cc host_names_test.cc
-          policy_test.cc
+          policy_test.cc response_table_test.cc
   DEPS mr_client mr_env_sim mr_env_posix mr_security Boost::json
-  DEFINES MULTIRAFT_POLICY_TABLE="${PROJECT_SOURCE_DIR}/clients/policy.json")
+  DEFINES MULTIRAFT_POLICY_TABLE="${PROJECT_SOURCE_DIR}/clients/policy.json"
+          MULTIRAFT_RESPONSE_TABLE="${PROJECT_SOURCE_DIR}/clients/responses.json")

@@ -46,6 +46,18 @@ TEST_F(AttemptTest, ResponseWithAnotherId_CountsAsLost) {
   EXPECT_EQ(ids.size(), 4U);
 }
 
+TEST_F(AttemptTest, CompressedResponse_IsRefused_AndLeavesAWriteInDoubt) {
+  ScriptedServer& proxy = serve("a", {answer(200, "packed", "Content-Encoding: zstd\r\n")});
+  connect_to({"a"});
+  const Status status = call(get()).status();
+  EXPECT_EQ(status.code(), StatusCode::kUnavailable);
+  EXPECT_NE(status.message().find("turn off compression"), std::string::npos);
+  EXPECT_EQ(call(put()).status().code(), StatusCode::kUnknownOutcome);
+  EXPECT_EQ(call(get(), collect()).status().code(), StatusCode::kUnavailable);
+  EXPECT_EQ(collected_, "");
+  EXPECT_EQ(field_in(proxy.requests.at(0), "Accept-Encoding"), "identity");
+}
+
 TEST_F(AttemptTest, ProxyThatReplacesEveryId_CostsOneProbe_AndNoWrite) {
   ScriptedServer& proxy = serve("a", {answer(200, "x")});
   proxy.fields = "X-Request-Id: of-the-proxy\r\n";

@@ -27,7 +27,8 @@ TEST_F(CallerTest, Request_ArrivesAsGiven) {
             "PUT /v1/groups/1/kv/k HTTP/1.1\r\nHost: a:9090\r\nIf-Match: \"6\"??Forged: yes\r\n"
             "X-Request-Id: " +
                 field_in(sent, "X-Request-Id") +
-                "\r\nMultiraft-Timeout: 14499\r\nContent-Length: 1\r\n\r\nv");
+                "\r\nMultiraft-Timeout: 14499\r\nAccept-Encoding: identity\r\n"
+                "Content-Length: 1\r\n\r\nv");
 }
 
 TEST_F(CallerTest, NobodyListens_NextEndpointIsAsked_AndFirstTheNextTime) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/assert.h"
+#include "client/fields.h"
 #include "env/peer.h"
 
 namespace multiraft::client {
@@ -24,6 +25,8 @@ std::string head_of(const Request& request, const std::string& host) {
   for (const Field& field : request.fields) {
     head += without_line_ends(field.name) + ": " + without_line_ends(field.value) + "\r\n";
   }
+  // Without this header, a proxy may choose any coding.
+  if (!has_field(request, "Accept-Encoding")) head += "Accept-Encoding: identity\r\n";
   if (!request.content_type.empty()) {
     head += "Content-Type: " + without_line_ends(request.content_type) + "\r\n";
   }
@@ -104,7 +107,8 @@ void Connection::on_read(const Result<size_t>& n) {
   }
   if (!n || *n == 0) {
     open_ = false;
-    if (parser_->finish() && parser_->is_complete()) return complete();
+    // After a reset, a body that has no length may lack its end.
+    if (n && parser_->finish() && parser_->is_complete()) return complete();
     if (n.status().code() == StatusCode::kInvalidArgument && env::peer_of(*stream_).is_tls) {
       return fail(n.status().message(), StatusCode::kUnavailable);
     }

@@ -24,7 +24,8 @@ class ResponseParser {
   ResponseParser(bool answers_head, Events events);
   ~ResponseParser();
 
-  /// Processes the next bytes of the stream. kCorruption: not an HTTP response.
+  /// Processes the next bytes of the stream. kCorruption: not an HTTP response, or its body has a
+  /// coding such as gzip. The parser must then not be used again.
   Status feed(std::string_view bytes);
   /// The connection has ended. kUnavailable if the response is incomplete.
   Status finish();

@@ -13,7 +13,7 @@ from multiraft import InvalidRequest
 from multiraft._bundle_parser import BundleParser, Part
 from multiraft._credentials import parse_token_file
 from multiraft._event_stream import EventStream
-from multiraft._http import ResponseParser
+from multiraft._http import EncodedResponse, ResponseParser
 from multiraft._settings import parse_seconds
 from multiraft._values import Event
 
@@ -69,7 +69,7 @@ def parse_response(pieces: list[bytes]) -> tuple[int, str | None, bytes] | None:
         for piece in pieces:
             parser.feed(piece)
             body += parser.take_body()
-    except ValueError:
+    except (ValueError, EncodedResponse):
         return None
     parser.feed_end()
     return (parser.status, parser.fields.get("etag"), body) if parser.is_complete else None
@@ -79,6 +79,7 @@ def check_http(rng: random.Random) -> None:
     chunks = b"".join(b"%x\r\n%s\r\n" % (len(piece), piece) for piece in [*split(BODY, rng), b""])
     response = rng.choice([b"", b"HTTP/1.1 100 Continue\r\n\r\n"])
     response += b"HTTP/1.1 200 OK\r\nETag: 7\r\n" + rng.choice([b"", b"Connection: close\r\n"])
+    response += rng.choice([b"", b"Content-Encoding:\r\n identity\r\n"])
     response += rng.choice([
         b"Transfer-Encoding: chunked\r\n\r\n" + chunks,
         b"Content-Length: %d\r\n\r\n" % len(BODY) + BODY,

@@ -56,11 +56,14 @@ class Handler(BaseHTTPRequestHandler):
         else:
             self.respond(200, b"%d" % self.client_address[1])
 
-    do_POST = do_DELETE = do_GET
+    do_PUT = do_POST = do_DELETE = do_GET
 
     def respond(self, status, body, is_stream=False):
         length = "" if is_stream else f"Content-Length: {len(body)}\r\n"
         head = f'HTTP/1.1 {status} \r\nMultiraft-Served-By: 1\r\nETag: "1"\r\n{length}'
+        if self.path.startswith(self.server.compressed_paths):
+            assert self.headers["Accept-Encoding"] == "identity"
+            head += "Content-Encoding: zstd\r\n"
         head += f"X-Request-Id: {self.headers['X-Request-Id']}\r\n\r\n"
         self.wfile.write(head.encode() + body)
         self.close_connection = is_stream
@@ -71,6 +74,7 @@ class Handler(BaseHTTPRequestHandler):
 class Node(ThreadingHTTPServer):
     request_queue_size = 256
     silent_paths = ()
+    compressed_paths = ()
     may_resume = None  # If set, a stream ends after its first event, and resuming waits for this.
 
     def __init__(self):
@@ -116,6 +120,18 @@ def output_of(program, *arguments):
     environment = {**os.environ, "PYTHONPATH": os.pathsep.join([source, *sys.path])}
     command = [sys.executable, "-c", textwrap.dedent(program), *arguments]
     return subprocess.check_output(command, env=environment, text=True, timeout=DEADLINE_S).split()
+
+
+# -- Proxies.
+
+
+def test_CompressedResponse_IsRefused_AndLeavesAWriteInDoubt(node: Node) -> None:
+    node.compressed_paths = ("/v1/kv",)
+    with multiraft.Client(node.address, timeout=2) as db:
+        with pytest.raises(multiraft.Unavailable, match="turn off compression.*encoded_response"):
+            db.get("k")
+        with pytest.raises(multiraft.OutcomeUnknown, match="turn off compression"):
+            db.put("k", "v")
 
 
 # -- Forks, threads and event loops.

@@ -45,6 +45,7 @@ export class Sender {
     const defaultPort = secrets.tls ? ":443" : ":80";
     const headers: Record<string, string> = {
       "Host": name.endsWith(defaultPort) ? name.slice(0, -defaultPort.length) : name,
+      "Accept-Encoding": "identity",
       "Multiraft-Leader-Wait": LEADER_WAIT_MS,
     };
     if (clusterId) headers["Multiraft-Cluster"] = clusterId;

@@ -18,6 +18,10 @@ const QUEUED = unavailable(
 const REPLACED = unavailable(
   "wrong_cluster", "another cluster has replaced the one that was in use; start over");
 
+/** What a node, a TLS handshake or a coding shows explains more than a missing response does. */
+const namesCause = ({ requestId, code }: Problem) =>
+  !!requestId || code === "tls" || code === "encoded_response";
+
 export interface CallOwner {
   readonly cluster: Cluster;
   readonly admission: Admission;
@@ -125,7 +129,7 @@ export class Call {
 
   #explain(): Problem {
     const reason = this.#reason;
-    if (reason && (this.#hasGivenUp || reason.requestId || reason.code === "tls")) return reason;
+    if (reason && (this.#hasGivenUp || namesCause(reason))) return reason;
     const silent = this.#open.at(-1);
     if (silent) return noResponse(silent.address);
     const isUnsafe = this.#isInDoubt && !("Idempotency-Time" in this.request.headers);
@@ -333,8 +337,7 @@ export class Call {
   }
 
   #planRetry(attempt: Attempt, reply: Reply, problem: Problem, reaction: policy.Reaction) {
-    // What a node or a TLS handshake has said explains more than a missing response does.
-    const isExplained = this.#reason?.requestId || this.#reason?.code === "tls";
+    const isExplained = this.#reason && namesCause(this.#reason);
     if (!this.#hasGivenUp && (reply.status || !isExplained)) this.#reason = problem;
     this.#lastFailure = { attempt, needsNewConnection: reaction.needsNewConnection };
     this.#noteTried(reply.address);

@@ -8,6 +8,9 @@ export const RESPONSE_BYTES_MAX = 128 << 20;
 const VERSION = "HTTP/1.";
 const STATUS_LINE = /^HTTP\/1\.([01]) ([1-9]\d\d)(?: [\t -~\x80-\xff]*)?\r\n$/;
 const FIELD_LINE = /^([\w!#$%&'*+.^`|~-]+):([\t -~\x80-\xff]*)\r\n$/;
+const FOLDED_LINE = /^[\t ][\t -~\x80-\xff]*\r\n$/;
+/** A proxy may repeat the length. */
+const LENGTH = /^(\d{1,15})(?:[\t ]*,[\t ]*\1)*$/;
 const CHUNK_LINE = /^([\da-f]{1,12})[\t ]*(?:;[\t -~\x80-\xff]*)?\r\n$/i;
 const NOT_IN_VALUE = /[^\t -~\x80-\xff]/;
 const NOT_IN_TARGET = /[^!-~]/;
@@ -51,6 +54,15 @@ type State =
 export const malformed = (why: string) =>
   new SyntaxError(`the response is not valid HTTP: ${why}`);
 
+/** The body has a coding such as gzip, so its bytes are not those that the node has sent. */
+export class EncodedResponse extends SyntaxError {}
+
+function refuseCodings(codings: string | undefined, allowed: string) {
+  if (codings?.toLowerCase().split(",").some((coding) => !["", allowed].includes(coding.trim()))) {
+    throw new EncodedResponse("the response is compressed or otherwise encoded");
+  }
+}
+
 /** Parses one response, in whatever pieces it arrives. It skips interim responses. */
 export class ResponseParser {
   /** Undefined until the head is complete. */
@@ -60,6 +72,8 @@ export class ResponseParser {
   #state: State = "status";
   #status = 0;
   #headers: ResponseHeaders = {};
+  /** The last header, which a folded line may still continue. */
+  #field?: { name: string; value: string };
   #partialLine = "";
   #lineBytesLeft = HEAD_BYTES_MAX;
   /** What remains of the body or of the chunk. */
@@ -70,7 +84,7 @@ export class ResponseParser {
     return this.#state === "nothing";
   }
 
-  /** Throws a `SyntaxError` if the response is malformed, and must then not be called again. */
+  /** Throws a `SyntaxError` if it refuses the response, and must then not be called again. */
   feed(data: Buffer) {
     let at = 0;
     while (at < data.length && !this.isComplete) {
@@ -146,7 +160,9 @@ export class ResponseParser {
         return;
       default:
         if (isEmpty) this.#state = "nothing";
-        else if (!FIELD_LINE.test(line)) throw malformed("a trailer is malformed");
+        else if (!FIELD_LINE.test(line) && !FOLDED_LINE.test(line)) {
+          throw malformed("a trailer is malformed");
+        }
     }
   }
 
@@ -162,15 +178,27 @@ export class ResponseParser {
 
   #takeField(line: string) {
     const match = FIELD_LINE.exec(line);
-    if (!match) throw malformed("a header is malformed");
-    const name = match[1]!.toLowerCase();
-    const value = match[2]!.trim();
+    if (match) {
+      this.#endField();
+      this.#field = { name: match[1]!.toLowerCase(), value: match[2]!.trim() };
+    } else if (this.#field && FOLDED_LINE.test(line)) {
+      this.#field.value = `${this.#field.value} ${line.trim()}`.trim();
+    } else {
+      throw malformed("a header is malformed");
+    }
+  }
+
+  #endField() {
+    if (!this.#field) return;
+    const { name, value } = this.#field;
+    this.#field = undefined;
     const earlier = this.#headers[name];
     if (earlier === undefined) this.#headers[name] = value;
     else if (!SINGLE_VALUED.includes(name)) this.#headers[name] = `${earlier}, ${value}`;
   }
 
   #endHead() {
+    this.#endField();
     const status = this.#status;
     if (status < 200) return void (this.#state = "status");
     const headers = this.#headers;
@@ -179,18 +207,21 @@ export class ResponseParser {
     if (status === 204 || status === 304) {
       this.#state = "nothing";
     } else if (encoding !== undefined) {
+      refuseCodings(encoding, "chunked");
       // With both headers, a proxy may see the end of the body elsewhere than this parser does.
       if (length !== undefined) throw malformed("it has both a length and a transfer encoding");
       if (encoding.toLowerCase() !== "chunked") throw malformed("its transfer encoding is unknown");
       this.#state = "chunkSize";
     } else if (length !== undefined) {
-      if (!/^\d{1,15}$/.test(length)) throw malformed("its length is not a number");
-      this.#dataBytesLeft = Number(length);
+      const match = LENGTH.exec(length);
+      if (!match) throw malformed("its length is not a number");
+      this.#dataBytesLeft = Number(match[1]);
       this.#state = this.#dataBytesLeft > 0 ? "body" : "nothing";
     } else {
       this.#dataBytesLeft = Infinity;
       this.#state = "bodyUntilEnd";
     }
+    if (!this.isComplete) refuseCodings(headers["content-encoding"], "identity");
     this.#lineBytesLeft = HEAD_BYTES_MAX;
     this.head = { status, headers };
   }

@@ -3,7 +3,7 @@ import type { Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 import type { Address } from "./address";
 import { type Problem, unavailable } from "./errors";
-import type { ResponseHead, ResponseHeaders } from "./http";
+import { EncodedResponse, type ResponseHead, type ResponseHeaders } from "./http";
 import { type Cause, errorKind } from "./policy";
 import type { Reply, Request } from "./request";
 
@@ -62,13 +62,17 @@ export function wrongCluster({ name }: Address, found: string, expected: string)
 
 /** Takes a result of `networkProblem`. */
 export const causeOf = ({ code }: Problem): Cause =>
-  code === "connection_lost" ? "broken" : "unreachable";
+  code === "connection_lost" || code === "encoded_response" ? "broken" : "unreachable";
 
 export function networkProblem({ name }: Address, error: Error, socket: Socket): Problem {
   const { code = "", syscall } = error as NodeJS.ErrnoException;
   // The error is not kept as the cause, because it may hold received bytes that echo the token.
   const explain = (kind: string, advice: string) =>
     unavailable(kind, `${name}: ${advice}: ${error.message.trim() || code}`);
+  if (error instanceof EncodedResponse) {
+    const advice = "turn off compression in the proxy, which ignores Accept-Encoding: identity";
+    return unavailable("encoded_response", `${name}: ${error.message}; ${advice}`);
+  }
   if (syscall === "connect") {
     return explain("unreachable", "cannot connect; check the address and that the node is running");
   }

@@ -174,3 +174,16 @@ test("the error for a common mistake names it", async (t) => {
     await assert.rejects(call, { constructor: InvalidRequest, detail }, String(call));
   }
 });
+
+test("a compressed response is refused, and leaves a write in doubt", async (t) => {
+  const node = await startNode(t, {
+    handle: (response) => response.setHeader("Content-Encoding", "zstd").end("packed"),
+  });
+  const db = connect(t, node, { timeout: 2 });
+  const refusal = { code: "encoded_response", message: /turn off compression/ };
+  await Promise.all([
+    assert.rejects(db.get("a"), { name: "Unavailable", ...refusal }),
+    assert.rejects(db.put("a", "b"), { name: "OutcomeUnknown", ...refusal }),
+  ]);
+  assert.equal(node.requests[0].headers["accept-encoding"], "identity");
+});

@@ -1,9 +1,13 @@
 // The syntax of requests and responses, without a socket.
 import assert from "node:assert/strict";
+import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { formatHead, formatHeaders, HEAD_BYTES_MAX, ResponseParser } from "../dist/http.js";
+import {
+  EncodedResponse, formatHead, formatHeaders, HEAD_BYTES_MAX, ResponseParser,
+} from "../dist/http.js";
 import { seededRandom } from "./mock_node.mjs";
 
+const { cases } = JSON.parse(readFileSync(new URL("../../responses.json", import.meta.url)));
 const OK = "HTTP/1.1 200 OK\r\n";
 const CHUNKED = `${OK}Transfer-Encoding: chunked\r\n\r\n`;
 
@@ -18,7 +22,7 @@ function parse(...pieces) {
     }
   } catch (error) {
     assert.ok(error instanceof SyntaxError, error);
-    return "malformed";
+    return error instanceof EncodedResponse ? "encoded" : "malformed";
   }
   if (!parser.isComplete) parser.feedEnd();
   if (!parser.isComplete) return "truncated";
@@ -26,42 +30,30 @@ function parse(...pieces) {
   return { status, headers: { ...headers }, body, closes };
 }
 
-const VALID = {
-  "a length": [`${OK}Content-Length: 5\r\nETag:\t"7" \r\n\r\n\r\n\r\n\xff`,
-    { headers: { "content-length": "5", "etag": '"7"' }, body: "\r\n\r\n\xff" }],
-  "an empty body and no reason": ["HTTP/1.1 404\r\ncontent-length:0\r\n\r\n",
-    { status: 404, headers: { "content-length": "0" } }],
-  "chunks, extensions and a trailer": [
-    `${CHUNKED}2;a=b\r\n0\r\r\n00A \r\n0123456789\r\n0\r\nChecksum: 1\r\n\r\n`,
-    { headers: { "transfer-encoding": "chunked" }, body: "0\r0123456789" }],
-  "interim responses": [
-    "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 103 Hints\r\nLink: a\r\n\r\nHTTP/1.1 204 \r\n\r\n",
-    { status: 204 }],
-  "a length that a 304 only reports": ["HTTP/1.1 304 Same\r\nContent-Length: 9\r\n\r\n",
-    { status: 304, headers: { "content-length": "9" } }],
-  "Connection: close": ["HTTP/1.1 204 None\r\nConnection: a, Close\r\n\r\n",
-    { status: 204, headers: { connection: "a, Close" }, closes: true }],
-  "HTTP/1.0": ["HTTP/1.0 204 None\r\n\r\n", { status: 204, closes: true }],
-  "repeated and unusual headers": [
-    "HTTP/1.1 204 None\r\nVia: a\r\nvia: b\r\nETag: 1\r\nETag: 2\r\nConstructor: \xe4\r\n\r\n",
-    { status: 204, headers: { via: "a, b", etag: "1", constructor: "\xe4" } }],
-};
-
-for (const [name, [text, fields]] of Object.entries(VALID)) {
-  test(`a response with ${name} is parsed wherever it is split, and only if it is whole`, () => {
-    const expected = { status: 200, headers: {}, body: "", closes: false, ...fields };
-    assert.deepEqual(parse(...text), expected);
+for (const { name, text, then, error, ends_with_connection: endsWithConnection } of cases) {
+  test(`responses.json: ${name}`, () => {
+    const expected = error ?? { headers: {}, closes: false, ...then };
+    const parseCase = (...pieces) => {
+      const result = parse(...pieces);
+      if (!result.headers) return result;
+      const headers = Object.keys(then?.headers ?? {}).map((key) => [key, result.headers[key]]);
+      return { ...result, headers: Object.fromEntries(headers) };
+    };
+    assert.deepEqual(parseCase(...text), expected);
     for (let cut = 0; cut < text.length; cut++) {
-      assert.deepEqual(parse(text.slice(0, cut), text.slice(cut)), expected);
+      assert.deepEqual(parseCase(text.slice(0, cut), text.slice(cut)), expected);
+    }
+    if (error || endsWithConnection) return;
+    assert.deepEqual(parseCase(`${text}H`), { ...expected, closes: true });
+    for (let cut = 0; cut < text.length; cut++) {
       assert.equal(parse(text.slice(0, cut)), "truncated");
     }
-    assert.deepEqual(parse(`${text}H`), { ...expected, closes: true });
   });
 }
 
-test("a body without a length ends with the connection", () => {
-  assert.deepEqual(parse(`${OK}\r\nab`, "c"),
-    { status: 200, headers: {}, body: "abc", closes: true });
+test("repeated headers are joined, and any name is allowed", () => {
+  const { headers } = parse(`${OK}Via: a\r\nvia: b\r\nConstructor: \xe4\r\n\r\n`);
+  assert.deepEqual(headers, { via: "a, b", constructor: "\xe4" });
 });
 
 test("a malformed or ambiguous response is refused", () => {
@@ -69,11 +61,9 @@ test("a malformed or ambiguous response is refused", () => {
   for (const text of [
     "\x15\x03\x03", "SSH-2.0", "HTTP/2 200\r\n", "HTTP/1.1 20 OK\r\n", "HTTP/1.1 2000\r\n",
     "HTTP/1.1 200 OK\n", "HTTP/1.1 101 Switching\r\n",
-    ...["a", ": b", "a : b", "a: b\r\n c", "a: b\rc", "a: \0", "a: b\nc: d"].map((line) =>
+    ...["a", ": b", "a : b", "a: b\rc", "a: \0", "a: b\nc: d"].map((line) =>
       `${OK}${line}\r\n`),
     ...lengths.map((length) => `${OK}Content-Length: ${length}\r\n\r\n`),
-    `${OK}Transfer-Encoding: gzip, chunked\r\n\r\n`,
-    `${OK}Transfer-Encoding: chunked\r\nContent-Length: 1\r\n\r\n`,
     ...["", "-1", "0x1", "g", "f".repeat(13), "1\r\nab", "0\r\nHTTP/1.1 200 OK"].map((line) =>
       `${CHUNKED}${line}\r\n`),
   ]) {
@@ -128,7 +118,7 @@ test("any body is returned as it was sent, in any framing and any packets", () =
 });
 
 test("a damaged response has the same result however it is split", () => {
-  const texts = Object.values(VALID).map(([text]) => text);
+  const texts = cases.map(({ text }) => text);
   for (let seed = 1; seed <= SEEDS; seed++) {
     const below = seededRandom(seed);
     let text = texts[below(texts.length)];

@@ -10,6 +10,7 @@ from ._addresses import NEVER, Address
 from ._cluster import OtherRequest, WrongCluster
 from ._connection import Interrupted
 from ._gate import Gate
+from ._http import EncodedResponse
 from ._messages import NotANode, Request, Response, Stamp
 from ._policy import PROBE_AFTER_SECONDS
 from ._pool import Exchange
@@ -517,6 +518,9 @@ class Call:
         elif has(ssl.SSLError):
             code, advice = "tls", "check that the nodes use TLS and accept the client certificate"
         causes = "; ".join(f"{address}: {failure}" for address, failure in known.items())
+        if has(EncodedResponse):
+            advice = "turn off compression in the proxy, which ignores Accept-Encoding: identity"
+            return Unavailable(f"cannot read the response ({causes}): {advice}", "encoded_response")
         if cluster.current and not self._failures and not self._are_addresses_down():
             advice = "raise the timeout, or check the load and the health of the nodes"
             return Unavailable(f"the cluster is reachable, but slow ({causes}): {advice}", code)

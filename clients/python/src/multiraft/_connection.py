@@ -7,7 +7,7 @@ import sys
 from collections.abc import Callable
 
 from ._addresses import Address
-from ._http import ResponseParser
+from ._http import EncodedResponse, ResponseParser
 from ._system import now, reraise_if_foreign
 
 if sys.platform == "linux":
@@ -130,13 +130,15 @@ class Connection(abc.ABC):
         self._write(request)
 
     def _on_data(self, data: bytes) -> None:
+        if self.failure:
+            return  # The body of a refused response must not be parsed as another response.
         self.active_at = now()
         try:
             if self._session is None or self.response.is_complete:
                 self.response.feed(data)
             else:
                 self._decrypt(self._session, data)
-        except ssl.SSLError as error:
+        except (ssl.SSLError, EncodedResponse) as error:
             self._fail(error)
         except ValueError as error:
             reraise_if_foreign(error)
@@ -160,6 +162,8 @@ class Connection(abc.ABC):
             self._write(self._outgoing.read())
 
     def _on_end(self) -> None:
+        if self.failure:
+            return  # The end of the connection must not complete a refused response.
         self.response.feed_end()
         if self._session is not None and not self.was_sent:
             self._fail(ssl.SSLEOFError(ssl.SSL_ERROR_EOF, "the TLS handshake was cut off"))
