@@ -33,6 +33,8 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     MR_ASSERT(profile.status().code() == StatusCode::kInvalidArgument);
   } else if (profile->process.empty()) {
     check(profile->keys);
+  } else {
+    MR_ASSERT(profile->keys == s3::Credentials());
   }
   return 0;
 }

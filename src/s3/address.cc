@@ -135,7 +135,8 @@ Result<Address> resolve_address(const Options& options) {
   if (address.region.empty()) address.region = "us-east-1";
   if (address.region.size() > 63 || !is_alphanumeric_or(address.region, "-_")) {
     return invalid_address(
-        "the S3 region (--s3-region or AWS_REGION) must be a name such as eu-west-1");
+        "the S3 region (--s3-region, AWS_REGION or the profile's region) must be a name such as "
+        "eu-west-1");
   }
   const std::string endpoint =
       option_or_variable(options, options.endpoint, {"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"});

@@ -97,7 +97,12 @@ struct Client::Download {
   }
 };
 
-Result<std::unique_ptr<Client>> Client::open(env::Environment& env, const Options& options) {
+Result<std::unique_ptr<Client>> Client::open(env::Environment& env, const Options& given) {
+  const auto profile = select_profile(env.file_system(), given);
+  if (!profile) return profile.status();
+  const Result<Options> applied = apply_profile(given, *profile);
+  if (!applied) return applied.status();
+  const Options& options = *applied;
   auto address = resolve_address(options);
   if (!address) return address.status();
   RetryLimits limits{.duration_ns = options.retry_ns};
@@ -109,14 +114,16 @@ Result<std::unique_ptr<Client>> Client::open(env::Environment& env, const Option
   const std::string ca_bundle = options.variable("AWS_CA_BUNDLE");
   if (!ca_bundle.empty()) {
     if (const auto file = env.file_system().open(ca_bundle, env::OpenMode::kRead); !file) {
-      return Status(StatusCode::kInvalidArgument, "AWS_CA_BUNDLE: " + file.status().message());
+      return Status(StatusCode::kInvalidArgument,
+                    "AWS_CA_BUNDLE or the profile's ca_bundle: " + file.status().message());
     }
   }
   const Result<CurlLibrary>& curl = curl_library();
   if (!curl) return curl.status();
   auto transfers =
       std::make_unique<Transfers>(*curl, env.clock(), TransferOptions{ca_bundle, options.stall_ns});
-  auto credentials = choose_credentials(env.file_system(), *transfers, options, address->region);
+  auto credentials =
+      choose_credentials(env.file_system(), *transfers, options, address->region, *profile);
   if (!credentials) return credentials.status();
   return std::make_unique<Client>(env, std::move(*address), std::move(*credentials),
                                   std::move(transfers), limits);

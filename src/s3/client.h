@@ -24,7 +24,7 @@ struct RetryLimits {
 /// further effect. Keys include the prefix.
 class Client {
  public:
-  static Result<std::unique_ptr<Client>> open(env::Environment& env, const Options& options);
+  static Result<std::unique_ptr<Client>> open(env::Environment& env, const Options& given);
   /// `credentials` may use `transfers`.
   Client(env::Environment& env, Address address, CredentialOrigin credentials,
          std::unique_ptr<Transfers> transfers, RetryLimits limits);

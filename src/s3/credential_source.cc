@@ -26,17 +26,35 @@ Result<Profile> read_profile(env::FileSystem& fs, const std::string& path, std::
   return profile;
 }
 
-Result<CredentialOrigin> origin_in_file(env::FileSystem& fs, const std::string& path,
+bool has_variable(const Options& options, const char* name) {
+  return !trim_blanks(options.variable(name)).empty();
+}
+
+/// A continuous backup records the endpoint as a part of its location, and takes it from the flag
+/// or the variables. The profile's endpoint is therefore refused instead of used.
+Status check_endpoint(const Options& options, const SelectedProfile& profile) {
+  if (!trim_blanks(options.endpoint).empty()) return Status::ok();
+  std::string setting = profile.settings.endpoint_setting;
+  if (has_variable(options, "AWS_ENDPOINT_URL_S3") || has_variable(options, "AWS_ENDPOINT_URL")) {
+    setting = profile.settings.ignores_endpoint_variables ? "ignore_configured_endpoint_urls" : "";
+  }
+  if (setting.empty()) return Status::ok();
+  return {StatusCode::kInvalidArgument,
+          profile.path + ": the profile [" + profile.name + "] has " + setting +
+              ", which is not supported; give the URL of the server with --s3-endpoint, or remove "
+              "that setting"};
+}
+
+Result<CredentialOrigin> origin_in_file(env::FileSystem& fs, const SelectedProfile& selected,
                                         const Options& options) {
-  std::string name = options.variable("AWS_PROFILE");
-  if (name.empty()) name = "default";
-  const Result<Profile> first = read_profile(fs, path, name);
-  if (!first) return first.status();
-  if (first->process.empty()) {
+  const std::string& path = selected.path;
+  const std::string& name = selected.name;
+  const Profile& first = selected.settings;
+  if (first.process.empty()) {
     // The file may be a pipe, which can be read only once.
     return CredentialOrigin{
         Kind::kFile, path,
-        [&fs, path, name, unused = std::optional(first->keys)]() mutable -> Result<Credentials> {
+        [&fs, path, name, unused = std::optional(first.keys)]() mutable -> Result<Credentials> {
           if (unused) return *std::exchange(unused, std::nullopt);
           const Result<Profile> profile = read_profile(fs, path, name);
           if (!profile) return profile.status();
@@ -49,7 +67,7 @@ Result<CredentialOrigin> origin_in_file(env::FileSystem& fs, const std::string& 
   }
   return CredentialOrigin{
       Kind::kProvider, "the credential_process of " + path,
-      [run = options.run_command, command = first->process]() -> Result<Credentials> {
+      [run = options.run_command, command = first.process]() -> Result<Credentials> {
         const Result<std::string> output = run(command);
         if (!output) return output.status();
         return parse_issued_credentials(*output, Issuer::kProcess);
@@ -58,18 +76,44 @@ Result<CredentialOrigin> origin_in_file(env::FileSystem& fs, const std::string& 
 
 }  // namespace
 
+Result<std::optional<SelectedProfile>> select_profile(env::FileSystem& fs, const Options& options) {
+  std::string path = options.credentials_file;
+  if (path.empty() && !has_variable(options, "AWS_ACCESS_KEY_ID")) {
+    path = options.variable("AWS_SHARED_CREDENTIALS_FILE");
+  }
+  if (path.empty()) return std::optional<SelectedProfile>();
+  std::string name = options.variable("AWS_PROFILE");
+  if (name.empty()) name = "default";
+  Result<Profile> profile = read_profile(fs, path, name);
+  if (!profile) return profile.status();
+  return std::optional(SelectedProfile{path, name, std::move(*profile)});
+}
+
+Result<Options> apply_profile(const Options& options,
+                              const std::optional<SelectedProfile>& profile) {
+  if (!profile) return options;
+  MR_RETURN_IF_ERROR(check_endpoint(options, *profile));
+  Options applied = options;
+  applied.variable = [variable = options.variable, region = profile->settings.region,
+                      ca_bundle = profile->settings.ca_bundle](const std::string& name) {
+    std::string value = variable(name);
+    if (!trim_blanks(value).empty()) return value;
+    // Of all the flags and variables for the region, this one has the lowest precedence.
+    if (name == "AWS_DEFAULT_REGION") return region;
+    return name == "AWS_CA_BUNDLE" ? ca_bundle : value;
+  };
+  return applied;
+}
+
 Result<CredentialOrigin> choose_credentials(env::FileSystem& fs, Transfers& transfers,
-                                            const Options& options, const std::string& region) {
+                                            const Options& options, const std::string& region,
+                                            const std::optional<SelectedProfile>& profile) {
+  if (profile) return origin_in_file(fs, *profile, options);
   const auto variable = [&](const char* name) {
     return std::string(trim_blanks(options.variable(name)));
   };
   const Credentials given{variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY"),
                           variable("AWS_SESSION_TOKEN")};
-  std::string path = options.credentials_file;
-  if (path.empty() && given.access_key_id.empty()) {
-    path = options.variable("AWS_SHARED_CREDENTIALS_FILE");
-  }
-  if (!path.empty()) return origin_in_file(fs, path, options);
   if (!given.access_key_id.empty() && !given.secret_access_key.empty()) {
     MR_RETURN_IF_ERROR(check_credentials(given));
     return CredentialOrigin{Kind::kVariables, "the AWS_* variables",
@@ -77,6 +121,11 @@ Result<CredentialOrigin> choose_credentials(env::FileSystem& fs, Transfers& tran
   }
   // Half of a pair of keys is a mistake, and must not silently select another identity.
   if (given.access_key_id.empty() && given.secret_access_key.empty()) {
+    if (has_variable(options, "AWS_PROFILE")) {
+      return Status(StatusCode::kInvalidArgument,
+                    "AWS_PROFILE is set, but ~/.aws is not read automatically; give the file of "
+                    "that profile with --s3-credentials, or unset AWS_PROFILE");
+    }
     const Result<std::optional<Role>> role = find_role(options, region);
     if (!role) return role.status();
     if (const std::optional<Role>& found = *role) {

@@ -26,10 +26,25 @@ struct CredentialOrigin {
   std::function<Result<Credentials>()> fetch;
 };
 
+struct SelectedProfile {
+  std::string path;
+  std::string name;
+  Profile settings;
+};
+
+/// Reads the profile that the options select. Nullopt if the credentials are not in a file.
+Result<std::optional<SelectedProfile>> select_profile(env::FileSystem& fs, const Options& options);
+
+/// Returns options in which the profile supplies what no flag and no variable sets. Refuses a
+/// profile that would choose another server.
+Result<Options> apply_profile(const Options& options,
+                              const std::optional<SelectedProfile>& profile);
+
 /// Checks the settings, but makes no request and runs no command. `fs` and `transfers` outlive the
 /// result.
 Result<CredentialOrigin> choose_credentials(env::FileSystem& fs, Transfers& transfers,
-                                            const Options& options, const std::string& region);
+                                            const Options& options, const std::string& region,
+                                            const std::optional<SelectedProfile>& profile);
 
 /// Thread-safe. Calls block while they fetch, and one fetch serves all threads that wait for it.
 class CredentialSource {

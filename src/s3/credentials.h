@@ -25,9 +25,15 @@ Status check_credentials(const Credentials& credentials);
 struct Profile {
   Credentials keys;
   std::string process;  ///< The command of credential_process. Empty if the profile has keys.
+  std::string region{};
+  std::string ca_bundle{};
+  /// The name of a setting that chooses another server than the default one, or "".
+  std::string endpoint_setting{};
+  bool ignores_endpoint_variables = false;  ///< As ignore_configured_endpoint_urls.
 };
 /// Reads a profile in the format of ~/.aws/credentials or ~/.aws/config. Lines before the first
-/// section belong to the profile "default".
+/// section belong to the profile "default". Refuses a profile that gets its identity in a way that
+/// is not supported, such as role_arn.
 Result<Profile> parse_profile(std::string_view file, std::string_view name);
 
 enum class Issuer : uint8_t { kProcess, kContainer, kSts };

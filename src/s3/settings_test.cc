@@ -5,6 +5,7 @@
 #include <map>
 
 #include "s3/address.h"
+#include "s3/credential_source.h"
 #include "s3/credentials.h"
 #include "s3/responses.h"
 
@@ -86,6 +87,62 @@ TEST(CredentialsTest, InvalidFile_IsRefusedWithoutRepeatingIt) {
     EXPECT_EQ(status.code(), StatusCode::kInvalidArgument) << file;
     EXPECT_EQ(status.message().find("hunter2"), std::string::npos);
   }
+}
+
+Result<Options> with_profile(const Options& options, const std::string& lines) {
+  const Result<Profile> profile =
+      parse_profile("aws_access_key_id = id\naws_secret_access_key = s\n" + lines, "default");
+  if (!profile) return profile.status();
+  return apply_profile(options, SelectedProfile{"config", "default", *profile});
+}
+
+void expect_setting_refused(const Result<Options>& result, const std::string& name) {
+  EXPECT_EQ(result.status().code(), StatusCode::kInvalidArgument) << name;
+  EXPECT_NE(result.status().message().find(" has " + name + ","), std::string::npos) << name;
+  EXPECT_EQ(result.status().message().find("hunter2"), std::string::npos);
+}
+
+TEST(ProfileTest, RegionAndCaBundle_AreUsed_UnlessAFlagOrAVariableSetsThem) {
+  const std::string lines = "region = eu-west-1\nca_bundle = /ca.pem\nsts =\n  region = nested\n";
+  const auto region_of = [&](const Options& options) {
+    return resolve_address(*with_profile(options, lines))->region;
+  };
+  Options options = options_with("s3://b");
+  EXPECT_EQ(region_of(options), "eu-west-1");
+  EXPECT_EQ(with_profile(options, lines)->variable("AWS_CA_BUNDLE"), "/ca.pem");
+  options = options_with("s3://b", {{"AWS_DEFAULT_REGION", "variable"}, {"AWS_CA_BUNDLE", "/v"}});
+  EXPECT_EQ(region_of(options), "variable");
+  EXPECT_EQ(with_profile(options, lines)->variable("AWS_CA_BUNDLE"), "/v");
+  options.region = "flag";
+  EXPECT_EQ(region_of(options), "flag");
+}
+
+TEST(ProfileTest, OtherIdentity_IsRefusedByName_OnlyInTheSelectedProfile) {
+  for (const std::string name : {"role_arn", "source_profile", "credential_source",
+                                 "web_identity_token_file", "sso_session", "sso_start_url"}) {
+    expect_setting_refused(with_profile(options_with("s3://b"), name + " = hunter2"), name);
+    EXPECT_TRUE(with_profile(options_with("s3://b"), "[profile other]\n" + name + " = x"));
+  }
+}
+
+TEST(ProfileTest, OtherServer_IsRefusedByName_UnlessTheEndpointIsGiven) {
+  const Options with_variable = options_with("s3://b", {{"AWS_ENDPOINT_URL", "http://s3"}});
+  Options with_flag = with_variable;
+  with_flag.endpoint = "http://flag";
+  for (const auto& [name, lines] : std::map<std::string, std::string>{
+           {"endpoint_url", "s3 =\n  multipart_threshold = 1\nendpoint_url = http://hunter2"},
+           {"services", "services = private"},
+           {"use_fips_endpoint", "USE_FIPS_ENDPOINT = true"},
+           {"s3.endpoint_url", "s3 =\n\tendpoint_url = http://hunter2"},
+           {"s3.use_accelerate_endpoint", "s3 =\n  use_accelerate_endpoint = true"}}) {
+    expect_setting_refused(with_profile(options_with("s3://b"), lines), name);
+    EXPECT_TRUE(with_profile(with_variable, lines));
+    EXPECT_TRUE(with_profile(with_flag, lines));
+  }
+  const std::string ignoring = "ignore_configured_endpoint_urls = true";
+  expect_setting_refused(with_profile(with_variable, ignoring), "ignore_configured_endpoint_urls");
+  EXPECT_TRUE(with_profile(with_flag, ignoring));
+  EXPECT_TRUE(with_profile(options_with("s3://b"), "use_fips_endpoint = False\noutput = json"));
 }
 
 TEST(ResponsesTest, Listing_IsAcceptedOnlyIfComplete) {

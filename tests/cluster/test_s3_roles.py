@@ -165,3 +165,8 @@ def test_Process_MayLeaveADaemon(s3, tmp_path):
 def test_FailedProcess_IsReported(s3, tmp_path, command, expected):
     assert expected in fail(s3, "list", "", env=process(tmp_path, command))
     assert not s3.requests
+
+
+def test_Profile_WithoutAFile_IsRefused(s3):
+    assert "AWS_PROFILE is set" in fail(s3, "list", "", env=NO_KEYS | {"AWS_PROFILE": "b"})
+    assert not s3.requests
