@@ -1,24 +1,24 @@
 // Finds out who the user is, and asks for a token if the cluster wants one.
 
 import { render } from "preact";
-import { useEffect, useMemo, useState } from "preact/hooks";
-import { type Api, get, refusals, token } from "./lib/api";
+import { useMemo, useState } from "preact/hooks";
+import { type Api, get } from "./lib/api";
 import { usePoll } from "./lib/poll";
+import { Session, SessionContext, useSession } from "./lib/session";
+import { useStore } from "./lib/store";
 import { User, UserContext } from "./lib/user";
 import { Loaded, Notice } from "./parts/basics";
 import { Shell } from "./shell";
 import "./style.css";
 
-function SignIn({ wasRefused, onDone }: { wasRefused: boolean; onDone: () => void }) {
+function SignIn({ wasRefused }: { wasRefused: boolean }) {
   const [text, setText] = useState("");
   const [isMalformed, setMalformed] = useState(false);
   function submit(event: Event) {
     event.preventDefault();
     const isToken = /^[!-~]*$/.test(text.trim());
     setMalformed(!isToken);
-    if (!isToken) return;
-    if (text.trim()) token.set(text.trim());
-    onDone();
+    if (isToken) Session.signIn(text.trim() || null);
   }
   return <main class="sign-in"><form class="card" onSubmit={submit}>
     <h1 class="brand"><img src="icon.svg" alt="" />multiraft</h1>
@@ -37,26 +37,35 @@ function SignIn({ wasRefused, onDone }: { wasRefused: boolean; onDone: () => voi
   </form></main>;
 }
 
-function SignedIn({ signOut }: { signOut: () => void }) {
+function SignedIn() {
+  const session = useSession();
   // Asked again and again, so that the page follows changes of the user's grants.
-  const polled = usePoll(() => get<Api["Identity"]>("/v1/auth/whoami"), 5_000);
+  const polled = usePoll(async () => {
+    const identity = await get<Api["Identity"]>("/v1/auth/whoami");
+    session.identify(identity.user);
+    return identity;
+  }, 5_000);
   const user = useMemo(() => polled.data && new User(polled.data), [JSON.stringify(polled.data)]);
   if (!user) return <main><Loaded from={polled}>{() => null}</Loaded></main>;
-  return <UserContext.Provider value={user}>
-    <Shell signOut={token.get() ? signOut : undefined} />
-  </UserContext.Provider>;
+  return <UserContext.Provider value={user}><Shell /></UserContext.Provider>;
 }
 
-function App({ isStrict }: { isStrict: boolean }) {
-  const [state, setState] = useState(isStrict && !token.get() ? "out" : "in");
-  const leave = (next: string) => {
-    token.clear();
-    setState(next);
-  };
-  useEffect(() => refusals.subscribe(() => leave("refused")), []);
-  return state === "in" ? <SignedIn signOut={() => leave("out")} />
-    : <SignIn wasRefused={state === "refused"} onDone={() => setState("in")} />;
+function App() {
+  const session = useStore(Session.current);
+  if (session === "suspended") return null;
+  if (!(session instanceof Session)) return <SignIn wasRefused={session === "refused"} />;
+  // The key discards the state of all components when one session directly follows another.
+  return <SessionContext.Provider key={session} value={session}>
+    <SignedIn />
+  </SessionContext.Provider>;
 }
 
-void fetch("mode.txt").then((response) => response.text()).catch(() => "").then((mode) =>
-  render(<App isStrict={mode === "strict"} />, document.getElementById("app")!));
+void fetch("mode.txt").then((response) => response.text()).catch(() => "").then((mode) => {
+  const resume = () => Session.resume(mode === "strict");
+  // A browser may keep a page that the user has left, and show it again on Back. By then the user
+  // may have signed out in a later page of the same tab.
+  addEventListener("pagehide", () => Session.suspend());
+  addEventListener("pageshow", (event) => event.persisted && resume());
+  resume();
+  render(<App />, document.getElementById("app")!);
+});

@@ -2,9 +2,10 @@
 
 import type { ComponentChildren } from "preact";
 import { useEffect } from "preact/hooks";
-import { type Api, get, silentSince } from "./lib/api";
+import { type Api, get } from "./lib/api";
 import { place } from "./lib/location";
-import { OutdatedContext, outdatedPolls, usePoll } from "./lib/poll";
+import { OutdatedContext, usePoll } from "./lib/poll";
+import { useSession } from "./lib/session";
 import { useStore } from "./lib/store";
 import { useUser } from "./lib/user";
 import { Actions } from "./parts/action";
@@ -31,12 +32,13 @@ interface Page {
   show: () => ComponentChildren;
 }
 
-export function Shell({ signOut }: { signOut?: () => void }) {
+export function Shell() {
+  const session = useSession();
   const user = useUser();
   const { screen, parameters } = useStore(place);
-  const isOffline = useStore(silentSince) !== null;
+  const isOffline = useStore(session.silentSince) !== null;
   const monitors = user.is("monitor");
-  const outdated = useStore(outdatedPolls);
+  const outdated = useStore(session.outdatedPolls);
   const { data: cluster, outdated: isClusterOutdated } = usePoll(
     async () => (monitors ? get<Api["Cluster"]>("/v1/cluster") : undefined), 3_000, `${monitors}`);
   const health = usePoll(async () => (monitors ? get<Api["Health"]>("/v1/health") : undefined),
@@ -74,6 +76,7 @@ export function Shell({ signOut }: { signOut?: () => void }) {
   const page = pages.find(({ name }) => name === screen) ?? (screen ? undefined : pages[0]);
   useEffect(() => {
     document.title = `${page?.title ?? "Not found"} · multiraft`;
+    return () => void (document.title = "multiraft");
   }, [page?.title]);
 
   const state = isOffline ? "offline" : health.outdated ? "unknown" : health.data?.status;
@@ -89,7 +92,7 @@ export function Shell({ signOut }: { signOut?: () => void }) {
         {state && <Badge state={state} />}
         {cluster && <span class="muted">Node {cluster.node}<br />Version {cluster.version}</span>}
         {user.identity.user && <span>{user.identity.user}</span>}
-        {signOut && <button onClick={signOut}>Sign out</button>}
+        {session.token && <button onClick={() => session.end("signed_out")}>Sign out</button>}
       </div>
     </header>
     <main class={outdated.length > 0 ? "outdated" : ""}>

@@ -73,6 +73,11 @@ export class Tab {
     return this.page.getByRole("button", { name, exact: true });
   }
 
+  async signIn(token) {
+    await this.page.getByLabel("Token").fill(token);
+    await this.button("Sign in").click();
+  }
+
   /** Opens the dialog behind a button, fills its fields by their labels, and submits it. */
   async submit(name, fields = {}) {
     if (name) await this.button(name).click();

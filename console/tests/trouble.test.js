@@ -17,11 +17,6 @@ describe("hard settings", () => {
     return cluster;
   }
 
-  async function signIn(tab, token) {
-    await tab.page.getByLabel("Token").fill(token);
-    await tab.button("Sign in").click();
-  }
-
   test("a secure cluster offers what the user may do", async (context) => {
     const cluster = await start(context, 3, { isSecure: true, flags: ["-election_ms=4000"] });
     const [node] = cluster.nodes;
@@ -30,7 +25,7 @@ describe("hard settings", () => {
     const admin = await Tab.open(browser, node, "#/users");
     await admin.sees("Sign in");
     await admin.inspect("sign-in");
-    await signIn(admin, cluster.token);
+    await admin.signIn(cluster.token);
     await admin.act("Add a user", { Name: "ann", Grants: "reader sharded orders/" });
     await admin.page.getByRole("link", { name: "ann" }).click();
     await admin.submit("Create a token");
@@ -42,7 +37,7 @@ describe("hard settings", () => {
     const ann = await Tab.open(browser, cluster.nodes[1]);
     await eventually(async () => (await cluster.nodes[1].ask("GET", "/v1/auth/users/ann")).tokens,
       "node 2 knows the token");
-    await signIn(ann, token);
+    await ann.signIn(token);
     await ann.page.getByRole("link", { name: "orders/" }).click();
     await ann.page.getByRole("link", { name: "1", exact: true }).click();
     await ann.sees("paid");

@@ -1,19 +1,11 @@
 // Requests to the node that has served this page.
 
 import type { components } from "../../generated/openapi";
-import { Store } from "./store";
+import { Session } from "./session";
 
 export type Api = components["schemas"];
 
-const TOKEN = "multiraft-token";
 const READ_TIMEOUT_MS = 12_000;
-
-/** Since when the node has not answered; null while it does. */
-export const silentSince = new Store<number | null>(null);
-/** The HTTP status with which a proxy has last reported that silence; null without a proxy. */
-export const proxyStatus = new Store<number | null>(null);
-/** Counts the times that the node has refused the credentials. */
-export const refusals = new Store(0);
 
 export class Failure extends Error {
   /** Without a problem, the failure does not come from the node. */
@@ -28,13 +20,6 @@ export class Unreachable extends Failure {}
 export function failureOf(error: unknown): Failure {
   return error instanceof Failure ? error : new Failure(String(error));
 }
-
-/** The token is kept for this tab alone, and is gone when the tab is closed. */
-export const token = {
-  get: () => sessionStorage.getItem(TOKEN),
-  set: (text: string) => sessionStorage.setItem(TOKEN, text),
-  clear: () => sessionStorage.removeItem(TOKEN),
-};
 
 export type Query = Record<string, string | number | boolean | undefined>;
 
@@ -56,7 +41,8 @@ function urlOf(path: string, query: Query = {}): URL {
   return url;
 }
 
-function unanswered(method: string, status: number | null = null): Failure {
+function unanswered(session: Session, method: string, status: number | null = null): Failure {
+  const { silentSince, proxyStatus } = session;
   silentSince.set(silentSince.value ?? Date.now());
   proxyStatus.set(status);
   const cause = status === null ? "" : `: a proxy has returned HTTP status ${status}`;
@@ -72,8 +58,8 @@ const PROXY_ADVICE: Record<number, string> = {
   414: "Raise its limit for URLs (in nginx, large_client_header_buffers).",
 };
 
-function failureOfProxy(method: string, status: number): Failure {
-  if (status >= 500) return unanswered(method, status);
+function failureOfProxy(session: Session, method: string, status: number): Failure {
+  if (status >= 500) return unanswered(session, method, status);
   return new Failure(`A proxy has returned HTTP status ${status} in place of the node. ` +
     (PROXY_ADVICE[status] ?? "Check its configuration."));
 }
@@ -85,20 +71,26 @@ async function problemOf(response: Response): Promise<Api["Problem"] | undefined
   return problem?.code ? problem : undefined;
 }
 
-/** Returns a successful response, and throws a Failure for any other. */
+/**
+ * Returns a successful response, and throws a Failure for any other. The request belongs to the
+ * current session, and fails when that ends, so its caller cannot continue as the next user.
+ */
 export async function send(method: string, path: string, options: Options = {}) {
+  const session = Session.current.value;
+  if (!(session instanceof Session)) throw new Failure("You are not signed in.");
   const headers = new Headers(options.headers);
-  if (token.get()) headers.set("Authorization", `Bearer ${token.get()}`);
+  if (session.token) headers.set("Authorization", `Bearer ${session.token}`);
   if (options.json !== undefined) headers.set("Content-Type", "application/json");
   const body = options.json === undefined ? options.body : JSON.stringify(options.json);
-  const signal = method === "GET" ? AbortSignal.timeout(READ_TIMEOUT_MS) : null;
+  const signal = method === "GET"
+    ? AbortSignal.any([session.signal, AbortSignal.timeout(READ_TIMEOUT_MS)]) : session.signal;
   let response: Response;
   try {
     response = await fetch(urlOf(path, options.query), {
       method, headers, body, signal, cache: "no-store", redirect: "manual",
     });
   } catch {
-    throw unanswered(method);
+    throw unanswered(session, method);
   }
   if (response.type === "opaqueredirect") {
     throw new Failure("The request was redirected. If a proxy wants you to sign in, reload this " +
@@ -106,13 +98,13 @@ export async function send(method: string, path: string, options: Options = {}) 
   }
   // The API sends no web pages, and all of its errors are problem documents.
   if (response.ok && !response.headers.get("Content-Type")?.startsWith("text/html")) {
-    silentSince.set(null);
+    session.silentSince.set(null);
     return response;
   }
   const problem = await problemOf(response);
-  if (!problem) throw failureOfProxy(method, response.status);
-  silentSince.set(null);
-  if (problem.status === 401) refusals.set(refusals.value + 1);
+  if (!problem) throw failureOfProxy(session, method, response.status);
+  session.silentSince.set(null);
+  if (problem.status === 401) session.end("refused");
   const doubt = problem.outcome === "unknown" ? " The request may have been applied." : "";
   throw new Failure(`${problem.title}: ${problem.detail}.${doubt}`, problem);
 }

@@ -17,6 +17,12 @@ function currentPlace(): Place {
 export const place = new Store(currentPlace());
 addEventListener("hashchange", () => place.set(currentPlace()));
 
+/** Returns to the first screen, and overwrites the current entry of the tab's history. */
+export function forgetPlace(): void {
+  history.replaceState(null, "", href(""));
+  place.set(currentPlace());
+}
+
 export function href(screen: string, parameters: Place["parameters"] = {}): string {
   const query = Object.entries(parameters)
     .flatMap(([name, value]) => (value ? [`${name}=${percentEncode(value)}`] : []));

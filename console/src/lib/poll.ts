@@ -3,10 +3,7 @@
 import { createContext } from "preact";
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { type Failure, failureOf } from "./api";
-import { Store } from "./store";
-
-/** Counts the changes that this page has made; each reloads everything at once. */
-export const changes = new Store(0);
+import { useSession } from "./session";
 
 /** A refresh may be this late before the data counts as outdated. */
 const LATENESS_MS_MAX = 5_000;
@@ -17,9 +14,6 @@ export interface Outdated {
   /** Absent if the refresh is only late. */
   failure?: Failure;
 }
-
-/** An entry for each poll of the page that has outdated data. The shell marks the screen for it. */
-export const outdatedPolls = new Store<Outdated[]>([]);
 
 /** True within a screen that shows outdated data. */
 export const OutdatedContext = createContext(false);
@@ -39,6 +33,7 @@ export interface Polled<T> {
 export function usePoll<T>(
   load: (last?: T) => Promise<T | undefined>, intervalMs: number, subject = "",
 ): Polled<T> {
+  const { changes, outdatedPolls } = useSession();
   const [state, setState] = useState<Polled<T> & { subject: string }>({ subject });
   useEffect(() => {
     let timer = 0;

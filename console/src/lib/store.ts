@@ -1,6 +1,6 @@
 // A value that several components show.
 
-import { useEffect, useState } from "preact/hooks";
+import { useLayoutEffect, useState } from "preact/hooks";
 
 export class Store<T> {
   private readonly listeners = new Set<(value: T) => void>();
@@ -22,7 +22,7 @@ export class Store<T> {
 
 export function useStore<T>(store: Store<T>): T {
   const [value, setValue] = useState(store.value);
-  useEffect(() => {
+  useLayoutEffect(() => {
     setValue(store.value);
     return store.subscribe(setValue);
   }, [store]);

@@ -2,8 +2,9 @@
 // server's answer if the change is refused.
 
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { changes } from "../lib/poll";
-import { Store, useStore } from "../lib/store";
+import { place } from "../lib/location";
+import { useSession } from "../lib/session";
+import { useStore } from "../lib/store";
 import { Notice } from "./basics";
 
 export interface Field {
@@ -13,6 +14,11 @@ export interface Field {
   hint?: string;
   options?: string[];
   lines?: number;
+  /**
+   * For a field with options: gets the values from before the choice, and returns those that change
+   * with it. If it throws, the choice is undone.
+   */
+  convert?: (before: Values, choice: string) => Values;
 }
 
 export type Values = Record<string, string | undefined>;
@@ -29,24 +35,30 @@ export interface Action {
   run?: (values: Values) => Promise<Action | string | undefined | void>;
 }
 
-const current = new Store<Action | null>(null);
-const message = new Store("");
+/** The message of an editor that was saved as it was opened. */
+export const UNCHANGED = "Nothing was changed.";
 
 export function ActionButton(
   props: { label: string; action: () => Action; tone?: "primary" | "danger"; about?: string },
 ) {
-  return <button class={props.tone} onClick={() => current.set(props.action())}
+  const session = useSession();
+  return <button class={props.tone} onClick={() => session.dialog.set(props.action())}
     aria-label={props.about && `${props.label} ${props.about}`}>{props.label}</button>;
 }
 
-function Input({ field, readOnly }: { field: Field; readOnly: boolean }) {
+const inputOf = (form: HTMLFormElement, name: string) =>
+  form.elements.namedItem(name) as HTMLInputElement;
+
+function Input(
+  { field, readOnly, onChoose }: { field: Field; readOnly: boolean; onChoose: () => void },
+) {
   const { name, value, options, lines } = field;
   const shared = { name, id: `field-${name}`, "aria-describedby": field.hint && `hint-${name}` };
   const text = { ...shared, readOnly, defaultValue: value, spellcheck: false, autocomplete: "off" };
   return <div class="field">
     <label for={shared.id}>{field.label}</label>
     {options
-      ? <select {...shared}>
+      ? <select {...shared} onChange={onChoose}>
         {options.map((each) => <option selected={each === value}>{each}</option>)}
       </select>
       : lines ? <textarea {...text} rows={lines} /> : <input {...text} />}
@@ -55,16 +67,38 @@ function Input({ field, readOnly }: { field: Field; readOnly: boolean }) {
 }
 
 function Dialog({ action }: { action: Action }) {
+  const { dialog: current, message, changes } = useSession();
   const dialog = useRef<HTMLDialogElement>(null);
   const [failure, setFailure] = useState("");
   const [isBusy, setBusy] = useState(false);
   const [typed, setTyped] = useState("");
+  const { fields = [] } = action;
+  // A change event does not tell which option was chosen before it.
+  const choices = useRef<Values>(Object.fromEntries(fields.flatMap(({ name, value, options }) =>
+    (options ? [[name, value ?? options[0]]] : []))));
   useLayoutEffect(() => dialog.current?.showModal(), []);
 
+  // FormData would change the line ends of a text.
+  const valuesOf = (form: HTMLFormElement): Values =>
+    Object.fromEntries(fields.map(({ name }) => [name, inputOf(form, name).value]));
+
+  function choose({ name, convert }: Field) {
+    if (!convert) return;
+    const form = dialog.current!.querySelector("form")!;
+    const input = inputOf(form, name);
+    try {
+      const changed = convert({ ...valuesOf(form), [name]: choices.current[name] }, input.value);
+      for (const [each, text = ""] of Object.entries(changed)) inputOf(form, each).value = text;
+      choices.current[name] = input.value;
+      setFailure("");
+    } catch (error) {
+      input.value = choices.current[name] ?? "";
+      setFailure((error as Error).message);
+    }
+  }
+
   async function submit(form: HTMLFormElement) {
-    // FormData would change the line ends of a text.
-    const values = Object.fromEntries((action.fields ?? []).map(({ name }) =>
-      [name, (form.elements.namedItem(name) as HTMLInputElement).value]));
+    const values = valuesOf(form);
     setBusy(true);
     try {
       const result = await action.run?.(values);
@@ -86,7 +120,8 @@ function Dialog({ action }: { action: Action }) {
     <form onSubmit={(event) => { event.preventDefault(); void submit(event.currentTarget); }}>
       <h2 id="dialog-title">{action.title}</h2>
       {action.plan && <ul>{action.plan.map((step) => <li>{step}</li>)}</ul>}
-      {action.fields?.map((field) => <Input field={field} readOnly={!action.run} />)}
+      {fields.map((field) =>
+        <Input field={field} readOnly={!action.run} onChoose={() => choose(field)} />)}
       {isDangerous && <div class="field">
         <label for="confirm">Type <code>{action.confirm}</code> to confirm</label>
         <input id="confirm" autocomplete="off"
@@ -106,8 +141,11 @@ function Dialog({ action }: { action: Action }) {
 
 /** The one place of the page where dialogs and their results appear. */
 export function Actions() {
-  const action = useStore(current);
+  const { dialog, message } = useSession();
+  const action = useStore(dialog);
   const text = useStore(message);
+  // A dialog belongs to the screen that has opened it, so Back closes it.
+  useLayoutEffect(() => place.subscribe(() => dialog.set(null)), []);
   useEffect(() => {
     const timer = setTimeout(() => message.set(""), 6_000);
     return () => clearTimeout(timer);

@@ -3,7 +3,7 @@
 import { type Api, change, send } from "../lib/api";
 import { count, duration, listOf, size, wholeNumber } from "../lib/format";
 import { useUser } from "../lib/user";
-import { type Action, ActionButton, type Field, type Values } from "../parts/action";
+import { type Action, ActionButton, type Field, UNCHANGED, type Values } from "../parts/action";
 import { Card, Facts, Notice } from "../parts/basics";
 
 type Settings = Api["Store"];
@@ -47,8 +47,15 @@ export const createStore = (groupFields: Field[]): Action => ({
 const changeLimits = (id: Api["Group"]["id"], now: Settings): Action => ({
   title: `Change the limits of store ${id}`,
   fields: limitFields(now),
-  run: async (values) => void await send("PATCH", `/v1/groups/${id}`,
-    { json: { etcd: limitsOf(values) } satisfies Api["GroupChange"] }),
+  run: async (values) => {
+    // Another operator may have changed one of the other limits since the dialog was opened.
+    const limits = limitsOf(values);
+    const changed = (Object.keys(limits) as (keyof typeof limits)[])
+      .filter((name) => limits[name] !== now[name]);
+    if (changed.length === 0) return UNCHANGED;
+    const etcd = Object.fromEntries(changed.map((name) => [name, limits[name]]));
+    await send("PATCH", `/v1/groups/${id}`, { json: { etcd } satisfies Api["GroupChange"] });
+  },
 });
 
 /** The same threshold as in the alert MultiraftStoreNearQuota. */

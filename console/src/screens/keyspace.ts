@@ -75,10 +75,33 @@ export async function read(group: string, key: Bytes, last?: Value | null): Prom
   return { bytes, etag: item.etag, expiresAt: item.expires_at };
 }
 
+/** In place of a time to live: the key keeps its expiry time. */
+export const KEEP_TTL = "keep";
+
+function conflict(before: Value | null, problem?: Api["Problem"]): Failure {
+  const cause = before ? "Somebody has changed this key since you opened it" : "This key exists";
+  return new Failure(`${cause}, so nothing was changed. Close this dialog to see its value.` +
+    (problem ? ` (${problem.detail})` : ""), problem);
+}
+
+/** Only a transaction can keep the expiry time. A new ttl would depend on the browser's clock. */
+async function writeKeepingTtl(group: string, key: Bytes, before: Value, bytes: Bytes) {
+  const key_base64 = btoa(key);
+  const json: Api["Transaction"] = {
+    compare: [{ key_base64, etag: before.etag }],
+    then: [{ put: { key_base64, value_base64: btoa(bytes), keep_ttl: true } }],
+  };
+  const response = await send("POST", `${baseOf(group)}/txn`, { json });
+  if (!((await response.json()) as Api["TransactionResult"]).succeeded) throw conflict(before);
+}
+
 /** Writes the key, or deletes it without `bytes`, unless it has changed since `before`. */
 export async function write(
   group: string, key: Bytes, before: Value | null, bytes?: Bytes, ttl?: string,
 ): Promise<void> {
+  if (ttl === KEEP_TTL && before && bytes !== undefined) {
+    return writeKeepingTtl(group, key, before, bytes);
+  }
   try {
     await send(bytes === undefined ? "DELETE" : "PUT", `${baseOf(group)}/kv`, {
       // Browsers and proxies would change a key in the path: they merge slashes and resolve dots.
@@ -88,8 +111,6 @@ export async function write(
     });
   } catch (error) {
     if (!(error instanceof Failure) || error.problem?.status !== 412) throw error;
-    const cause = before ? "Somebody has changed this key since you opened it" : "This key exists";
-    throw new Failure(`${cause}, so nothing was changed. Close this dialog to see its value. ` +
-      `(${error.problem.detail})`, error.problem);
+    throw conflict(before, error.problem);
   }
 }

@@ -1,37 +1,20 @@
 // The value of one key, and the dialogs that change it.
 
 import { useMemo, useState } from "preact/hooks";
-import {
-  type Bytes, fromHex, fromPrintable, fromText, printable, toHex, toText,
-} from "../lib/bytes";
+import { type Bytes, fromPrintable, printable, toHex, toText } from "../lib/bytes";
 import { indentJson, size, time } from "../lib/format";
 import { go } from "../lib/location";
 import { usePoll } from "../lib/poll";
 import { useUser } from "../lib/user";
-import { type Action, ActionButton, type Field, type Values } from "../parts/action";
+import { type Action, ActionButton, UNCHANGED, type Values } from "../parts/action";
 import { Card, Choice, Empty, Facts, Loaded } from "../parts/basics";
-import { type Value, read, write } from "./keyspace";
+import { KEEP_TTL, type Value, read, write } from "./keyspace";
 import { KEY_HINT } from "./range";
+import { bytesOf, valueFields } from "./value_editor";
 
 const SHOWN_BYTES_MAX = 64 * 1024;
 
-function valueFields(value?: Value): Field[] {
-  const text = toText(value?.bytes ?? "");
-  // A text area would change carriage returns.
-  const isText = text !== undefined && !/[\r\0]/.test(text);
-  const secondsLeft = value?.expiresAt &&
-    Math.max(1, Math.ceil((Date.parse(value.expiresAt) - Date.now()) / 1_000));
-  return [
-    { name: "value", label: "Value", lines: 10, value: isText ? text : toHex(value?.bytes ?? "") },
-    { name: "form", label: "Written as", options: ["text", "hex"], value: isText ? "text" : "hex" },
-    { name: "ttl", label: "Time to live", value: String(secondsLeft ?? ""),
-      hint: "In seconds. Empty: the key stays." },
-  ];
-}
-
-const save = (group: string, key: Bytes, before: Value | null, { value = "", form, ttl }: Values) =>
-  write(group, key, before, form === "hex" ? fromHex(value) : fromText(value),
-    ttl?.trim() || undefined);
+const ttlOf = ({ ttl }: Values) => ttl?.trim() || undefined;
 
 export const create = (group: string, prefix: Bytes): Action => ({
   title: "Create a key",
@@ -40,7 +23,7 @@ export const create = (group: string, prefix: Bytes): Action => ({
   ],
   run: async (values) => {
     const key = fromPrintable(values.key ?? "");
-    await save(group, key, null, values);
+    await write(group, key, null, bytesOf(values), ttlOf(values));
     go("keys", { group, prefix, key });
   },
 });
@@ -49,7 +32,13 @@ const edit = (group: string, key: Bytes, value: Value): Action => ({
   title: `Edit ${printable(key)}`,
   verb: "Save",
   fields: valueFields(value),
-  run: (values) => save(group, key, value, values),
+  run: async (values) => {
+    const bytes = bytesOf(values);
+    const ttl = ttlOf(values);
+    const keepsExpiry = ttl === KEEP_TTL || (!ttl && !value.expiresAt);
+    if (bytes === value.bytes && keepsExpiry) return UNCHANGED;
+    return write(group, key, value, bytes, ttl);
+  },
 });
 
 const remove = (group: string, key: Bytes, value: Value): Action => ({
